@@ -27,6 +27,8 @@ pub struct RouterConfig {
     pub hibernation_timeout: Duration,
     /// How long a shard may be without a leader before quorum recovery starts.
     pub quorum_recovery_after: Duration,
+    /// How long a router may be silent before its replicas move to other routers. Zero: never.
+    pub replica_replacement_after: Duration,
     /// The memory for the cached data of offline accounts, over all shards that this router leads.
     pub cache_bytes: usize,
     /// The sizes of the queues between shards.

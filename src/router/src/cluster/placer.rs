@@ -3,7 +3,7 @@
 //!
 //! Each placement step is recorded in the replicated state before it starts and is idempotent, so the next leader of `meta` can resume it.
 
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -113,6 +113,8 @@ struct Placer {
     leaderless_since: HashMap<ShardId, Instant>,
     /// When the placer first saw that each of these members of `meta` was removed.
     removed_at: HashMap<NodeId, Instant>,
+    /// When the placer first saw each lost router as lost.
+    lost_since: BTreeMap<NodeId, Instant>,
 }
 
 /// Identifies what a task changes: the members of `meta`, the number of shards, or one shard. At most one task runs per key.
@@ -134,6 +136,7 @@ impl Placer {
             leaders: HashMap::new(),
             leaderless_since: HashMap::new(),
             removed_at: HashMap::new(),
+            lost_since: BTreeMap::new(),
         }
     }
 
@@ -169,11 +172,29 @@ impl Placer {
     }
 
     /// Records the routers that have not answered for `ROUTER_LOST_AFTER`, so that replacements with the same name can be admitted.
-    fn record_lost_routers(&self, state: &MetaState) {
+    fn record_lost_routers(&mut self, state: &MetaState) {
         let is_lost =
             |node: &NodeId| !self.is_responsive(*node) && self.has_elapsed(self.started_at, ROUTER_LOST_AFTER);
         let lost: BTreeSet<_> = state.router_entries().map(|entry| entry.info.node).filter(is_lost).collect();
+        let since = |node| self.lost_since.get(node).copied().unwrap_or_else(clock::monotonic_now);
+        self.lost_since = lost.iter().map(|node| (*node, since(node))).collect();
         self.router.set_lost_routers(lost);
+    }
+
+    /// The planner's input. A router that has long been silent counts as leaving if enough others remain, but is not removed.
+    fn view(&self, state: &MetaState) -> ClusterView {
+        let mut view = planner_input(&self.router, state, |node| !self.is_responsive(node));
+        let timeout = self.router.config.replica_replacement_after;
+        let usable_count = view.members.iter().filter(|it| !it.is_leaving && !it.is_unreachable).count();
+        if !timeout.is_zero() && usable_count >= plan::REPLICAS_PER_SHARD {
+            for member in view.members.iter_mut().filter(|it| it.is_unreachable) {
+                member.is_leaving |= self
+                    .lost_since
+                    .get(&member.node)
+                    .is_some_and(|at| self.has_elapsed(*at, timeout.saturating_sub(ROUTER_LOST_AFTER)));
+            }
+        }
+        view
     }
 
     fn has_elapsed(&self, since: Instant, duration: Duration) -> bool {
@@ -202,7 +223,7 @@ impl Placer {
                 *self.removed_at.entry(*node).or_insert(now) + REMOVAL_GRACE > now && self.is_responsive(*node)
             })
             .collect();
-        let view = planner_input(&self.router, state, |node| !self.is_responsive(node));
+        let view = self.view(state);
         let voters = plan::meta_voters(&view.members, membership.voters.last().map_or(&[], Vec::as_slice));
         let mut members: Vec<_> = state.routers().cloned().collect();
         members.extend(membership.members.iter().filter(|member| in_removal_grace.contains(&member.node)).cloned());
@@ -220,7 +241,7 @@ impl Placer {
     }
 
     async fn execute_plan(&mut self, state: &MetaState) -> Result<(), String> {
-        let view = planner_input(&self.router, state, |node| !self.is_responsive(node));
+        let view = self.view(state);
         let moving = view.shards.iter().filter(|replicas| !replicas.target_voters.is_empty()).count();
         self.router.metrics.moving_shards.set(moving as i64);
         if let Some(phase) = state.resharding_phase() {

@@ -324,3 +324,19 @@ async fn commit_to_meta(cluster: &TestCluster, command: &MetaCommand) {
     }
     panic!("nobody leads `meta`");
 }
+
+#[tokio::test(start_paused = true)]
+async fn dead_routers_replicas_move_to_the_others_until_it_returns() {
+    let cluster = TestCluster::with_disks(&[&ROUTER_NAMES[..], &["venice"]].concat(), Vec::new()).await;
+    let dead = cluster.router(ROUTER_NAMES[2]).node_id();
+    cluster.kill(ROUTER_NAMES[2]);
+    for is_replaced in [false, true] {
+        tokio::time::sleep(std::time::Duration::from_secs(75)).await;
+        assert_eq!(meta_state(&cluster).holds_replica(dead), !is_replaced);
+    }
+    assert!(meta_state(&cluster).placements().all(|(_, it)| it.voters.len() == REPLICAS_PER_SHARD));
+    assert!(!cluster.router(ROUTER_NAMES[0]).meta_group().expect("meta").status().voters.contains(&dead));
+    cluster.start(ROUTER_NAMES[2]).await.expect("the router is still a member");
+    await_with_timeout("the cluster has settled", cluster.wait_until_converged()).await;
+    assert_balanced(&cluster, 4);
+}

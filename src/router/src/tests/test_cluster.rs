@@ -498,6 +498,7 @@ impl TestCluster {
                 manager_grace: MANAGER_GRACE_PERIOD,
                 hibernation_timeout: Duration::from_secs(100),
                 quorum_recovery_after: Duration::from_secs(60),
+                replica_replacement_after: Duration::from_secs(120),
             },
             engine: Arc::new(engine),
             store: self.store.clone(),

@@ -152,6 +152,7 @@ pub fn single_process_config(settings: &Settings) -> RouterConfig {
         manager_grace: settings.cluster.manager_timeout.0,
         hibernation_timeout: settings.clients.push_resume_timeout.0,
         quorum_recovery_after: settings.cluster.shard_recovery_timeout.0,
+        replica_replacement_after: settings.cluster.router_replacement_timeout.0,
         cache_bytes: settings.storage.cache_size.0 as usize,
         queue_limits: QueueLimits::DEFAULT,
     }
@@ -182,6 +183,7 @@ pub async fn cluster_config(settings: &Settings, data: &Path) -> Result<RouterCo
         manager_grace: cluster.manager_timeout.0,
         hibernation_timeout: settings.clients.push_resume_timeout.0,
         quorum_recovery_after: cluster.shard_recovery_timeout.0,
+        replica_replacement_after: settings.cluster.router_replacement_timeout.0,
         cache_bytes: settings.storage.cache_size.0 as usize,
         queue_limits: QueueLimits::DEFAULT,
     })

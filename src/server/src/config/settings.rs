@@ -417,6 +417,9 @@ pub struct Cluster {
     /// How long a shard may be without a leader before it restarts from the remaining replicas. It should be longer than a reboot,
     /// because routers that return later have been replaced in that shard.
     pub shard_recovery_timeout: Period,
+    /// How long a router may be unreachable before its shards get new replicas on the others, if at least three remain. The router stays
+    /// a member, and gets shards again when it returns. 0 disables this.
+    pub router_replacement_timeout: Period,
     /// How long a router that is being removed keeps running after SIGTERM, to hand over its shards.
     pub decommission_timeout: Period,
     /// PEM file with the CA certificates that node certificates must chain to. Reloaded when it changes.
@@ -442,6 +445,7 @@ impl Default for Cluster {
             auto_reshard: false,
             manager_timeout: Period::from_secs(5),
             shard_recovery_timeout: Period::from_secs(60),
+            router_replacement_timeout: Period::from_secs(600),
             decommission_timeout: Period::from_secs(540),
             ca: None,
             certificate: None,
