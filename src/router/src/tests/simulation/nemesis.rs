@@ -62,8 +62,8 @@ pub(super) const ALL_FAULTS: FaultSets = [
     ],
 ];
 
-/// Faults under which no connected occupant misses a room's message. A room's fan-out waits ten seconds for a shard's leader and then
-/// skips some recipients (`routing/queued`). So no second router is partitioned while one is unavailable, and no router's responses are
+/// Faults under which no connected occupant misses a room's message. A room's senders wait ten seconds for a shard's leader. Only one
+/// router holds the stanzas after that (`routing/stalled`). So no second router is partitioned while one is unavailable, and no router's responses are
 /// withheld for long.
 pub(super) const ROOM_FAULTS: FaultSets = [
     &[
