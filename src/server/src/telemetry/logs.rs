@@ -18,6 +18,7 @@ use tracing_subscriber::registry::LookupSpan;
 use tracing_subscriber::{EnvFilter, Layer, Registry, reload};
 use vesta_common::text::escape_as_json;
 
+use super::repeats::RepeatFilter;
 use crate::config::settings::LogFormat;
 
 /// Library modules that are silent unless `telemetry.log` names them.
@@ -48,15 +49,18 @@ pub(super) fn parse_filter(directives: &str) -> Result<EnvFilter, ParseError> {
 /// Replaces the directives of a filter that is in use.
 pub(super) type FilterHandle = reload::Handle<EnvFilter, Registry>;
 
-/// A filter for events that pass both [`parse_filter`] and `is_wanted`. It rejects all spans, so an unexported span costs one comparison.
+/// A filter for events that pass [`parse_filter`], `is_wanted` and `repeats`. It rejects all spans, so an unexported span
+/// costs one comparison.
 pub(super) fn event_filter(
     directives: &str,
+    repeats: RepeatFilter,
     is_wanted: fn(&Metadata<'_>) -> bool,
 ) -> Result<(impl Filter<Registry> + Send + Sync + use<>, FilterHandle), ParseError> {
     let is_wanted = filter_fn(move |metadata| metadata.is_event() && is_wanted(metadata));
     let (by_level, handle) = reload::Layer::new(parse_filter(directives)?);
     // Give `is_wanted` the level hint `TRACE`, so that `by_level` alone determines the combined filter's maximum level.
-    Ok((FilterExt::<Registry>::and(by_level, is_wanted.with_max_level_hint(LevelFilter::TRACE)), handle))
+    let wanted = FilterExt::<Registry>::and(by_level, is_wanted.with_max_level_hint(LevelFilter::TRACE));
+    Ok((FilterExt::<Registry>::and(wanted, repeats), handle))
 }
 
 /// The layer that writes events to `writer`, in colour if `colours` is set and the format is human-readable.

@@ -3,6 +3,7 @@
 //! | module | subject |
 //! |---|---|
 //! | `logs` | log filters, and escaping of peers' text |
+//! | `repeats` | the limit on repeated warnings and errors |
 //! | [`warnings`] | the last warnings, for the console |
 //! | `stderr` | the buffer in front of stderr |
 //! | `environment` | the export's settings, from the file and the `OTEL_*` variables |
@@ -21,6 +22,7 @@ mod logs;
 mod metrics;
 mod otlp;
 mod process;
+mod repeats;
 mod signal;
 mod spans;
 mod stderr;
@@ -35,6 +37,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use prometheus_client::registry::Registry;
+use tokio::task::JoinSet;
 use tracing::Dispatch;
 use tracing_appender::non_blocking::WorkerGuard;
 use tracing_subscriber::fmt::MakeWriter;
@@ -49,6 +52,7 @@ pub use environment::Export;
 pub use environment::ExportSettings;
 use otlp::OtlpExporters;
 use process::ProcessCollector;
+use repeats::{RepeatFilter, RepeatLimiter};
 use signal::ExportMetrics;
 pub use signal::QUEUES;
 pub(crate) use stderr::set_quiet;
@@ -87,6 +91,8 @@ type BoxedLayer = Box<dyn Layer<Spans> + Send + Sync>;
 pub struct Telemetry {
     otlp: Option<OtlpExporters>,
     log_filters: Vec<logs::FilterHandle>,
+    repeats: RepeatLimiter,
+    tasks: JoinSet<()>,
     /// Flushes the remaining lines to stderr when dropped.
     _stderr_guard: Option<WorkerGuard>,
 }
@@ -109,9 +115,10 @@ pub(crate) fn start_service(settings: &Settings, name: &str) -> Result<Telemetry
 fn install(settings: &Settings, export: &ExportSettings, roles: Roles) -> Result<Telemetry, TelemetryError> {
     let colours = std::io::stderr().is_terminal() && std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty());
     let (writer, guard) = stderr::non_blocking_writer(signal::METRICS.dropped_counter("stderr"));
-    let (dispatch, telemetry) = build(settings, export, roles, writer, colours, &signal::METRICS)?;
+    let (dispatch, mut telemetry) = build(settings, export, roles, writer, colours, &signal::METRICS)?;
     // This fails only on a second call in one process (in tests). The first subscriber then stays installed.
     drop(dispatch.try_init());
+    telemetry.tasks.spawn(telemetry.repeats.clone().flush_periodically());
     export.warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
     Ok(Telemetry { _stderr_guard: Some(guard), ..telemetry })
 }
@@ -163,10 +170,12 @@ where
     let otlp = OtlpExporters::new(settings, export, roles, metrics)?;
     let settings = &settings.telemetry;
     let stderr = logs::format_layer(settings.format, writer, colours);
+    let repeats = RepeatLimiter::default();
     // Each layer has its own filter, so the log level does not affect tracing.
-    let (filter, handle) = logs::event_filter(&settings.log, |_| true)?;
+    let (filter, handle) = logs::event_filter(&settings.log, RepeatFilter::Decide(repeats.clone()), |_| true)?;
     let (mut layers, mut log_filters): (Vec<BoxedLayer>, _) = (vec![stderr.with_filter(filter).boxed()], vec![handle]);
-    let (filter, handle) = logs::event_filter(&settings.log, |event| *event.level() <= tracing::Level::INFO)?;
+    let (filter, handle) =
+        logs::event_filter(&settings.log, RepeatFilter::Follow, |event| *event.level() <= tracing::Level::INFO)?;
     layers.push(warnings::WarningRecorder.with_filter(filter).boxed());
     log_filters.push(handle);
     if let Some(otlp) = &otlp {
@@ -178,7 +187,7 @@ where
     }
     Ok((
         Dispatch::new(tracing_subscriber::registry().with(layers)),
-        Telemetry { otlp, log_filters, _stderr_guard: None },
+        Telemetry { otlp, log_filters, repeats, tasks: JoinSet::new(), _stderr_guard: None },
     ))
 }
 
@@ -217,6 +226,7 @@ impl Telemetry {
 
     /// Flushes queued telemetry and exports the final metrics. Takes at most 5 s, even if the receiver hangs.
     pub async fn end(self) {
+        self.repeats.flush();
         if let Some(otlp) = self.otlp {
             otlp.shutdown(FINAL_FLUSH_TIMEOUT).await;
         }

@@ -27,6 +27,7 @@ use vesta_telemetry::Tracer;
 
 use super::environment::{Destination, ExportSettings};
 use super::metrics::MetricsExporter;
+use super::repeats::RepeatFilter;
 use super::signal::{BoundedProcessor, CountingExporter, ExportMetrics, SignalExportState};
 use super::spans::SharedProcessor;
 use super::transport::{Connection, SharedHeaders, Transport};
@@ -117,7 +118,7 @@ impl OtlpExporters {
         let Some(logs) = &self.logs else { return Ok(None) };
         let is_wanted =
             |event: &Metadata<'_>| !EXPORT_LIBRARIES.iter().any(|library| event.target().starts_with(library));
-        let (filter, handle) = log_lines::event_filter(directives, is_wanted)?;
+        let (filter, handle) = log_lines::event_filter(directives, RepeatFilter::Follow, is_wanted)?;
         Ok(Some((OpenTelemetryTracingBridge::new(logs).with_filter(filter).boxed(), handle)))
     }
 

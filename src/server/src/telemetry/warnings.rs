@@ -21,15 +21,19 @@ pub fn recent() -> Vec<Warning> {
     RECENT_WARNINGS.lock().iter().cloned().collect()
 }
 
+/// An event's message and fields, cut to a bounded length.
+pub(super) fn event_text(event: &Event<'_>) -> String {
+    let mut text = String::new();
+    // If a field cannot be formatted, keep the text written so far.
+    let _ = DefaultFields::new().format_fields(Writer::new(&mut text), event);
+    text.chars().take(MESSAGE_CHARS_MAX).collect()
+}
+
 pub(super) struct WarningRecorder;
 
 impl<S: Subscriber> Layer<S> for WarningRecorder {
     fn on_event(&self, event: &Event<'_>, _: Context<'_, S>) {
-        let mut text = String::new();
-        // If a field cannot be formatted, keep the text written so far.
-        let _ = DefaultFields::new().format_fields(Writer::new(&mut text), event);
-        let (level, message) =
-            (event.metadata().level().as_str().to_lowercase(), text.chars().take(MESSAGE_CHARS_MAX).collect());
+        let (level, message) = (event.metadata().level().as_str().to_lowercase(), event_text(event));
         let line = Warning { time: Time(now()), level, node: String::new(), message };
         if *event.metadata().level() == tracing::Level::INFO {
             return vesta_admin::nodes::process::record_info_line(line);
