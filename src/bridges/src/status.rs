@@ -200,14 +200,12 @@ impl Status {
         }
     }
 
-    /// Counts a dropped message for `XmppHandle::drop_message`. Logs the first ten of each link and reason, and then each power of two.
+    /// Counts and logs a dropped message for `XmppHandle::drop_message`.
     pub(crate) fn count_dropped(&self, origin: &Origin, reason: DropReason, cause: &str) {
         self.metrics.dropped.inc();
         let count = self.entries.lock().get(origin.link).metrics.dropped[reason as usize].inc() + 1;
-        if count <= 10 || count.is_power_of_two() {
-            let link = self.entries.lock().get(origin.link).remote.clone();
-            tracing::warn!(bridge = self.domain, link, reason = cause, count, "the bridge has dropped a message");
-        }
+        let link = self.entries.lock().get(origin.link).remote.clone();
+        tracing::warn!(bridge = self.domain, link, reason = cause, count, "the bridge has dropped a message");
         if reason == DropReason::Refused && origin.link.is_some() && !origin.is_incidental {
             self.set_problem(origin.link, Part::Delivery(origin.direction), Some(cause.into()));
         }

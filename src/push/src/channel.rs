@@ -21,8 +21,6 @@ use crate::push::{Action, Failure, Push, Retry, RetryCause, unix_time};
 use crate::queue::{Entry, Queue};
 use crate::template::{Templates, Text};
 
-/// The shortest time between two log lines of one level about a channel's failures.
-const LOG_INTERVAL: Duration = Duration::from_secs(60);
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(5);
 const FLUSH_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
@@ -39,8 +37,6 @@ pub struct Channel {
     reports: mpsc::Sender<Report>,
     metrics: Metrics,
     last_error: Mutex<Option<String>>,
-    errors: LogLimiter,
-    warnings: LogLimiter,
 }
 
 impl Channel {
@@ -64,8 +60,6 @@ impl Channel {
             reports,
             metrics,
             last_error: Mutex::default(),
-            errors: LogLimiter::default(),
-            warnings: LogLimiter::default(),
         })
     }
 
@@ -203,7 +197,7 @@ impl Channel {
     fn report_dead_token(&self, Notification { account, node, device, .. }: &Notification, since: Duration) {
         let token =
             DeadToken { node: node.clone(), token: device.token.clone(), since: Timestamp(since.as_millis() as u64) };
-        if self.reports.try_send((account.clone(), token)).is_err() && self.warnings.allows() {
+        if self.reports.try_send((account.clone(), token)).is_err() {
             tracing::warn!("too many dead push tokens at once; some stay until their next notification");
         }
     }
@@ -212,17 +206,15 @@ impl Channel {
         let (app, provider) = (&self.app.name, self.provider.name());
         let will_retry = matches!(action, Action::Retry(_));
         let blames_credentials = matches!(action, Action::Retry(Retry { cause: RetryCause::Credentials, .. }));
-        if blames_credentials && self.errors.allows() {
+        if blames_credentials {
             tracing::error!(
                 app,
                 provider,
                 reason,
                 "a push provider refuses the credentials; check the key and the clock"
             );
-        } else if !blames_credentials && self.warnings.allows() {
-            tracing::warn!(app, provider, %account, reason, will_retry, "a push notification failed");
         } else {
-            tracing::debug!(app, provider, %account, reason, will_retry, "a push notification failed");
+            tracing::warn!(app, provider, %account, reason, will_retry, "a push notification failed");
         }
     }
 
@@ -232,19 +224,5 @@ impl Channel {
 
     fn key_error(&self, reason: &str) -> String {
         self.app.error(&format!("{}.{reason}", self.provider.name()))
-    }
-}
-
-#[derive(Default)]
-struct LogLimiter(Mutex<Option<Instant>>);
-
-impl LogLimiter {
-    fn allows(&self) -> bool {
-        let mut logged_at = self.0.lock();
-        let is_due = logged_at.is_none_or(|at| at.elapsed() >= LOG_INTERVAL);
-        if is_due {
-            *logged_at = Some(Instant::now());
-        }
-        is_due
     }
 }

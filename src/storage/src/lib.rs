@@ -27,7 +27,7 @@
 //! | `distributed` | the message path on Citus: one queue and one transaction per worker |
 //! | `checkpoint` | background checkpoints of SQLite's write-ahead log |
 //! | `replicas` | optional read replicas |
-//! | `retry`, `log_throttle` | the timeout for database outages; how often they are logged |
+//! | `retry` | the timeout for database outages |
 //! | `database` | a common interface to SQLite and PostgreSQL |
 //! | `connector` | PostgreSQL's URLs and TLS |
 //! | `fault` | errors, classified by how to handle them |
@@ -67,7 +67,6 @@ mod fence;
 mod grants;
 mod hosts;
 pub mod import;
-mod log_throttle;
 mod message_store;
 pub mod metrics;
 mod operation;

@@ -19,7 +19,6 @@ use crate::database::catch_up::{self, Unusable};
 use crate::database::pool::Pool;
 use crate::database::postgres::Server;
 use crate::fault::DatabaseFault;
-use crate::log_throttle::LogThrottle;
 use crate::metrics::METRICS;
 use crate::status::StatusLine;
 use crate::{OpenError, SqlStore};
@@ -31,7 +30,7 @@ pub(crate) struct Replica {
     pub(crate) database: Database,
     pool: Arc<Pool>,
     is_usable: AtomicBool,
-    log_throttle: Mutex<LogThrottle>,
+    has_failed: AtomicBool,
 }
 
 impl Replica {
@@ -40,7 +39,7 @@ impl Replica {
             pool: server.pool.clone(),
             database: Database::Postgres(server),
             is_usable: true.into(),
-            log_throttle: Mutex::default(),
+            has_failed: false.into(),
         }
     }
 
@@ -53,7 +52,8 @@ impl Replica {
         self.is_usable.store(false, Ordering::Relaxed);
         // The URL may list all hosts of a cluster. If a read finds a host unsuitable, the next check decides whether to warn.
         let is_expected = matches!(reason, Unusable::Primary | Unusable::Fault(DatabaseFault::Unsuitable(_)));
-        if !is_expected && self.log_throttle.lock().should_log_failure() {
+        if !is_expected {
+            self.has_failed.store(true, Ordering::Relaxed);
             warn!(host = self.pool.host(), %reason, "not reading from a database replica");
         }
     }
@@ -68,7 +68,7 @@ impl Replica {
             self.exclude(reason);
         } else {
             self.is_usable.store(true, Ordering::Relaxed);
-            if self.log_throttle.lock().should_log_recovery() {
+            if self.has_failed.swap(false, Ordering::Relaxed) {
                 info!(host = status.host, "reading from a database replica again");
             }
         }

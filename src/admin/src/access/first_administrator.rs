@@ -72,17 +72,13 @@ impl FirstAdministrator {
     /// Tries until a router has created the administrator, so a corrected password file needs no restart. Cancels `decided` on success and
     /// at the first refusal.
     pub async fn run(self, admin: Arc<Admin>, decided: CancellationToken) {
-        let mut last_refusal = String::new();
         while let Err(error) = self.attempt(&admin).await {
             if error.kind == ErrorKind::Unavailable {
                 tracing::debug!(%error, "cannot create the first administrator yet");
                 tokio::time::sleep(RETRY_WHILE_UNAVAILABLE).await;
                 continue;
             }
-            if error.detail != last_refusal {
-                tracing::error!(%error, "cannot create the account in administration.first_admin");
-                last_refusal = error.detail;
-            }
+            tracing::error!(%error, "cannot create the account in administration.first_admin");
             decided.cancel();
             tokio::time::sleep(RETRY_AFTER_REFUSAL).await;
         }

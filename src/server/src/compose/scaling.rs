@@ -34,7 +34,6 @@ impl StatefulSet {
     /// Keeps the cluster size equal to the replica count while this router leads `meta`. This also removes surplus routers that died
     /// without a signal. Zero replicas means that the cluster is stopped, not shrunk.
     pub async fn sync_cluster_size(self, running_router: RunningRouter) {
-        let mut last_error = None;
         loop {
             sleep(POLL_INTERVAL).await;
             let Some(meta) = running_router.router.meta_group().filter(|meta| meta.is_leader_now()) else { continue };
@@ -53,10 +52,9 @@ impl StatefulSet {
                 }
                 Err(error) => Some(error.to_string()),
             };
-            if let Some(error) = error.as_ref().filter(|error| last_error.as_ref() != Some(*error)) {
+            if let Some(error) = error {
                 tracing::error!(%error, "cannot follow the StatefulSet's size; scaling down is unsafe until this is fixed");
             }
-            last_error = error;
         }
     }
 

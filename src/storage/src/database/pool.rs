@@ -18,7 +18,6 @@ use tracing::{debug, info, warn};
 use super::session::Session;
 use crate::connector::{Endpoint, HostList, Role};
 use crate::fault::DatabaseFault;
-use crate::log_throttle::LogThrottle;
 use crate::metrics::METRICS;
 use crate::{PostgresConnector, PostgresOptions};
 
@@ -203,14 +202,15 @@ impl Pool {
     /// Checks the host every second, and logs outages and failovers. Never returns.
     pub(crate) async fn follow_primary(&self) {
         let mut previous = self.host();
-        let mut throttle = LogThrottle::default();
+        let mut has_failed = false;
         loop {
             sleep(CHECK_INTERVAL).await;
             match self.check().await {
-                Err(reason) if throttle.should_log_failure() => {
+                Err(reason) => {
+                    has_failed = true;
                     warn!(%reason, "cannot connect to a writable database host; retrying")
                 }
-                Ok(()) if throttle.should_log_recovery() => info!("the database is available again"),
+                Ok(()) if std::mem::take(&mut has_failed) => info!("the database is available again"),
                 _ => {}
             }
             let host = self.host();
