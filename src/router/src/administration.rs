@@ -214,9 +214,9 @@ impl Administration for RouterAdministration {
             routers,
             managers: router.manager_status(),
             groups,
-            database: DatabaseStatus {
-                reachable: router.store.ping().await.is_ok(),
-                description: (self.database_description)(),
+            database: match router.store.ping().await {
+                Ok(()) => DatabaseStatus { reachable: true, description: (self.database_description)() },
+                Err(error) => DatabaseStatus { reachable: false, description: error.to_string() },
             },
             rebalancing_shards: meta::plan::count_unconverged_shards(&view),
             max_routers: state.desired_router_count(),

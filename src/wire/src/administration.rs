@@ -234,7 +234,7 @@ pub struct GroupStatus {
 pub struct DatabaseStatus {
     /// Whether the database is reachable.
     pub reachable: bool,
-    /// A description of the database and its durability guarantees.
+    /// A description of the database and its durability guarantees, or the cause while it fails.
     pub description: String,
 }
 

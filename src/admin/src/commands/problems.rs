@@ -111,7 +111,9 @@ async fn list_problems(call: Call, _: Nothing) -> Result<Page<Problem>> {
 
 async fn check_cluster(call: &Call) -> Result<Vec<Problem>> {
     let status = call.backend.cluster_status().await?;
-    let mut problems = Vec::from_iter((!status.database.reachable).then(|| Kind::Database.of("", "")));
+    let mut problems = Vec::from_iter(
+        (!status.database.reachable).then(|| Kind::Database.of("", status.database.description.as_str())),
+    );
     for group in status.groups.iter().filter(|group| super::cluster::working_leader(&status, group).is_none()) {
         problems
             .push(Kind::ShardWithoutLeader.of(group.shard.map_or_else(|| "meta".into(), |it| it.0.to_string()), ""));

@@ -1,6 +1,7 @@
 //! Accepts TCP connections and authenticates the peer before any HTTP/2 is read.
 
 use std::io;
+use std::net::SocketAddr;
 use std::pin::Pin;
 use std::task::{Context, Poll};
 use std::time::Duration;
@@ -35,7 +36,7 @@ pub(super) async fn accept(
                     let authentication = authenticate(stream, security.clone(), permit, accepted.clone());
                     state.tasks.spawn(state.stop.clone().run_until_cancelled_owned(async move {
                         if let Err(error) = authentication.await {
-                            tracing::warn!(%address, %error, "refused a connection to the cluster port; if it came from a node, check that node's certificate");
+                            log_failed_handshake(address, &error);
                         }
                     }));
                 }
@@ -52,6 +53,21 @@ pub(super) async fn accept(
     }
 }
 
+fn log_failed_handshake(address: SocketAddr, error: &io::Error) {
+    let tls_error = error.get_ref().and_then(|inner| inner.downcast_ref::<tokio_rustls::rustls::Error>());
+    match error.kind() {
+        _ if matches!(tls_error, Some(tokio_rustls::rustls::Error::InvalidMessage(_))) => {
+            tracing::warn!(%address, %error, "refused a connection to the cluster port that does not use TLS");
+        }
+        io::ErrorKind::InvalidData | io::ErrorKind::Other => {
+            tracing::warn!(%address, %error, "refused a connection to the cluster port; if it came from a node, check that node's certificate");
+        }
+        io::ErrorKind::TimedOut => tracing::warn!(%address, "a TLS handshake on the cluster port timed out"),
+        // Port checks and stopping nodes cause this.
+        _ => tracing::debug!(%address, %error, "a connection to the cluster port ended during its handshake"),
+    }
+}
+
 /// Identifies the peer and sends the connection to `accepted`.
 async fn authenticate(
     stream: TcpStream,
@@ -65,14 +81,17 @@ async fn authenticate(
         Security::MutualTls(tls) => {
             let stream = BufReader::with_capacity(READ_BUFFER_BYTES, stream);
             let handshake = TlsAcceptor::from(tls.keys().server.clone()).accept(stream);
-            let stream = tokio::time::timeout(CONNECT_TIMEOUT, handshake).await.map_err(io::Error::other)??;
+            let stream = tokio::time::timeout(CONNECT_TIMEOUT, handshake).await??;
             let certificate = stream.get_ref().1.peer_certificates().and_then(<[_]>::first);
             let certificate = certificate.ok_or_else(|| io::Error::other("no certificate was presented"))?;
             let node = NodeIdentity::from_certificate(certificate).map_err(io::Error::other)?;
             Connection::new(stream, Peer::Node(node), permit)
         }
     };
-    accepted.send(connection).await.map_err(|_| io::Error::other("the node is stopping"))
+    accepted
+        .send(connection)
+        .await
+        .map_err(|_| io::Error::new(io::ErrorKind::ConnectionAborted, "the node is stopping"))
 }
 
 /// A bidirectional byte stream.
