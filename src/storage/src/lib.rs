@@ -28,6 +28,7 @@
 //! | `checkpoint` | background checkpoints of SQLite's write-ahead log |
 //! | `replicas` | optional read replicas |
 //! | `retry` | the timeout for database outages |
+//! | `write_failures` | notices a database that answers but cannot write |
 //! | `database` | a common interface to SQLite and PostgreSQL |
 //! | `connector` | PostgreSQL's URLs and TLS |
 //! | `fault` | errors, classified by how to handle them |
@@ -87,6 +88,7 @@ mod store;
 pub mod tokens;
 pub mod traces;
 mod verifiers;
+mod write_failures;
 mod writer;
 
 use std::path::Path;

@@ -93,7 +93,11 @@ pub fn register(registry: &mut Registry) {
     let metrics = &*METRICS;
     let registry = registry.sub_registry_with_prefix("vesta_database");
     crate::partitions::register_metrics(registry);
-    registry.register("up", "1 if the database answered the last health check, 0 if not", metrics.database_up.clone());
+    registry.register(
+        "up",
+        "1 if the database answered the last health check and accepts writes, 0 if not",
+        metrics.database_up.clone(),
+    );
     let help = "Duration of a read statement, including the wait for a connection, or of a write transaction";
     registry.register("operation_duration_seconds", help, metrics.operation_durations.clone());
     registry.register("errors", "Failed attempts at a read statement or a write transaction", metrics.errors.clone());

@@ -19,7 +19,7 @@ use crate::retry::RetryPolicy;
 #[derive(Clone)]
 pub(crate) struct Reader {
     database: Arc<Database>,
-    retry_policy: RetryPolicy,
+    pub(crate) retry_policy: RetryPolicy,
     readiness: watch::Receiver<Readiness>,
     pub(crate) replicas: Arc<Replicas>,
     /// The replica that reads try first.
@@ -127,14 +127,16 @@ impl Reader {
         Ok(self.fetch_rows(sql, values).await?.into_iter().next())
     }
 
-    /// Checks the database once, without retries, so that a health check does not wait out an outage.
+    /// Checks the database once, without retries, so that a health check does not wait out an outage. Also fails while writes keep failing.
     pub(crate) async fn ping(&self) -> Result<(), StoreError> {
         let retry_state = self.retry_policy.begin_operation();
         let answer = self.ready_database()?.fetch_optional_row("SELECT 1 AS one", &[]).await;
-        METRICS.database_up.set(answer.is_ok().into());
         retry_state.record_attempt(answer.as_ref().err());
-        answer?;
-        Ok(())
+        let write_failures = &self.retry_policy.write_failures;
+        // An outage explains the failed writes, so the check passes as soon as the outage ends.
+        let outcome = answer.inspect_err(|_| write_failures.clear()).and_then(|_| write_failures.check());
+        METRICS.database_up.set(outcome.is_ok().into());
+        Ok(outcome?)
     }
 
     /// Whether the database is considered unavailable: an attempt could not reach it, and none has succeeded since.

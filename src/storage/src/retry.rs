@@ -11,6 +11,7 @@ use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
 use crate::fault::DatabaseFault;
+use crate::write_failures::WriteFailures;
 
 /// The backoff after the first attempt. It doubles each time, up to [`MAX_BACKOFF`].
 const INITIAL_BACKOFF: Duration = Duration::from_millis(50);
@@ -22,6 +23,7 @@ const MAX_BACKOFF: Duration = Duration::from_secs(1);
 pub(crate) struct RetryPolicy {
     timeout: Duration,
     availability: Arc<Mutex<Availability>>,
+    pub(crate) write_failures: Arc<WriteFailures>,
     /// Cancelled when the store closes, which ends all retries.
     stop: CancellationToken,
 }
@@ -37,7 +39,7 @@ struct Availability {
 
 impl RetryPolicy {
     pub(crate) fn new(timeout: Duration, stop: CancellationToken) -> Self {
-        Self { timeout, availability: Arc::default(), stop }
+        Self { timeout, availability: Arc::default(), write_failures: Arc::default(), stop }
     }
 
     /// A policy with the same timeout that tracks its own outages.

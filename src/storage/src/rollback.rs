@@ -77,7 +77,11 @@ impl SqlStore {
     /// Sets a progress row to `to` if it still holds `from`, and returns whether it did.
     pub async fn advance_progress(&self, key: &str, from: u64, to: u64) -> Result<bool, StoreError> {
         let expected = from.to_be_bytes();
-        self.replace_deployment_secret(key, (from > 0).then_some(&expected[..]), &to.to_be_bytes()).await
+        let outcome = self.replace_deployment_secret(key, (from > 0).then_some(&expected[..]), &to.to_be_bytes()).await;
+        if let Err(StoreError::Unavailable(cause) | StoreError::Broken(cause)) = &outcome {
+            self.reader.retry_policy.write_failures.record(cause);
+        }
+        outcome
     }
 
     /// The last recorded rollback.

@@ -143,6 +143,7 @@ impl Writer {
             let started = Instant::now();
             let outcome = self.try_write_batch(sub_batch).await;
             METRICS.record_operation("write", started.elapsed(), outcome.is_ok());
+            retry.write_failures.record_attempt(outcome.as_ref().err().map(|failure| &failure.fault));
             retry_state.record_attempt(outcome.as_ref().err().map(|failure| &failure.fault));
             match outcome {
                 Err(failure) if failure.is_retryable(sub_batch) && retry_state.wait_before_retry().await => {}

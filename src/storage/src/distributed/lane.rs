@@ -100,6 +100,7 @@ impl Lane {
             let coordinator_attempt = coordinator_policy.begin_operation();
             let outcome = self.attempt(writes).await;
             METRICS.record_operation("write", started.elapsed(), outcome.is_ok());
+            coordinator_policy.write_failures.record_attempt(outcome.as_ref().err().map(|failure| &failure.fault));
             coordinator_attempt.record_attempt(outcome.as_ref().err().map(|failure| &failure.fault));
             let outcome = outcome.map_err(contention_as_outage);
             retry_state.record_attempt(outcome.as_ref().err().map(|failure| &failure.fault));
