@@ -33,6 +33,11 @@ impl Health {
         self.insert(NamedCheck { name, check: Arc::new(check), is_optional: true });
     }
 
+    /// From now on, a failure of this check leaves the node ready.
+    pub fn make_optional(&self, name: &str) {
+        self.checks.write().iter_mut().filter(|check| check.name == name).for_each(|check| check.is_optional = true);
+    }
+
     fn insert(&self, check: NamedCheck) {
         let mut checks = self.checks.write();
         checks.retain(|other| other.name != check.name);
@@ -83,6 +88,8 @@ mod tests {
         health.set("database", || Some("timed out".into()));
         assert_eq!(health.report(&[]), (false, "[ok] listeners\n[not yet] database: timed out\nnot ready\n".into()));
         assert_eq!(health.report(&["database"]), (true, "[ok] listeners\n[excluded] database\nready\n".into()));
+        health.make_optional("database");
+        assert_eq!(health.report(&[]), (true, "[ok] listeners\n[failing] database: timed out\nready\n".into()));
         health.set("database", || None);
         assert!(health.report(&[]).0);
     }

@@ -209,7 +209,7 @@ impl Handle {
     }
 
     /// Returns the readiness check. The manager is ready if it is not draining and has links to the shards' leaders. At start-up it must
-    /// reach the leaders of all shards. Afterwards a majority is enough, because a leaderless shard is equally unavailable from every other
+    /// reach the leaders of all shards. Afterwards one is enough, because a leaderless shard is equally unavailable from every other
     /// manager.
     pub fn readiness_check(&self) -> impl Fn() -> bool + Send + Sync + 'static {
         let (shared, draining, acme) = (self.shared.clone(), self.drain_started.clone(), self.acme.clone());
@@ -218,7 +218,7 @@ impl Handle {
             if shared.uplink.reaches_all_leaders() {
                 has_reached_all_leaders.store(true, Ordering::Relaxed);
             }
-            let is_linked = has_reached_all_leaders.load(Ordering::Relaxed) && shared.uplink.reaches_most_leaders();
+            let is_linked = has_reached_all_leaders.load(Ordering::Relaxed) && shared.uplink.reaches_any_leader();
             !draining.is_cancelled() && is_linked && acme.as_ref().is_none_or(|acme| acme.has_loaded_certificates())
         }
     }

@@ -242,7 +242,9 @@ fn f11_requests_wait_out_a_short_database_outage() {
             romeo.send_iq("type='set'", "<query xmlns='jabber:iq:private'><a xmlns='urn:vesta:a'>b</a></query>");
         let outage = async {
             poll_until("a router to notice the database outage", async || {
-                http::get(cluster.routers[0].http_address, "/readyz").await.filter(|(status, _)| *status != 200)
+                http::get(cluster.routers[0].http_address, "/readyz?require=database")
+                    .await
+                    .filter(|(status, _)| *status != 200)
             })
             .await;
             database.restart().await;

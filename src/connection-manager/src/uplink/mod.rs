@@ -137,9 +137,9 @@ impl Uplink {
         self.routes.read().reaches_all_leaders()
     }
 
-    /// Whether most shards have a known and linked leader.
-    pub(crate) fn reaches_most_leaders(&self) -> bool {
-        self.routes.read().reaches_most_leaders()
+    /// Whether any shard has a known and linked leader.
+    pub(crate) fn reaches_any_leader(&self) -> bool {
+        self.routes.read().reaches_any_leader()
     }
 
     /// The shards whose leader is unknown or not linked. Empty until a router has reported the number of shards.

@@ -84,9 +84,9 @@ impl Routes {
         self.shard_count.is_some_and(|shards| (0..shards).all(|shard| self.leader_link(ShardId(shard)).is_some()))
     }
 
-    /// Whether most shards have a known and linked leader.
-    pub(super) fn reaches_most_leaders(&self) -> bool {
-        2 * self.leaderless_shards().len() < self.shard_count.unwrap_or(0) as usize
+    /// Whether any shard has a known and linked leader.
+    pub(super) fn reaches_any_leader(&self) -> bool {
+        self.leaderless_shards().len() < self.shard_count.unwrap_or(0) as usize
     }
 
     /// The shards whose leader is not known or not linked.

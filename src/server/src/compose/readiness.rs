@@ -21,7 +21,7 @@ pub fn add_router_checks(health: &Health, running_router: &RunningRouter) {
     let router = running_router.router.clone();
     health.set("replicas", move || router.not_ready_reason());
 
-    // At start-up every shard needs a known leader. Later a majority suffices: no other router can serve a shard without quorum either.
+    // At start-up every shard needs a known leader. Later one suffices: no other router can serve a shard without quorum either.
     let (router, all_leaders_seen) = (running_router.router.clone(), AtomicBool::new(false));
     health.set("leaders", move || {
         let leaders = router.leaders();
@@ -29,21 +29,26 @@ pub fn add_router_checks(health: &Health, running_router: &RunningRouter) {
         if !leaders.is_empty() && known == leaders.len() {
             all_leaders_seen.store(true, Ordering::Relaxed);
         }
-        let passes = all_leaders_seen.load(Ordering::Relaxed) && 2 * known > leaders.len();
+        let passes = all_leaders_seen.load(Ordering::Relaxed) && known > 0;
         (!passes).then(|| format!("{known} of {} shards have a known leader", leaders.len()))
     });
 
     let problem = Arc::new(Mutex::new(Some("not checked yet".to_owned())));
     let (store, latest) = (running_router.store.clone(), problem.clone());
+    health.set("database", move || problem.lock().clone());
+    let health = health.clone();
     running_router.router.spawn(async move {
         loop {
             store.report_load();
             let outcome = store.ping().await;
+            // Only the start needs the database. Later a router without it still serves sessions, presence and the console.
+            if outcome.is_ok() {
+                health.make_optional("database");
+            }
             *latest.lock() = outcome.err().map(|error| error.to_string());
             tokio::time::sleep(DATABASE_CHECK_INTERVAL).await;
         }
     });
-    health.set("database", move || problem.lock().clone());
 }
 
 /// Adds the connection manager's readiness check, `clients`.
