@@ -1,4 +1,4 @@
-//! One attempt: two sessions of one account log in, and one sends a message to the other.
+//! One attempt: two sessions of one account log in, one sends a message to the other, and then writes to the database.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -56,7 +56,10 @@ impl Probe {
         let config = timer.run(Step::Credentials, self.client_config()).await?;
         let mut sender = self.open_session(config.clone(), timer).await?;
         let mut recipient = self.open_session(config, timer).await?;
-        let outcome = timer.run(Step::Message, sender.deliver_to(&mut recipient, &HINTS)).await;
+        let mut outcome = timer.run(Step::Message, sender.deliver_to(&mut recipient, &HINTS)).await;
+        if outcome.is_ok() {
+            outcome = timer.run(Step::Storage, sender.write_to_storage()).await;
+        }
         tokio::join!(sender.client.close(), recipient.client.close());
         outcome
     }

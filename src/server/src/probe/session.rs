@@ -1,8 +1,12 @@
-//! A logged-in client that tests the delivery of messages.
+//! A logged-in client that tests the delivery of messages, and storage.
 
 use vesta_client::{Client, Config, Error, Event, Events, Stream, stanza};
 use vesta_xmpp::payload::hint::Hint;
-use vesta_xmpp::{FullJid, MessageType, StanzaType};
+use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::{Element, FullJid, MessageType, StanzaType, ns};
+
+/// Gives 8 KiB of text. A value that fits into its old database page could be written even on a full volume.
+const STORED_RANDOM_NUMBERS: usize = 256;
 
 /// 128 random bits.
 pub(crate) fn random_hex() -> Result<String, String> {
@@ -48,6 +52,22 @@ impl Session {
         tokio::select! {
             arrived = arrival => arrived.map(drop),
             error = bounce => Err(format!("the server refused the message: {}", error?)),
+        }
+    }
+
+    /// Overwrites one element of the account's private XML storage. Unlike archived messages, these writes do not accumulate.
+    pub(crate) async fn write_to_storage(&mut self) -> Result<(), String> {
+        let text = (0..STORED_RANDOM_NUMBERS).map(|_| random_hex()).collect::<Result<String, String>>()?;
+        let query =
+            Element::new(ns::PRIVATE, "query").with_child(Element::new("urn:vesta:probe:0", "probe").with_text(text));
+        match self.client.set(None, &query).await {
+            Err(Error::Refused(error))
+                if matches!(error.condition, Condition::ServiceUnavailable | Condition::PolicyViolation) =>
+            {
+                tracing::warn!(%error, "the probe cannot check storage; enable modules.private with a quota above 8 KiB");
+                Ok(())
+            }
+            outcome => outcome.map(drop).map_err(|error| error.to_string()),
         }
     }
 

@@ -16,10 +16,13 @@ pub(super) enum Step {
     /// Authenticates and binds a resource.
     Login,
     Message,
+    /// Writes to the database.
+    Storage,
 }
 
 impl Step {
-    pub(super) const ALL: [Step; 5] = [Step::Credentials, Step::Connect, Step::Tls, Step::Login, Step::Message];
+    pub(super) const ALL: [Step; 6] =
+        [Step::Credentials, Step::Connect, Step::Tls, Step::Login, Step::Message, Step::Storage];
 
     /// The value of the label `step`.
     pub(super) fn name(self) -> &'static str {
@@ -29,6 +32,7 @@ impl Step {
             Step::Tls => "tls",
             Step::Login => "login",
             Step::Message => "message",
+            Step::Storage => "storage",
         }
     }
 }
