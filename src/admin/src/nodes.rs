@@ -1,6 +1,7 @@
 //! Stores the status reports that each connection manager sends to every router, and defines the routers' responses.
 
 mod history;
+pub mod outcomes;
 pub mod process;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -12,6 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use self::history::LoadHistory;
 pub(crate) use self::history::TimeRange;
+use self::outcomes::Outcomes;
 use self::process::Process;
 use crate::settings::Entry;
 use crate::types::{Time, now};
@@ -78,6 +80,10 @@ pub struct Report {
     pub settings_hash: String,
     /// The connection manager's load.
     pub load: Load,
+    /// The outcomes of messages in the last [`outcomes::WINDOW`]. Zero from an earlier release.
+    pub messages: Outcomes,
+    /// The outcomes of logins in the same period.
+    pub logins: Outcomes,
     /// Each certificate's name and expiry, in seconds since 1970.
     pub certificates: Vec<(String, i64)>,
     /// Each certificate's contents and source. A manager of an earlier release omits them.
@@ -222,6 +228,15 @@ impl Nodes {
         let mut state = self.0.lock();
         state.remove_expired();
         state.total_load()
+    }
+
+    /// The recent outcomes of all connection managers' messages and logins.
+    pub(crate) fn total_outcomes(&self) -> (Outcomes, Outcomes) {
+        let mut state = self.0.lock();
+        state.remove_expired();
+        state.reports.values().fold((Outcomes::default(), Outcomes::default()), |(messages, logins), (_, report, _)| {
+            (messages.plus(report.messages), logins.plus(report.logins))
+        })
     }
 
     pub(crate) fn lost_managers(&self) -> Vec<String> {

@@ -133,6 +133,7 @@ pub struct Metrics {
     logins: Family<LoginLabels, Counter>,
     login_duration: Family<SessionStartLabel, Histogram>,
     clock_skew_events: Counter,
+    failed_messages: Counter,
 }
 
 impl Metrics {
@@ -176,6 +177,11 @@ impl Metrics {
     fn record_stanza_error(&self, stanza: &Envelope, recipients: u64) {
         let condition = stanza.error_condition().unwrap_or(Condition::UndefinedCondition);
         self.stanza_errors.get_or_create(&StanzaErrorLabel { condition: condition.name() }).inc_by(recipients);
+        if matches!(stanza.kind, StanzaType::Message(_))
+            && matches!(condition, Condition::ResourceConstraint | Condition::InternalServerError)
+        {
+            self.failed_messages.inc_by(recipients);
+        }
     }
 
     /// Counts the end of a bound stream: `closed`, `lost`, or the condition of the stream error.
@@ -248,6 +254,11 @@ pub fn register(metrics: &Metrics, registry: &mut Registry) {
     let counters = [
         ("xmpp_server_stanzas_in", "Stanzas read from clients", m.stanzas_in),
         ("xmpp_server_stanzas_out", "Stanzas queued for clients", m.stanzas_out),
+        (
+            "xmpp_server_failed_messages",
+            "Messages returned to clients with resource-constraint or internal-server-error",
+            m.failed_messages,
+        ),
         ("xmpp_server_io_in_bytes", "Bytes read from clients, after decryption", m.bytes_in),
         ("xmpp_server_io_out_bytes", "Bytes written to clients, before encryption", m.bytes_out),
         (

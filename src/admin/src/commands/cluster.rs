@@ -152,6 +152,18 @@ struct Health {
     /// Whether one process is the whole server.
     #[schemars(extend("x-column" = false))]
     single: bool,
+    /// The share of failed messages in the last two minutes.
+    #[schemars(extend("x-column" = false))]
+    failed_messages_percent: f64,
+    /// The share of slow messages in the last two minutes.
+    #[schemars(extend("x-column" = false))]
+    slow_messages_percent: f64,
+    /// The share of failed logins in the last two minutes.
+    #[schemars(extend("x-column" = false))]
+    failed_logins_percent: f64,
+    /// The share of slow logins in the last two minutes.
+    #[schemars(extend("x-column" = false))]
+    slow_logins_percent: f64,
 }
 
 async fn show_health(call: Call, _: Nothing) -> Result<Health> {
@@ -159,6 +171,7 @@ async fn show_health(call: Call, _: Nothing) -> Result<Health> {
     let leaderless = status.groups.iter().filter(|group| working_leader(&status, group).is_none()).count();
     let is_degraded =
         leaderless > 0 || !status.database.reachable || status.routers.iter().any(|it| it.problem.is_some());
+    let (messages, logins) = call.nodes.total_outcomes();
     Ok(Health {
         status: match (is_degraded, status.is_stable()) {
             (true, _) => "degraded",
@@ -174,6 +187,10 @@ async fn show_health(call: Call, _: Nothing) -> Result<Health> {
         size: status.max_routers,
         shards_moving: status.rebalancing_shards,
         shards_without_leader: leaderless,
+        failed_messages_percent: messages.percent(messages.failed),
+        slow_messages_percent: messages.percent(messages.slow),
+        failed_logins_percent: logins.percent(logins.failed),
+        slow_logins_percent: logins.percent(logins.slow),
     })
 }
 

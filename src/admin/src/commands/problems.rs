@@ -37,11 +37,13 @@ enum Kind {
     Database,
     ShardWithoutLeader,
     NoManager,
-    RouterUnreachable,
+    Messages,
+    Logins,
     CertificateExpired,
     CertificateInvalid,
     FileStore,
     Plugin,
+    RouterUnreachable,
     DatabaseRolledBack,
     RouterNotReady,
     ManagerLost,
@@ -80,6 +82,7 @@ async fn list_problems(call: Call, _: Nothing) -> Result<Page<Problem>> {
     let list = |name: &'static str, check: RowCheck| (name, check_rows(&call, name, check).boxed());
     let checks = [
         ("cluster.health", check_cluster(&call).boxed()),
+        ("cluster.health", check_outcomes(&call).boxed()),
         ("cluster.health", check_rollback(&call).boxed()),
         ("cluster.health", check_backup(&call).boxed()),
         ("cluster.warnings", check_log(&call).boxed()),
@@ -133,6 +136,12 @@ async fn check_cluster(call: &Call) -> Result<Vec<Problem>> {
         problems.extend(call.nodes.lost_managers().into_iter().map(|name| Kind::ManagerLost.of(name, "")));
     }
     Ok(problems)
+}
+
+async fn check_outcomes(call: &Call) -> Result<Vec<Problem>> {
+    let (messages, logins) = call.nodes.total_outcomes();
+    let kinds = [(Kind::Messages, messages), (Kind::Logins, logins)];
+    Ok(kinds.into_iter().filter_map(|(kind, outcomes)| Some(kind.of("", outcomes.problem()?))).collect())
 }
 
 async fn check_rollback(call: &Call) -> Result<Vec<Problem>> {

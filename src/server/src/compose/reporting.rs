@@ -1,6 +1,6 @@
 //! Sends a connection manager's periodic status report to the routers, and applies the settings, bans and commands that they return.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,6 +10,7 @@ use prometheus_client::registry::Registry;
 use serde::Deserialize;
 use tokio_util::sync::CancellationToken;
 use vesta_admin::Health;
+use vesta_admin::nodes::outcomes::{Outcomes, SLOW_SECONDS, WINDOW};
 use vesta_admin::nodes::process::Process;
 use vesta_admin::nodes::{Directive, Load, Order, REPORT_INTERVAL, Report};
 use vesta_admin::settings::{BAN_KEY, Entry};
@@ -22,6 +23,9 @@ use crate::config::{LiveSettings, Settings, runtime};
 
 /// The report interval at start-up, until the run-time settings have arrived.
 const STARTUP_REPORT_INTERVAL: Duration = Duration::from_millis(100);
+
+/// The outcomes of logins that the server is to blame for, as in `deploy/monitoring/objectives.py`.
+const LOGIN_FAILURES: [&str; 3] = ["temporary-auth-failure", "resource-constraint", "internal-server-error"];
 
 pub struct Reporter {
     /// In milliseconds since 1970.
@@ -47,11 +51,18 @@ impl Reporter {
         let (mut hash, mut entries, mut effective, mut last) =
             (String::new(), None, (*self.file_settings).clone(), MetricTotals::read(&registry));
         let mut is_stopping = false;
+        let mut window = VecDeque::<MetricTotals>::new();
         loop {
             let totals = MetricTotals::read(&registry);
             let load = Load { sessions: self.metrics.sessions.get().max(0) as u64, ..totals.load_since(&last) };
-            last = totals;
-            let report = serde_json::json!(self.build_report(load, &hash)).to_string();
+            window.push_back(std::mem::replace(&mut last, totals));
+            window.retain(|it| it.read_at.abs_diff(last.read_at) <= WINDOW.as_millis() as u64);
+            let oldest = window.front().unwrap_or(&last);
+            let (messages, logins) = (
+                last.message_outcomes.since(oldest.message_outcomes),
+                last.login_outcomes.since(oldest.login_outcomes),
+            );
+            let report = serde_json::json!(self.build_report(load, messages, logins, &hash)).to_string();
             let answers = self.control.report_to_routers(report.into()).await;
             let directives: Vec<Directive> =
                 answers.iter().flatten().filter_map(|it| serde_json::from_slice(it).ok()).collect();
@@ -87,7 +98,7 @@ impl Reporter {
         tokio::join!(tokio::time::sleep(REPORT_INTERVAL), self.rebalancer.step(&answers));
     }
 
-    fn build_report(&mut self, load: Load, settings_hash: &str) -> Report {
+    fn build_report(&mut self, load: Load, messages: Outcomes, logins: Outcomes, settings_hash: &str) -> Report {
         let bans = self
             .control
             .bans()
@@ -98,6 +109,8 @@ impl Reporter {
             version: env!("CARGO_PKG_VERSION").into(),
             settings_hash: settings_hash.into(),
             load,
+            messages,
+            logins,
             certificates: (self.certificate_expiries)(),
             certificate_details: super::domains::certificate_reports(&self.control),
             file_store_problem: self.control.file_store_problem(),
@@ -154,6 +167,8 @@ struct MetricTotals {
     messages: f64,
     logins: f64,
     errors: f64,
+    message_outcomes: Outcomes,
+    login_outcomes: Outcomes,
     /// Cumulative histogram of delivery latency: the count for each bucket's upper bound in microseconds.
     delivery_buckets: BTreeMap<u64, u64>,
 }
@@ -165,9 +180,17 @@ impl MetricTotals {
             for metric in &family.metric {
                 let has = |value: &str| metric.label.iter().any(|label| label.value == value);
                 let count = metric.counter.as_ref().map_or(0.0, |counter| counter.value);
+                let slow_count = metric.histogram.as_ref().map_or(0, |histogram| {
+                    let fast = histogram.bucket.iter().rfind(|bucket| bucket.upper_bound <= SLOW_SECONDS);
+                    histogram.sample_count.saturating_sub(fast.map_or(0, |bucket| bucket.cumulative_count))
+                });
                 match family.name.trim_start_matches("xmpp_server_").trim_end_matches("_total") {
                     "stanzas" if has("in") && has("message") => totals.messages += count,
                     "logins" if has("bound") || has("resumed") => totals.logins += count,
+                    "logins" if LOGIN_FAILURES.into_iter().any(has) => totals.login_outcomes.failed += count as u64,
+                    "login_duration_seconds" => totals.login_outcomes.slow += slow_count,
+                    "failed_messages" => totals.message_outcomes.failed += count as u64,
+                    "ack_duration_seconds" => totals.message_outcomes.slow += slow_count,
                     "stanza_errors" => totals.errors += count,
                     "delivery_duration_seconds" => {
                         for bucket in metric.histogram.iter().flat_map(|histogram| &histogram.bucket) {
@@ -179,6 +202,8 @@ impl MetricTotals {
                 }
             }
         }
+        totals.message_outcomes.total = totals.messages as u64;
+        totals.login_outcomes.total = totals.logins as u64 + totals.login_outcomes.failed;
         totals
     }
 
