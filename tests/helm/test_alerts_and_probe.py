@@ -95,3 +95,8 @@ def test_domain_without_stored_passwords_needs_an_existing_account():
 def test_probe_reaches_a_collector_that_is_set_in_config():
     objects = render(with_rules() | {"config": {"telemetry": {"otlp": "http://collector:4317"}}})
     assert {"port": 4317} in objects["NetworkPolicy/vesta-probe"]["spec"]["egress"][0]["ports"]
+
+
+def test_managers_know_the_target_of_their_autoscaler(defaults):
+    container = defaults["Deployment/vesta-manager"]["spec"]["template"]["spec"]["containers"][0]
+    assert {"name": "AUTOSCALER_TARGET_CPU", "value": "70"} in container["env"]

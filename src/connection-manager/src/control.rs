@@ -30,6 +30,11 @@ impl ManagerControl {
         self.shared.uplink.report_to_routers(report).await
     }
 
+    /// The number of open connections, and its limit.
+    pub fn connections_and_limit(&self) -> (usize, usize) {
+        self.shared.admission.connections_and_limit()
+    }
+
     /// Starts to record login attempts, and sends them to the routers for the login history. It never returns.
     pub async fn forward_logins(self) {
         let buffer = self.shared.login_buffer.get_or_init(Default::default);

@@ -78,8 +78,10 @@ impl Metrics {
 
     pub(crate) fn record_pool<D: sqlx::Database>(&self, pool: &sqlx::Pool<D>) {
         let idle = pool.num_idle() as i64;
-        self.record_connections(i64::from(pool.size()).saturating_sub(idle).max(0), idle);
-        self.connections_limit.set(pool.options().get_max_connections().into());
+        let (used, limit) = (i64::from(pool.size()).saturating_sub(idle).max(0), pool.options().get_max_connections());
+        self.record_connections(used, idle);
+        self.connections_limit.set(limit.into());
+        vesta_telemetry::capacity::record("database_reads", used as f64, limit.into());
     }
 
     fn record_connections(&self, used: i64, idle: i64) {

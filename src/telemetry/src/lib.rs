@@ -6,6 +6,7 @@
 //! | `baseline` | the 0 that precedes events before the first scrape or export |
 //! | `histogram` | histograms whose exemplars link to traces |
 //! | `queue` | the depth, utilization and drops of a bounded queue |
+//! | [`capacity`] | the use of each limited resource |
 //! | `trace` | the trace context that travels with a message or a login |
 //! | `span` | one step of a trace |
 //! | `tracer` | sampling, rate limits, and the exporter of finished spans |
@@ -14,6 +15,7 @@
 //! becomes an OpenTelemetry span only if it is exported.
 
 mod baseline;
+pub mod capacity;
 mod family;
 mod histogram;
 mod queue;

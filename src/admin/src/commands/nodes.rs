@@ -42,11 +42,14 @@ struct Node {
     problem: Option<String>,
     #[schemars(extend("x-column" = false))]
     listeners: Vec<Listener>,
+    /// The use of each resource, in percent of its limit.
+    #[schemars(extend("x-column" = false))]
+    utilization: BTreeMap<String, u32>,
 }
 
 impl Node {
-    fn of(Process { version, started, listeners, .. }: Process) -> Self {
-        Self { version, started, listeners, ..Self::default() }
+    fn of(Process { version, started, listeners, utilization, .. }: Process) -> Self {
+        Self { version, started, listeners, utilization, ..Self::default() }
     }
 }
 

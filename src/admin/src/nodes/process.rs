@@ -1,6 +1,6 @@
 //! Records this process's listeners and its last informational log lines, for the console.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::SocketAddr;
 
 use parking_lot::Mutex;
@@ -32,6 +32,7 @@ pub struct Process {
     pub(crate) started: Option<Time>,
     pub(crate) listeners: Vec<Listener>,
     pub(crate) info_lines: Vec<LogLine>,
+    pub(crate) utilization: BTreeMap<String, u32>,
 }
 
 impl Process {
@@ -39,7 +40,13 @@ impl Process {
     pub fn current(started: Time) -> Self {
         let listeners = LISTENERS.lock().iter().cloned().collect();
         let info_lines = INFO_LINES.lock().iter().cloned().collect();
-        Self { version: env!("CARGO_PKG_VERSION").into(), started: Some(started), listeners, info_lines }
+        Self {
+            version: env!("CARGO_PKG_VERSION").into(),
+            started: Some(started),
+            listeners,
+            info_lines,
+            utilization: vesta_telemetry::capacity::percentages(),
+        }
     }
 }
 

@@ -54,6 +54,10 @@ impl AdmissionControl {
         (!is_in_ranges(&self.limits.exempt_networks, ip)).then(|| network_of(ip))
     }
 
+    pub(crate) fn connections_and_limit(&self) -> (usize, usize) {
+        (self.table.lock().connection_count, self.limits.connections_max)
+    }
+
     /// Whether at most a tenth of the process's connection limit is free.
     pub(crate) fn is_nearly_full(&self) -> bool {
         self.table.lock().connection_count >= self.limits.connections_max - self.limits.connections_max / 10

@@ -41,11 +41,14 @@ pub fn add_router_checks(health: &Health, running_router: &RunningRouter) {
         loop {
             store.report_load();
             let outcome = store.ping().await;
+            *latest.lock() = outcome.as_ref().err().map(|error| error.to_string());
             // Only the start needs the database. Later a router without it still serves sessions, presence and the console.
             if outcome.is_ok() {
                 health.make_optional("database");
+                if let Err(error) = store.report_server_load().await {
+                    tracing::warn!(%error, "cannot count the database's connections");
+                }
             }
-            *latest.lock() = outcome.err().map(|error| error.to_string());
             tokio::time::sleep(DATABASE_CHECK_INTERVAL).await;
         }
     });

@@ -16,6 +16,7 @@ use vesta_admin::nodes::{Directive, Load, Order, REPORT_INTERVAL, Report};
 use vesta_admin::settings::{BAN_KEY, Entry};
 use vesta_admin::types::now;
 use vesta_connection_manager::{LoadReport, ManagerControl, Metrics, Rebalancer, RouterAnswer};
+use vesta_telemetry::capacity;
 
 use super::engine::EngineBuilder;
 use super::{Roles, manager};
@@ -52,7 +53,11 @@ impl Reporter {
             (String::new(), None, (*self.file_settings).clone(), MetricTotals::read(&registry));
         let mut is_stopping = false;
         let mut window = VecDeque::<MetricTotals>::new();
+        let target_connections = crate::telemetry::autoscaler_setting("AUTOSCALER_TARGET_CONNECTIONS");
         loop {
+            let (connections, limit) = self.control.connections_and_limit();
+            capacity::record("connections", connections as f64, limit as f64);
+            capacity::record("autoscaler_connections", connections as f64, target_connections);
             let totals = MetricTotals::read(&registry);
             let load = Load { sessions: self.metrics.sessions.get().max(0) as u64, ..totals.load_since(&last) };
             window.push_back(std::mem::replace(&mut last, totals));

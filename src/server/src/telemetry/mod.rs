@@ -14,9 +14,11 @@
 //! | `metrics` | the registry behind `/metrics`, as OTLP data points |
 //! | `target_labels` | the labels `namespace` and `pod` of those data points |
 //! | `process` | process and runtime metrics |
+//! | `capacity` | CPU, memory and open files against their limits |
 //!
 //! Telemetry blocks the server in only two cases: while an error-level log line is written, and for at most 6 s at exit.
 
+mod capacity;
 mod environment;
 mod logs;
 mod metrics;
@@ -47,6 +49,7 @@ use tracing_subscriber::{Layer, Registry as Spans};
 
 use crate::compose::Roles;
 use crate::config::{ConfigError, LiveSettings, Settings, secrets};
+pub(crate) use capacity::autoscaler_setting;
 #[allow(deprecated)]
 pub use environment::Export;
 pub use environment::ExportSettings;
@@ -119,6 +122,7 @@ fn install(settings: &Settings, export: &ExportSettings, roles: Roles) -> Result
     // This fails only on a second call in one process (in tests). The first subscriber then stays installed.
     drop(dispatch.try_init());
     telemetry.tasks.spawn(telemetry.repeats.clone().flush_periodically());
+    telemetry.tasks.spawn(capacity::sample_periodically());
     export.warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
     Ok(Telemetry { _stderr_guard: Some(guard), ..telemetry })
 }
@@ -152,6 +156,7 @@ pub fn register_build_info(registry: &mut Registry, role: &'static str) {
 /// Registers the metrics that every process reports, whatever its roles: memory, files, workers and telemetry export.
 pub fn register_process_metrics(registry: &mut Registry) {
     registry.register_collector(Box::new(ProcessCollector::new()));
+    vesta_telemetry::capacity::register(registry);
     signal::METRICS.register(registry);
 }
 

@@ -21,8 +21,8 @@ pub(super) struct ProcessCollector {
 
 /// The exported fields of `/proc/self/stat`, in seconds.
 #[derive(Debug, PartialEq)]
-struct ProcStat {
-    cpu_seconds: f64,
+pub(super) struct ProcStat {
+    pub(super) cpu_seconds: f64,
     /// The process's start time, relative to boot.
     start_time_seconds: f64,
 }
@@ -39,8 +39,7 @@ impl Collector for ProcessCollector {
         let encoder = &mut encoder;
         let resident = read_file("/proc/self/status").and_then(|text| resident_bytes(&text));
         encode_gauge(encoder, "process_resident_memory_bytes", "Resident memory.", resident)?;
-        let open = fs::read_dir("/proc/self/fd").ok().map(|files| files.count() as u64);
-        encode_gauge(encoder, "process_open_fds", "Open files and sockets.", open)?;
+        encode_gauge(encoder, "process_open_fds", "Open files and sockets.", open_file_count())?;
         let limit = read_file("/proc/self/limits").and_then(|text| open_files_limit(&text));
         encode_gauge(encoder, "process_max_fds", "Limit on open files and sockets.", limit)?;
         if let Some(stat) = read_file("/proc/self/stat").and_then(|text| parse_stat(&text)) {
@@ -91,25 +90,31 @@ fn encode_counter(encoder: &mut DescriptorEncoder<'_>, name: &str, help: &str, v
     counter.encode(encoder.encode_descriptor(name, help, None, counter.metric_type())?)
 }
 
+pub(super) fn open_file_count() -> Option<u64> {
+    // Since Linux 6.2 the directory's size is the count, which avoids listing every socket.
+    let size = fs::metadata("/proc/self/fd").ok()?.len();
+    if size > 0 { Some(size) } else { fs::read_dir("/proc/self/fd").ok().map(|files| files.count() as u64) }
+}
+
 /// Reads a `/proc` file. These live in kernel memory, so the read never blocks on a disk.
-fn read_file(path: &str) -> Option<String> {
+pub(super) fn read_file(path: &str) -> Option<String> {
     fs::read_to_string(path).ok()
 }
 
 /// Parses the line `VmRSS:      1234 kB` of `/proc/self/status`.
-fn resident_bytes(status: &str) -> Option<u64> {
+pub(super) fn resident_bytes(status: &str) -> Option<u64> {
     let kibibytes: u64 = rest_of_line_after(status, "VmRSS:")?.split_whitespace().next()?.parse().ok()?;
     Some(kibibytes * 1024)
 }
 
 /// The soft limit in `Max open files   20000   20000   files` of `/proc/self/limits`. None if there is no limit.
-fn open_files_limit(limits: &str) -> Option<u64> {
+pub(super) fn open_files_limit(limits: &str) -> Option<u64> {
     rest_of_line_after(limits, "Max open files")?.split_whitespace().next()?.parse().ok()
 }
 
 /// Parses fields 14 (user time), 15 (system time) and 22 (start time) of `/proc/self/stat`; see proc(5). Field 2 is the process name in
 /// parentheses, which may itself contain spaces and parentheses.
-fn parse_stat(stat: &str) -> Option<ProcStat> {
+pub(super) fn parse_stat(stat: &str) -> Option<ProcStat> {
     let (_, after_name) = stat.rsplit_once(')')?;
     let fields: Vec<&str> = after_name.split_whitespace().collect();
     let seconds = |field: usize| Some(fields.get(field - 3)?.parse::<u64>().ok()? as f64 / TICKS_PER_SECOND);
@@ -121,11 +126,11 @@ fn boot_time(stat: &str) -> Option<f64> {
     first_number(rest_of_line_after(stat, "btime ")?)
 }
 
-fn first_number(text: &str) -> Option<f64> {
+pub(super) fn first_number(text: &str) -> Option<f64> {
     text.split_whitespace().next()?.parse().ok()
 }
 
-fn rest_of_line_after<'text>(text: &'text str, key: &str) -> Option<&'text str> {
+pub(super) fn rest_of_line_after<'text>(text: &'text str, key: &str) -> Option<&'text str> {
     text.lines().find_map(|line| line.strip_prefix(key))
 }
 

@@ -1,0 +1,102 @@
+//! Samples the process's CPU, memory and open files against their limits: those of its cgroup, or else of the machine.
+
+use std::path::Path;
+use std::time::Duration;
+
+use tokio::runtime::Handle;
+use tokio::time::{Instant, sleep};
+use vesta_telemetry::capacity::record;
+
+use super::process::{
+    first_number, open_file_count, open_files_limit, parse_stat, read_file, resident_bytes, rest_of_line_after,
+};
+
+const INTERVAL: Duration = Duration::from_secs(5);
+
+/// The number in one of the variables `AUTOSCALER_*`, which the chart sets. 0 without an autoscaler.
+pub(crate) fn autoscaler_setting(name: &str) -> f64 {
+    let Ok(text) = std::env::var(name) else { return 0.0 };
+    text.parse::<f64>()
+        .inspect_err(|error| tracing::warn!(name, %error, "ignoring a variable that is not a number"))
+        .unwrap_or(0.0)
+}
+
+/// Never returns. As with the process metrics, a value is omitted if its file is missing.
+pub(super) async fn sample_periodically() {
+    let target_cores = autoscaler_setting("AUTOSCALER_REQUEST_MILLICORES") / 1000.0
+        * autoscaler_setting("AUTOSCALER_TARGET_CPU")
+        / 100.0;
+    let workers = Handle::current().metrics().num_workers();
+    let cpu_seconds = || read_file("/proc/self/stat").and_then(|text| parse_stat(&text)).map(|stat| stat.cpu_seconds);
+    loop {
+        let resident = read_file("/proc/self/status").and_then(|text| resident_bytes(&text));
+        if let Some((used, limit)) = resident.zip(memory_limit(read_file)) {
+            record("memory", used as f64, limit);
+        }
+        let (before, started) = (cpu_seconds(), Instant::now());
+        sleep(INTERVAL).await;
+        if let Some((before, after)) = before.zip(cpu_seconds()) {
+            let cores = (after - before) / started.elapsed().as_secs_f64();
+            record("cpu", cores, cpu_limit(read_file, workers));
+            record("autoscaler_cpu", cores, target_cores);
+        }
+        // Older kernels list every socket, which must not block a worker.
+        if let Err(error) = tokio::task::spawn_blocking(sample_open_files).await {
+            tracing::debug!(%error, "cannot count the open files");
+        }
+    }
+}
+
+fn sample_open_files() {
+    let limit = read_file("/proc/self/limits").and_then(|text| open_files_limit(&text));
+    if let Some((used, limit)) = open_file_count().zip(limit) {
+        record("files", used as f64, limit as f64);
+    }
+}
+
+type ReadFile = fn(&str) -> Option<String>;
+
+/// A file's contents in the process's cgroup (version 2) and in each of its ancestors.
+fn cgroup_files(read: ReadFile, name: &str) -> Vec<String> {
+    let groups = read("/proc/self/cgroup").unwrap_or_default();
+    let own = Path::new(rest_of_line_after(&groups, "0::").unwrap_or("/"));
+    own.ancestors().filter_map(|group| read(&format!("/sys/fs/cgroup{}", group.join(name).display()))).collect()
+}
+
+fn memory_limit(read: ReadFile) -> Option<f64> {
+    let machine = first_number(rest_of_line_after(&read("/proc/meminfo")?, "MemTotal:")?)? * 1024.0;
+    let limits =
+        cgroup_files(read, "memory.max").into_iter().chain(read("/sys/fs/cgroup/memory/memory.limit_in_bytes"));
+    Some(limits.filter_map(|text| first_number(&text)).fold(machine, f64::min))
+}
+
+/// The lowest of the worker threads, the online cores and the cgroups' quotas.
+fn cpu_limit(read: ReadFile, workers: usize) -> f64 {
+    let is_core = |line: &&str| line.starts_with("cpu") && !line.starts_with("cpu ");
+    let cores = read("/proc/stat").map_or(workers, |text| text.lines().filter(is_core).count());
+    let quota = |text: String| Some(first_number(&text)? / first_number(text.split_once(' ')?.1)?);
+    cgroup_files(read, "cpu.max").into_iter().filter_map(quota).fold(workers.min(cores) as f64, f64::min)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn read(path: &str) -> Option<String> {
+        let text = match path {
+            "/proc/self/cgroup" => "0::/pod/vesta\n",
+            "/proc/meminfo" => "MemTotal:  8000 kB\n",
+            "/sys/fs/cgroup/pod/vesta/memory.max" => "max\n",
+            "/sys/fs/cgroup/pod/memory.max" => "4096\n",
+            "/sys/fs/cgroup/pod/vesta/cpu.max" => "150000 100000\n",
+            "/sys/fs/cgroup/pod/cpu.max" => "max 100000\n",
+            _ => return None,
+        };
+        Some(text.to_owned())
+    }
+
+    #[test]
+    fn lowest_limit_applies() {
+        assert_eq!((memory_limit(read), cpu_limit(read, 4), cpu_limit(read, 1)), (Some(4096.0), 1.5, 1.0));
+    }
+}
