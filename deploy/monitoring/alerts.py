@@ -6,6 +6,8 @@ from promql import quantile, rate, scoped
 
 # The labels that tell one Vesta cluster from another.
 CLUSTER = "namespace, job"
+UTILIZATION = "vesta_capacity_utilization_ratio"
+UTILIZATION_MAX = 0.8
 EXPIRY = "vesta_certificate_expiry_timestamp_seconds"
 # Certificates whose renewal is not due yet. Short-lived ones always expire within days.
 FRESH_FROM_ACME = (
@@ -38,7 +40,9 @@ ALERTS = [
     Alert(
         "VestaShardWithoutLeader",
         "critical",
-        f"max by ({CLUSTER}) (vesta_cluster_leaderless_shards)",
+        # An isolated router knows no leader while the others serve every shard.
+        f"max by ({CLUSTER}) (vesta_cluster_leaderless_shards unless vesta_ready == 0)"
+        f" or max by ({CLUSTER}) (vesta_cluster_leaderless_shards)",
         "> 0",
         "30s",
         "{{ $value }} shards have no leader.",
@@ -47,7 +51,7 @@ ALERTS = [
         "VestaShardsUnreachable",
         "critical",
         # The last values that a stopping manager has pushed stay visible for minutes.
-        "vesta_uplink_unreachable_shards unless xmpp_server_draining > 0",
+        "vesta_uplink_unreachable_shards unless xmpp_server_draining > 0 unless xmpp_session_active == 0",
         "> 0",
         "1m",
         "{{ $labels.instance }} cannot reach the leaders of {{ $value }} shards.",
@@ -109,6 +113,22 @@ ALERTS = [
         "1 % of messages take more than {{ $value | humanizeDuration }}.",
     ),
     Alert(
+        "VestaStanzasLost",
+        "warning",
+        f"sum by ({CLUSTER}) (increase(vesta_router_stanzas_lost_total[10m]))",
+        "> 0",
+        "0s",
+        "Routers have given up {{ $value | humanize }} deliveries.",
+    ),
+    Alert(
+        "VestaCapacityLow",
+        "warning",
+        f'avg_over_time({UTILIZATION}{{resource=~"cpu|memory|connections|database_connections|database_writes"}}[5m])',
+        f"> {UTILIZATION_MAX}",
+        "10m",
+        "{{ or $labels.pod $labels.instance }} reports {{ $labels.resource }} at {{ $value | humanizePercentage }} of the limit.",
+    ),
+    Alert(
         "VestaQueueDrops",
         "warning",
         rate('vesta_queue_dropped_total{queue!~"telemetry_.*|outbox|client_output"}', f"{CLUSTER}, queue", "5m"),
@@ -119,10 +139,11 @@ ALERTS = [
     Alert(
         "VestaDatabaseDown",
         "critical",
-        f"min by ({CLUSTER}) (vesta_database_up)",
+        # A router without shards serves no user.
+        f"min by ({CLUSTER}) (vesta_database_up unless vesta_router_led_shards == 0) or min by ({CLUSTER}) (vesta_database_up)",
         "< 1",
-        "1m",
-        "A router cannot reach the database.",
+        "45s",
+        "A router cannot reach the database, or cannot write to it.",
     ),
     Alert(
         "VestaDatabaseSlow",

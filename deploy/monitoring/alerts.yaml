@@ -1,9 +1,76 @@
 # Generated from deploy/monitoring/alerts.py. Do not edit.
 groups:
 - name: vesta
+  interval: 15s
   rules:
+  - alert: VestaMessageFailureFastBurn
+    expr: (clamp(sum by (namespace, job) (increase(xmpp_server_failed_messages_total[5m])) / clamp_min(sum by (namespace, job) (increase(xmpp_server_stanzas_total{direction="in",kind="message"}[5m])), 100), 0, 1) < clamp(sum by (namespace, job) (increase(xmpp_server_failed_messages_total[2m])) / clamp_min(sum by (namespace, job) (increase(xmpp_server_stanzas_total{direction="in",kind="message"}[2m])), 100), 0, 1) or clamp(sum by (namespace, job) (increase(xmpp_server_failed_messages_total[2m])) / clamp_min(sum by (namespace, job) (increase(xmpp_server_stanzas_total{direction="in",kind="message"}[2m])), 100), 0, 1)) > 0.05
+    for: 15s
+    labels:
+      severity: critical
+    annotations:
+      summary: At least {{ $value | humanizePercentage }} of messages fail.
+      runbook_url: docs/operators/alerts.md#vestamessagefailurefastburn
+  - alert: VestaMessageFailureSlowBurn
+    expr: (clamp(sum by (namespace, job) (increase(xmpp_server_failed_messages_total[6h])) / clamp_min(sum by (namespace, job) (increase(xmpp_server_stanzas_total{direction="in",kind="message"}[6h])), 1000), 0, 1) < clamp(sum by (namespace, job) (increase(xmpp_server_failed_messages_total[30m])) / clamp_min(sum by (namespace, job) (increase(xmpp_server_stanzas_total{direction="in",kind="message"}[30m])), 1000), 0, 1) or clamp(sum by (namespace, job) (increase(xmpp_server_failed_messages_total[30m])) / clamp_min(sum by (namespace, job) (increase(xmpp_server_stanzas_total{direction="in",kind="message"}[30m])), 1000), 0, 1)) > 0.006
+    for: 15m
+    labels:
+      severity: warning
+    annotations:
+      summary: At least {{ $value | humanizePercentage }} of messages fail.
+      runbook_url: docs/operators/alerts.md#vestamessagefailureslowburn
+  - alert: VestaMessageDelayFastBurn
+    expr: (clamp((sum by (namespace, job) (increase(xmpp_server_ack_duration_seconds_count[5m])) - sum by (namespace, job) (increase(xmpp_server_ack_duration_seconds_bucket{le=~"5|5[.]0"}[5m]))) / clamp_min(sum by (namespace, job) (increase(xmpp_server_ack_duration_seconds_count[5m])), 100), 0, 1) < clamp((sum by (namespace, job) (increase(xmpp_server_ack_duration_seconds_count[2m])) - sum by (namespace, job) (increase(xmpp_server_ack_duration_seconds_bucket{le=~"5|5[.]0"}[2m]))) / clamp_min(sum by (namespace, job) (increase(xmpp_server_ack_duration_seconds_count[2m])), 100), 0, 1) or clamp((sum by (namespace, job) (increase(xmpp_server_ack_duration_seconds_count[2m])) - sum by (namespace, job) (increase(xmpp_server_ack_duration_seconds_bucket{le=~"5|5[.]0"}[2m]))) / clamp_min(sum by (namespace, job) (increase(xmpp_server_ack_duration_seconds_count[2m])), 100), 0, 1)) > 0.1
+    for: 15s
+    labels:
+      severity: critical
+    annotations:
+      summary: At least {{ $value | humanizePercentage }} of messages take over 5 s.
+      runbook_url: docs/operators/alerts.md#vestamessagedelayfastburn
+  - alert: VestaMessageDelaySlowBurn
+    expr: (clamp((sum by (namespace, job) (increase(xmpp_server_ack_duration_seconds_count[6h])) - sum by (namespace, job) (increase(xmpp_server_ack_duration_seconds_bucket{le=~"5|5[.]0"}[6h]))) / clamp_min(sum by (namespace, job) (increase(xmpp_server_ack_duration_seconds_count[6h])), 1000), 0, 1) < clamp((sum by (namespace, job) (increase(xmpp_server_ack_duration_seconds_count[30m])) - sum by (namespace, job) (increase(xmpp_server_ack_duration_seconds_bucket{le=~"5|5[.]0"}[30m]))) / clamp_min(sum by (namespace, job) (increase(xmpp_server_ack_duration_seconds_count[30m])), 1000), 0, 1) or clamp((sum by (namespace, job) (increase(xmpp_server_ack_duration_seconds_count[30m])) - sum by (namespace, job) (increase(xmpp_server_ack_duration_seconds_bucket{le=~"5|5[.]0"}[30m]))) / clamp_min(sum by (namespace, job) (increase(xmpp_server_ack_duration_seconds_count[30m])), 1000), 0, 1)) > 0.06
+    for: 15m
+    labels:
+      severity: warning
+    annotations:
+      summary: At least {{ $value | humanizePercentage }} of messages take over 5 s.
+      runbook_url: docs/operators/alerts.md#vestamessagedelayslowburn
+  - alert: VestaLoginFailureFastBurn
+    expr: (clamp(sum by (namespace, job) (increase(xmpp_server_logins_total{outcome=~"temporary-auth-failure|resource-constraint|internal-server-error"}[5m])) / clamp_min(sum by (namespace, job) (increase(xmpp_server_logins_total{outcome=~"bound|resumed|temporary-auth-failure|resource-constraint|internal-server-error"}[5m])), 100), 0, 1) < clamp(sum by (namespace, job) (increase(xmpp_server_logins_total{outcome=~"temporary-auth-failure|resource-constraint|internal-server-error"}[2m])) / clamp_min(sum by (namespace, job) (increase(xmpp_server_logins_total{outcome=~"bound|resumed|temporary-auth-failure|resource-constraint|internal-server-error"}[2m])), 100), 0, 1) or clamp(sum by (namespace, job) (increase(xmpp_server_logins_total{outcome=~"temporary-auth-failure|resource-constraint|internal-server-error"}[2m])) / clamp_min(sum by (namespace, job) (increase(xmpp_server_logins_total{outcome=~"bound|resumed|temporary-auth-failure|resource-constraint|internal-server-error"}[2m])), 100), 0, 1))
+      > 0.05
+    for: 15s
+    labels:
+      severity: critical
+    annotations:
+      summary: At least {{ $value | humanizePercentage }} of logins fail.
+      runbook_url: docs/operators/alerts.md#vestaloginfailurefastburn
+  - alert: VestaLoginFailureSlowBurn
+    expr: (clamp(sum by (namespace, job) (increase(xmpp_server_logins_total{outcome=~"temporary-auth-failure|resource-constraint|internal-server-error"}[6h])) / clamp_min(sum by (namespace, job) (increase(xmpp_server_logins_total{outcome=~"bound|resumed|temporary-auth-failure|resource-constraint|internal-server-error"}[6h])), 1000), 0, 1) < clamp(sum by (namespace, job) (increase(xmpp_server_logins_total{outcome=~"temporary-auth-failure|resource-constraint|internal-server-error"}[30m])) / clamp_min(sum by (namespace, job) (increase(xmpp_server_logins_total{outcome=~"bound|resumed|temporary-auth-failure|resource-constraint|internal-server-error"}[30m])), 1000), 0, 1) or clamp(sum by (namespace, job) (increase(xmpp_server_logins_total{outcome=~"temporary-auth-failure|resource-constraint|internal-server-error"}[30m])) / clamp_min(sum by (namespace, job) (increase(xmpp_server_logins_total{outcome=~"bound|resumed|temporary-auth-failure|resource-constraint|internal-server-error"}[30m])), 1000),
+      0, 1)) > 0.006
+    for: 15m
+    labels:
+      severity: warning
+    annotations:
+      summary: At least {{ $value | humanizePercentage }} of logins fail.
+      runbook_url: docs/operators/alerts.md#vestaloginfailureslowburn
+  - alert: VestaLoginDelayFastBurn
+    expr: (clamp((sum by (namespace, job) (increase(xmpp_server_login_duration_seconds_count[5m])) - sum by (namespace, job) (increase(xmpp_server_login_duration_seconds_bucket{le=~"5|5[.]0"}[5m]))) / clamp_min(sum by (namespace, job) (increase(xmpp_server_login_duration_seconds_count[5m])), 100), 0, 1) < clamp((sum by (namespace, job) (increase(xmpp_server_login_duration_seconds_count[2m])) - sum by (namespace, job) (increase(xmpp_server_login_duration_seconds_bucket{le=~"5|5[.]0"}[2m]))) / clamp_min(sum by (namespace, job) (increase(xmpp_server_login_duration_seconds_count[2m])), 100), 0, 1) or clamp((sum by (namespace, job) (increase(xmpp_server_login_duration_seconds_count[2m])) - sum by (namespace, job) (increase(xmpp_server_login_duration_seconds_bucket{le=~"5|5[.]0"}[2m]))) / clamp_min(sum by (namespace, job) (increase(xmpp_server_login_duration_seconds_count[2m])), 100), 0, 1)) > 0.1
+    for: 15s
+    labels:
+      severity: critical
+    annotations:
+      summary: At least {{ $value | humanizePercentage }} of logins take over 5 s.
+      runbook_url: docs/operators/alerts.md#vestalogindelayfastburn
+  - alert: VestaLoginDelaySlowBurn
+    expr: (clamp((sum by (namespace, job) (increase(xmpp_server_login_duration_seconds_count[6h])) - sum by (namespace, job) (increase(xmpp_server_login_duration_seconds_bucket{le=~"5|5[.]0"}[6h]))) / clamp_min(sum by (namespace, job) (increase(xmpp_server_login_duration_seconds_count[6h])), 1000), 0, 1) < clamp((sum by (namespace, job) (increase(xmpp_server_login_duration_seconds_count[30m])) - sum by (namespace, job) (increase(xmpp_server_login_duration_seconds_bucket{le=~"5|5[.]0"}[30m]))) / clamp_min(sum by (namespace, job) (increase(xmpp_server_login_duration_seconds_count[30m])), 1000), 0, 1) or clamp((sum by (namespace, job) (increase(xmpp_server_login_duration_seconds_count[30m])) - sum by (namespace, job) (increase(xmpp_server_login_duration_seconds_bucket{le=~"5|5[.]0"}[30m]))) / clamp_min(sum by (namespace, job) (increase(xmpp_server_login_duration_seconds_count[30m])), 1000), 0, 1)) > 0.06
+    for: 15m
+    labels:
+      severity: warning
+    annotations:
+      summary: At least {{ $value | humanizePercentage }} of logins take over 5 s.
+      runbook_url: docs/operators/alerts.md#vestalogindelayslowburn
   - alert: VestaShardWithoutLeader
-    expr: (max by (namespace, job) (vesta_cluster_leaderless_shards)) > 0
+    expr: (max by (namespace, job) (vesta_cluster_leaderless_shards unless vesta_ready == 0) or max by (namespace, job) (vesta_cluster_leaderless_shards)) > 0
     for: 30s
     labels:
       severity: critical
@@ -11,7 +78,7 @@ groups:
       summary: '{{ $value }} shards have no leader.'
       runbook_url: docs/operators/alerts.md#vestashardwithoutleader
   - alert: VestaShardsUnreachable
-    expr: (vesta_uplink_unreachable_shards unless xmpp_server_draining > 0) > 0
+    expr: (vesta_uplink_unreachable_shards unless xmpp_server_draining > 0 unless xmpp_session_active == 0) > 0
     for: 1m
     labels:
       severity: critical
@@ -74,6 +141,22 @@ groups:
     annotations:
       summary: 1 % of messages take more than {{ $value | humanizeDuration }}.
       runbook_url: docs/operators/alerts.md#vestadeliveryslow
+  - alert: VestaStanzasLost
+    expr: (sum by (namespace, job) (increase(vesta_router_stanzas_lost_total[10m]))) > 0
+    for: 0s
+    labels:
+      severity: warning
+    annotations:
+      summary: Routers have given up {{ $value | humanize }} deliveries.
+      runbook_url: docs/operators/alerts.md#vestastanzaslost
+  - alert: VestaCapacityLow
+    expr: (avg_over_time(vesta_capacity_utilization_ratio{resource=~"cpu|memory|connections|database_connections|database_writes"}[5m])) > 0.8
+    for: 10m
+    labels:
+      severity: warning
+    annotations:
+      summary: '{{ or $labels.pod $labels.instance }} reports {{ $labels.resource }} at {{ $value | humanizePercentage }} of the limit.'
+      runbook_url: docs/operators/alerts.md#vestacapacitylow
   - alert: VestaQueueDrops
     expr: (sum by (namespace, job, queue) (rate(vesta_queue_dropped_total{queue!~"telemetry_.*|outbox|client_output"}[5m]))) > 0
     for: 5m
@@ -83,12 +166,12 @@ groups:
       summary: The {{ $labels.queue }} queue is full and refuses work.
       runbook_url: docs/operators/alerts.md#vestaqueuedrops
   - alert: VestaDatabaseDown
-    expr: (min by (namespace, job) (vesta_database_up)) < 1
-    for: 1m
+    expr: (min by (namespace, job) (vesta_database_up unless vesta_router_led_shards == 0) or min by (namespace, job) (vesta_database_up)) < 1
+    for: 45s
     labels:
       severity: critical
     annotations:
-      summary: A router cannot reach the database.
+      summary: A router cannot reach the database, or cannot write to it.
       runbook_url: docs/operators/alerts.md#vestadatabasedown
   - alert: VestaDatabaseSlow
     expr: (histogram_quantile(0.99, sum by (le, namespace, job, operation) (rate(vesta_database_operation_duration_seconds_bucket[5m])))) > 1
@@ -491,7 +574,7 @@ groups:
     labels:
       severity: critical
     annotations:
-      summary: The probe cannot log in or deliver a message.
+      summary: The probe cannot log in, deliver a message or store data.
       runbook_url: docs/operators/alerts.md#vestaprobefailing
   - alert: VestaProbeAbsent
     expr: (sum by (namespace) ((last_over_time(vesta_probe_success[65s]) unless last_over_time(vesta_probe_awaiting_access[65s]) == 1 unless last_over_time(process_uptime_seconds[1h]) == process_uptime_seconds offset 65s) >= bool 0) or 0 * group by (namespace) (max_over_time(vesta_build_info[1h]) or ALERTS{alertname="VestaProbeAbsent",namespace!=""}) or on () vector(0)) < 1

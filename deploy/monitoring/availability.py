@@ -58,7 +58,7 @@ AVAILABILITY_ALERTS = [
         f"max by ({CLUSTER}) {running(PROBE_RESULT)}",
         "< 1",
         "40s",
-        "The probe cannot log in or deliver a message.",
+        "The probe cannot log in, deliver a message or store data.",
     ),
     AbsenceAlert(
         "VestaProbeAbsent",

@@ -9,6 +9,7 @@ from availability import ABSENT_AFTER, AVAILABILITY_ALERTS, EVALUATION_INTERVAL
 from dashboards import DASHBOARDS
 from feature_alerts import FEATURE_ALERTS
 from grafana_foundation_sdk.cog.encoder import JSONEncoder
+from objectives import OBJECTIVE_ALERTS
 from panels import board
 
 MONITORING = Path(__file__).resolve().parent
@@ -17,7 +18,8 @@ CHART = ROOT / "helm/vesta/files"
 
 
 def rules(selector: str, runbooks: str) -> str:
-    group = {"name": "vesta", "rules": [alert.rule(selector, runbooks) for alert in ALERTS + FEATURE_ALERTS]}
+    alerts = OBJECTIVE_ALERTS + ALERTS + FEATURE_ALERTS
+    group = {"name": "vesta", "interval": "15s", "rules": [alert.rule(selector, runbooks) for alert in alerts]}
     availability = {
         "name": "vesta-availability",
         "interval": EVALUATION_INTERVAL,

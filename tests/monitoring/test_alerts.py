@@ -15,6 +15,11 @@ CASES = {
     "VestaRouterRemovalStuck": {'vesta_cluster_members{state="leaving"}': ("0x90", "1x90")},
     "VestaQuorumRecovered": {"vesta_router_shards_reopened_total": ("0x90", "0x30 1x60")},
     "VestaRaftApplyLag": {"vesta_raft_apply_lag_entries": ("5x90", "5000x90")},
+    "VestaStanzasLost": {"vesta_router_stanzas_lost_total": ("4x90", "0x60 4x30")},
+    "VestaCapacityLow": {
+        'vesta_capacity_utilization_ratio{resource="cpu"}': ("0.5x90", "0.9x90"),
+        'vesta_capacity_utilization_ratio{resource="autoscaler_cpu"}': "1x90",
+    },
     "VestaQueueDrops": {'vesta_queue_dropped_total{queue="forward"}': ("7x90", "0+9x90")},
     "VestaDatabaseDown": {"vesta_database_up": ("1x90", "0x90")},
     "VestaDatabaseRolledBack": {"vesta_database_rollback_timestamp_seconds": ("0x90", "0x59 3600x30")},

@@ -1,9 +1,76 @@
 # Generated from deploy/monitoring/alerts.py. Do not edit.
 groups:
 - name: vesta
+  interval: 15s
   rules:
+  - alert: VestaMessageFailureFastBurn
+    expr: (clamp(sum by (namespace, job) (increase(xmpp_server_failed_messages_total{SELECTOR}[5m])) / clamp_min(sum by (namespace, job) (increase(xmpp_server_stanzas_total{SELECTOR,direction="in",kind="message"}[5m])), 100), 0, 1) < clamp(sum by (namespace, job) (increase(xmpp_server_failed_messages_total{SELECTOR}[2m])) / clamp_min(sum by (namespace, job) (increase(xmpp_server_stanzas_total{SELECTOR,direction="in",kind="message"}[2m])), 100), 0, 1) or clamp(sum by (namespace, job) (increase(xmpp_server_failed_messages_total{SELECTOR}[2m])) / clamp_min(sum by (namespace, job) (increase(xmpp_server_stanzas_total{SELECTOR,direction="in",kind="message"}[2m])), 100), 0, 1)) > 0.05
+    for: 15s
+    labels:
+      severity: critical
+    annotations:
+      summary: At least {{ $value | humanizePercentage }} of messages fail.
+      runbook_url: RUNBOOKS#vestamessagefailurefastburn
+  - alert: VestaMessageFailureSlowBurn
+    expr: (clamp(sum by (namespace, job) (increase(xmpp_server_failed_messages_total{SELECTOR}[6h])) / clamp_min(sum by (namespace, job) (increase(xmpp_server_stanzas_total{SELECTOR,direction="in",kind="message"}[6h])), 1000), 0, 1) < clamp(sum by (namespace, job) (increase(xmpp_server_failed_messages_total{SELECTOR}[30m])) / clamp_min(sum by (namespace, job) (increase(xmpp_server_stanzas_total{SELECTOR,direction="in",kind="message"}[30m])), 1000), 0, 1) or clamp(sum by (namespace, job) (increase(xmpp_server_failed_messages_total{SELECTOR}[30m])) / clamp_min(sum by (namespace, job) (increase(xmpp_server_stanzas_total{SELECTOR,direction="in",kind="message"}[30m])), 1000), 0, 1)) > 0.006
+    for: 15m
+    labels:
+      severity: warning
+    annotations:
+      summary: At least {{ $value | humanizePercentage }} of messages fail.
+      runbook_url: RUNBOOKS#vestamessagefailureslowburn
+  - alert: VestaMessageDelayFastBurn
+    expr: (clamp((sum by (namespace, job) (increase(xmpp_server_ack_duration_seconds_count{SELECTOR}[5m])) - sum by (namespace, job) (increase(xmpp_server_ack_duration_seconds_bucket{SELECTOR,le=~"5|5[.]0"}[5m]))) / clamp_min(sum by (namespace, job) (increase(xmpp_server_ack_duration_seconds_count{SELECTOR}[5m])), 100), 0, 1) < clamp((sum by (namespace, job) (increase(xmpp_server_ack_duration_seconds_count{SELECTOR}[2m])) - sum by (namespace, job) (increase(xmpp_server_ack_duration_seconds_bucket{SELECTOR,le=~"5|5[.]0"}[2m]))) / clamp_min(sum by (namespace, job) (increase(xmpp_server_ack_duration_seconds_count{SELECTOR}[2m])), 100), 0, 1) or clamp((sum by (namespace, job) (increase(xmpp_server_ack_duration_seconds_count{SELECTOR}[2m])) - sum by (namespace, job) (increase(xmpp_server_ack_duration_seconds_bucket{SELECTOR,le=~"5|5[.]0"}[2m]))) / clamp_min(sum by (namespace, job) (increase(xmpp_server_ack_duration_seconds_count{SELECTOR}[2m])), 100), 0, 1)) > 0.1
+    for: 15s
+    labels:
+      severity: critical
+    annotations:
+      summary: At least {{ $value | humanizePercentage }} of messages take over 5 s.
+      runbook_url: RUNBOOKS#vestamessagedelayfastburn
+  - alert: VestaMessageDelaySlowBurn
+    expr: (clamp((sum by (namespace, job) (increase(xmpp_server_ack_duration_seconds_count{SELECTOR}[6h])) - sum by (namespace, job) (increase(xmpp_server_ack_duration_seconds_bucket{SELECTOR,le=~"5|5[.]0"}[6h]))) / clamp_min(sum by (namespace, job) (increase(xmpp_server_ack_duration_seconds_count{SELECTOR}[6h])), 1000), 0, 1) < clamp((sum by (namespace, job) (increase(xmpp_server_ack_duration_seconds_count{SELECTOR}[30m])) - sum by (namespace, job) (increase(xmpp_server_ack_duration_seconds_bucket{SELECTOR,le=~"5|5[.]0"}[30m]))) / clamp_min(sum by (namespace, job) (increase(xmpp_server_ack_duration_seconds_count{SELECTOR}[30m])), 1000), 0, 1) or clamp((sum by (namespace, job) (increase(xmpp_server_ack_duration_seconds_count{SELECTOR}[30m])) - sum by (namespace, job) (increase(xmpp_server_ack_duration_seconds_bucket{SELECTOR,le=~"5|5[.]0"}[30m]))) / clamp_min(sum by (namespace, job) (increase(xmpp_server_ack_duration_seconds_count{SELECTOR}[30m])), 1000), 0, 1)) > 0.06
+    for: 15m
+    labels:
+      severity: warning
+    annotations:
+      summary: At least {{ $value | humanizePercentage }} of messages take over 5 s.
+      runbook_url: RUNBOOKS#vestamessagedelayslowburn
+  - alert: VestaLoginFailureFastBurn
+    expr: (clamp(sum by (namespace, job) (increase(xmpp_server_logins_total{SELECTOR,outcome=~"temporary-auth-failure|resource-constraint|internal-server-error"}[5m])) / clamp_min(sum by (namespace, job) (increase(xmpp_server_logins_total{SELECTOR,outcome=~"bound|resumed|temporary-auth-failure|resource-constraint|internal-server-error"}[5m])), 100), 0, 1) < clamp(sum by (namespace, job) (increase(xmpp_server_logins_total{SELECTOR,outcome=~"temporary-auth-failure|resource-constraint|internal-server-error"}[2m])) / clamp_min(sum by (namespace, job) (increase(xmpp_server_logins_total{SELECTOR,outcome=~"bound|resumed|temporary-auth-failure|resource-constraint|internal-server-error"}[2m])), 100), 0, 1) or clamp(sum by (namespace, job) (increase(xmpp_server_logins_total{SELECTOR,outcome=~"temporary-auth-failure|resource-constraint|internal-server-error"}[2m])) / clamp_min(sum by (namespace, job) (increase(xmpp_server_logins_total{SELECTOR,outcome=~"bound|resumed|temporary-auth-failure|resource-constraint|internal-server-error"}[2m])),
+      100), 0, 1)) > 0.05
+    for: 15s
+    labels:
+      severity: critical
+    annotations:
+      summary: At least {{ $value | humanizePercentage }} of logins fail.
+      runbook_url: RUNBOOKS#vestaloginfailurefastburn
+  - alert: VestaLoginFailureSlowBurn
+    expr: (clamp(sum by (namespace, job) (increase(xmpp_server_logins_total{SELECTOR,outcome=~"temporary-auth-failure|resource-constraint|internal-server-error"}[6h])) / clamp_min(sum by (namespace, job) (increase(xmpp_server_logins_total{SELECTOR,outcome=~"bound|resumed|temporary-auth-failure|resource-constraint|internal-server-error"}[6h])), 1000), 0, 1) < clamp(sum by (namespace, job) (increase(xmpp_server_logins_total{SELECTOR,outcome=~"temporary-auth-failure|resource-constraint|internal-server-error"}[30m])) / clamp_min(sum by (namespace, job) (increase(xmpp_server_logins_total{SELECTOR,outcome=~"bound|resumed|temporary-auth-failure|resource-constraint|internal-server-error"}[30m])), 1000), 0, 1) or clamp(sum by (namespace, job) (increase(xmpp_server_logins_total{SELECTOR,outcome=~"temporary-auth-failure|resource-constraint|internal-server-error"}[30m])) / clamp_min(sum by (namespace, job) (increase(xmpp_server_logins_total{SELECTOR,outcome=~"bound|resumed|temporary-auth-failure|resource-constraint|internal-server-error"}[30m])),
+      1000), 0, 1)) > 0.006
+    for: 15m
+    labels:
+      severity: warning
+    annotations:
+      summary: At least {{ $value | humanizePercentage }} of logins fail.
+      runbook_url: RUNBOOKS#vestaloginfailureslowburn
+  - alert: VestaLoginDelayFastBurn
+    expr: (clamp((sum by (namespace, job) (increase(xmpp_server_login_duration_seconds_count{SELECTOR}[5m])) - sum by (namespace, job) (increase(xmpp_server_login_duration_seconds_bucket{SELECTOR,le=~"5|5[.]0"}[5m]))) / clamp_min(sum by (namespace, job) (increase(xmpp_server_login_duration_seconds_count{SELECTOR}[5m])), 100), 0, 1) < clamp((sum by (namespace, job) (increase(xmpp_server_login_duration_seconds_count{SELECTOR}[2m])) - sum by (namespace, job) (increase(xmpp_server_login_duration_seconds_bucket{SELECTOR,le=~"5|5[.]0"}[2m]))) / clamp_min(sum by (namespace, job) (increase(xmpp_server_login_duration_seconds_count{SELECTOR}[2m])), 100), 0, 1) or clamp((sum by (namespace, job) (increase(xmpp_server_login_duration_seconds_count{SELECTOR}[2m])) - sum by (namespace, job) (increase(xmpp_server_login_duration_seconds_bucket{SELECTOR,le=~"5|5[.]0"}[2m]))) / clamp_min(sum by (namespace, job) (increase(xmpp_server_login_duration_seconds_count{SELECTOR}[2m])), 100), 0, 1)) > 0.1
+    for: 15s
+    labels:
+      severity: critical
+    annotations:
+      summary: At least {{ $value | humanizePercentage }} of logins take over 5 s.
+      runbook_url: RUNBOOKS#vestalogindelayfastburn
+  - alert: VestaLoginDelaySlowBurn
+    expr: (clamp((sum by (namespace, job) (increase(xmpp_server_login_duration_seconds_count{SELECTOR}[6h])) - sum by (namespace, job) (increase(xmpp_server_login_duration_seconds_bucket{SELECTOR,le=~"5|5[.]0"}[6h]))) / clamp_min(sum by (namespace, job) (increase(xmpp_server_login_duration_seconds_count{SELECTOR}[6h])), 1000), 0, 1) < clamp((sum by (namespace, job) (increase(xmpp_server_login_duration_seconds_count{SELECTOR}[30m])) - sum by (namespace, job) (increase(xmpp_server_login_duration_seconds_bucket{SELECTOR,le=~"5|5[.]0"}[30m]))) / clamp_min(sum by (namespace, job) (increase(xmpp_server_login_duration_seconds_count{SELECTOR}[30m])), 1000), 0, 1) or clamp((sum by (namespace, job) (increase(xmpp_server_login_duration_seconds_count{SELECTOR}[30m])) - sum by (namespace, job) (increase(xmpp_server_login_duration_seconds_bucket{SELECTOR,le=~"5|5[.]0"}[30m]))) / clamp_min(sum by (namespace, job) (increase(xmpp_server_login_duration_seconds_count{SELECTOR}[30m])), 1000), 0, 1)) > 0.06
+    for: 15m
+    labels:
+      severity: warning
+    annotations:
+      summary: At least {{ $value | humanizePercentage }} of logins take over 5 s.
+      runbook_url: RUNBOOKS#vestalogindelayslowburn
   - alert: VestaShardWithoutLeader
-    expr: (max by (namespace, job) (vesta_cluster_leaderless_shards{SELECTOR})) > 0
+    expr: (max by (namespace, job) (vesta_cluster_leaderless_shards{SELECTOR} unless vesta_ready{SELECTOR} == 0) or max by (namespace, job) (vesta_cluster_leaderless_shards{SELECTOR})) > 0
     for: 30s
     labels:
       severity: critical
@@ -11,7 +78,7 @@ groups:
       summary: '{{ $value }} shards have no leader.'
       runbook_url: RUNBOOKS#vestashardwithoutleader
   - alert: VestaShardsUnreachable
-    expr: (vesta_uplink_unreachable_shards{SELECTOR} unless xmpp_server_draining{SELECTOR} > 0) > 0
+    expr: (vesta_uplink_unreachable_shards{SELECTOR} unless xmpp_server_draining{SELECTOR} > 0 unless xmpp_session_active{SELECTOR} == 0) > 0
     for: 1m
     labels:
       severity: critical
@@ -74,6 +141,22 @@ groups:
     annotations:
       summary: 1 % of messages take more than {{ $value | humanizeDuration }}.
       runbook_url: RUNBOOKS#vestadeliveryslow
+  - alert: VestaStanzasLost
+    expr: (sum by (namespace, job) (increase(vesta_router_stanzas_lost_total{SELECTOR}[10m]))) > 0
+    for: 0s
+    labels:
+      severity: warning
+    annotations:
+      summary: Routers have given up {{ $value | humanize }} deliveries.
+      runbook_url: RUNBOOKS#vestastanzaslost
+  - alert: VestaCapacityLow
+    expr: (avg_over_time(vesta_capacity_utilization_ratio{SELECTOR,resource=~"cpu|memory|connections|database_connections|database_writes"}[5m])) > 0.8
+    for: 10m
+    labels:
+      severity: warning
+    annotations:
+      summary: '{{ or $labels.pod $labels.instance }} reports {{ $labels.resource }} at {{ $value | humanizePercentage }} of the limit.'
+      runbook_url: RUNBOOKS#vestacapacitylow
   - alert: VestaQueueDrops
     expr: (sum by (namespace, job, queue) (rate(vesta_queue_dropped_total{SELECTOR,queue!~"telemetry_.*|outbox|client_output"}[5m]))) > 0
     for: 5m
@@ -83,12 +166,12 @@ groups:
       summary: The {{ $labels.queue }} queue is full and refuses work.
       runbook_url: RUNBOOKS#vestaqueuedrops
   - alert: VestaDatabaseDown
-    expr: (min by (namespace, job) (vesta_database_up{SELECTOR})) < 1
-    for: 1m
+    expr: (min by (namespace, job) (vesta_database_up{SELECTOR} unless vesta_router_led_shards{SELECTOR} == 0) or min by (namespace, job) (vesta_database_up{SELECTOR})) < 1
+    for: 45s
     labels:
       severity: critical
     annotations:
-      summary: A router cannot reach the database.
+      summary: A router cannot reach the database, or cannot write to it.
       runbook_url: RUNBOOKS#vestadatabasedown
   - alert: VestaDatabaseSlow
     expr: (histogram_quantile(0.99, sum by (le, namespace, job, operation) (rate(vesta_database_operation_duration_seconds_bucket{SELECTOR}[5m])))) > 1
@@ -491,7 +574,7 @@ groups:
     labels:
       severity: critical
     annotations:
-      summary: The probe cannot log in or deliver a message.
+      summary: The probe cannot log in, deliver a message or store data.
       runbook_url: RUNBOOKS#vestaprobefailing
   - alert: VestaProbeAbsent
     expr: (sum((last_over_time(vesta_probe_success{SELECTOR}[ABSENT_AFTER]) unless last_over_time(vesta_probe_awaiting_access{SELECTOR}[ABSENT_AFTER]) == 1 unless last_over_time(process_uptime_seconds{SELECTOR}[1h]) == process_uptime_seconds{SELECTOR} offset ABSENT_AFTER) >= bool 0) or vector(0)) < 1
