@@ -1,11 +1,14 @@
 """The few kinds of panels that the dashboards consist of."""
 
 from collections.abc import Mapping, Sequence
+from itertools import count
 
+from descriptions import describe
 from grafana_foundation_sdk.builders import common, dashboard, prometheus, stat, timeseries
 from grafana_foundation_sdk.models.common import (
     BigValueColorMode,
     DataSourceRef,
+    GraphThresholdsStyleMode,
     LegendDisplayMode,
     LegendPlacement,
     TooltipDisplayMode,
@@ -20,25 +23,39 @@ from grafana_foundation_sdk.models.dashboard import (
     VariableOption,
     VariableRefresh,
 )
-from promql import quantile, scoped
+from promql import quantile, rate, scoped, total
 
 Panel = stat.Panel | timeseries.Panel
+# The panels under each row's title.
+Rows = Mapping[str, Sequence[Panel]]
 
+NODE = "{{node}}"
+NODE_LABELS = "instance, pod"
 DATASOURCE = DataSourceRef(type_val="prometheus", uid="${datasource}")
 SCOPE = 'namespace=~"$namespace",job=~"$job",instance=~"$instance"'
 
 
 def target(number: int, legend: str, query: str) -> prometheus.Dataquery:
+    if legend == NODE:
+        # Outside Kubernetes there is no pod label.
+        query = f'label_replace(label_replace({query}, "node", "$1", "instance", "(.+)"), "node", "$1", "pod", "(.+)")'
     built = prometheus.Dataquery().ref_id(chr(ord("A") + number)).datasource(DATASOURCE).legend_format(legend)
     return built.expr(scoped(query, SCOPE)).exemplar("xmpp_server_" in query and "_bucket" in query)
 
 
 def graph(title: str, unit: str, queries: Mapping[str, str], description: str = "") -> timeseries.Panel:
     """A time series panel. `queries` maps each legend to its query."""
+    description = description or describe(queries.values())
     legend = common.VizLegendOptions().show_legend(True).display_mode(LegendDisplayMode.LIST).placement(LegendPlacement.BOTTOM)
     panel = timeseries.Panel().title(title).description(description).datasource(DATASOURCE).unit(unit).span(8).height(8)
     panel.min(0).fill_opacity(8).legend(legend).tooltip(common.VizTooltipOptions().mode(TooltipDisplayMode.MULTI))
     return panel.targets([target(number, *query) for number, query in enumerate(queries.items())])
+
+
+def limit(value: float, panel: timeseries.Panel) -> timeseries.Panel:
+    """Draws a threshold line."""
+    panel.thresholds(dashboard.ThresholdsConfig().mode(ThresholdsMode.ABSOLUTE).steps([Threshold(color="green"), Threshold(value, "red")]))
+    return panel.thresholds_style(common.GraphThresholdsStyleConfig().mode(GraphThresholdsStyleMode.DASHED))
 
 
 def without_idle_series(panel: timeseries.Panel) -> timeseries.Panel:
@@ -73,10 +90,10 @@ def variable(label: str, selector: str) -> dashboard.QueryVariable:
 
 def annotation(name: str, color: str, query: str) -> dashboard.AnnotationQuery:
     built = dashboard.AnnotationQuery().name(name).datasource(DATASOURCE).enable(True).icon_color(color)
-    return built.expr(scoped(query, SCOPE)).title_format(name).text_format("{{instance}}")
+    return built.expr(scoped(query, SCOPE)).title_format(name).text_format("{{pod}} {{instance}}")
 
 
-def board(name: str, title: str, panels: Sequence[Panel]) -> dashboard.Dashboard:
+def board(name: str, title: str, rows: Rows) -> dashboard.Dashboard:
     built = dashboard.Dashboard(f"Vesta / {title}").uid(f"vesta-{name}").tags(["vesta"]).readonly()
     built.refresh("30s").time("now-1h", "now").tooltip(DashboardCursorSync.CROSSHAIR)
     built.link(
@@ -90,6 +107,20 @@ def board(name: str, title: str, panels: Sequence[Panel]) -> dashboard.Dashboard
     built.annotation(annotation("Node started", "blue", "process_uptime_seconds < 60"))
     built.annotation(annotation("Draining", "orange", "xmpp_server_draining > 0"))
     built.annotation(annotation("Shards moving", "purple", "vesta_router_shards_moving > 0"))
-    for index, panel in enumerate(panels, start=1):
-        built.with_panel(panel.id(index))
+    ids = count(1)
+    for row, panels in rows.items():
+        built.with_row(dashboard.Row(row).id(next(ids)))
+        for panel in panels:
+            built.with_panel(panel.id(next(ids)))
     return built
+
+
+def per_node(title: str, unit: str, series: str, description: str = "") -> timeseries.Panel:
+    return graph(title, unit, {NODE: total(series, NODE_LABELS)}, description)
+
+
+def rate_by(title: str, counter: str, labels: str, description: str = "") -> timeseries.Panel:
+    if labels == "instance":
+        return graph(title, "cps", {NODE: rate(counter, NODE_LABELS)}, description)
+    legend = " ".join("{{" + label + "}}" for label in labels.split(", "))
+    return without_idle_series(graph(title, "cps", {legend: rate(counter, labels)}, description))

@@ -27,7 +27,7 @@ def families():
 
 def families_with_panel():
     panels = [panel for path in MONITORING.glob("dashboards/*.json") for panel in json.loads(path.read_text())["panels"]]
-    names = {name for panel in panels for target in panel["targets"] for name, _ in METRIC.findall(target["expr"])}
+    names = {name for panel in panels for target in panel.get("targets", []) for name, _ in METRIC.findall(target["expr"])}
     return names | {re.sub("_(bucket|sum|count)$", "", name) for name in names}
 
 

@@ -51,7 +51,8 @@ pub fn dashboard_queries() -> [Vec<String>; 2] {
             target["expr"].as_str().expect("a query").replace("$__rate_interval", "1m").replace("$__range", "1h");
         ["$namespace", "$job", "$instance"].iter().fold(text, |text, variable| text.replace(variable, ".*"))
     };
-    let targets = dashboards.iter().flat_map(|it| list(&it["panels"])).flat_map(|panel| list(&panel["targets"]));
+    let panels = dashboards.iter().flat_map(|it| list(&it["panels"])).filter(|panel| panel["type"] != "row");
+    let targets = panels.flat_map(|panel| list(&panel["targets"]));
     [
         targets.map(query).collect(),
         dashboards.iter().flat_map(|it| list(&it["annotations"]["list"])).map(query).collect(),
