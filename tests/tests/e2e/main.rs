@@ -30,6 +30,7 @@ mod messenger;
 mod monitoring;
 mod network;
 mod operations;
+mod outages;
 mod outbound_tls;
 mod patroni;
 mod peers;
