@@ -51,8 +51,6 @@ struct Peer {
     sender: Option<mpsc::Sender<ToOwner>>,
     is_connecting: bool,
     takes_broadcast_parts: bool,
-    /// Whether a failure to connect to this router has already been logged.
-    is_failure_logged: bool,
     broadcast_copies: BroadcastCopyCounter,
     last_frame_number: u64,
     /// The shard of each unanswered frame, by frame number.
@@ -226,7 +224,6 @@ impl Forwarder {
             Event::LinkUp(node, sender) => {
                 let peer = self.peers.entry(node).or_default();
                 peer.sender = Some(sender);
-                peer.is_failure_logged = false;
                 peer.broadcast_copies = self.router.metrics.new_copy_counter();
                 self.wake_all();
             }
@@ -324,7 +321,6 @@ impl Forwarder {
         }
         let Some(info) = self.router.router_info(node) else { return };
         peer.is_connecting = true;
-        let is_failure_logged = std::mem::replace(&mut peer.is_failure_logged, true);
         let (router, events) = (self.router.clone(), self.events.clone());
         self.router.spawn(async move {
             match router.dialers.forward.forward(&info).await {
@@ -343,12 +339,7 @@ impl Forwarder {
                     }
                 }
                 Err(error) => {
-                    match is_failure_logged {
-                        false => {
-                            tracing::warn!(%error, router = %info.name, "cannot connect to another router; retrying")
-                        }
-                        true => tracing::debug!(%error, router = %info.name, "still cannot connect to another router"),
-                    }
+                    tracing::warn!(%error, router = %info.name, "cannot connect to another router; retrying");
                     tokio::time::sleep(TICK_INTERVAL).await;
                 }
             }

@@ -45,7 +45,6 @@ const REPLY_BYTES: usize = 256 * 1024;
 pub(super) struct Drain {
     has_started: AtomicBool,
     hides_sessions: AtomicBool,
-    has_warned: AtomicBool,
     /// The unarchived messages that have been stored, with their recipients. Bounded by the shard's outboxes.
     stored_messages: Mutex<HashSet<(Jid, DedupKey)>>,
 }
@@ -196,9 +195,7 @@ impl ShardLeader {
     /// Returns `false` if a retry is needless or cannot help, or the leadership has ended.
     async fn wait_before_retry(&self, outcome: &Result<(), StoreError>) -> bool {
         let Err(error @ StoreError::Unavailable(_)) = outcome else { return false };
-        if !self.drain.has_warned.swap(true, Ordering::Relaxed) {
-            tracing::warn!(shard = %self.shard, %error, "resharding waits for the database to store unacked messages");
-        }
+        tracing::warn!(shard = %self.shard, %error, "resharding waits for the database to store unacked messages");
         self.state.leadership_ended.run_until_cancelled(sleep(STORE_RETRY_DELAY)).await.is_some()
     }
 

@@ -58,10 +58,7 @@ impl ShardLeader {
             let mut deferred = self.deferred_flushes.awaiting_store.lock();
             deferred.insert(account.clone()) && deferred.len() == 1
         };
-        // While a Citus worker is down, all its accounts fail again in each round of retries.
-        if is_first || !is_outage {
-            tracing::warn!(%account, %error, "offline message delivery failed; will retry");
-        }
+        tracing::warn!(%account, %error, "offline message delivery failed; will retry");
         // One task waits for the database on behalf of all deferred accounts.
         if is_first {
             let leader = self.clone();
