@@ -9,7 +9,7 @@ use vesta_telemetry::{AttributeValue, Span, Trace};
 use vesta_wire::ShardId;
 use vesta_wire::forward::IngressId;
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{Envelope, Jid, MessageType, StanzaType};
+use vesta_xmpp::{Envelope, Flags, Jid, MessageType, StanzaType};
 
 use super::credits::Credit;
 use super::forward_replies::ForwardReplies;
@@ -22,6 +22,14 @@ pub struct RoutedStanza {
     /// Identifies the frame that brought the stanza into the cluster, for deduplication. `None` for stanzas that the server generates.
     pub ingress: Option<IngressId>,
     pub guard: AckGuard,
+}
+
+impl RoutedStanza {
+    /// Whether this is a message of which an earlier copy may arrive. A full queue takes it, because its bounce could be false.
+    pub fn is_retransmitted_message(&self) -> bool {
+        let Envelope { kind, flags, .. } = &*self.stanza;
+        matches!(kind, StanzaType::Message(_)) && (flags.has(Flags::MAYBE_APPLIED) || flags.has(Flags::MAYBE_DELIVERED))
+    }
 }
 
 /// Follows an inbound frame through all the work that it causes. The frame is acked to its sender when every clone has called

@@ -171,7 +171,8 @@ impl RouterCore {
         {
             item.is_accepted = kind == MessageType::Error || self.is_from_service(stanza);
         }
-        if item.is_accepted || !self.lanes.is_full(shard, self.shard_count()) {
+        let is_retransmitted = matches!(&item.forward, ForwardItem::Single(it) if it.is_retransmitted_message());
+        if item.is_accepted || is_retransmitted || !self.lanes.is_full(shard, self.shard_count()) {
             return self.lanes.push([(shard, item)]);
         }
         FORWARD_QUEUE.record_overflow();

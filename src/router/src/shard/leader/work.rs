@@ -114,6 +114,7 @@ impl AccountEvent {
     /// frames. Follow-up events are bounded by the events that cause them.
     pub fn may_be_refused(&self) -> bool {
         match self {
+            AccountEvent::Inbound(routed) if routed.is_retransmitted_message() => false,
             // Backpressure bounds a room's traffic while its senders wait.
             AccountEvent::Inbound(RoutedStanza { stanza, guard, .. }) => {
                 !(guard.is_awaited()
