@@ -190,6 +190,7 @@ bridges.mqtt.url: text
 bridges.mqtt.user: text
 bridges.mqtt.version: text
 clients: table
+clients.ack_timeout: text
 clients.certificate_check: text
 clients.certificate_reload_interval: text
 clients.direct_tls: text
@@ -229,6 +230,7 @@ cluster.manager_grace: text
 cluster.manager_timeout: text
 cluster.rejoin: boolean
 cluster.reopen_after: text
+cluster.router_replacement_timeout: text
 cluster.shard_recovery_timeout: text
 cluster.shards: number
 cluster.zone: text
