@@ -1,0 +1,150 @@
+//! Applies a room's effects: stores and replicates its changes, and sends its stanzas.
+
+use std::sync::Arc;
+
+use vesta_engine::hooks::Context;
+use vesta_engine::message_store::{StoredQuery, View};
+use vesta_engine::service::Outgoing;
+use vesta_engine::store::Change;
+use vesta_xmpp::{Envelope, StanzaError};
+
+use crate::xep0045_muc::inbox;
+use crate::xep0045_muc::mucsub::{self, delivery, ended};
+use crate::xep0045_muc::room::{AcceptedMessage, Effects, Retraction, Room, find_corrections};
+
+/// How many messages after a retracted one are searched for its corrections, which are retracted too.
+const CORRECTIONS_SCAN_MAX: u32 = 250;
+
+/// The base query for a room's archived messages.
+pub(in super::super) const ARCHIVE_QUERY: StoredQuery =
+    StoredQuery { view: View::Archived, peer: None, after: None, before: None, ids: None, limit: 1, backwards: false };
+
+/// The result of handling a stanza. An error is returned to the sender.
+pub(in super::super) type Outcome = Result<(), StanzaError>;
+
+/// Sends a message to the occupants and subscribers, and caches the room. An archived message is stored first. Returns the message as sent,
+/// or `None` if `stanza` is a duplicate or the shard has a new leader.
+pub(in super::super) async fn broadcast_message(
+    context: &mut Context<'_>,
+    mut room: Room,
+    stanza: &Arc<Envelope>,
+    accepted: AcceptedMessage,
+    effects: Effects,
+) -> Result<Option<Arc<Envelope>>, StanzaError> {
+    let (now, retraction_request) = (context.now(), room.parse_retraction(&accepted.message));
+    if !commit_and_send(context, stanza, effects).await? {
+        return Ok(None);
+    }
+    let AcceptedMessage { message, archive_copy, recipients, is_stored } = accepted;
+    let subscribers = room.message_notification(&message);
+    let message = if is_stored && room.config.is_archived {
+        match delivery::store_and_notify(context, stanza, message, &archive_copy, recipients, subscribers).await {
+            Ok(message) => message,
+            Err(error) => {
+                cache_room(context, room);
+                return Err(error);
+            }
+        }
+    } else {
+        let message = Arc::new(message);
+        context.emit_unstored_room_message(stanza, &message);
+        context.send_in_order(stanza, vec![Outgoing { stanza: message.clone(), to: recipients }]);
+        delivery::notify(context, stanza, Vec::from_iter(subscribers));
+        Some(message)
+    };
+    if let Some(message) = message.as_ref().filter(|_| is_stored) {
+        room.add_to_history(message.clone(), now);
+    }
+    if let Some(retraction) = retraction_request
+        && let Err(error) = retract_from_archive(context, &mut room, &retraction).await
+    {
+        tracing::warn!(room = %room.jid, ?error, "cannot remove a retracted message from the archive; check the database, then retract it again");
+    }
+    cache_room(context, room);
+    Ok(message)
+}
+
+/// Replaces an archived message with its tombstone. Returns `false` if there is no such message, or this retraction may not retract it.
+pub(in super::super) async fn retract_from_archive(
+    context: &Context<'_>,
+    room: &mut Room,
+    retraction: &Retraction,
+) -> Result<bool, StanzaError> {
+    let query = StoredQuery { ids: Some(vec![retraction.archive_id]), ..ARCHIVE_QUERY };
+    let found = context.store().log_page(&room.jid, &query).await?;
+    let Some(original) = found.first() else { return Ok(false) };
+    let Some(tombstone) = room.replace_with_tombstone(retraction, original, context.now()) else { return Ok(false) };
+    let later = StoredQuery { after: Some(original.id), limit: CORRECTIONS_SCAN_MAX, ..ARCHIVE_QUERY };
+    let corrections = find_corrections(original, context.store().log_page(&room.jid, &later).await?);
+    let tombstones = corrections
+        .iter()
+        .filter_map(|it| room.replace_with_tombstone(retraction, it, context.now()))
+        .chain([tombstone]);
+    context.write(tombstones.map(|it| Change::LogReplace { id: it.id, stanza: it.stanza }).collect()).await?;
+    Ok(true)
+}
+
+/// Writes the store changes in `effects`, replicates its new occupant records and sends its stanzas. Returns `false` if the shard has a new
+/// leader, which takes over the rest.
+async fn commit_and_send(
+    context: &mut Context<'_>,
+    request: &Arc<Envelope>,
+    mut effects: Effects,
+) -> Result<bool, StanzaError> {
+    if !effects.ended_subscriptions.is_empty() {
+        Box::pin(ended::record(context, &mut effects)).await?;
+    }
+    if !effects.store_changes.is_empty() {
+        if inbox::is_enabled(context) {
+            Box::pin(inbox::follow_subscriptions(context, &mut effects.store_changes)).await?;
+        }
+        let subscriptions = mucsub::requests::changed_subscriptions(&effects.store_changes);
+        context.write(effects.store_changes).await?;
+        mucsub::requests::signal_changes(context, subscriptions);
+    }
+    if !effects.records_to_put.is_empty() && context.change_records(effects.records_to_put).await.is_err() {
+        return Ok(false);
+    }
+    context.send_in_order(request, effects.outgoing_stanzas);
+    delivery::notify(context, request, effects.notifications);
+    Ok(true)
+}
+
+/// Applies `effects` and caches the room. After a failure the room is not cached, so the next stanza reloads it.
+pub(in super::super) async fn apply_effects(
+    context: &mut Context<'_>,
+    room: Room,
+    request: &Arc<Envelope>,
+    mut effects: Effects,
+) -> Outcome {
+    let (removals, ends) = (std::mem::take(&mut effects.records_to_remove), effects.destroys_room);
+    if !commit_and_send(context, request, effects).await? {
+        return Ok(());
+    }
+    if !removals.is_empty() && context.change_records(removals).await.is_err() {
+        return Ok(());
+    }
+    match ends {
+        true => Box::pin(ended::remove_room(context, room.subscribers.settings.offline_messages_max)).await?,
+        false => cache_room(context, room),
+    }
+    Ok(())
+}
+
+/// Caches the room. A room with subscribers is active without occupants, so it states its size, and stays within `storage.cache_size`.
+pub(in super::super) fn cache_room(context: &mut Context<'_>, room: Room) {
+    if room.subscribers.is_empty() {
+        return context.account.cache(room);
+    }
+    let bytes = room.size_bytes();
+    context.account.cache_sized(room, bytes);
+}
+
+/// Sends the answer, if any, to its `to` address.
+pub(in super::super) fn send_answer(context: &mut Context<'_>, request: &Arc<Envelope>, answer: Option<Envelope>) {
+    if let Some(mut answer) = answer
+        && let Some(to) = answer.to.take()
+    {
+        context.send_in_order(request, vec![Outgoing::to(to, answer)]);
+    }
+}

@@ -1,0 +1,216 @@
+//! Passes a stanza to its room.
+
+use std::sync::Arc;
+
+use vesta_engine::extension::Decision;
+use vesta_engine::hooks::Context;
+use vesta_engine::service::Outgoing;
+use vesta_engine::submission::is_submitted;
+use vesta_xmpp::payload::muc::Affiliation;
+use vesta_xmpp::payload::muc::join::Join;
+use vesta_xmpp::payload::muc::status::Status;
+use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::{Envelope, Flags, IqType, Jid, MessageType, PresenceType, StanzaError, StanzaType, ns};
+
+use super::effects::{Outcome, apply_effects, broadcast_message, cache_room, send_answer};
+use crate::xep0045_muc::room::{
+    Effects, JoinRequest, Room, broadcast_payload, leave_confirmation, not_in_room_presence,
+};
+use crate::xep0045_muc::{MucService, inbox, relay};
+
+/// The maximum size of an IQ result in bytes (P7). A room's lists may have 50,000 entries, which is more than a session or a link between
+/// routers accepts.
+const IQ_RESULT_BYTES_MAX: usize = 3 * 1024 * 1024;
+
+impl MucService {
+    /// Handles a stanza addressed to a room or to one of its occupants.
+    pub(super) async fn handle_room_stanza(
+        &self,
+        context: &mut Context<'_>,
+        from: &Jid,
+        stanza: &Arc<Envelope>,
+    ) -> Outcome {
+        let nick = stanza.to.as_ref().and_then(|to| to.resource()).map(str::to_owned);
+        crate::xep0045_muc::guests::check_recipients(context, from, stanza)?;
+        let loaded = self.load_or_create(context, from, stanza).await;
+        if loaded.as_ref().is_err_and(|error| error.condition == Condition::ItemNotFound)
+            && let StanzaType::Presence(kind @ (PresenceType::Unavailable | PresenceType::Probe)) = stanza.kind
+        {
+            send_answer(context, stanza, missing_room_presence(kind, stanza).map(|it| it.with_to(from.clone())));
+            return Ok(());
+        }
+        let (mut room, is_new) = match loaded {
+            Err(error) if error.condition == Condition::ItemNotFound => return Err(missing_room_error(stanza)),
+            loaded => loaded?,
+        };
+        // §10.1.3, §17.2: a locked room appears not to exist, except to its owner. Presence is let through, because the room itself refuses
+        // a join.
+        let is_presence = matches!(stanza.kind, StanzaType::Presence(_));
+        if room.is_locked && !is_presence && room.affiliation(from) < Affiliation::Owner {
+            cache_room(context, room);
+            return Err(missing_room_error(stanza));
+        }
+        let stanza = &match relay::apply_rules(context, &room, stanza) {
+            Decision::Pass(stanza) => stanza,
+            Decision::Stop(response) => {
+                send_answer(context, stanza, response.map(Arc::unwrap_or_clone));
+                cache_room(context, room);
+                return Ok(());
+            }
+        };
+        let handled = match (stanza.kind, nick) {
+            (StanzaType::Presence(kind), nick) => {
+                handle_presence(context, &mut room, from, kind, nick.as_deref(), stanza)
+                    .map(|effects| with_request_id(effects, stanza))
+            }
+            (StanzaType::Message(MessageType::Error), _) => Ok(remove_if_unreachable(&mut room, from, stanza)),
+            (StanzaType::Message(MessageType::Groupchat), None) => {
+                return handle_groupchat(context, room, stanza).await;
+            }
+            (StanzaType::Message(_), None) => room.handle_message(stanza, context.now()),
+            (StanzaType::Message(_), Some(nick)) => {
+                room.handle_private_message(stanza, &nick, context.now(), || context.stanza_key())
+            }
+            (StanzaType::Iq(IqType::Get | IqType::Set), None) => {
+                self.handle_iq(context, &mut room, from, stanza).await.and_then(|(mut effects, result)| {
+                    let answer = Envelope { to: None, ..stanza.result(result.as_ref()) };
+                    // Only a list, such as the member list, can exceed the size limit. Reading a list changes no state, so it is safe to
+                    // fail here.
+                    if answer.estimated_size() > IQ_RESULT_BYTES_MAX {
+                        return Err(StanzaError::new(Condition::PolicyViolation)
+                            .with_text("The requested list exceeds the response size limit."));
+                    }
+                    effects.outgoing_stanzas.push(Outgoing::to(from.clone(), answer));
+                    Ok(effects)
+                })
+            }
+            (StanzaType::Iq(_), Some(nick)) => relay::relay_iq(&room, from, &nick, stanza),
+            (StanzaType::Iq(_), None) => Ok(Effects::default()),
+        };
+        if is_presence && handled.is_ok() && inbox::is_enabled(context) {
+            Box::pin(inbox::record_join(context, &room, from, stanza)).await;
+        }
+        match handled {
+            Ok(effects) => apply_effects(context, room, stanza, effects).await,
+            Err(error) => {
+                // The state is unchanged, but a room that was created for the failed stanza must be removed.
+                let effects = Effects { destroys_room: is_new, ..Effects::default() };
+                apply_effects(context, room, stanza, effects).await?;
+                Err(error)
+            }
+        }
+    }
+}
+
+/// The error for a room that does not exist. To a self-ping, `item-not-found` would mean "still joined" (XEP-0410 §3.2).
+fn missing_room_error(stanza: &Envelope) -> StanzaError {
+    let is_ping = stanza.payload.as_ref().is_some_and(|payload| payload.is(ns::PING, "ping"));
+    match is_ping && stanza.to.as_ref().is_some_and(Jid::is_full) {
+        true => relay::not_an_occupant(),
+        false => Condition::ItemNotFound.into(),
+    }
+}
+
+/// The answer to an exit or a presence probe that is addressed to a room that does not exist.
+fn missing_room_presence(kind: PresenceType, stanza: &Envelope) -> Option<Envelope> {
+    // A stanza without a nick is a router's check whether a temporary room is empty (`REMOVE_WHEN_EMPTY_KEY`), and needs no answer.
+    let occupant = stanza.to.clone().filter(|to| to.resource().is_some())?;
+    match kind {
+        PresenceType::Probe => Some(not_in_room_presence(occupant, Affiliation::None)),
+        // If this request to leave is a retransmission, its first copy may have emptied and so destroyed the room. See
+        // `Room::handle_retransmitted_leave`.
+        _ => stanza.flags.has(Flags::MAYBE_APPLIED).then(|| leave_confirmation(occupant, Affiliation::None)),
+    }
+}
+
+/// Handles presence addressed to the sender's current or requested occupant JID (§7).
+fn handle_presence(
+    context: &Context<'_>,
+    room: &mut Room,
+    from: &Jid,
+    kind: PresenceType,
+    nick: Option<&str>,
+    stanza: &Envelope,
+) -> Result<Effects, StanzaError> {
+    let element = stanza.to_element().map_err(|_| Condition::BadRequest)?;
+    let (presence, now) = (broadcast_payload(&element), context.now());
+    match (kind, nick) {
+        (PresenceType::Available, Some(nick)) => match element.child(ns::MUC, "x") {
+            Some(join) => {
+                room.join(&JoinRequest { session: from, nick, options: Join::parse(join)?, presence: presence?, now })
+            }
+            None => room.change_presence(from, nick, &presence?, now),
+        },
+        // §7.2.1: joining requires a nick.
+        (PresenceType::Available, None) => Err(Condition::JidMalformed.into()),
+        (PresenceType::Unavailable, Some(nick))
+            if stanza.flags.has(Flags::MAYBE_APPLIED) && room.occupant(from).is_none() =>
+        {
+            room.handle_retransmitted_leave(from, nick)
+        }
+        // Leaving always succeeds, even if the presence is too large.
+        (PresenceType::Unavailable, _) => Ok(room.leave(from, presence.unwrap_or_default(), &[])),
+        (PresenceType::Probe, Some(nick)) => room.answer_probe(from, nick),
+        (PresenceType::Error, _) => Ok(remove_if_unreachable(room, from, stanza)),
+        // Rooms have no presence subscriptions: a user gets presence by joining.
+        _ => Ok(Effects::default()),
+    }
+}
+
+/// Copies the id of `presence` to the last presence that goes back to its sender, which is the self-presence.
+fn with_request_id(mut effects: Effects, presence: &Envelope) -> Effects {
+    let is_answer = |it: &&mut Outgoing| {
+        matches!(it.stanza.kind, StanzaType::Presence(_))
+            && presence.from.as_ref().is_some_and(|from| it.to.contains(from))
+    };
+    if let Some(answer) = effects.outgoing_stanzas.iter_mut().rev().find(is_answer) {
+        Arc::make_mut(&mut answer.stanza).id.clone_from(&presence.id);
+    }
+    effects
+}
+
+/// Removes an occupant if the error means that it is unreachable (§11.1, §18.1.2). Not every error does.
+fn remove_if_unreachable(room: &mut Room, from: &Jid, stanza: &Envelope) -> Effects {
+    let error = stanza.to_element().ok().and_then(|it| Some(StanzaError::from_element(it.child(ns::CLIENT, "error")?)));
+    // A subscription outlasts outages, and ends only if the subscriber's server says that the account does not exist.
+    if let Some(account) = from.as_bare().filter(|it| room.subscribers.get(it).is_some())
+        && error.as_ref().is_some_and(|it| matches!(it.condition, Condition::Gone | Condition::ItemNotFound))
+    {
+        let mut effects = room.leave(from, bytes::Bytes::new(), &[Status::Unreachable]);
+        room.end_subscription(&account, &mut effects);
+        return effects;
+    }
+    let is_unreachable = |error: StanzaError| {
+        let conditions = [
+            Condition::Gone,
+            Condition::ItemNotFound,
+            Condition::RecipientUnavailable,
+            Condition::Redirect,
+            Condition::RemoteServerNotFound,
+            Condition::RemoteServerTimeout,
+            Condition::ServiceUnavailable,
+            Condition::JidMalformed,
+        ];
+        conditions.contains(&error.condition)
+    };
+    match error.is_some_and(is_unreachable) {
+        true => room.leave(from, bytes::Bytes::new(), &[Status::Unreachable]),
+        false => Effects::default(),
+    }
+}
+
+/// Handles a groupchat message.
+async fn handle_groupchat(context: &mut Context<'_>, mut room: Room, stanza: &Arc<Envelope>) -> Outcome {
+    let handled = match is_submitted(context.routes, stanza) {
+        true => room.handle_post(stanza, context.now()),
+        false => room.handle_groupchat(stanza, context.now()),
+    };
+    match handled {
+        Ok((accepted, effects)) => broadcast_message(context, room, stanza, accepted, effects).await.map(drop),
+        Err(error) => {
+            let outcome = if room.is_silent_marker(stanza) { Ok(()) } else { Err(error) };
+            cache_room(context, room);
+            outcome
+        }
+    }
+}
