@@ -8,7 +8,7 @@ use vesta_modules::xep0045_muc::{self, MucService};
 use vesta_modules::xep0357_push::Push;
 use vesta_wire::SessionId;
 use vesta_xmpp::stream_error::StreamCondition;
-use vesta_xmpp::{BareJid, Envelope, IqType, StanzaType};
+use vesta_xmpp::{BareJid, Envelope, IqType, PresenceType, StanzaType};
 
 use super::manager::{FakeManager, chat_message_xml};
 use super::resumption::SECRET_DIGEST;
@@ -27,6 +27,8 @@ struct PushFixture {
     manager: FakeManager,
     romeo_session: SessionId,
     juliet: BareJid,
+    /// The rooms that removed the phone when it resumed.
+    rooms_left: Vec<BareJid>,
 }
 
 fn room_jid(name: &str) -> BareJid {
@@ -53,7 +55,15 @@ impl PushFixture {
             configure_room(&mut manager, romeo, &room, "").await;
             join_room(&mut phone_manager, phone_session, &room).await;
         }
-        let mut it = Self { cluster, phone_manager, phone_session, manager, romeo_session: romeo, juliet };
+        let mut it = Self {
+            cluster,
+            phone_manager,
+            phone_session,
+            manager,
+            romeo_session: romeo,
+            juliet,
+            rooms_left: Vec::new(),
+        };
         it.run_for(Duration::from_secs(2)).await;
         it.phone_manager.take_inbox(phone_session);
         it.phone_manager.enable_resumption_with_timeout(phone_session, SECRET_DIGEST, 2).await;
@@ -83,8 +93,10 @@ impl PushFixture {
         let (phone, _) = resumed.expect("the session is there");
         self.manager.process_frames_until_idle(Duration::from_secs(2)).await;
         let is_message = |it: &Envelope| matches!(it.kind, StanzaType::Message(_));
-        let messages = self.manager.take_inbox(phone).into_iter().filter(is_message);
-        messages.map(|it| it.id.unwrap_or_default().into()).collect()
+        let (messages, others): (Vec<_>, Vec<_>) = self.manager.take_inbox(phone).into_iter().partition(is_message);
+        let removals = others.iter().filter(|it| it.kind == StanzaType::Presence(PresenceType::Unavailable));
+        self.rooms_left = removals.filter_map(Envelope::sender_bare_jid).collect();
+        messages.into_iter().map(|it| it.id.unwrap_or_default().into()).collect()
     }
 }
 
@@ -152,6 +164,7 @@ async fn busy_room_loses_its_oldest_messages_and_does_not_end_the_session() {
     assert!((1_300..=1_501).contains(&oldest), "{oldest}");
     let newest = (oldest..2_500).map(|number| number.to_string());
     assert_eq!(ids, ["quiet".to_owned(), "chat".to_owned()].into_iter().chain(newest).collect::<Vec<_>>());
+    assert_eq!(it.rooms_left, [room_jid("busy")], "the client must rejoin to find the gap");
 }
 
 #[tokio::test(start_paused = true)]

@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use vesta_engine::SessionKey;
 use vesta_engine::message_store::StoredId;
-use vesta_wire::Epoch;
-use vesta_xmpp::{Envelope, Flags};
+use vesta_wire::{Epoch, Sequence};
+use vesta_xmpp::{BareJid, Envelope, Flags};
 
 use super::mailbox::{CheckpointState, Mailbox};
 use super::outbox::Outbox;
@@ -82,6 +82,11 @@ impl ShardDelivery {
                 },
             );
         }
+    }
+
+    /// See [`Outbox::take_rooms_with_gaps`].
+    pub fn take_rooms_with_gaps(&self, key: SessionKey, delivered: Sequence) -> Vec<BareJid> {
+        self.update_mailbox(key.number, |mailbox| mailbox.outbox.take_rooms_with_gaps(delivered))
     }
 
     pub fn is_hibernating(&self, key: SessionKey) -> bool {

@@ -115,6 +115,7 @@ pub struct Outbox {
     delivered_up_to: u64,
     /// The ids of the stored messages that this outbox has ever held, or that the manager announced.
     seen_messages: ReceivedMessages,
+    gaps: Option<Box<thinning::RoomGaps>>,
 }
 
 impl Outbox {

@@ -27,7 +27,7 @@ use vesta_wire::{Epoch, Sequence, SessionId, StreamId};
 use vesta_xmpp::management::{Counters, HandledCountTooHigh, Refusal};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::stream_error::StreamCondition;
-use vesta_xmpp::{BareJid, FullJid, StreamError};
+use vesta_xmpp::{BareJid, Envelope, FullJid, MessageType, StanzaType, StreamError};
 
 use super::{Failover, FailoverEvent};
 use crate::clock;
@@ -354,6 +354,17 @@ impl Failover {
             self.refresh_presence(key);
         }
         self.catch_up_with_rooms(key);
+        self.leave_rooms_with_gaps(key, last_delivered);
+    }
+
+    /// Bounces a message of each room whose messages the session's queue has dropped. The room then removes the occupant (XEP-0045 §18.1.2).
+    fn leave_rooms_with_gaps(&self, key: SessionKey, delivered: Sequence) {
+        let Some(session) = self.state.session(key) else { return };
+        for room in self.delivery.take_rooms_with_gaps(key, delivered) {
+            let dropped =
+                Envelope::new(StanzaType::Message(MessageType::Groupchat)).with_from(room).with_to(session.jid.clone());
+            self.router.bounce(&dropped, &Condition::RecipientUnavailable.into());
+        }
     }
 
     fn bound_session(&self, key: SessionKey, jid: FullJid) -> BoundSession {

@@ -1,6 +1,7 @@
 //! Drops the stanzas that a hibernating session does not need: superseded presence, chat states and subjects, and old room messages.
 //!
-//! Messages of rooms without an archive are dropped only when they would fill the outbox.
+//! Messages of rooms without an archive are dropped only when they would fill the outbox. A session that lacks a room's messages leaves
+//! that room when it resumes, so that its client rejoins and reads the archive.
 //!
 //! A stanza that was sent leaves a *placeholder*, because the client's count (XEP-0198) may include it. The resumption removes the
 //! placeholders after that count.
@@ -10,7 +11,7 @@ use std::sync::{Arc, LazyLock};
 
 use vesta_wire::Sequence;
 use vesta_wire::high_water::BroadcastEntry;
-use vesta_xmpp::{DedupKey, Envelope, Flags, MessageType, StanzaType};
+use vesta_xmpp::{BareJid, DedupKey, Envelope, Flags, MessageType, StanzaType};
 
 use super::{OUTBOX_BYTES_MAX, OUTBOX_STANZAS_MAX, Outbox, UnconfirmedStanza, is_rerouted_on_session_end};
 
@@ -26,6 +27,10 @@ static PLACEHOLDER_STANZA: LazyLock<Arc<Envelope>> =
 pub(super) fn is_placeholder(stanza: &Envelope) -> bool {
     stanza.kind == StanzaType::Message(MessageType::Headline) && stanza.from.is_none() && stanza.content.is_empty()
 }
+
+/// The number of each room's newest dropped message.
+#[derive(Debug, Default)]
+pub(super) struct RoomGaps(BTreeMap<BareJid, Sequence>);
 
 #[derive(Clone, Copy)]
 enum StanzaImportance {
@@ -87,7 +92,9 @@ impl Outbox {
         importances.reverse();
         let [unarchived, archived] = self.message_limits_per_room(&importances);
         let mut dropped = 0;
-        for (it, importance) in self.stanzas.iter_mut().zip(importances) {
+        for ((it, importance), sequence) in
+            self.stanzas.iter_mut().zip(importances).zip(self.first_sequence.unwrap_or(u64::MAX / 2)..)
+        {
             let is_dropped = match importance {
                 StanzaImportance::Needed => false,
                 StanzaImportance::Superseded => true,
@@ -96,6 +103,12 @@ impl Outbox {
                 }
             };
             if is_dropped {
+                if matches!(importance, StanzaImportance::RoomMessage { .. })
+                    && !it.stanza.flags.has(Flags::FEED)
+                    && let Some(room) = it.stanza.sender_bare_jid()
+                {
+                    self.gaps.get_or_insert_default().0.insert(room, Sequence(sequence));
+                }
                 self.usage.remove(&it.stanza);
                 it.stanza = PLACEHOLDER_STANZA.clone();
                 self.usage.add(&it.stanza);
@@ -104,6 +117,12 @@ impl Outbox {
         }
         self.remove_unsent_placeholders();
         dropped
+    }
+
+    /// The joined rooms whose dropped messages a client lacks, given that it has all stanzas up to `delivered`.
+    pub fn take_rooms_with_gaps(&mut self, delivered: Sequence) -> Vec<BareJid> {
+        let gaps = self.gaps.take().unwrap_or_default().0;
+        gaps.into_iter().filter(|(_, dropped)| *dropped > delivered).map(|(room, _)| room).collect()
     }
 
     /// How many unarchived and archived messages each room can keep, so that an eighth of the outbox stays free.
@@ -172,8 +191,8 @@ impl Outbox {
         let placeholders =
             self.stanzas_after(delivered).filter(|it| is_placeholder(it)).take(self.usage.placeholder_count);
         placeholders
-            .filter(|it| it.postmark.origin > 0)
-            .map(|it| BroadcastEntry { sender_hash: it.postmark.sender, stored_id: it.postmark.origin })
+            .filter(|it| it.dedup_key().origin > 0)
+            .map(|it| BroadcastEntry { sender_hash: it.dedup_key().sender, stored_id: it.dedup_key().origin })
     }
 }
 
