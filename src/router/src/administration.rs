@@ -216,6 +216,9 @@ impl Administration for RouterAdministration {
             groups,
             database: match router.store.ping().await {
                 Ok(()) => DatabaseStatus { reachable: true, description: (self.database_description)() },
+                Err(vesta_engine::StoreError::Unavailable(description)) => {
+                    DatabaseStatus { reachable: false, description }
+                }
                 Err(error) => DatabaseStatus { reachable: false, description: error.to_string() },
             },
             rebalancing_shards: meta::plan::count_unconverged_shards(&view),

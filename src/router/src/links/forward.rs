@@ -44,6 +44,8 @@ struct Forwarder {
     peers: HashMap<NodeId, Peer>,
     /// The shards whose link was full at the last flush.
     waiting_for_link: Vec<ShardId>,
+    /// When each shard last answered a stanza, or waited for a link that was answering.
+    last_progress_at: HashMap<ShardId, Instant>,
 }
 
 #[derive(Default)]
@@ -77,7 +79,8 @@ impl Peer {
         if let Some(open) = &mut self.open_frame
             && let ToOwner::Stanza { stanza: first, further_parts, .. } = &mut open.frame
             && item.push_number > 0
-            && (open.push_number, first.flags, first.postmark) == (item.push_number, stanza.flags, stanza.postmark)
+            && (open.push_number, first.flags, first.dedup_key())
+                == (item.push_number, stanza.flags, stanza.dedup_key())
             && open.recipient_bytes < FRAME_RECIPIENT_BYTES_MAX
             && self.takes_broadcast_parts
         {
@@ -124,6 +127,7 @@ pub async fn run(router: Arc<Router>, lanes: Arc<Lanes>) {
         events: sender,
         peers: HashMap::default(),
         waiting_for_link: Vec::new(),
+        last_progress_at: HashMap::default(),
     };
     let mut tick = tokio::time::interval(TICK_INTERVAL);
     tick.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
@@ -235,7 +239,7 @@ impl Forwarder {
                 }
                 for shard in self.lanes.shards() {
                     self.lanes.with_lane(shard, |lane| {
-                        lane.in_flight_to(node).for_each(QueuedForward::mark_requeued);
+                        lane.in_flight_to(node).for_each(QueuedForward::mark_link_lost);
                         lane.on_link_lost(node);
                     });
                 }
@@ -281,6 +285,7 @@ impl Forwarder {
     /// Removes an answered frame from its shard's forwarding queue once the reply is final, and wakes that queue if it has more stanzas.
     fn complete_frame(&mut self, node: NodeId, number: u64) -> Option<QueuedForward> {
         let shard = self.take_in_flight(node, number)?;
+        self.last_progress_at.extend(self.peers.get(&node).and_then(|it| Some((shard, it.last_reply_at?))));
         let (pending, has_queued) = self.lanes.with_lane(shard, |lane| (lane.complete(number), lane.has_queued()));
         if has_queued {
             self.lanes.wake_shard(shard);
@@ -289,21 +294,28 @@ impl Forwarder {
     }
 
     fn tick(&mut self, now: Instant) {
-        self.lanes
-            .shards()
-            .filter(|shard| !self.lanes.is_idle(*shard))
-            .for_each(|shard| self.expire_queued_forwards(shard, now));
+        for shard in self.lanes.shards() {
+            if !self.lanes.is_idle(shard) {
+                self.expire_queued_forwards(shard, now);
+            }
+        }
         self.wake_all();
         self.lanes.take_deferred_probes().into_iter().for_each(|(from, to)| self.router.send_presence_probe(from, to));
     }
 
-    fn expire_queued_forwards(&self, shard: ShardId, now: Instant) {
-        // A router that is merely busy gets its stanzas late.
+    fn expire_queued_forwards(&mut self, shard: ShardId, now: Instant) {
+        // A router that is merely busy gets its stanzas late. Its backlog also outlasts a short loss of the leader.
         let last_reply_at = self.router.leader(shard).node.and_then(|node| self.peers.get(&node)?.last_reply_at);
-        if self.waiting_for_link.contains(&shard) && last_reply_at.is_some_and(|at| now < at + queued::STANZA_TIMEOUT) {
+        self.last_progress_at
+            .extend(last_reply_at.filter(|_| self.waiting_for_link.contains(&shard)).map(|at| (shard, at)));
+        if self.last_progress_at.get(&shard).is_some_and(|&at| now < at + queued::STANZA_TIMEOUT) {
             return;
         }
+        let is_resolved = self.router.resolve_in_doubt(shard, now);
         self.router.relieve_if_stalled(shard, now);
+        if !is_resolved {
+            return;
+        }
         let timeout_error = StanzaError::new(Condition::ResourceConstraint)
             .with_text("The responsible server node does not respond. Try again later.");
         let expired = self.lanes.with_lane(shard, |lane| queued::take_expired(lane, now));

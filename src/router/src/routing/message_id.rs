@@ -2,8 +2,20 @@
 
 use std::sync::Arc;
 
+use vesta_engine::message_store::DedupHash;
+use vesta_wire::forward::IngressId;
 use vesta_wire::high_water::BroadcastEntry;
 use vesta_xmpp::{DedupKey, Envelope, Flags};
+
+/// The deduplication key of an ingress id. It omits the session's epoch, because a resumed session continues its sequence numbers.
+pub fn ingress_dedup_key(
+    bootstrap_generation: u64,
+    IngressId { session, sequence, stanza_index, .. }: IngressId,
+) -> DedupHash {
+    // Session numbers restart with each cluster bootstrap. The ids of stanzas from other servers and components do not.
+    let generation = if session.shard == vesta_wire::peers::PEER_SHARD { 0 } else { bootstrap_generation };
+    DedupHash::ingress(generation, session.shard.0, session.number, sequence.0, stanza_index)
+}
 
 #[derive(Clone, Copy, Debug)]
 pub enum MessageId {

@@ -7,6 +7,7 @@
 //! | `ack_guard`, `forward_replies` | tracks a frame until its work is done; acks it to the router that forwarded it |
 //! | `lanes`, `lane`, `queued` | the queues for other shards, their order and their timeouts |
 //! | `credits`, `stalled` | backpressure on rooms; the backlog for an unreachable shard |
+//! | `in_doubt` | the outcome of messages that were in flight on a lost link |
 //! | `message_id`, `broadcast` | a message's deduplication id; a stanza for many sessions |
 //! | `managers` | the frames queued for connection managers |
 
@@ -17,6 +18,7 @@ mod core;
 pub mod credits;
 mod feed;
 pub mod forward_replies;
+mod in_doubt;
 pub mod lane;
 pub mod lanes;
 mod leaders;
@@ -31,6 +33,6 @@ pub use self::broadcast::Broadcast;
 pub(crate) use self::core::TEMPORARY_AUTH_FAILURE;
 pub use self::core::{Dialers, RouterCore, RouterParts};
 pub use self::leaders::{AdminReply, LocalLeader, SHARDS_MAX};
-pub use self::message_id::{MessageId, with_duplicate_flag};
+pub use self::message_id::{MessageId, ingress_dedup_key, with_duplicate_flag};
 pub use self::queued::ForwardItem;
 pub use self::stanzas::account_overloaded_error;

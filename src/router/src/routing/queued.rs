@@ -1,10 +1,10 @@
 //! Stanzas queued for a shard's leader, and their timeouts.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use vesta_xmpp::hash::HashSet;
-use vesta_xmpp::{BareJid, Envelope, Flags, Jid, StanzaError};
+use vesta_xmpp::{BareJid, Envelope, Flags, Jid, StanzaError, StanzaType};
 
 use super::lane::Lane;
 use super::{AckGuard, Broadcast, RoutedStanza, RouterCore};
@@ -13,6 +13,15 @@ use crate::clock;
 /// How long a stanza waits for a leader before it is bounced. The timer pauses while the stanza is in flight. It also pauses while the
 /// sender's leadership is suspended, because the next leader would resend the stanza out of order (P3).
 pub const STANZA_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Whether a queued message [may have arrived](super::in_doubt).
+#[derive(Debug)]
+pub enum Doubt {
+    None,
+    Unchecked,
+    /// Empty while the lookup runs.
+    IsStored(Arc<OnceLock<bool>>),
+}
 
 #[derive(Debug)]
 pub struct QueuedForward {
@@ -23,6 +32,7 @@ pub struct QueuedForward {
     pub is_accepted: bool,
     /// Marks the item for removal from a [stalled lane](super::stalled).
     pub is_discarded: bool,
+    pub doubt: Doubt,
     /// When the stanza was last queued. Meaningless while it is in flight.
     queued_at: Instant,
     /// The total time that the stanza waited before it was last sent.
@@ -37,14 +47,18 @@ impl QueuedForward {
             push_number: 0,
             is_accepted,
             is_discarded: false,
+            doubt: Doubt::None,
             queued_at: clock::monotonic_now(),
             time_waited: Duration::ZERO,
         }
     }
 
+    pub fn waiting_time(&self, now: Instant) -> Duration {
+        self.time_waited + now.saturating_duration_since(self.queued_at)
+    }
+
     pub fn is_overdue(&self, now: Instant) -> bool {
-        self.time_waited + now.saturating_duration_since(self.queued_at) >= STANZA_TIMEOUT
-            && self.forward.guard().has_origin_been_active_for(STANZA_TIMEOUT, now)
+        self.waiting_time(now) >= STANZA_TIMEOUT && self.forward.guard().has_origin_been_active_for(STANZA_TIMEOUT, now)
     }
 
     /// Copies the stanza for the leader, with `guard` in place of its own guard.
@@ -68,6 +82,14 @@ impl QueuedForward {
             broadcast.mark_possible_duplicate();
         }
         self
+    }
+
+    /// Records that the link was lost before the leader answered.
+    pub fn mark_link_lost(&mut self) {
+        self.mark_requeued();
+        if !self.is_accepted && matches!(self.forward.stanza_and_recipients().0.kind, StanzaType::Message(_)) {
+            self.doubt = Doubt::Unchecked;
+        }
     }
 
     /// Records that the stanza is queued again and may have been partly processed. Its timeout resumes.
@@ -156,7 +178,7 @@ pub fn take_expired(lane: &mut Lane<QueuedForward>, now: Instant) -> Vec<QueuedF
 #[cfg(test)]
 mod tests {
     use vesta_wire::{NodeId, Term};
-    use vesta_xmpp::{MessageType, PresenceType, StanzaType};
+    use vesta_xmpp::{MessageType, PresenceType};
 
     use super::super::lane::Destination;
     use super::*;

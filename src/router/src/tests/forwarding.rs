@@ -2,6 +2,8 @@
 
 use std::collections::VecDeque;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
 use vesta_telemetry::Trace;
 
 use vesta_wire::NodeId;
@@ -11,7 +13,7 @@ use vesta_wire::link::ForwardLink;
 use vesta_wire::{Epoch, Sequence, SessionId, ShardId, Term};
 use vesta_xmpp::{BareJid, Envelope, FullJid, Jid, MessageType, PresenceType, StanzaType};
 
-use super::manager::FakeManager;
+use super::manager::{FakeManager, chat_message_xml};
 use super::test_cluster::{ROUTER_NAMES, SHARD_COUNT, TestCluster, await_with_timeout, shard_of_account};
 
 use crate::routing::queued::ForwardItem;
@@ -245,4 +247,37 @@ async fn request_is_answered_after_its_effects_reach_other_shards() {
     let is_unsubscribe = |stanza: &Envelope| stanza.kind == StanzaType::Presence(PresenceType::Unsubscribe);
     manager.receive_until(contact_session, is_unsubscribe).await;
     assert_eq!(manager.next_stanza(owner_session).await.id.as_deref(), Some("remove"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn stored_message_does_not_bounce_when_its_confirmation_is_lost() {
+    let cluster = TestCluster::with_modules(vec![Arc::new(vesta_modules::xep0160_offline::OfflineMessages::new(
+        &Default::default(),
+    ))])
+    .await;
+    let mut manager = FakeManager::attach(&cluster, "cm-1").await;
+    let (romeo, juliet) =
+        (cluster.account_led_by(ROUTER_NAMES[0]).await, cluster.account_led_by(ROUTER_NAMES[1]).await);
+    let sender = manager.bind_as(&romeo, None).await;
+    manager.send_xml(sender, &chat_message_xml(&juliet, "confirmed"));
+    manager.wait_all_accepted(sender).await;
+
+    cluster.network.drop_outgoing(ROUTER_NAMES[1]);
+    manager.send_xml(sender, &chat_message_xml(&juliet, "stored"));
+    manager.process_frames_until_idle(Duration::from_millis(100)).await;
+    cluster.network.refuses_forwarding.store(true, Ordering::Relaxed);
+    cluster.network.break_links(ROUTER_NAMES[1]);
+    cluster.network.restore_outgoing(ROUTER_NAMES[1]);
+    manager.send_xml(sender, &chat_message_xml(&juliet, "unsent"));
+    manager.wait_all_accepted(sender).await;
+    assert_eq!(manager.next_stanza_ids(sender, 1).await, ["unsent"]);
+    manager.assert_no_stanzas(sender).await;
+
+    cluster.network.refuses_forwarding.store(false, Ordering::Relaxed);
+    let mut manager = FakeManager::attach(&cluster, "cm-2").await;
+    let recipient = manager.bind_as(&juliet, None).await;
+    manager.send_xml(recipient, "<presence/>");
+    manager.process_frames_until_idle(Duration::from_secs(5)).await;
+    let ids = Vec::from_iter(manager.take_inbox(recipient).into_iter().filter_map(|it| it.id.map(String::from)));
+    assert_eq!(ids, ["confirmed", "stored"]);
 }

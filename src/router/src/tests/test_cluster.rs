@@ -2,6 +2,7 @@
 
 use std::cell::Cell;
 use std::collections::{BTreeMap, HashMap, HashSet};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -94,6 +95,8 @@ pub(super) struct Network {
     pub(super) frame_delay: OnceLock<Box<dyn Fn() -> Duration + Send + Sync>>,
     /// The two nodes between which each frame takes [`SLOW_LINK_LATENCY`].
     slow_link: Mutex<Option<[String; 2]>>,
+    /// Refuses new forwarding links, and no others, so that every shard keeps its leader.
+    pub(super) refuses_forwarding: AtomicBool,
     tasks: TaskTracker,
 }
 
@@ -219,6 +222,9 @@ impl Network {
     /// Opens a forwarding link for a router that the test simulates.
     pub(super) fn open_forward_link(self: &Arc<Self>, from: &str, to: &str) -> Result<ForwardLink, LinkError> {
         let node = self.reachable_node(from, to)?;
+        if self.refuses_forwarding.load(Ordering::Relaxed) {
+            return Err(LinkError::Unreachable { address: to.to_owned(), reason: "refused".into() });
+        }
         let (near, far) = self.new_link_pair(from, to);
         ForwardAcceptor::accept(&LinkAcceptor(node.router), far, None);
         Ok(near)

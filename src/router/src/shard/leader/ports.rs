@@ -30,12 +30,8 @@ use crate::routing::{AckGuard, MessageId, RoutedStanza};
 use crate::shard::state::{Command, LEGACY_FLAG_SLOT, Outcome, ReplicatedSession, split_into_chunks};
 
 impl ShardLeader {
-    /// The deduplication key of an ingress id. It omits the session's epoch, because a resumed session continues its sequence numbers.
-    pub(super) fn ingress_dedup_key(&self, IngressId { session, sequence, stanza_index, .. }: IngressId) -> DedupHash {
-        // Session numbers restart with each cluster bootstrap. The ids of stanzas from other servers and components do not.
-        let bootstrap_generation =
-            if session.shard == vesta_wire::peers::PEER_SHARD { 0 } else { self.state.bootstrap_generation };
-        DedupHash::ingress(bootstrap_generation, session.shard.0, session.number, sequence.0, stanza_index)
+    pub(super) fn ingress_dedup_key(&self, ingress: IngressId) -> DedupHash {
+        crate::routing::ingress_dedup_key(self.state.bootstrap_generation, ingress)
     }
 }
 

@@ -1,0 +1,85 @@
+//! Decides the outcome of a message that was in flight when the link to its recipient's router was lost.
+//!
+//! If the link stays down, the message must not bounce although it has arrived. The recipient's stored copy decides, so the sender's router
+//! looks for it in the database. A stored message is acknowledged. It stays queued, because its leader may have failed before delivering it.
+
+use std::sync::{Arc, OnceLock};
+use std::time::{Duration, Instant};
+
+use vesta_engine::dedup::window_start;
+use vesta_engine::message_store::{DedupHash, StoredId};
+use vesta_engine::store::Fence;
+use vesta_wire::ShardId;
+use vesta_wire::forward::IngressId;
+use vesta_xmpp::BareJid;
+use vesta_xmpp::hash::{HashMap, HashSet};
+
+use super::message_id::ingress_dedup_key;
+use super::queued::Doubt;
+use super::{ForwardItem, RoutedStanza, RouterCore};
+
+const LOOKUP_TIMEOUT: Duration = Duration::from_secs(5);
+const LOOKUP_ENTRIES_MAX: u32 = 10_000;
+/// A stored message leaves the queue after this time, while its recipient would still deduplicate it.
+const RETRANSMISSION_TIMEOUT: Duration = Duration::from_secs(120);
+/// Belongs to no shard, so that the lookup fences no leader.
+const NO_FENCE: Fence = Fence { shard: u32::MAX, generation: 0, term: 0 };
+
+/// For each recipient, its messages and the slots for whether they are stored.
+type Lookups = HashMap<BareJid, Vec<(IngressId, Arc<OnceLock<bool>>)>>;
+
+impl RouterCore {
+    /// Resolves the in-doubt messages of a lane with overdue stanzas. Returns `false` while a lookup is running.
+    pub(crate) fn resolve_in_doubt(self: &Arc<Self>, shard: ShardId, now: Instant) -> bool {
+        let (mut lookups, mut is_resolved) = (Lookups::default(), true);
+        let stored = self.lanes.with_lane(shard, |lane| {
+            if !lane.unsent().any(|it| it.is_overdue(now)) {
+                return Vec::new();
+            }
+            for item in lane.unsent_mut() {
+                let ForwardItem::Single(RoutedStanza { stanza, ingress: Some(ingress), .. }) = &item.forward else {
+                    continue;
+                };
+                if let (Doubt::Unchecked, Some(to)) = (&item.doubt, &stanza.to) {
+                    let slot = Arc::new(OnceLock::new());
+                    lookups.entry(to.to_bare()).or_default().push((*ingress, slot.clone()));
+                    item.doubt = Doubt::IsStored(slot);
+                }
+                let Doubt::IsStored(slot) = &item.doubt else { continue };
+                is_resolved &= slot.get().is_some();
+                if slot.get() == Some(&true) {
+                    item.is_accepted = true;
+                    item.is_discarded = item.waiting_time(now) > RETRANSMISSION_TIMEOUT;
+                }
+            }
+            lane.take_if(|it| it.is_discarded)
+        });
+        stored.into_iter().for_each(|it| it.forward.mark_done());
+        if !lookups.is_empty() {
+            self.spawn(self.clone().look_up(lookups));
+        }
+        is_resolved
+    }
+
+    async fn look_up(self: Arc<Self>, lookups: Lookups) {
+        let generation = self.meta_group().map_or(0, |meta| meta.read(|machine| machine.0.bootstrap_generation()));
+        let since = StoredId::first_at_or_after(window_start(crate::clock::now()));
+        let deadline = tokio::time::Instant::now() + LOOKUP_TIMEOUT;
+        for (recipient, messages) in lookups {
+            let read = self.store.dedup_keys_since(NO_FENCE, &recipient, since, LOOKUP_ENTRIES_MAX);
+            let stored: HashSet<DedupHash> = match tokio::time::timeout_at(deadline, read).await {
+                Ok(Ok(entries)) => entries.into_iter().filter_map(|(_, ingress, _)| ingress).collect(),
+                error => {
+                    tracing::warn!(
+                        ?error,
+                        "cannot check whether a message has arrived, so it bounces; check the database"
+                    );
+                    HashSet::default()
+                }
+            };
+            for (ingress, slot) in messages {
+                slot.get_or_init(|| stored.contains(&ingress_dedup_key(generation, ingress)));
+            }
+        }
+    }
+}
