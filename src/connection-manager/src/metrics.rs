@@ -189,6 +189,11 @@ impl Metrics {
         self.closed_streams.get_or_create(&StreamEndLabel { reason }).inc();
     }
 
+    /// Takes only the time that the client has waited for the server, so that a stalling client cannot raise an alert.
+    pub(crate) fn record_abandoned_login(&self, server_time: std::time::Duration) {
+        self.login_duration.get_or_create(&SessionStartLabel { outcome: "abandoned" }).observe(server_time);
+    }
+
     /// Records a login and ends its trace. `outcome` is `bound`, `resumed`, or the cause of the failure.
     pub(crate) fn record_login(&self, trace: Trace, mechanism: &'static str, outcome: &'static str) {
         self.logins.get_or_create(&LoginLabels { mechanism, outcome }).inc();
@@ -299,7 +304,8 @@ pub fn register(metrics: &Metrics, registry: &mut Registry) {
     registry.register("limits", "Times that a limit refused, slowed or disconnected a client, by limit", m.limit_hits);
     registry.register("stanzas", "Stanzas from and to clients, by direction and kind", m.stanza_metrics.stanzas);
     registry.register("stanza_errors", "Error stanzas sent to clients, by condition", m.stanza_errors);
-    let help = "Time from a client's first SASL element to its bound or resumed session";
+    let help =
+        "Time from a client's first SASL element to its bound or resumed session, or that it waited before giving up";
     registry.register("login_duration_seconds", help, m.login_duration);
     let help = "Time from reading a message to queuing it for a connected recipient, by kind (direct, room)";
     registry.register("delivery_duration_seconds", help, m.stanza_metrics.delivery_latency);

@@ -115,7 +115,7 @@ label_set! {
     pub(super) struct StreamEndLabel {
         reason: &'static str = StreamCondition::ALL.iter().map(|it| it.name()).chain(["closed", "lost"]),
     }
-    pub(super) struct SessionStartLabel { outcome: &'static str = ["bound", "resumed"] }
+    pub(super) struct SessionStartLabel { outcome: &'static str = ["bound", "resumed", "abandoned"] }
     pub(super) struct LoginLabels {
         mechanism: &'static str = login_mechanisms(),
         outcome: &'static str = login_outcomes(),

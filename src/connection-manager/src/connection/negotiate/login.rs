@@ -29,6 +29,9 @@ pub(super) struct Login {
     /// Why the last authentication failed.
     denial_condition: Option<SaslCondition>,
     is_resumed: bool,
+    /// How long the client has waited for the server in the finished steps.
+    pub(super) server_time: std::time::Duration,
+    pub(super) step_started_at: Option<tokio::time::Instant>,
     /// The account's credential generation (a counter that rises when its logins are revoked) at the time of authentication. The router
     /// checks it before it grants a session.
     credential_generation: Option<u64>,
@@ -283,6 +286,10 @@ impl Negotiation {
         };
         if trace.is_some() {
             self.shared.metrics.record_login(trace, self.state_machine.mechanism(), outcome);
+            if matches!(outcome, "abandoned" | "connection-timeout") {
+                let last_step = self.login.step_started_at.map(|it| it.elapsed()).unwrap_or_default();
+                self.shared.metrics.record_abandoned_login(self.login.server_time + last_step);
+            }
         }
     }
 }

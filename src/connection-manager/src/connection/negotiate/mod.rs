@@ -181,6 +181,7 @@ impl Negotiation {
             }
             let item = self.next_item().await?;
             let start = Instant::now();
+            self.login.step_started_at = Some(start);
             if let Item::Open(header) = &item {
                 let unusable = match self.state_machine.claimed_account(header) {
                     Some(account) => Box::pin(self.missing_verifiers(account)).await,
@@ -191,6 +192,8 @@ impl Negotiation {
             if let Progress::Established = self.step(Event::Item(item)).await? {
                 return Ok(());
             }
+            self.login.step_started_at = None;
+            self.login.server_time += start.elapsed();
             let later = self.deadline.deadline() + start.elapsed();
             self.deadline.as_mut().reset(later);
         }
