@@ -310,3 +310,18 @@ fn destroyed_rooms_messages_are_erased_after_a_rename_and_the_rest_expires() {
         assert_eq!(is_stored(&world, COVEN), is_kept);
     }
 }
+
+#[test]
+fn offline_subscriber_learns_that_a_moderator_has_unsubscribed_her() {
+    let world = world_with(Config::default());
+    let [hecate, juliet] = subscribers(&world);
+    request(
+        juliet,
+        COVEN,
+        "<subscribe xmlns='urn:xmpp:mucsub:0' nick='juliet'><event node='urn:xmpp:mucsub:nodes:system'/></subscribe>",
+    );
+    juliet.disconnects();
+    request(hecate, COVEN, "<unsubscribe xmlns='urn:xmpp:mucsub:0' jid='juliet@example.com'/>");
+    let events = received(log_in(&world, "second"));
+    assert_eq!(events.iter().filter(|it| it.attribute("from").is_some_and(|from| from.starts_with(COVEN))).count(), 1);
+}

@@ -67,10 +67,19 @@ impl Room {
 
     /// Ends an account's subscription, if it has one, and announces that.
     pub(in crate::xep0045_muc) fn end_subscription(&mut self, account: &BareJid, effects: &mut Effects) {
+        self.end_subscription_with(account, None, effects);
+    }
+
+    pub(super) fn end_subscription_with(
+        &mut self,
+        account: &BareJid,
+        notice: Option<(Node, Arc<Envelope>)>,
+        effects: &mut Effects,
+    ) {
         if let Some(subscription) = self.subscribers.get(account) {
             self.notify_of_subscription("unsubscribe", account, &subscription.nick, effects);
         }
-        self.close_subscription(account, None, effects);
+        self.close_subscription(account, notice, effects);
     }
 
     /// Ends all subscriptions, because the room is destroyed or no longer allows them.

@@ -122,12 +122,13 @@ impl Room {
 
     /// Ends a subscription. The request also succeeds if there is none.
     pub(in crate::xep0045_muc) fn unsubscribe(&mut self, request: &Request<'_>) -> Result<Effects, StanzaError> {
-        let mut effects = Effects::default();
+        let (mut effects, mut notice) = (Effects::default(), None);
         if !request.is_own() {
             self.check_moderates(request)?;
-            self.notify_of_removal(&request.account, Node::System, &PresenceUpdate::unavailable(&[]), &mut effects);
+            notice =
+                self.notify_of_removal(&request.account, Node::System, &PresenceUpdate::unavailable(&[]), &mut effects);
         }
-        self.end_subscription(&request.account, &mut effects);
+        self.end_subscription_with(&request.account, notice, &mut effects);
         Ok(effects)
     }
 
