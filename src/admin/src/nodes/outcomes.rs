@@ -51,6 +51,8 @@ impl Outcomes {
     /// Describes the counts if one exceeds its limit.
     pub(crate) fn problem(self) -> Option<String> {
         let Self { total, failed, slow } = self;
+        // A slow message may have been sent before the window began.
+        let total = total.max(failed).max(slow);
         let exceeds = |count: u64, percent: u64| count * 100 > total.max(TOTAL_MIN) * percent;
         (exceeds(failed, FAILED_PERCENT_MAX) || exceeds(slow, SLOW_PERCENT_MAX))
             .then(|| format!("{failed} failed and {slow} slow, of {total} in two minutes"))
