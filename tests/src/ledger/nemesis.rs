@@ -317,7 +317,7 @@ impl Testbed {
     /// Waits until a node reports that it is not ready because a dependency is unavailable.
     pub async fn wait_until_not_ready(&self, node: &Node) {
         wait_for_required_event(&format!("{} reports that it is not ready", node.name), async || {
-            http::get(node.http_address, "/readyz").await.filter(|(status, _)| *status != 200)
+            http::get(node.http_address, "/readyz?require=database").await.filter(|(status, _)| *status != 200)
         })
         .await;
     }

@@ -84,9 +84,11 @@ impl Routes {
         self.shard_count.is_some_and(|shards| (0..shards).all(|shard| self.leader_link(ShardId(shard)).is_some()))
     }
 
-    /// Whether any shard has a known and linked leader.
+    /// Whether any shard has a known and linked leader. A router that is cut off still claims its shards, so a single link must lead to
+    /// most of them.
     pub(super) fn reaches_any_leader(&self) -> bool {
-        self.leaderless_shards().len() < self.shard_count.unwrap_or(0) as usize
+        let weight = if self.links.len() > 1 { 1 } else { 2 };
+        weight * self.leaderless_shards().len() < self.shard_count.unwrap_or(0) as usize
     }
 
     /// The shards whose leader is not known or not linked.

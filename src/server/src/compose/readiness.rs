@@ -29,7 +29,10 @@ pub fn add_router_checks(health: &Health, running_router: &RunningRouter) {
         if !leaders.is_empty() && known == leaders.len() {
             all_leaders_seen.store(true, Ordering::Relaxed);
         }
-        let passes = all_leaders_seen.load(Ordering::Relaxed) && known > 0;
+        // A leader without a quorum still names itself.
+        let knows_other = leaders.iter().any(|leader| leader.node.is_some_and(|node| node != router.node_id()));
+        let serves = 2 * known > leaders.len() || knows_other || !router.active_shard_leaders().is_empty();
+        let passes = all_leaders_seen.load(Ordering::Relaxed) && serves;
         (!passes).then(|| format!("{known} of {} shards have a known leader", leaders.len()))
     });
 
