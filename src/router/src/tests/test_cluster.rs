@@ -268,8 +268,14 @@ impl RouterDialer {
 impl RaftDialer for RouterDialer {
     async fn append(&self, to: &RouterInfo, request: AppendRequest) -> Result<AppendReply, RaftCallError> {
         let check_reply = self.network.acked_entries.observe_append(&request);
-        let reply = self.raft_host(to)?.append(request).await?;
-        check_reply(&reply);
+        let host = self.raft_host(to)?;
+        let reply = host.append(request).await;
+        // A router that notices its lost entries refuses the request instead of reporting the conflict.
+        let conflict = futures_util::FutureExt::now_or_never(host.wait_for_rollback()).map(|()| &AppendReply::Conflict);
+        if let Some(reply) = reply.as_ref().ok().or(conflict) {
+            check_reply(reply);
+        }
+        let reply = reply?;
         self.check_reply_path(to)?;
         Ok(reply)
     }
