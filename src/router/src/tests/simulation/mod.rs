@@ -230,7 +230,7 @@ fn planted_bugs_are_found() {
         (InjectedBug::IdReused, "NothingForgotten", 1),
         (InjectedBug::HastyAcknowledgement, "NothingLost", 4),
         (InjectedBug::NoFence, "NoDuplicates", 11),
-        (InjectedBug::EpochNotChecked, "SessionKept", 4),
+        (InjectedBug::EpochNotChecked, "SessionKept", 3),
         (InjectedBug::VoteNotSynced, "OneLeader", 5),
     ] {
         let finds = |seed: &u64| {
