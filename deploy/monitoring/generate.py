@@ -30,6 +30,11 @@ def rules(selector: str, runbooks: str) -> str:
     )
 
 
+def without_defaults(pairs: list[tuple[str, object]]) -> dict[str, object]:
+    """Omits values that Grafana assumes, because `kubectl apply` takes a ConfigMap of at most 256 KiB."""
+    return dict(pair for pair in pairs if pair not in [("exemplar", False), ("transparent", False), ("repeatDirection", "h")])
+
+
 def files() -> dict[Path, str]:
     """The content of each generated file. The chart fills in the placeholders."""
     generated = {
@@ -37,7 +42,7 @@ def files() -> dict[Path, str]:
         CHART / "alerts.yaml": rules("SELECTOR", "RUNBOOKS").replace(ABSENT_AFTER, "ABSENT_AFTER"),
     }
     for name, (title, panels) in DASHBOARDS.items():
-        model = json.loads(JSONEncoder().encode(board(name, title, panels()).build()))
+        model = json.loads(JSONEncoder().encode(board(name, title, panels()).build()), object_pairs_hook=without_defaults)
         text = json.dumps(model, sort_keys=True, separators=(",", ":")) + "\n"
         generated |= {directory / f"dashboards/{name}.json": text for directory in (MONITORING, CHART)}
     return generated

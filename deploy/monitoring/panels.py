@@ -39,7 +39,7 @@ def target(number: int, legend: str, query: str) -> prometheus.Dataquery:
     if legend == NODE:
         # Outside Kubernetes there is no pod label.
         query = f'label_replace(label_replace({query}, "node", "$1", "instance", "(.+)"), "node", "$1", "pod", "(.+)")'
-    built = prometheus.Dataquery().ref_id(chr(ord("A") + number)).datasource(DATASOURCE).legend_format(legend)
+    built = prometheus.Dataquery().ref_id(chr(ord("A") + number)).legend_format(legend)
     return built.expr(scoped(query, SCOPE)).exemplar("xmpp_server_" in query and "_bucket" in query)
 
 
