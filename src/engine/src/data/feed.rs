@@ -89,10 +89,8 @@ impl Publication<'_> {
             return None;
         }
         let mut stanza = feed_message(source, inner, (self.wrap)(inner));
-        stanza.postmark.origin = self.author.as_ref().map_or(0, address_hash);
-        if let Some(previous) = previous {
-            stanza.postmark.sequence = previous.0;
-        }
+        let (key, origin) = (stanza.dedup_key(), self.author.as_ref().map_or(0, address_hash));
+        stanza.set_dedup_key(DedupKey { sequence: previous.map_or(key.sequence, |it| it.0), origin, ..key });
         Some(Box::new(FeedBroadcast { stanza: Arc::new(stanza), subscribers: self.subscribers, except: self.except }))
     }
 }
@@ -187,18 +185,18 @@ pub(crate) fn feed_message(source: &BareJid, inner: &Envelope, wrapper: Envelope
 
 /// An id such that the source has stored no message between it and this feed message.
 pub fn previous_id(stanza: &Envelope) -> StoredId {
-    StoredId(stanza.postmark.sequence)
+    StoredId(stanza.dedup_key().sequence)
 }
 
 /// Names the [previous id](previous_id) in a stored `groupchat` message for occupants. It takes the place of the deduplication key, whose
 /// `sequence` stays 0, so that no node takes it for a key.
 pub fn set_direct_previous_id(stanza: &mut Envelope, previous: StoredId) {
-    stanza.postmark = DedupKey { sender: previous.0.max(1), sequence: 0, origin: 0 };
+    stanza.set_dedup_key(DedupKey { sender: previous.0.max(1), sequence: 0, origin: 0 });
 }
 
 /// The id from [`set_direct_previous_id`], if the stanza has one.
 pub fn direct_previous_id(stanza: &Envelope) -> Option<StoredId> {
-    let DedupKey { sender, sequence, .. } = stanza.postmark;
+    let DedupKey { sender, sequence, .. } = stanza.dedup_key();
     let is_direct = stanza.kind == StanzaType::Message(MessageType::Groupchat) && !stanza.flags.has(Flags::FEED);
     (is_direct && sequence == 0 && (1..stanza.stored_id()).contains(&sender)).then_some(StoredId(sender))
 }
@@ -206,13 +204,13 @@ pub fn direct_previous_id(stanza: &Envelope) -> Option<StoredId> {
 /// Notes in a message for occupants that earlier ones were dropped on the way.
 pub fn set_follows_gap(stanza: &mut Envelope) {
     if direct_previous_id(stanza).is_some() {
-        stanza.postmark.origin = 1;
+        stanza.set_dedup_origin(1);
     }
 }
 
 /// Whether [`set_follows_gap`] has marked the message.
 pub fn follows_gap(stanza: &Envelope) -> bool {
-    direct_previous_id(stanza).is_some() && stanza.postmark.origin == 1
+    direct_previous_id(stanza).is_some() && stanza.dedup_key().origin == 1
 }
 
 /// Whether a feed message only announces the id of its source's newest message. No client gets an announcement.
@@ -227,7 +225,7 @@ pub fn wraps_presence(stanza: &Envelope) -> bool {
 
 /// Whether a stanza is a feed message that `account` wrote.
 pub fn is_authored_by(stanza: &Envelope, account: &BareJid) -> bool {
-    stanza.flags.has(Flags::FEED) && stanza.postmark.origin == address_hash(account)
+    stanza.flags.has(Flags::FEED) && stanza.dedup_key().origin == address_hash(account)
 }
 
 /// Whether a feed message has content for the user, so that watchers see it.
