@@ -63,6 +63,7 @@ pub(crate) async fn complete(admin: &Arc<Admin>, rename: &Rename) -> Result<()> 
 async fn run_remaining_steps(admin: &Arc<Admin>, rename: &Rename) -> Result<()> {
     let Some(pending) = read_pending(admin, rename).await? else { return Ok(()) };
     let call = admin.unrestricted_module_call();
+    admin.store.keep_id_after_rename(rename).await?;
     if pending.blocks_login {
         admin.send_iq(&rename.new, true, rename.request(RenameStep::Adopt)).await?;
         update_holders(admin, &call, rename).await?;

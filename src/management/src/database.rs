@@ -3,6 +3,7 @@
 use std::ops::Range;
 
 use async_trait::async_trait;
+use vesta_engine::account_id::AccountId;
 use vesta_engine::message_store::{StoredId, StoredMessage};
 use vesta_engine::rename::Rename;
 use vesta_engine::{Store, StoreError};
@@ -82,6 +83,11 @@ pub trait Database: Store {
         text: &str,
         after: StoredId,
     ) -> Result<(Vec<StoredMessage>, Option<StoredId>), StoreError>;
+
+    /// The permanent ids that the running erasure of a name covers.
+    async fn ids_being_erased(&self, name: &BareJid) -> Result<Vec<AccountId>, StoreError> {
+        Ok(vec![AccountId::from_name(name)])
+    }
 
     /// Deletes messages from an archive, and returns how many there were.
     async fn delete_messages(&self, owner: &BareJid, ids: &[StoredId]) -> Result<u64, StoreError>;

@@ -4,6 +4,7 @@ use std::sync::LazyLock;
 
 use bytes::Bytes;
 use vesta_engine::StoreError;
+use vesta_engine::account_id::AccountId;
 use vesta_engine::roster::{RosterItem, Subscription};
 use vesta_engine::store::{ItemEntry, StoredRoster};
 use vesta_telemetry::QueueLevel;
@@ -22,8 +23,12 @@ pub(crate) static SELECT_ROSTER: LazyLock<BulkStatement> = LazyLock::new(|| {
         "LEFT JOIN accounts a ON a.account = rows.account LEFT JOIN roster_items i ON i.account = rows.account",
     )
 });
-pub(crate) static SELECT_DATA_KEYS: LazyLock<BulkStatement> =
-    LazyLock::new(|| batched_read_statement("d.key", "LEFT JOIN account_data d ON d.account = rows.account"));
+pub(crate) static SELECT_DATA_KEYS: LazyLock<BulkStatement> = LazyLock::new(|| {
+    batched_read_statement(
+        "d.key, i.id",
+        "LEFT JOIN account_ids i ON i.account = rows.account LEFT JOIN account_data d ON d.account = rows.account",
+    )
+});
 pub(crate) static SELECT_DATA_VALUE: LazyLock<BulkStatement> = LazyLock::new(|| {
     batched_read_statement(
         "(SELECT value FROM account_data d WHERE d.account = rows.account AND d.key = rows.argument) AS value",
@@ -70,12 +75,11 @@ impl AccountReads {
         Ok(StoredRoster { version, items })
     }
 
-    pub(crate) async fn keys(&self, account: &BareJid) -> Result<Vec<String>, StoreError> {
+    pub(crate) async fn keys_and_id(&self, account: &BareJid) -> Result<(Vec<String>, Option<AccountId>), StoreError> {
         let rows = self.keys.fetch_rows(account, "").await?;
-        Ok(rows
-            .iter()
-            .filter_map(|row| row.get::<Option<String>>("key").transpose())
-            .collect::<Result<_, DatabaseFault>>()?)
+        let id = rows.first().map_or(Ok(None), |row| row.get::<Option<String>>("id"))?;
+        let keys = rows.iter().filter_map(|row| row.get::<Option<String>>("key").transpose());
+        Ok((keys.collect::<Result<_, DatabaseFault>>()?, id.as_deref().map(AccountId::new)))
     }
 
     pub(crate) async fn value(&self, account: &BareJid, key: &str) -> Result<Option<Bytes>, StoreError> {

@@ -14,8 +14,9 @@ use crate::{OpenError, SqlStore};
 
 /// The tables to copy, in an order that satisfies their foreign keys. `fences` is left out, because its fencing tokens apply only to the
 /// old cluster's shard leaders. The target's triggers fill `user_index`.
-const COPIED_TABLES: [&str; 28] = [
+const COPIED_TABLES: [&str; 29] = [
     "accounts",
+    "account_ids",
     "credentials",
     "roster_items",
     "account_data",

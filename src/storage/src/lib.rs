@@ -46,6 +46,7 @@
 //! automatically.
 
 mod access;
+mod account_ids;
 mod account_reads;
 pub mod administration;
 pub mod audit;

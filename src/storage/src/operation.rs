@@ -3,6 +3,7 @@
 
 use crate::{access, collections, rename};
 use vesta_engine::Timestamp;
+use vesta_engine::account_id::AccountId;
 use vesta_engine::login::CredentialGeneration;
 use vesta_engine::message_store::MessageStoreState;
 use vesta_engine::roster::{RosterItem, Subscription};
@@ -19,7 +20,7 @@ use crate::verifiers::encode_keys;
 /// A write request to the store.
 pub(crate) enum Operation {
     /// Creates the account: `false` if it already exists.
-    Create { credentials: Credentials, now: Timestamp },
+    Create { credentials: Credentials, id: Option<AccountId>, now: Timestamp },
     /// Replaces the verifiers: `false` if there is no account.
     SetCredentials(Credentials),
     /// Stores a change to an account's access, and increments its credential generation to invalidate earlier logins: `false` if there is
@@ -149,9 +150,17 @@ impl Operation {
         pending: &mut PendingEntries<'a>,
     ) -> Result<OperationOutput, DatabaseFault> {
         match self {
-            Operation::Create { credentials, now } => {
+            Operation::Create { credentials, id, now } => {
                 let is_created = create_account(connection, account, credentials, *now).await?;
                 if is_created {
+                    if let Some(id) = id {
+                        connection
+                            .execute(
+                                crate::account_ids::INSERT_ID,
+                                &[Value::Text(id.as_str()), Value::Text(account.as_str())],
+                            )
+                            .await?;
+                    }
                     state::create_store(connection, account, pending.owner(account)).await?;
                 }
                 Ok(OperationOutput::Done(is_created))

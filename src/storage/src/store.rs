@@ -5,6 +5,7 @@ use std::ops::RangeInclusive;
 use crate::{access, collections, grants};
 use async_trait::async_trait;
 use bytes::Bytes;
+use vesta_engine::account_id::{AccountId, IdOwner, NameOwner};
 use vesta_engine::login::{AccountAccess, CredentialGeneration};
 use vesta_engine::message_store::{MessageStoreState, StoredId, StoredMessage, StoredQuery};
 use vesta_engine::rename::{PendingRename, Rename};
@@ -89,7 +90,27 @@ impl Store for SqlStore {
         credentials: &Credentials,
         now: Timestamp,
     ) -> Result<bool, StoreError> {
-        self.change_account(fence, account, Operation::Create { credentials: credentials.clone(), now }).await
+        self.change_account(fence, account, Operation::Create { credentials: credentials.clone(), id: None, now }).await
+    }
+
+    async fn create_account_with_id(
+        &self,
+        fence: Fence,
+        account: &BareJid,
+        id: AccountId,
+        credentials: &Credentials,
+        now: Timestamp,
+    ) -> Result<bool, StoreError> {
+        self.change_account(fence, account, Operation::Create { credentials: credentials.clone(), id: Some(id), now })
+            .await
+    }
+
+    async fn name_owner(&self, name: &BareJid) -> Result<Option<NameOwner>, StoreError> {
+        crate::account_ids::name_owner(&self.reader, name).await
+    }
+
+    async fn id_owner(&self, id: &AccountId) -> Result<Option<IdOwner>, StoreError> {
+        crate::account_ids::id_owner(&self.reader, id).await
     }
 
     async fn set_credentials(
@@ -234,7 +255,11 @@ impl Store for SqlStore {
     }
 
     async fn data_keys(&self, account: &BareJid) -> Result<Vec<String>, StoreError> {
-        self.account_reads.keys(account).await
+        Ok(self.account_reads.keys_and_id(account).await?.0)
+    }
+
+    async fn data_keys_and_id(&self, account: &BareJid) -> Result<(Vec<String>, Option<AccountId>), StoreError> {
+        self.account_reads.keys_and_id(account).await
     }
 
     async fn data_with_prefix(&self, account: &BareJid, prefix: &str) -> Result<Vec<(String, Bytes)>, StoreError> {

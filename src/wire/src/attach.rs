@@ -56,6 +56,9 @@ pub const OLDEST_SUPPORTED_VERSION: u32 = 5;
 /// The first version with [`crate::forward::BroadcastPart`].
 pub const FIRST_VERSION_WITH_BROADCAST_PARTS: u32 = 10;
 
+/// The first version whose rooms know accounts by their permanent ids.
+pub const FIRST_VERSION_WITH_ACCOUNT_IDS: u32 = 10;
+
 /// The first version with [`vesta_xmpp::Flags::FEED`].
 pub const FIRST_VERSION_WITH_FEEDS: u32 = 9;
 

@@ -54,6 +54,7 @@ pub(crate) async fn erase(admin: &Call, account: &BareJid, options: Options<'_>)
     for module in modules {
         module.prepare_erasure(&call, &mut erasure).await?;
     }
+    admin.store.mark_ids_for_erasure(account).await?;
     let account_existed = admin.store.account_exists(account).await?;
     if account_existed {
         admin.run_account_action(account, AccountAction::Remove).await?;
@@ -71,6 +72,7 @@ pub(crate) async fn erase(admin: &Call, account: &BareJid, options: Options<'_>)
         erasure.deleted_message_count += messages::erase(admin, &call, account).await?;
     }
     records::erase(admin, account).await?;
+    admin.store.delete_erased_ids(account).await?;
     let remaining_audit_entry_count =
         audit::pseudonyms::pseudonymize_account(admin, account, options.audit_scope).await?;
     Ok(Report {

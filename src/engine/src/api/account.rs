@@ -10,6 +10,7 @@ use super::groups::Groups;
 use super::hooks::{Direction, RuleSet};
 use super::stored_keys::StoredKeys;
 use super::timers::Timers;
+use crate::data::account_id::{AccountId, SenderStamp};
 use crate::data::message_store::StoredId;
 use crate::data::ports::Ports;
 use crate::data::roster::Roster;
@@ -36,6 +37,8 @@ pub struct Account {
     /// The account's shared groups. Cached only while the account has sessions, because only then is it notified of changes.
     pub(crate) groups: Option<Groups>,
     stored_keys: StoredKeys,
+    /// The account's id. Loaded with `stored_keys`.
+    pub(crate) sender_stamp: SenderStamp,
     /// Whether an import was still writing the account's data when `stored_keys` was loaded.
     is_being_imported: bool,
     retain_caches: bool,
@@ -65,6 +68,7 @@ impl Account {
             has_message_watcher: false,
             groups: None,
             stored_keys: StoredKeys::default(),
+            sender_stamp: SenderStamp::default(),
             is_being_imported: false,
             retain_caches: false,
             timers: Timers::default(),
@@ -137,7 +141,8 @@ impl Account {
             Some(true) => {}
             None => {
                 ports.yield_if_fenced(ports.fence_off(&self.jid).await)?;
-                let keys = ports.store().data_keys(&self.jid).await?;
+                let (keys, id) = ports.store().data_keys_and_id(&self.jid).await?;
+                self.sender_stamp = SenderStamp::new(&self.jid, &id.unwrap_or_else(|| AccountId::from_name(&self.jid)));
                 self.is_being_imported |= keys.iter().any(|it| it == UNFINISHED_IMPORT_KEY);
                 self.stored_keys = StoredKeys::new(&keys);
                 if !keys.iter().any(|it| it == key) {
@@ -251,6 +256,7 @@ impl Account {
         self.filter_rules = None;
         self.groups = None;
         self.stored_keys = StoredKeys::default();
+        self.sender_stamp = SenderStamp::default();
         self.message_store.invalidate();
         self.module_caches.clear();
     }

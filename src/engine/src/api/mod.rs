@@ -6,12 +6,14 @@
 //! | `context`, `messaging`, `timers`, `extensions` | the operations available to a module during an event |
 //! | `account`, `stored_keys`, `groups`, `contacts` | the caches of the event's account |
 //! | `service` | domains with entities, such as rooms |
+//! | `actor` | the account behind a stanza |
 //! | `indexer` | values that are written together with archived messages |
 //! | `http` | routes on the web listener |
 //! | `deployment` | the virtual hosts with their hooks |
 //! | `former_names` | the archive ids of a renamed account |
 
 pub mod account;
+mod actor;
 pub(crate) mod contacts;
 mod context;
 pub(crate) mod deployment;

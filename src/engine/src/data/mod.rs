@@ -9,11 +9,12 @@
 //! | `message_store`, `writes`, `dedup`, `archive_ids` | stored messages, pending writes, deduplication, and the ids that clients see |
 //! | `access`, `identity`, `passwords`, `login_cache` | who may use an account; the cache between SCRAM's two steps |
 //! | `feed` | an entity's messages to subscribed accounts |
-//! | `rename` | an account's change of name |
+//! | `account_id`, `rename` | an account's permanent id; its change of name |
 //! | `submission` | messages that a command sends in the name of an account or a room |
 //! | `errors`, `secrets`, `time` | errors as senders see them; shared keys; timestamps |
 
 pub(crate) mod access;
+pub mod account_id;
 pub mod archive_ids;
 pub(crate) mod audience;
 pub mod dedup;

@@ -144,6 +144,11 @@ pub trait RoutingPorts {
         false
     }
 
+    /// Whether all routers know [account ids](crate::account_id).
+    fn supports_account_ids(&self) -> bool {
+        true
+    }
+
     /// One address at `domain` for each shard, in the order of the shards' numbers.
     fn shard_addresses(&self, domain: &str) -> Vec<BareJid> {
         BareJid::parse(&format!("shard@{domain}")).into_iter().collect()

@@ -10,6 +10,7 @@ use vesta_xmpp::sasl::scram::Keys;
 use vesta_xmpp::{BareJid, Jid, Secret};
 
 use super::access::{AccountAccess, CredentialGeneration};
+use super::account_id::{AccountId, IdOwner, NameOwner};
 use super::message_store::{DedupHash, MessageEntry, MessageStoreState, StoredId, StoredMessage, StoredQuery};
 use super::rename::{PendingRename, Rename};
 use super::roster::RosterItem;
@@ -279,6 +280,33 @@ pub trait Store: Send + Sync + 'static {
         credentials: &Credentials,
         now: Timestamp,
     ) -> Result<bool, StoreError>;
+
+    /// Like [`Store::create_account`], and gives the account a permanent id.
+    async fn create_account_with_id(
+        &self,
+        fence: Fence,
+        account: &BareJid,
+        _: AccountId,
+        credentials: &Credentials,
+        now: Timestamp,
+    ) -> Result<bool, StoreError> {
+        self.create_account(fence, account, credentials, now).await
+    }
+
+    /// The current owner of a name.
+    async fn name_owner(&self, name: &BareJid) -> Result<Option<NameOwner>, StoreError> {
+        Ok(self.account_exists(name).await?.then(|| NameOwner { id: AccountId::from_name(name), since: Timestamp(0) }))
+    }
+
+    /// The account with this stored id. `None` after its erasure, and for an id that is only a name.
+    async fn id_owner(&self, _: &AccountId) -> Result<Option<IdOwner>, StoreError> {
+        Ok(None)
+    }
+
+    /// [`Store::data_keys`] and the account's stored id, in one query.
+    async fn data_keys_and_id(&self, account: &BareJid) -> Result<(Vec<String>, Option<AccountId>), StoreError> {
+        Ok((self.data_keys(account).await?, None))
+    }
 
     /// Replaces an account's verifiers. `false`: there is no such account.
     async fn set_credentials(

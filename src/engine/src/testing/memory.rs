@@ -11,6 +11,7 @@ use vesta_xmpp::sasl::Hash;
 use vesta_xmpp::{BareJid, Secret};
 
 use crate::Timestamp;
+use crate::data::account_id::{AccountId, IdOwner, NameOwner};
 use crate::login::{AccountAccess, CredentialGeneration};
 use crate::message_store::{MessageEntry, MessageStoreState, StoredId, StoredMessage, StoredQuery, View};
 use crate::roster::RosterItem;
@@ -69,6 +70,7 @@ struct PausedWrite {
 
 #[derive(Default)]
 struct AccountRow {
+    id: Option<AccountId>,
     credentials: Option<Credentials>,
     created_at: Timestamp,
     generation: CredentialGeneration,
@@ -434,6 +436,40 @@ impl Store for MemoryStore {
             row.messages.retain(|id, _| !ids.contains(id));
         }
         Ok(())
+    }
+
+    async fn create_account_with_id(
+        &self,
+        fence: Fence,
+        account: &BareJid,
+        id: AccountId,
+        credentials: &Credentials,
+        now: Timestamp,
+    ) -> Result<bool, StoreError> {
+        let is_created = self.create_account(fence, account, credentials, now).await?;
+        if let Some(row) = self.lock().accounts.get_mut(account).filter(|_| is_created) {
+            row.id = Some(id);
+        }
+        Ok(is_created)
+    }
+
+    async fn name_owner(&self, name: &BareJid) -> Result<Option<NameOwner>, StoreError> {
+        let owner = |row: &AccountRow| NameOwner {
+            id: row.id.clone().unwrap_or_else(|| AccountId::from_name(name)),
+            since: row.created_at,
+        };
+        Ok(self.begin_call("name_owner")?.accounts.get(name).map(owner))
+    }
+
+    async fn id_owner(&self, id: &AccountId) -> Result<Option<IdOwner>, StoreError> {
+        let data = self.begin_call("id_owner")?;
+        let found = data.accounts.iter().find(|(_, row)| row.id.as_ref() == Some(id));
+        Ok(found.map(|(name, _)| IdOwner { name: name.clone(), is_removed: false }))
+    }
+
+    async fn data_keys_and_id(&self, account: &BareJid) -> Result<(Vec<String>, Option<AccountId>), StoreError> {
+        let keys = self.data_keys(account).await?;
+        Ok((keys, self.lock().accounts.get(account).and_then(|row| row.id.clone())))
     }
 
     async fn remove_account(&self, _: Fence, account: &BareJid) -> Result<bool, StoreError> {

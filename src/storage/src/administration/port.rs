@@ -4,6 +4,7 @@ use std::ops::Range;
 
 use async_trait::async_trait;
 use vesta_engine::StoreError;
+use vesta_engine::account_id::AccountId;
 use vesta_engine::message_store::{StoredId, StoredMessage};
 use vesta_engine::rename::Rename;
 use vesta_management::database::{AccountValue, Database, Item, KeyedRequest};
@@ -104,6 +105,10 @@ impl Database for SqlStore {
 
     async fn end_keyed_attempt(&self, request: &KeyedRequest, has_succeeded: bool) -> Result<(), StoreError> {
         idempotency_keys::end_attempt(self, request, has_succeeded).await
+    }
+
+    async fn ids_being_erased(&self, name: &BareJid) -> Result<Vec<AccountId>, StoreError> {
+        self.ids_of_name(name, true).await
     }
 
     async fn prune_idempotency_keys(&self, domain: &str, expired_before: u64, keys_max: u64) -> Result<(), StoreError> {

@@ -21,7 +21,8 @@ use crate::store::read_account_jid;
 const PAGE_SIZE: u32 = 500;
 
 /// Moves the rows of the account `$1` to `$2`. Its API tokens, console sessions and roles from providers stay, and are deleted with `$1`.
-const MOVE_STATEMENTS: [&str; 12] = [
+const MOVE_STATEMENTS: [&str; 13] = [
+    "UPDATE account_ids SET account = $2, name = $2 WHERE account = $1",
     "UPDATE credentials SET account = $2 WHERE account = $1",
     "UPDATE roster_items SET account = $2 WHERE account = $1",
     "UPDATE account_data SET account = $2 WHERE account = $1",

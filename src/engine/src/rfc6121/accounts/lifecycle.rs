@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use vesta_xmpp::hash::digest128;
 use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{Secret, StreamError};
 
@@ -14,6 +15,7 @@ use super::revocation::RevocationCause;
 use super::{grants, revocation};
 use crate::api::hooks::{AccountError, AccountRemoved, Context, Flow, Hook, Timer};
 use crate::data::access::{INTERNAL_PROVIDER, KERBEROS_PROVIDER, SELF_REGISTERED_KEY};
+use crate::data::account_id::AccountId;
 use crate::data::extension::EventKind;
 use crate::data::passwords;
 use crate::data::passwords::SCRAM_HASHES;
@@ -54,7 +56,14 @@ async fn create_with_credentials(context: &mut Context<'_>, credentials: &Creden
         return Err(AccountError::Exists);
     }
     context.account.reset(None);
-    let created = ports.store().create_account(ports.fence(), &context.account.jid, credentials, ports.now()).await;
+    let (store, name) = (ports.store(), &context.account.jid);
+    // A guest's name is never used again.
+    let created = if context.is_guest(name) || !ports.supports_account_ids() {
+        store.create_account(ports.fence(), name, credentials, ports.now()).await
+    } else {
+        let id = AccountId::from_number(digest128(&[ports.random_id().as_bytes()]));
+        store.create_account_with_id(ports.fence(), name, id, credentials, ports.now()).await
+    };
     let created = ports.yield_if_fenced(created);
     context.login_cache.invalidate(&context.account.jid);
     let created = created?;

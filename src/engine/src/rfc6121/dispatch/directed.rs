@@ -8,6 +8,7 @@ use vesta_xmpp::{Element, Envelope, Jid, PresenceType, StanzaError, StanzaType, 
 
 use super::route_outbound;
 use crate::api::hooks::Context;
+use crate::data::host::DomainKind;
 use crate::data::ports::Sessions;
 use crate::data::session::{DIRECTED_PRESENCE_RECIPIENTS_MAX, Session, SessionChange};
 use crate::rfc6121::routing::{Destination, destination};
@@ -32,7 +33,11 @@ pub(super) async fn send_available(
         let change = SessionChange::AddDirected(to.clone());
         context.ports.change(&context.account.jid, session.key, change).await?;
     }
-    route_outbound(context, stanza.clone()).await;
+    let mut stanza = stanza.clone();
+    if context.routes.kind(to.domain()) == Some(DomainKind::Service) {
+        context.account.sender_stamp.apply(Arc::make_mut(&mut stanza));
+    }
+    route_outbound(context, stanza).await;
     Ok(())
 }
 

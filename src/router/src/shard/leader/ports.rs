@@ -17,7 +17,7 @@ use vesta_engine::service::RecordChange;
 use vesta_engine::store::{Change, Fence, Store, StoreError};
 use vesta_engine::{DeliveryClass, DomainKind, Session, SessionChange, SessionKey, Timestamp, WriteContinuation};
 use vesta_wire::administration::{AccountAction, AccountCommand, AdministrationError, CommandOutcome as AdminOutcome};
-use vesta_wire::attach::FIRST_VERSION_WITH_FEEDS;
+use vesta_wire::attach::{FIRST_VERSION_WITH_ACCOUNT_IDS, FIRST_VERSION_WITH_FEEDS};
 use vesta_wire::forward::IngressId;
 use vesta_wire::ids::shard_of;
 use vesta_wire::{Epoch, Sequence, SessionId, ShardId};
@@ -336,6 +336,10 @@ impl RoutingPorts for ShardPorts<'_> {
         if !self.has_newer_leader.load(Ordering::Relaxed) {
             self.leader.router.publish(broadcast, self.leader.state.term(), self.guard.clone_for_routing());
         }
+    }
+
+    fn supports_account_ids(&self) -> bool {
+        self.leader.router.feature_level() >= FIRST_VERSION_WITH_ACCOUNT_IDS
     }
 
     fn has_routers_before_version_7(&self) -> bool {

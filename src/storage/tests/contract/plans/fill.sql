@@ -5,6 +5,7 @@ SELECT n, 'user' || n || '@' || domain AS account, domain
 FROM generate_series(1, 3000) n, LATERAL (SELECT CASE WHEN n % 50 = 0 THEN 'small.example' ELSE 'large.example' END) d (domain);
 
 INSERT INTO accounts (account, domain, created_at) SELECT account, domain, n FROM users;
+INSERT INTO account_ids SELECT md5(account), account, account FROM users;
 INSERT INTO logs (account) SELECT account FROM users;
 INSERT INTO credentials SELECT account, 'SHA-1', '', 1, '', '' FROM users;
 INSERT INTO account_data SELECT account, key, '' FROM users, unnest(ARRAY['last', 'private', 'member:' || account]) key;

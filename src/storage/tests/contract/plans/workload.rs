@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use vesta_engine::account_id::AccountId;
 use vesta_engine::message_store::{StoredId, StoredQuery, View};
 use vesta_engine::rename::Rename;
 use vesta_engine::store::Change;
@@ -135,6 +136,13 @@ async fn import_account(store: &SqlStore) -> Outcome {
     ];
     let mut writer = store.import_writer("source".into(), NOW).await?;
     writer.write(&rows.map(|row| (jid(PEER), row))).await.expect("imports");
+    let (name, id) = (jid(PEER), AccountId::from_number(1));
+    store.name_owner(&name).await?;
+    store.id_owner(&id).await?;
+    store.account_ids_after("user99").await?;
+    store.mark_ids_for_erasure(&name).await?;
+    store.ids_of_name(&name, true).await?;
+    store.delete_erased_ids(&name).await?;
     writer.finish().await
 }
 

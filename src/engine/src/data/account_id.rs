@@ -1,0 +1,80 @@
+//! An account's permanent id, which a rename keeps and no later account of the same name gets.
+
+use vesta_xmpp::{BareJid, DedupKey, Envelope};
+
+use super::time::Timestamp;
+
+/// 32 random hexadecimal digits. An account from before release 0.1.3, a guest and a remote user have their bare JID as their id instead, so
+/// their occupant ids are those that clients already know.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct AccountId(Box<str>);
+
+impl AccountId {
+    /// Reads a stored id.
+    pub fn new(text: &str) -> Self {
+        Self(text.into())
+    }
+
+    /// The id for a random number.
+    pub fn from_number(number: u128) -> Self {
+        Self(format!("{number:032x}").into())
+    }
+
+    /// The id of an address that has no stored one.
+    pub fn from_name(name: &BareJid) -> Self {
+        Self::new(name.as_str())
+    }
+
+    /// The stored form.
+    pub fn as_str(&self) -> &str {
+        &self.0
+    }
+}
+
+/// The account or service entity that has a name now.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct NameOwner {
+    /// Its permanent id.
+    pub id: AccountId,
+    /// Earlier messages from the name are another owner's. 0 for an imported account, which is older than its row.
+    pub since: Timestamp,
+}
+
+/// The account that has or had an id.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct IdOwner {
+    /// Its current or last name.
+    pub name: BareJid,
+    /// Whether the account has been removed.
+    pub is_removed: bool,
+}
+
+/// The sender's id in a presence to a service, so that joining a room needs no query. It takes the place of the deduplication key, which
+/// presence does not use, no client can set, and no client sees. The default means that the id is unknown.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct SenderStamp([u64; 2]);
+
+impl SenderStamp {
+    const OWN_NAME: Self = Self([0, 1]);
+
+    pub(crate) fn new(account: &BareJid, id: &AccountId) -> Self {
+        match u128::from_str_radix(id.as_str(), 16) {
+            Ok(number) if AccountId::from_number(number) == *id => Self([(number >> 64) as u64, number as u64]),
+            _ if id.as_str() == account.as_str() => Self::OWN_NAME,
+            _ => Self::default(),
+        }
+    }
+
+    pub(crate) fn apply(self, presence: &mut Envelope) {
+        presence.set_dedup_key(DedupKey { sender: self.0[0], sequence: 0, origin: self.0[1] });
+    }
+
+    pub(crate) fn read(presence: &Envelope, account: &BareJid) -> Option<AccountId> {
+        let DedupKey { sender, origin, .. } = presence.dedup_key();
+        match Self([sender, origin]) {
+            Self([0, 0]) => None,
+            Self::OWN_NAME => Some(AccountId::from_name(account)),
+            _ => Some(AccountId::from_number((u128::from(sender) << 64) | u128::from(origin))),
+        }
+    }
+}
