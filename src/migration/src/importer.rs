@@ -7,6 +7,7 @@ use std::thread::JoinHandle;
 
 use data_encoding::HEXLOWER;
 use tokio::runtime::Handle;
+use vesta_engine::account_id::AccountId;
 use vesta_engine::message_store::{MessageEntry, StoredId};
 use vesta_engine::roster::RosterItem;
 use vesta_engine::store::{Change, Credentials};
@@ -109,6 +110,7 @@ pub struct Importer {
     /// `None` in a dry run for a database that does not exist yet.
     pub(crate) store: Option<Arc<SqlStore>>,
     accounts: HashMap<BareJid, AccountState>,
+    ids: HashMap<BareJid, AccountId>,
     /// The rename map, until [`Importer::plan_renames`] turns it into `renames`.
     pub(crate) rename_map: Option<RenameMap>,
     pub(crate) renames: Renames,
@@ -139,7 +141,9 @@ impl Importer {
     ) -> Result<Self> {
         let (mut accounts, mut writer_thread, mut room_secret_seed) =
             (HashMap::new(), None, Secret::new(random_bytes::<32>()));
+        let mut ids = HashMap::new();
         if let Some(store) = &store {
+            ids = runtime.block_on(load_ids(store))?;
             accounts = runtime.block_on(load_account_states(store, &options.source_id))?;
         }
         if let Some(store) = store.as_ref().filter(|_| !options.dry_run) {
@@ -165,6 +169,7 @@ impl Importer {
             runtime,
             store,
             accounts,
+            ids,
             rename_map: None,
             renames: Renames::None,
             recent_rows: RecentRows::default(),
@@ -227,10 +232,25 @@ impl Importer {
         if !matches!(state, Some(AccountState::Unfinished(_))) {
             // Without a flush in between, so that a renamed account never exists without its origin.
             self.batch.push((jid.clone(), Row::Account { created, replaces }));
+            if kind == "accounts" {
+                // A replaced account keeps its id, as it keeps its grants.
+                let id = if replaces {
+                    self.id_of(jid)
+                } else {
+                    AccountId::from_number(u128::from_le_bytes(random_bytes()))
+                };
+                self.ids.insert(jid.clone(), id.clone());
+                self.batch.push((jid.clone(), Row::Id(id)));
+            }
             self.add_changes(jid, self.renames.origin_change(jid))?;
             self.flush_if_full()?;
         }
         Ok(true)
+    }
+
+    /// The permanent id of an existing, imported or remote account.
+    pub(crate) fn id_of(&self, jid: &BareJid) -> AccountId {
+        self.ids.get(jid).cloned().unwrap_or_else(|| AccountId::from_name(jid))
     }
 
     /// The time of creation that an interrupted run has given the account.
@@ -453,6 +473,16 @@ fn derive_credentials(passwords: &[(BareJid, Secret)], iterations: u32) -> Batch
             .flat_map(|thread| thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
             .collect()
     })
+}
+
+async fn load_ids(store: &SqlStore) -> std::result::Result<HashMap<BareJid, AccountId>, StoreError> {
+    let (mut ids, mut after) = (HashMap::new(), String::new());
+    loop {
+        let page = store.account_ids_after(&after).await?;
+        let Some((last, _)) = page.last() else { return Ok(ids) };
+        after = last.to_string();
+        ids.extend(page);
+    }
 }
 
 async fn load_account_states(

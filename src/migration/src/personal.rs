@@ -109,7 +109,9 @@ fn write_elsewhere(
             ExportPart::Membership { kind, entity, details } => {
                 Element::new(NS_VESTA, "membership").with("kind", kind).with("in", entity).with_children(details)
             }
-            ExportPart::Message { archive_owner, message } => Exporter::archive_result(&archive_owner, &message)?,
+            ExportPart::Message { archive_owner, message } => {
+                Exporter::archive_result(&archive_owner, &message, false)?
+            }
             ExportPart::Element(element) => element,
             ExportPart::File { object_path, name } => {
                 uploads.push(Upload { object_path, name });

@@ -25,6 +25,14 @@ pub fn put_element(key: &str, element: &Element) -> Change {
     Change::DataPut { key: key.into(), value: element.to_bytes(ns::CLIENT) }
 }
 
+/// Returns the change that stores an account's value from Vesta's own export. Push registrations lose the old server's credential generation.
+pub fn put_exported_value(key: &str, value: Vec<u8>) -> Change {
+    let push = (key == crate::xep0357_push::STORAGE_KEY).then(|| Element::parse(&value).ok()).flatten();
+    let reset =
+        |all: Element| all.without_content().with_children(all.children().map(|it| it.clone().with("generation", "")));
+    Change::DataPut { key: key.into(), value: push.map_or_else(|| value.into(), |all| reset(all).to_bytes("")) }
+}
+
 /// Returns the change that stores a block list.
 pub fn put_block_list(jids: &BTreeSet<String>) -> Change {
     Change::DataPut {

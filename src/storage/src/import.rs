@@ -5,6 +5,7 @@
 
 use std::sync::{Arc, LazyLock};
 
+use vesta_engine::account_id::AccountId;
 use vesta_engine::message_store::MessageEntry;
 use vesta_engine::store::{Change, Credentials};
 use vesta_engine::{StoreError, Timestamp};
@@ -18,6 +19,7 @@ use crate::distributed::settings;
 use crate::fault::DatabaseFault;
 use crate::message_store::append::PendingEntries;
 use crate::operation::{hash_name, subscription_name};
+use crate::random_step::{VERSION_STEP_MAX, random_step};
 use crate::verifiers::encode_keys;
 
 pub use vesta_engine::store::UNFINISHED_IMPORT_KEY;
@@ -32,6 +34,10 @@ pub enum Row {
         /// Whether an existing account is deleted first.
         replaces: bool,
     },
+    /// Gives a new or replaced account its permanent id.
+    Id(AccountId),
+    /// Changes the id to the one in an export, unless another account here has or had that.
+    ExportedId(AccountId),
     /// Corrects the account's creation time.
     Created(Timestamp),
     /// Replaces the account's verifiers for the given hash functions.
@@ -74,6 +80,8 @@ enum Statement {
     Delete,
     Account,
     MessageStore,
+    Id,
+    ExportedId,
     CreatedAt,
     Verifier,
     Lock,
@@ -85,11 +93,11 @@ enum Statement {
     Item,
 }
 
-static IDEMPOTENT_STATEMENTS: LazyLock<[BulkStatement; 12]> = LazyLock::new(|| statements("ON CONFLICT DO NOTHING"));
-static STRICT_STATEMENTS: LazyLock<[BulkStatement; 12]> = LazyLock::new(|| statements(""));
+static IDEMPOTENT_STATEMENTS: LazyLock<[BulkStatement; 14]> = LazyLock::new(|| statements("ON CONFLICT DO NOTHING"));
+static STRICT_STATEMENTS: LazyLock<[BulkStatement; 14]> = LazyLock::new(|| statements(""));
 
 /// `on_duplicate` is the conflict clause for the tables in which two rows with one key can hold different data.
-fn statements(on_duplicate: &str) -> [BulkStatement; 12] {
+fn statements(on_duplicate: &str) -> [BulkStatement; 14] {
     use ColumnType::{Boolean, Integer, OptionalBytes as Bytes, OptionalText, Text};
     let bulk =
         |columns: &[(&str, ColumnType)], sql: &str| BulkStatement::new(&[&[("account", Text)], columns].concat(), sql);
@@ -122,8 +130,23 @@ fn statements(on_duplicate: &str) -> [BulkStatement; 12] {
     ];
     [
         bulk(&[], "DELETE FROM accounts WHERE account IN (SELECT account FROM rows)"),
-        insert("accounts", &[("domain", Text), ("created_at", Integer), ("roster_version", Integer)], ""),
+        insert(
+            "accounts",
+            &[("domain", Text), ("created_at", Integer), ("roster_version", Integer), ("generation", Integer)],
+            "",
+        ),
         insert("logs", &[], ""),
+        insert(
+            "account_ids",
+            &[("name", Text), ("id", Text)],
+            "ON CONFLICT (id) DO UPDATE SET account = excluded.account",
+        ),
+        bulk(
+            &[("new_id", Text)],
+            "UPDATE account_ids SET id = new_id FROM rows WHERE account_ids.account = rows.account \
+             AND (SELECT 1 FROM account_ids o WHERE o.id = new_id) IS NULL AND ((SELECT 1 FROM accounts a WHERE a.account = new_id) IS NULL \
+             OR (SELECT 1 FROM account_ids n WHERE n.account = new_id) IS NOT NULL)",
+        ),
         bulk(
             &[("at", Integer)],
             "UPDATE accounts SET created_at = rows.at FROM rows WHERE accounts.account = rows.account",
@@ -202,7 +225,7 @@ impl Writer {
             _ => (String::new(), Vec::new()),
         };
         let encoded: Vec<(String, Vec<Option<Vec<u8>>>)> = rows.iter().map(encode).collect();
-        let mut values: [Vec<Value<'_>>; 12] = Default::default();
+        let mut values: [Vec<Value<'_>>; 14] = Default::default();
         let mut messages: Vec<(&BareJid, &MessageEntry)> = Vec::new();
         for ((account, row), (groups, alternatives)) in rows.iter().zip(&encoded) {
             let domain = Value::Text(account.domain());
@@ -216,10 +239,20 @@ impl Writer {
                     if *replaces {
                         add_row!(Delete);
                     }
-                    add_row!(Account, domain, Value::from_u64(created.0), Value::from_u64(self.roster_version));
+                    // No login to an earlier account of this name has that generation.
+                    let generation = random_step(VERSION_STEP_MAX)?;
+                    add_row!(
+                        Account,
+                        domain,
+                        Value::from_u64(created.0),
+                        Value::from_u64(self.roster_version),
+                        generation
+                    );
                     add_row!(MessageStore);
                     add_row!(Value, Value::Text(UNFINISHED_IMPORT_KEY), Value::Bytes(self.source.as_bytes()));
                 }
+                Row::Id(id) => add_row!(Id, Value::Jid(account), Value::Text(id.as_str())),
+                Row::ExportedId(id) => add_row!(ExportedId, Value::Text(id.as_str())),
                 Row::Created(at) => add_row!(CreatedAt, Value::from_u64(at.0)),
                 Row::Credentials(credentials) => {
                     for ((hash, it), alternatives) in credentials.verifiers.iter().zip(alternatives) {

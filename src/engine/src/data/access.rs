@@ -28,7 +28,7 @@ pub const SELF_REGISTERED_KEY: &str = "identity:self-registered";
 pub struct CredentialGeneration(pub u64);
 
 impl CredentialGeneration {
-    /// The credential generation of an account that was imported or created by an earlier release, and has not changed since.
+    /// The credential generation of an account that an earlier release has imported or created, and has not changed since.
     const INITIAL: Self = Self(0);
 
     /// The credential generation of a new account.

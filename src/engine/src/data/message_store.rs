@@ -186,7 +186,7 @@ impl StoredMessage {
     /// The stanza as its owner may see it, with its archive id if it is archived (XEP-0313 §3.2). `None` if the stored bytes are not a
     /// stanza.
     pub fn read(&self, owner: &BareJid, ids: ArchiveIds) -> Option<Envelope> {
-        let mut stanza = Envelope::read_standalone(&self.stanza).ok()?;
+        let mut stanza = super::audit::remove(Envelope::read_standalone(&self.stanza).ok()?)?;
         attach_stanza_id(&mut stanza, owner, ids, self.id, self.archived);
         Some(stanza)
     }

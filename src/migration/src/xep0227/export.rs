@@ -7,7 +7,7 @@ use vesta_engine::message_store::{StoredMessage, StoredQuery, View};
 use vesta_engine::roster::{RosterItem, Subscription};
 use vesta_engine::service::REMOVE_WHEN_EMPTY_KEY;
 use vesta_engine::store::AccountRecord;
-use vesta_engine::{Store, StoreError};
+use vesta_engine::{Store, StoreError, audit};
 use vesta_modules::stored;
 use vesta_modules::xep0191_blocking::BlockList;
 use vesta_storage::SqlStore;
@@ -217,7 +217,9 @@ impl Exporter<'_> {
         let user = self.runtime.block_on(self.store.user(account))?;
         let user = user.ok_or_else(|| Error::Input(format!("there is no account {account}")))?;
         let (is_locked, role) = (user.is_locked, self.runtime.block_on(self.store.granted_role(account))?);
+        let owner = self.runtime.block_on(self.store.name_owner(account))?;
         let state = Element::new(NS_VESTA, "account")
+            .with_optional("id", owner.as_ref().map(|it| it.id.as_str()))
             .with("created", user.created_at.to_string())
             .with_optional("seen", user.last_seen_at.map(|time| time.to_string()))
             .with_optional("locked", is_locked.then_some("true"))
@@ -268,7 +270,8 @@ impl Exporter<'_> {
                         &if view == View::Waiting {
                             offline_message(owner, message)?
                         } else {
-                            Self::archive_result(owner, message)?
+                            // Only Vesta reads the services' data.
+                            Self::archive_result(owner, message, parent_namespace == NS_VESTA)?
                         },
                         "",
                     )?;
@@ -284,11 +287,12 @@ impl Exporter<'_> {
     }
 
     /// Wraps a stored message in an archive `<result/>` element (XEP-0313).
-    pub(crate) fn archive_result(owner: &BareJid, message: &StoredMessage) -> Result<Element> {
+    pub(crate) fn archive_result(owner: &BareJid, message: &StoredMessage, with_audit_data: bool) -> Result<Element> {
+        let mut stanza = parse(owner, &message.stanza)?;
+        stanza.retain_children(|it| with_audit_data || it.namespace() != audit::NAMESPACE);
         let delay = Element::new(ns::DELAY, "delay")
             .with("stamp", DateTime::from_unix_ms(message.id.arrival_time().0).to_string());
-        let forwarded =
-            Element::new(ns::FORWARD, "forwarded").with_child(delay).with_child(parse(owner, &message.stanza)?);
+        let forwarded = Element::new(ns::FORWARD, "forwarded").with_child(delay).with_child(stanza);
         Ok(Element::new(ns::ARCHIVE, "result").with("id", message.id.to_string()).with_child(forwarded))
     }
 }
@@ -296,6 +300,7 @@ impl Exporter<'_> {
 fn offline_message(owner: &BareJid, message: &StoredMessage) -> Result<Element> {
     let corrupt = |error| StoreError::Broken(format!("a stored message of {owner} is corrupt: {error}"));
     let mut stanza = Envelope::read_standalone(&message.stanza).map_err(corrupt)?;
+    stanza.remove_children(|namespace, _| namespace == audit::NAMESPACE).map_err(corrupt)?;
     if message.archived {
         stanza.append(
             &Element::new(ns::STANZA_ID, "stanza-id").with("by", owner.as_str()).with("id", message.id.to_string()),

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, HashSet};
 
 use vesta_engine::Timestamp;
+use vesta_engine::account_id::AccountId;
 use vesta_engine::login::AccountAccess;
 use vesta_engine::roster::{RosterItem, Subscription};
 use vesta_engine::store::Change;
@@ -56,7 +57,7 @@ const CHILDREN: &[(Option<&str>, Shape)] = &[
     (Some(ns::PUBSUB_OWNER), nodes::PUBSUB),
     (
         Some(NS_VESTA),
-        Shape::new("account", "created seen locked role role-domain", &[Shape::text("properties"), SCRAM]),
+        Shape::new("account", "id created seen locked role role-domain", &[Shape::text("properties"), SCRAM]),
     ),
     (Some(NS_VESTA), Shape::new("value", "key encoding", &[])),
 ];
@@ -243,8 +244,9 @@ impl PendingUser {
             }
             (NS_VESTA, "account") => self.add_account_element(report, element)?,
             (NS_VESTA, "value") => {
-                let key = element.attribute("key").ok_or("the value has no key")?.into();
-                self.rows.push(Row::Change(Change::DataPut { key, value: parse_stored_value(element)?.into() }));
+                let key = element.attribute("key").ok_or("the value has no key")?;
+                self.rows
+                    .push(Row::Change(vesta_modules::stored::put_exported_value(key, parse_stored_value(element)?)));
             }
             _ => return Err("unknown element".into()),
         }
@@ -298,6 +300,9 @@ impl PendingUser {
     fn add_account_element(&mut self, report: &mut Report, element: &Element) -> std::result::Result<(), SkipReason> {
         let time = |name| element.attribute(name)?.parse().ok().map(Timestamp);
         self.is_from_vesta = true;
+        // In the export of an earlier release, rooms know the account by its name.
+        let id = element.attribute("id").filter(|id| !id.is_empty() && !id.contains(char::is_whitespace));
+        self.rows.push(Row::ExportedId(AccountId::new(id.unwrap_or(self.account.as_str()))));
         let role = element.attribute("role").filter(|role| ROLES.contains(role));
         if role != element.attribute("role") {
             report.record_skipped("roles", &self.account, "unknown role");

@@ -4,6 +4,7 @@
 //! The account's removal handler finds the rooms in the store and sends each a request, because only a room may write its own data.
 
 use vesta_engine::StoreError;
+use vesta_engine::account_id::AccountId;
 use vesta_engine::hooks::{AccountError, Context};
 use vesta_engine::ports::OutcomeUnknown;
 use vesta_xmpp::{BareJid, Element, Envelope};
@@ -12,7 +13,7 @@ use super::mucsub::subscription_key;
 use super::room::{affiliation_key, creator_key, is_ban};
 
 /// The namespace of the request. Only [`Service::administer`](vesta_engine::service::Service::administer) accepts it.
-const NAMESPACE: &str = "urn:vesta:rooms:account-removed";
+pub(super) const NAMESPACE: &str = "urn:vesta:rooms:account-removed";
 /// The number of rooms per database query.
 const PAGE_SIZE: u32 = 256;
 
@@ -49,8 +50,20 @@ pub(super) async fn revoke_account_in_rooms(
 }
 
 /// Builds the admin request that makes a room drop an account's messages from its in-memory history, and any subject that the account set.
-pub(super) fn erase_request(account: &BareJid) -> Element {
-    Element::new(NAMESPACE, "erase").with("jid", account.as_str())
+pub(super) fn erase_request(account: &BareJid, ids: &[AccountId]) -> Element {
+    let ids = Vec::from_iter(ids.iter().map(AccountId::as_str)).join(" ");
+    Element::new(NAMESPACE, "erase").with("jid", account.as_str()).with("ids", ids)
+}
+
+/// The ids in an [`erase_request`]. An earlier release sends only the name.
+pub(super) fn erased_ids(request: &Element) -> Vec<AccountId> {
+    request
+        .attribute("ids")
+        .or(request.attribute("jid"))
+        .unwrap_or_default()
+        .split_whitespace()
+        .map(AccountId::new)
+        .collect()
 }
 
 /// Returns the account that `request` names, if its payload is the element `verb`.

@@ -5,10 +5,11 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use vesta_engine::hooks::{Context, Flow, Hook, Hooks, Order};
 use vesta_engine::module::Module;
-use vesta_engine::rename::Rename;
-use vesta_xmpp::{Envelope, IqType};
+use vesta_engine::rename::{Rename, StoredValues};
+use vesta_xmpp::{BareJid, Envelope, IqType};
 
 use super::MucService;
+use super::mucsub::{Subscription, subscription_key};
 use super::room::ROOM_KEY;
 use super::service::apply_effects;
 use crate::rename::rewrite_xml;
@@ -16,6 +17,16 @@ use crate::rename::rewrite_xml;
 pub(super) fn register(service: Arc<MucService>, hooks: &mut Hooks) {
     hooks.account_renamed(Order::Changes, service);
     hooks.add_rename_rewriter(None, |rename, _, values| rewrite_xml(rename, values, ROOM_KEY, "maker"));
+    hooks.add_rename_rewriter(None, keep_subscriber_id);
+}
+
+/// The engine moves a subscription by itself while rooms are disabled.
+fn keep_subscriber_id(rename: &Rename, _: &BareJid, values: &mut StoredValues) {
+    if let Some(value) = values.get_mut(&subscription_key(&rename.new))
+        && let Some(it) = Subscription::parse(value)
+    {
+        *value = Subscription { account_id: Some(it.account_id_or(&rename.old)), ..it }.to_bytes();
+    }
 }
 
 #[async_trait]

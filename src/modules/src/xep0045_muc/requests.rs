@@ -183,7 +183,7 @@ async fn moderate(
         mucsub::delivery::store_and_notify(context, stanza, announcement.clone(), &announcement, to, subscribers)
             .await?
     {
-        room.add_to_history(message, context.now());
+        room.add_to_history(message, context.now(), None);
     }
     Ok(())
 }

@@ -43,7 +43,7 @@ pub(super) fn import(import: &mut Import<'_>, rooms: &mut Rooms) -> Result<()> {
     import.for_each_row("ofmucconversationlog", ROOM_KIND, &["roomid", "messageid"], |context, row| {
         let room = row.number("roomid").and_then(|id| rooms.rooms.get_mut(&id)).ok_or("their room is not imported")?;
         let message = read_logged_message(context, room, row)?;
-        history.push(room, message, &mut context.importer.report)
+        history.push(room, message, context.importer)
     })?;
     import_monitored_messages(import, rooms, &mut history, &mut timeline)?;
     monitoring::continue_archiving(import, rooms)?;
@@ -92,7 +92,7 @@ fn import_monitored_messages(
         let sender = bare_jid(row, "fromjid").ok();
         let message =
             RoomMessage { origin: Origin::Monitoring, position, sender, nick: row.get("tojidresource"), content };
-        history.push(room, message, &mut context.importer.report)
+        history.push(room, message, context.importer)
     })
 }
 

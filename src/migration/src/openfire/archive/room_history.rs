@@ -12,6 +12,7 @@ use vesta_xmpp::{BareJid, Element, ns};
 use super::sorter::Sorter;
 use super::timeline::{Entry, List, Position, Timeline};
 use super::{ARCHIVE_KIND, Content, ROOM_KIND, with_optional_resource};
+use crate::importer::Importer;
 use crate::openfire::RowResult;
 use crate::openfire::rooms::{Room, without_real_address};
 use crate::{Report, Result};
@@ -88,7 +89,8 @@ fn retracted_id(message: &Element) -> Option<Digest> {
 }
 
 impl History {
-    pub(super) fn push(&mut self, room: &Room, message: RoomMessage<'_>, report: &mut Report) -> RowResult {
+    pub(super) fn push(&mut self, room: &Room, message: RoomMessage<'_>, importer: &mut Importer) -> RowResult {
+        let (sender, report) = (message.sender.as_ref().map(|it| (it, importer.id_of(it))), &mut importer.report);
         let jid = &room.stored.jid;
         let stanza = without_real_address(message.content.stanza)?;
         let element = stanza.to_element().map_err(|error| format!("invalid XML: {error}"))?;
@@ -107,7 +109,7 @@ impl History {
                 "a reaction or reply has lost its link, because messages get new ids",
             );
         }
-        let stanza = room.stored.to_archived_message(stanza, from, message.sender.as_ref()).ok_or("invalid XML")?;
+        let stanza = room.stored.to_archived_message(stanza, from, sender).ok_or("invalid XML")?;
         let is_room_id = |it: &&Element| it.is(ns::STANZA_ID, "stanza-id") && it.attribute("by") == Some(jid.as_str());
         let body = element.children().find(|child| child.name() == "body").map(Element::text).unwrap_or_default();
         let record = Record {

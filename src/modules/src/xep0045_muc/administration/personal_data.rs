@@ -1,18 +1,19 @@
 //! An account's affiliations, subscriptions and messages in rooms, for its export and erasure.
 
 use async_trait::async_trait;
+use vesta_engine::account_id::AccountId;
 use vesta_engine::message_store::{StoredId, StoredMessage};
 use vesta_engine::rename::Rename;
-use vesta_engine::{DomainKind, StoreError};
+use vesta_engine::{DomainKind, StoreError, Timestamp};
 use vesta_management::error::{Result, none_if_not_found};
 use vesta_management::personal_data::{Erasure, Export, ExportPart, PersonalData};
 use vesta_management::{CommandContext, Database};
 use vesta_xmpp::{BareJid, Element, Envelope, Jid, ns};
 
-use super::super::mucsub::ended::retained::update_author_everywhere;
+use super::super::mucsub::ended::retained::{erase_everywhere, load_secrets};
 use super::super::mucsub::subscription_key;
 use super::super::removal::erase_request;
-use super::super::room::stored::{is_from_occupant, occupant_id_from_record};
+use super::super::room::stored::{is_from_any, is_from_occupant, occupant_id_of, secret_of};
 use super::super::room::{ROOM_KEY, affiliation_key};
 use crate::entity::take_child;
 use crate::erasure::refers_to;
@@ -26,9 +27,12 @@ impl PersonalData for RoomPersonalData {
         export.add_memberships(database, "room", &key, &key).await?;
         let key = subscription_key(account);
         export.add_memberships(database, "room-subscription", &key, &key).await?;
-        let mut messages = RoomMessages::new(database, account);
+        let Some(owner) = database.name_owner(account).await? else { return Ok(()) };
+        // An earlier release has given a name's former owners the same id.
+        let since = if owner.id.as_str().contains('@') { owner.since } else { Timestamp(0) };
+        let mut messages = RoomMessages::new(database, owner.id);
         while let Some((room, page)) = messages.next().await? {
-            for message in page {
+            for message in page.into_iter().filter(|it| it.id.arrival_time() >= since) {
                 export.add(ExportPart::Message { archive_owner: room.clone(), message }).await?;
             }
         }
@@ -39,44 +43,23 @@ impl PersonalData for RoomPersonalData {
         if erasure.keep_conversations {
             return Ok(());
         }
-        update_author_everywhere(call, &erasure.account, None).await?;
-        let (mut messages, mut previous) = (RoomMessages::new(call.database(), &erasure.account), None::<BareJid>);
-        loop {
-            let next = messages.next().await?;
-            // Notify a room only after the last page of the account's messages in it is deleted, so that the room cannot reload an erased
-            // message.
-            if let Some(room) = previous.take_if(|room| next.as_ref().is_none_or(|(other, _)| other != room))
-                && call.engine().host_of(room.domain()).is_some()
-            {
-                none_if_not_found(call.send_iq(&room, true, erase_request(&erasure.account)).await)?;
-            }
-            let Some((room, page)) = next else { return Ok(()) };
-            let ids = Vec::from_iter(page.iter().map(|message| message.id));
-            erasure.deleted_message_count += call.database().delete_messages(&room, &ids).await?;
-            previous = Some(room);
+        for id in call.database().ids_being_erased(&erasure.account).await? {
+            erase_messages(call, erasure, id).await?;
         }
+        Ok(())
     }
 
-    /// Gives the account's messages its new occupant id, so that they are its own to retract, export and erase, and no later account's.
+    /// Updates the real JID that the account's messages have in non-anonymous rooms.
     async fn rename(&self, call: &CommandContext, rename: &Rename) -> Result<()> {
-        update_author_everywhere(call, &rename.old, Some(&rename.new)).await?;
-        let mut messages = RoomMessages::new(call.database(), &rename.old);
+        let Some(owner) = call.database().name_owner(&rename.new).await? else { return Ok(()) };
+        let mut messages = RoomMessages::new(call.database(), owner.id);
         while let Some((room, page)) = messages.next().await? {
-            if page.is_empty() {
+            let rewrite = |it: StoredMessage| with_new_real_jid(&it.stanza, "item", "jid", rename).map(|new| (it, new));
+            let rewritten = Vec::from_iter(page.into_iter().filter_map(rewrite));
+            if rewritten.is_empty() {
                 continue;
             }
-            let record = call.database().data(&room, ROOM_KEY).await?.unwrap_or_default();
-            let [Some(old_id), Some(new_id)] =
-                [&rename.old, &rename.new].map(|it| occupant_id_from_record(&record, it))
-            else {
-                continue;
-            };
-            let rewritten = Vec::from_iter(page.into_iter().map(|message| {
-                let stanza = String::from_utf8_lossy(&message.stanza).replace(&old_id, &new_id).into_bytes();
-                (message, with_new_real_jid(&stanza, "item", "jid", rename).unwrap_or(stanza))
-            }));
             call.database().rewrite_messages(rename, &room, &rewritten).await?;
-            call.reload_after_rename(&room, rename).await?;
         }
         Ok(())
     }
@@ -91,33 +74,36 @@ impl PersonalData for RoomPersonalData {
         {
             return Ok(true);
         }
-        let id = sending_room(call, message).await?.and_then(|room| occupant_id_from_record(&room, account));
-        Ok(id.is_some_and(|id| is_from_occupant(message, &id)))
+        let is_at_service = |from: &Jid| call.engine().routes().kind(from.domain()) == Some(DomainKind::Service);
+        let from = message.attribute("from").and_then(|from| Jid::parse(from).ok()).filter(is_at_service);
+        let Some(from) = from else { return Ok(false) };
+        let secrets = load_secrets(call.database(), &from.to_bare()).await?;
+        Ok(is_from_any(message, &secrets, &call.database().ids_being_erased(account).await?))
     }
 
     async fn rename_in_relayed_message(
         &self,
-        call: &CommandContext,
+        _: &CommandContext,
         stanza: &[u8],
         rename: &Rename,
     ) -> Result<Option<Vec<u8>>> {
-        let Ok(message) = Element::parse(stanza) else { return Ok(None) };
-        let record = sending_room(call, &message).await?.unwrap_or_default();
-        Ok(match [&rename.old, &rename.new].map(|it| occupant_id_from_record(&record, it)) {
-            [Some(old_id), Some(new_id)] if is_from_occupant(&message, &old_id) => {
-                Some(String::from_utf8_lossy(stanza).replace(&old_id, &new_id).into_bytes())
-            }
-            _ => ["invite", "decline"].into_iter().find_map(|child| with_new_real_jid(stanza, child, "from", rename)),
-        })
+        Ok(["invite", "decline"].into_iter().find_map(|child| with_new_real_jid(stanza, child, "from", rename)))
     }
 }
 
-/// The stored record of the local room that sent the message.
-async fn sending_room(call: &CommandContext, message: &Element) -> Result<Option<Vec<u8>>> {
-    let is_at_service = |from: &Jid| call.engine().routes().domains(DomainKind::Service).any(|it| it == from.domain());
-    let from = message.attribute("from").and_then(|from| Jid::parse(from).ok()).filter(is_at_service);
-    let Some(from) = from else { return Ok(None) };
-    Ok(call.database().data(&from.to_bare(), ROOM_KEY).await?.map(Vec::from))
+async fn erase_messages(call: &CommandContext, erasure: &mut Erasure, id: AccountId) -> Result<()> {
+    let request = erase_request(&erasure.account, std::slice::from_ref(&id));
+    erase_everywhere(call, request.clone()).await?;
+    let mut messages = RoomMessages::new(call.database(), id);
+    while let Some((room, page)) = messages.next().await? {
+        let ids = Vec::from_iter(page.iter().map(|message| message.id));
+        erasure.deleted_message_count += call.database().delete_messages(&room, &ids).await?;
+        // Only after the room's last page, so that the room cannot reload an erased message.
+        if messages.page_cursor.is_none() && call.engine().host_of(room.domain()).is_some() {
+            none_if_not_found(call.send_iq(&room, true, request.clone()).await)?;
+        }
+    }
+    Ok(())
 }
 
 /// Replaces the sender's real JID in a child of the `muc#user` element. `None` if the message does not have the old one.
@@ -136,7 +122,7 @@ fn with_new_real_jid(stored: &[u8], child: &str, attribute: &str, rename: &Renam
 /// Reads an account's messages from the archives of all rooms, one page at a time.
 struct RoomMessages<'a> {
     store: &'a dyn Database,
-    account: &'a BareJid,
+    account: AccountId,
     /// The room being read, and the account's occupant id in it.
     room_and_occupant_id: Option<(BareJid, String)>,
     /// The cursor for the current room's next page.
@@ -145,7 +131,7 @@ struct RoomMessages<'a> {
 
 impl<'a> RoomMessages<'a> {
     /// Creates a reader that starts at the first room.
-    fn new(store: &'a dyn Database, account: &'a BareJid) -> Self {
+    fn new(store: &'a dyn Database, account: AccountId) -> Self {
         Self { store, account, room_and_occupant_id: None, page_cursor: None }
     }
 
@@ -154,7 +140,8 @@ impl<'a> RoomMessages<'a> {
         if self.page_cursor.is_none() {
             let last = self.room_and_occupant_id.as_ref().map_or("", |(room, _)| room.as_str());
             let Some((name, value)) = self.store.next_owner_with_value(ROOM_KEY, last).await? else { return Ok(None) };
-            let room = BareJid::from_prepared(&name).ok().zip(occupant_id_from_record(&value, self.account));
+            let room =
+                BareJid::from_prepared(&name).ok().zip(secret_of(&value).map(|it| occupant_id_of(&it, &self.account)));
             self.room_and_occupant_id =
                 Some(room.ok_or_else(|| StoreError::Broken(format!("the room {name} is corrupt")))?);
         }

@@ -25,7 +25,8 @@ pub(in super::super) async fn handle(
     match (payload.name(), is_set) {
         ("subscribe", true) => {
             let request = Request::parse(from, payload)?;
-            let subscription = room.authorize_subscription(&request, context.now())?;
+            let account_id = context.account_id(&request.account).await?;
+            let subscription = room.authorize_subscription(&request, account_id, context.now())?;
             if room.subscribers.get(&request.account).is_none() {
                 check_new_subscriber(context, room, &request).await?;
                 context.count_event(MODULE_NAME, "subscribed", 1);

@@ -2,6 +2,7 @@
 //! the store finds it by account, and it follows the account's removal and rename.
 
 use bytes::Bytes;
+use vesta_engine::account_id::AccountId;
 use vesta_engine::message_store::StoredId;
 use vesta_engine::{Store, StoreError, Timestamp};
 use vesta_xmpp::payload::muc::{Affiliation, Role};
@@ -32,6 +33,8 @@ pub struct Subscription {
     pub subscribed_at: Timestamp,
     /// The occupant id on the subscriber's messages (XEP-0421).
     pub occupant_id: String,
+    /// `None` if an earlier release has stored the subscription. The id is then the account's name.
+    pub(in super::super) account_id: Option<AccountId>,
     /// The affiliation when the room last checked it, by which a new leader finds the changes that it has missed.
     pub(in super::super) affiliation: Affiliation,
     /// The role that a moderator has given the subscriber, in place of the affiliation's.
@@ -50,10 +53,15 @@ impl Subscription {
             since: StoredId(stored.attribute("since")?.parse().ok()?),
             subscribed_at: Timestamp(stored.attribute("time")?.parse().ok()?),
             occupant_id: stored.attribute("occupant-id")?.to_owned(),
+            account_id: stored.attribute("account-id").map(AccountId::new),
             affiliation: Affiliation::from_name(stored.attribute("affiliation")?)?,
             assigned_role: stored.attribute("role").and_then(Role::from_name),
             former_address: stored.attribute("formerly").and_then(|jid| BareJid::from_prepared(jid).ok()),
         })
+    }
+
+    pub(in super::super) fn account_id_or(&self, name: &BareJid) -> AccountId {
+        self.account_id.clone().unwrap_or_else(|| AccountId::from_name(name))
     }
 
     /// Parses a key and a value of a room's data. Returns `None` unless they are a subscription.
@@ -68,6 +76,7 @@ impl Subscription {
             .with("since", self.since.0.to_string())
             .with("time", self.subscribed_at.0.to_string())
             .with("occupant-id", &self.occupant_id)
+            .with_optional("account-id", self.account_id.as_ref().map(AccountId::as_str))
             .with("affiliation", self.affiliation.name())
             .with_optional("role", self.assigned_role.map(Role::name))
             .with_optional("formerly", self.former_address.as_ref().map(|jid| jid.as_str()))

@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use vesta_engine::Timestamp;
+use vesta_engine::account_id::AccountId;
 use vesta_engine::admin_requests::NAMESPACE;
 use vesta_engine::feed::set_direct_previous_id;
 use vesta_engine::message_store::StoredId;
@@ -29,45 +30,51 @@ const DEFAULT_STANZA_COUNT: usize = 20;
 /// The maximum total size in bytes of the messages in memory. They must fit into a joining user's outbound queue.
 const HISTORY_BYTES_MAX: usize = 1 << 20;
 
-/// The newest messages, oldest first.
+/// The newest messages, oldest first. An unarchived one has its author's id.
 #[derive(Debug, Default)]
-pub(super) struct History(VecDeque<(Timestamp, Arc<Envelope>)>);
+pub(super) struct History(VecDeque<(Timestamp, Arc<Envelope>, Option<AccountId>)>);
 
 impl History {
-    pub(super) fn push(&mut self, message: Arc<Envelope>, at: Timestamp) {
-        let mut bytes: usize = self.0.iter().map(|(_, it)| it.content_size()).sum::<usize>() + message.content_size();
+    pub(super) fn push(&mut self, message: Arc<Envelope>, at: Timestamp, author: Option<AccountId>) {
+        let mut bytes: usize =
+            self.0.iter().map(|(_, it, _)| it.content_size()).sum::<usize>() + message.content_size();
         while (self.0.len() == HISTORY_MESSAGES_MAX || bytes > HISTORY_BYTES_MAX)
-            && let Some((_, oldest)) = self.0.pop_front()
+            && let Some((_, oldest, _)) = self.0.pop_front()
         {
             bytes -= oldest.content_size();
         }
-        self.0.push_back((at, message));
+        self.0.push_back((at, message, author));
     }
 
     pub(super) fn size_bytes(&self) -> usize {
-        self.0.iter().map(|(_, it)| size_of::<Envelope>() + it.content.len()).sum()
+        self.0.iter().map(|(_, it, _)| size_of::<Envelope>() + it.content.len()).sum()
     }
 
     /// Drops the messages for which `is_erased` holds.
     pub(super) fn erase(&mut self, is_erased: impl Fn(&Envelope) -> bool) {
-        self.0.retain(|(_, message)| !is_erased(message));
+        self.0.retain(|(_, message, _)| !is_erased(message));
     }
 
     /// Replaces the message that has the same archive id as `message`.
     pub(super) fn replace(&mut self, message: Envelope) {
-        if let Some((_, stored)) = self.0.iter_mut().find(|(_, stored)| stored.stored_id() == message.stored_id()) {
+        if let Some((_, stored, _)) = self.0.iter_mut().find(|(_, stored, _)| stored.stored_id() == message.stored_id())
+        {
             *stored = Arc::new(message);
         }
     }
 
     /// The archive id of the newest message for which `is_wanted` holds.
     pub(super) fn newest_archived_id(&self, is_wanted: impl Fn(&Envelope) -> bool) -> Option<StoredId> {
-        self.0.iter().rev().find(|(_, it)| it.stored_id() > 0 && is_wanted(it)).map(|(_, it)| StoredId(it.stored_id()))
+        self.0
+            .iter()
+            .rev()
+            .find(|(_, it, _)| it.stored_id() > 0 && is_wanted(it))
+            .map(|(_, it, _)| StoredId(it.stored_id()))
     }
 
     /// Retransmissions of the archived messages that may not have reached every occupant yet, oldest first.
     pub(super) fn in_flight_messages(&self) -> impl Iterator<Item = Envelope> {
-        let times = || self.0.iter().rev().map(|(at, _)| at.0);
+        let times = || self.0.iter().rev().map(|(at, ..)| at.0);
         let gaps = times().zip(times().skip(1)).map(|(later, at)| later.saturating_sub(at).min(MESSAGE_GAP_CAP_MS));
         let ages = gaps.scan(0, |age, gap| {
             *age += gap;
@@ -75,7 +82,7 @@ impl History {
         });
         let older = ages.take_while(|age| *age <= IN_FLIGHT_WINDOW_MS).count();
         let newest = self.0.iter().skip(self.0.len().saturating_sub(older + 1));
-        newest.filter(|(_, message)| message.stored_id() > 0).scan(None, |previous, (_, message)| {
+        newest.filter(|(_, message, _)| message.stored_id() > 0).scan(None, |previous, (_, message, _)| {
             let (id, mut message) = (message.stored_id(), Envelope::clone(message));
             set_direct_previous_id(&mut message, StoredId(previous.replace(id).unwrap_or(id - 1)));
             message.flags.set(Flags::MAYBE_DELIVERED);
@@ -102,8 +109,8 @@ impl History {
         let mut characters = request.max_characters;
         let mut selected = Vec::new();
         // A joining user receives the subject separately.
-        let stored = self.0.iter().rev().filter(|(_, message)| !sets_subject(message));
-        for (at, message) in stored.take(limit).take_while(|(at, _)| at.0 >= earliest) {
+        let stored = self.0.iter().rev().filter(|(_, message, _)| !sets_subject(message));
+        for (at, message, _) in stored.take(limit).take_while(|(at, ..)| at.0 >= earliest) {
             let message = with_delay(message, room, *at);
             // XEP-0045 §7.2.14: the limit counts the characters of whole stanzas, not only of their bodies.
             if let Some(left) = &mut characters {
@@ -140,10 +147,12 @@ impl Room {
     /// Answers the admin request `join-history`: the messages with a body that a joining user can get, newest first.
     pub(in super::super) fn join_history(&self, now: Timestamp) -> Element {
         let cutoff = self.expired_before(now);
-        let messages = self.history.0.iter().rev().filter(|(at, message)| *at >= cutoff && !sets_subject(message));
-        let items = messages.take(self.config.history_messages_max as usize).filter_map(|(at, message)| {
+        let messages = self.history.0.iter().rev().filter(|(at, message, _)| *at >= cutoff && !sets_subject(message));
+        let items = messages.take(self.config.history_messages_max as usize).filter_map(|(at, message, author)| {
             let message = message.to_element().ok()?;
-            let item = Element::new(NAMESPACE, "item").with("time", at.0.to_string());
+            let item = Element::new(NAMESPACE, "item")
+                .with("time", at.0.to_string())
+                .with_optional("author", author.as_ref().map(AccountId::as_str));
             Some(
                 item.with_optional("from", message.attribute("from"))
                     .with_text(message.child(ns::CLIENT, "body")?.text()),
@@ -195,7 +204,7 @@ mod tests {
         for second in 1..=60_u64 {
             let mut message = Envelope::new(StanzaType::Message(MessageType::Groupchat));
             message.id = Some(second.to_string().into());
-            history.push(Arc::new(message), Timestamp(second * 1_000));
+            history.push(Arc::new(message), Timestamp(second * 1_000), None);
         }
         let room = BareJid::parse("coven@rooms.example.com").expect("a JID");
         let wanted = history.select(&request, 50, &room, Timestamp(0), Timestamp(60_000));
@@ -230,7 +239,7 @@ mod tests {
             let mut history = History::default();
             for (second, logged) in times.iter().zip(1..) {
                 let stored = Envelope::new(StanzaType::Message(MessageType::Groupchat));
-                history.push(Arc::new(Envelope { logged, ..stored }), Timestamp(second * 1_000));
+                history.push(Arc::new(Envelope { logged, ..stored }), Timestamp(second * 1_000), None);
             }
             history.in_flight_messages().map(|message| message.stored_id()).collect::<Vec<_>>()
         };

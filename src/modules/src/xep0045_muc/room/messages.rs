@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 
+use vesta_engine::account_id::AccountId;
 use vesta_engine::service::Outgoing;
 use vesta_engine::{Timestamp, submission};
 use vesta_xmpp::hash::digest128;
@@ -26,6 +27,8 @@ pub(in super::super) struct AcceptedMessage {
     pub(in super::super) message: Envelope,
     /// The message as the archive stores it.
     pub(in super::super) archive_copy: Envelope,
+    /// `None` for a message from the room itself.
+    pub(in super::super) author: Option<AccountId>,
     /// The recipients: all sessions in the room.
     pub(in super::super) recipients: Vec<Jid>,
     /// Whether the message is added to the history, and to the archive if the room has one.
@@ -54,6 +57,7 @@ impl Room {
     pub(in super::super) fn handle_post(
         &mut self,
         stanza: &Envelope,
+        sender_id: AccountId,
         now: Timestamp,
     ) -> Result<(AcceptedMessage, Effects), StanzaError> {
         let from = stanza.from.as_ref().ok_or(Condition::BadRequest)?;
@@ -62,7 +66,7 @@ impl Room {
             let known = self.occupant_by_account(from.bare_str()).cloned().or_else(|| self.subscriber(from));
             let nick =
                 stanza.to_element().ok().and_then(|it| it.child(submission::NAMESPACE, "nick").map(Element::text));
-            let sender = known.map_or_else(|| self.absent_sender(from, nick.as_deref()), Ok)?;
+            let sender = known.map_or_else(|| self.absent_sender(from, sender_id, nick.as_deref()), Ok)?;
             let mut stanza = stanza.clone();
             stanza
                 .remove_children(|namespace, _| namespace == submission::NAMESPACE)
@@ -74,11 +78,11 @@ impl Room {
         self.rate_limiter.check_message(&self.jid, now)?;
         let message = without_room_elements(stanza, from.clone())?;
         let (archive_copy, recipients) = (message.clone(), self.all_sessions());
-        Ok((AcceptedMessage { message, archive_copy, recipients, is_stored }, Effects::default()))
+        Ok((AcceptedMessage { message, archive_copy, author: None, recipients, is_stored }, Effects::default()))
     }
 
     /// The occupant that a user would be on joining without a password, but without sessions.
-    fn absent_sender(&self, user: &Jid, nick: Option<&str>) -> Result<Occupant, StanzaError> {
+    fn absent_sender(&self, user: &Jid, account_id: AccountId, nick: Option<&str>) -> Result<Occupant, StanzaError> {
         if !self.may_read_archive(user) {
             return Err(StanzaError::new(Condition::Forbidden)
                 .with_text("The user is banned from this room, or is not a member."));
@@ -89,7 +93,8 @@ impl Room {
             .map_err(|error| error.with_text("Another user has this nickname."))?;
         Ok(Occupant {
             address,
-            id: self.occupant_id(&jid),
+            id: self.occupant_id(&account_id),
+            account_id,
             jid,
             role: initial_role(self.affiliation(user), &self.config),
             group_affiliation: self.groups.affiliation(user),
@@ -123,7 +128,16 @@ impl Room {
         }
         let is_stored = is_stored(stanza);
         let archive_copy = self.with_sender_real_jid(&message, &sender);
-        Ok((AcceptedMessage { message, archive_copy, recipients: self.all_sessions(), is_stored }, effects))
+        Ok((
+            AcceptedMessage {
+                message,
+                archive_copy,
+                author: Some(sender.account_id),
+                recipients: self.all_sessions(),
+                is_stored,
+            },
+            effects,
+        ))
     }
 
     /// Whether a message is only a read marker from a subscriber without voice. The subscriber's account has a use for it, so it is dropped
@@ -240,10 +254,11 @@ impl Room {
     }
 
     /// Drops an account's messages from the history in memory, and the subject if the account has set it.
-    pub(in super::super) fn erase_messages(&mut self, account: &vesta_xmpp::BareJid) -> Effects {
-        let (id, mut effects) = (self.occupant_id(account), Effects::default());
-        let is_from_account =
-            |message: &Envelope| message.to_element().is_ok_and(|it| super::stored::is_from_occupant(&it, &id));
+    pub(in super::super) fn erase_messages(&mut self, accounts: &[AccountId]) -> Effects {
+        let (ids, mut effects) = (Vec::from_iter(accounts.iter().map(|it| self.occupant_id(it))), Effects::default());
+        let is_from_account = |message: &Envelope| {
+            message.to_element().is_ok_and(|it| ids.iter().any(|id| super::stored::is_from_occupant(&it, id)))
+        };
         self.history.erase(is_from_account);
         if self.subject.take_if(|subject| is_from_account(subject)).is_some() {
             effects

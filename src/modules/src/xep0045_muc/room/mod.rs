@@ -45,6 +45,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use vesta_engine::Timestamp;
+use vesta_engine::account_id::AccountId;
 use vesta_engine::archive_ids::ArchiveIds;
 use vesta_engine::service::{Outgoing, RecordChange};
 use vesta_engine::store::Change;
@@ -152,6 +153,7 @@ pub(super) struct Occupant {
     pub(super) address: FullJid,
     /// The account's real JID.
     pub(super) jid: BareJid,
+    account_id: AccountId,
     pub(super) role: Role,
     /// The affiliation that the room's groups gave the account when they were last applied.
     group_affiliation: Affiliation,
@@ -359,9 +361,9 @@ impl Room {
     }
 
     /// Adds a message that was sent at `at` to the history.
-    pub(super) fn add_to_history(&mut self, message: Arc<Envelope>, at: Timestamp) {
+    pub(super) fn add_to_history(&mut self, message: Arc<Envelope>, at: Timestamp, author: Option<AccountId>) {
         self.newest_archive_id = self.newest_archive_id.max(message.stored_id());
-        self.history.push(message, at);
+        self.history.push(message, at, author);
     }
 
     /// Retransmits the newest messages after a leader change, for occupants that did not receive them from the old leader.
@@ -376,7 +378,7 @@ impl Room {
         self.occupants().flat_map(Occupant::session_jids).collect()
     }
 
-    fn occupant_id(&self, account: &BareJid) -> String {
+    fn occupant_id(&self, account: &AccountId) -> String {
         stored::occupant_id_of(&self.occupant_id_secret, account)
     }
 

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use vesta_engine::Timestamp;
+use vesta_engine::account_id::AccountId;
 use vesta_engine::service::Outgoing;
 use vesta_xmpp::payload::muc::join::Join;
 use vesta_xmpp::payload::muc::status::Status;
@@ -27,6 +28,7 @@ const PRESENCE_BYTES_MAX: usize = 16 * 1024;
 /// A request to join the room.
 #[derive(Clone, Debug)]
 pub(in super::super) struct JoinRequest<'a> {
+    pub(in super::super) account_id: AccountId,
     /// The real JID of the joining session.
     pub(in super::super) session: &'a Jid,
     /// The requested nick.
@@ -93,7 +95,7 @@ impl Room {
     }
 
     fn admit_occupant(&mut self, request: &JoinRequest<'_>) -> Result<Effects, StanzaError> {
-        let JoinRequest { session, nick, presence, now, options: join } = request;
+        let JoinRequest { session, nick, presence, now, options: join, account_id } = request;
         self.check_join(request)?;
         let address = self.occupant_jid(nick)?;
         let role = self
@@ -103,7 +105,8 @@ impl Room {
         let is_presence_broadcast = role >= Role::Moderator || self.occupants.len() < self.occupant_list_max;
         let mut occupant = self.take_occupant(nick).unwrap_or_else(|| Occupant {
             address,
-            id: self.occupant_id(&session.to_bare()),
+            id: self.occupant_id(account_id),
+            account_id: account_id.clone(),
             jid: session.to_bare(),
             role,
             group_affiliation: self.groups.affiliation(session),

@@ -20,7 +20,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use vesta_engine::Timestamp;
+use vesta_engine::account_id::AccountId;
 use vesta_engine::message_store::StoredMessage;
 use vesta_engine::service::{REMOVE_WHEN_EMPTY_KEY, RecordChange};
 use vesta_engine::store::{Change, RETENTION_DAYS_KEY, parse_retention_days};
@@ -158,7 +158,7 @@ impl Room {
             if let Some(stanza) =
                 message.parse_with_size_limit(jid, room.archive_ids, engine_limits).and_then(without_muc_user)
             {
-                room.add_to_history(Arc::new(stanza), Timestamp(message.id.arrival_time().0));
+                room.add_to_history(Arc::new(stanza), message.id.arrival_time(), None);
             }
         }
         Some(room)
@@ -248,9 +248,11 @@ impl Room {
             })
         });
         let sessions: Vec<_> = sessions.collect::<Option<_>>()?;
+        let account_id = AccountId::new(stored.attribute("account-id").unwrap_or(jid.as_str()));
         Some(Occupant {
             address: self.jid.with_resource(nick).ok()?,
-            id: self.occupant_id(&jid),
+            id: self.occupant_id(&account_id),
+            account_id,
             jid,
             role: Role::from_name(stored.attribute("role")?)?,
             group_affiliation: stored.attribute("by-group").and_then(Affiliation::from_name).unwrap_or_default(),
@@ -282,6 +284,8 @@ impl Occupant {
     pub(super) fn to_record_change(&self) -> RecordChange {
         let mut value = Vec::with_capacity(256);
         let head = Element::new("", "occupant").with("jid", self.jid.as_str()).with("role", self.role.name());
+        let head =
+            head.with_optional("account-id", Some(self.account_id.as_str()).filter(|id| *id != self.jid.as_str()));
         let head = head.with_optional("unheard", (!self.is_presence_broadcast).then_some("true"));
         let head = head.with_optional(
             "by-group",

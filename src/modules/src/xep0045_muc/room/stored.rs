@@ -1,8 +1,9 @@
 //! A persistent room in its stored form, for imports.
 
 use bytes::Bytes;
-use vesta_engine::Timestamp;
+use vesta_engine::account_id::AccountId;
 use vesta_engine::store::Change;
+use vesta_engine::{Timestamp, audit};
 use vesta_xmpp::hash::digest128;
 use vesta_xmpp::payload::data_form::Form;
 use vesta_xmpp::payload::muc::user::User;
@@ -15,13 +16,13 @@ use super::messages::without_muc_user;
 use super::records::{SUBJECT_KEY, retention_record, room_record};
 use super::{Affiliate, DIRECTORY_KEY, DirectoryEntry, ROOM_KEY, RoomConfig, affiliation_key};
 
-pub(in super::super) fn occupant_id_of(secret: &str, account: &BareJid) -> String {
+pub(in super::super) fn occupant_id_of(secret: &str, account: &AccountId) -> String {
     format!("{:032x}", digest128(&[secret.as_bytes(), account.as_str().as_bytes()]))
 }
 
-/// An account's occupant id (XEP-0421), computed from the room's stored record `room`.
-pub(crate) fn occupant_id_from_record(room: &[u8], account: &BareJid) -> Option<String> {
-    Some(occupant_id_of(Element::parse(room).ok()?.attribute("secret")?, account))
+/// The secret of the occupant ids (XEP-0421) in a room's stored record.
+pub(crate) fn secret_of(room: &[u8]) -> Option<String> {
+    Element::parse(room).ok()?.attribute("secret").map(str::to_owned)
 }
 
 /// Whether a room's message is from the occupant with this id (XEP-0421), or records a moderation by that occupant (XEP-0425).
@@ -30,6 +31,11 @@ pub(crate) fn is_from_occupant(message: &Element, id: &str) -> bool {
     let moderations = retractions.filter_map(|retraction| retraction.child(ns::MODERATION, "moderated"));
     let mut ids = moderations.chain([message]).filter_map(|it| it.child(ns::OCCUPANT_ID, "occupant-id"));
     ids.any(|it| it.attribute("id") == Some(id))
+}
+
+/// [`is_from_occupant`] for any of these accounts, in a room with one of these secrets.
+pub(crate) fn is_from_any(message: &Element, secrets: &[String], accounts: &[AccountId]) -> bool {
+    secrets.iter().any(|secret| accounts.iter().any(|it| is_from_occupant(message, &occupant_id_of(secret, it))))
 }
 
 /// A user's or a domain's affiliation with an imported room.
@@ -82,12 +88,19 @@ impl StoredRoom {
         std::iter::once(room).chain(listed).chain(retention_record(&self.config))
     }
 
-    /// Converts a message to the form in which the room archives it. `from` is the occupant JID, and `sender` the real JID.
-    pub fn to_archived_message(&self, mut message: Envelope, from: Jid, sender: Option<&BareJid>) -> Option<Envelope> {
+    /// Converts a message to the form in which the room archives it. `from` is the occupant JID, and `sender` the real JID and its id.
+    pub fn to_archived_message(
+        &self,
+        mut message: Envelope,
+        from: Jid,
+        sender: Option<(&BareJid, AccountId)>,
+    ) -> Option<Envelope> {
         message.strip_server_asserted(|by| by.bare_str() == self.jid.as_str()).ok()?;
         let mut message = Envelope { to: None, ..without_muc_user(message)?.with_from(from) };
-        if let Some(sender) = sender {
-            message.append(&occupant_id(&occupant_id_of(&self.occupant_id_secret, sender)));
+        message.remove_children(|namespace, _| namespace == audit::NAMESPACE).ok()?;
+        if let Some((sender, id)) = sender {
+            message.append(&occupant_id(&occupant_id_of(&self.occupant_id_secret, &id)));
+            audit::add_author(&mut message, &id);
             if self.config.is_non_anonymous {
                 let item = Item { jid: Some(sender.clone().into()), ..Item::default() };
                 message.append(&User { items: vec![item], ..User::default() }.to_element());
@@ -100,7 +113,7 @@ impl StoredRoom {
     /// Returns the store change that makes `message`, a result of [`StoredRoom::to_archived_message`], the room's subject.
     pub fn subject_change(&self, message: Envelope, at: Timestamp) -> Option<Change> {
         let mut value = Vec::new();
-        with_delay(&without_muc_user(message)?, &self.jid, at).write_standalone(&mut value);
+        with_delay(&without_muc_user(audit::remove(message)?)?, &self.jid, at).write_standalone(&mut value);
         Some(Change::DataPut { key: SUBJECT_KEY.into(), value: Bytes::from(value) })
     }
 }

@@ -2,10 +2,12 @@
 
 use std::sync::Arc;
 
+use vesta_engine::audit;
 use vesta_engine::hooks::Context;
 use vesta_engine::message_store::{StoredQuery, View};
 use vesta_engine::service::Outgoing;
 use vesta_engine::store::Change;
+use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Envelope, StanzaError};
 
 use crate::xep0045_muc::inbox;
@@ -35,9 +37,18 @@ pub(in super::super) async fn broadcast_message(
     if !commit_and_send(context, stanza, effects).await? {
         return Ok(None);
     }
-    let AcceptedMessage { message, archive_copy, recipients, is_stored } = accepted;
+    let AcceptedMessage { message, mut archive_copy, mut author, recipients, is_stored } = accepted;
     let subscribers = room.message_notification(&message);
     let message = if is_stored && room.config.is_archived {
+        // A router of an earlier release would show the author to clients.
+        match author.take().filter(|_| context.supports_account_ids()) {
+            Some(author) => audit::add_author(&mut archive_copy, &author),
+            None => drop(
+                archive_copy
+                    .remove_children(|namespace, _| namespace == audit::NAMESPACE)
+                    .map_err(|_| Condition::BadRequest)?,
+            ),
+        }
         match delivery::store_and_notify(context, stanza, message, &archive_copy, recipients, subscribers).await {
             Ok(message) => message,
             Err(error) => {
@@ -53,7 +64,7 @@ pub(in super::super) async fn broadcast_message(
         Some(message)
     };
     if let Some(message) = message.as_ref().filter(|_| is_stored) {
-        room.add_to_history(message.clone(), now);
+        room.add_to_history(message.clone(), now, author);
     }
     if let Some(retraction) = retraction_request
         && let Err(error) = retract_from_archive(context, &mut room, &retraction).await

@@ -54,8 +54,8 @@ impl Service for MucService {
         }
         let from = Jid::from(context.account.jid.to_domain());
         let (mut room, is_new) = self.load_or_create(context, &from, request).await?;
-        if let Some(account) = removal::requested_account(request, "erase") {
-            let effects = room.erase_messages(&account);
+        if let Some(erase) = iq.as_ref().and_then(|iq| iq.child(removal::NAMESPACE, "erase")) {
+            let effects = room.erase_messages(&removal::erased_ids(erase));
             return apply_effects(context, room, request, effects).await.map(|()| None);
         }
         if let Some(account) = removal::requested_account(request, "forget") {

@@ -61,6 +61,7 @@ impl MucService {
         let handled = match (stanza.kind, nick) {
             (StanzaType::Presence(kind), nick) => {
                 handle_presence(context, &mut room, from, kind, nick.as_deref(), stanza)
+                    .await
                     .map(|effects| with_request_id(effects, stanza))
             }
             (StanzaType::Message(MessageType::Error), _) => Ok(remove_if_unreachable(&mut room, from, stanza)),
@@ -124,7 +125,7 @@ fn missing_room_presence(kind: PresenceType, stanza: &Envelope) -> Option<Envelo
 }
 
 /// Handles presence addressed to the sender's current or requested occupant JID (§7).
-fn handle_presence(
+async fn handle_presence(
     context: &Context<'_>,
     room: &mut Room,
     from: &Jid,
@@ -137,7 +138,15 @@ fn handle_presence(
     match (kind, nick) {
         (PresenceType::Available, Some(nick)) => match element.child(ns::MUC, "x") {
             Some(join) => {
-                room.join(&JoinRequest { session: from, nick, options: Join::parse(join)?, presence: presence?, now })
+                let account_id = context.sender_id(&from.to_bare(), stanza).await?;
+                room.join(&JoinRequest {
+                    account_id,
+                    session: from,
+                    nick,
+                    options: Join::parse(join)?,
+                    presence: presence?,
+                    now,
+                })
             }
             None => room.change_presence(from, nick, &presence?, now),
         },
@@ -201,9 +210,12 @@ fn remove_if_unreachable(room: &mut Room, from: &Jid, stanza: &Envelope) -> Effe
 
 /// Handles a groupchat message.
 async fn handle_groupchat(context: &mut Context<'_>, mut room: Room, stanza: &Arc<Envelope>) -> Outcome {
-    let handled = match is_submitted(context.routes, stanza) {
-        true => room.handle_post(stanza, context.now()),
-        false => room.handle_groupchat(stanza, context.now()),
+    let handled = match stanza.from.as_ref().filter(|_| is_submitted(context.routes, stanza)) {
+        Some(from) => match context.account_id(&from.to_bare()).await {
+            Ok(id) => room.handle_post(stanza, id, context.now()),
+            Err(error) => Err(error.into()),
+        },
+        None => room.handle_groupchat(stanza, context.now()),
     };
     match handled {
         Ok((accepted, effects)) => broadcast_message(context, room, stanza, accepted, effects).await.map(drop),

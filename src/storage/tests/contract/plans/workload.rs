@@ -131,6 +131,8 @@ async fn import_account(store: &SqlStore) -> Outcome {
     let rows = [
         import::Row::Account { created: NOW, replaces: true },
         import::Row::Created(NOW),
+        import::Row::Id(AccountId::from_number(2)),
+        import::Row::ExportedId(AccountId::from_number(1)),
         import::Row::Credentials(credentials(&[Hash::Sha256], 1)),
         import::Row::Seen(NOW),
     ];

@@ -139,8 +139,8 @@ async fn release(context: &mut Context<'_>, account: &BareJid, up_to: StoredId) 
 
 /// Handles an admin request, whether or not the room still exists.
 pub(in super::super) async fn administer(context: &mut Context<'_>, request: &Element) -> Result<(), StoreError> {
-    match ["old", "new"].map(|name| BareJid::from_prepared(request.attribute(name)?).ok()) {
-        [Some(old), new] => retained::update_author(context, &old, new.as_ref()).await,
+    match request.name() {
+        "erase" => retained::erase(context, &crate::xep0045_muc::removal::erased_ids(request)).await,
         _ => prune(context).await,
     }
 }

@@ -1,20 +1,21 @@
 //! The messages that a destroyed room keeps for its former subscribers.
 //!
 //! They are items of a collection, so that no archive query, search or later room of the same name sees them. The secret of the room's
-//! occupant ids stays with them, so that an erasure or a rename finds an author's messages.
+//! occupant ids stays with them, so that an erasure finds an author's messages.
 
 use std::ops::RangeInclusive;
 
-use vesta_engine::StoreError;
+use vesta_engine::account_id::AccountId;
 use vesta_engine::hooks::Context;
 use vesta_engine::message_store::{StoredId, StoredMessage, StoredQuery};
 use vesta_engine::store::{ALL_POSITIONS, Change};
+use vesta_engine::{Store, StoreError};
 use vesta_management::CommandContext;
 use vesta_xmpp::{BareJid, Element};
 
 use super::{ADMIN_NAMESPACE, Period};
 use crate::xep0045_muc::room::ROOM_KEY;
-use crate::xep0045_muc::room::stored::{is_from_occupant, occupant_id_of};
+use crate::xep0045_muc::room::stored::{is_from_any, secret_of};
 use crate::xep0045_muc::service::ARCHIVE_QUERY;
 
 const COLLECTION: &str = "undelivered";
@@ -75,16 +76,16 @@ pub(super) async fn copy(context: &Context<'_>, periods: &[Period], count: u32) 
     if messages.is_empty() {
         return Ok(Vec::new());
     }
-    let record = store.data(room, ROOM_KEY).await?.and_then(|it| Element::parse(&it).ok());
-    let mut secrets = load_secrets(context).await?;
-    secrets.extend(record.as_ref().and_then(|it| it.attribute("secret")).map(str::to_owned));
+    let secrets = load_secrets(store, room).await?;
     let secrets = Change::DataPut { key: SECRETS_KEY.into(), value: secrets.join("\n").into() };
     Ok(messages.into_iter().map(put).chain([secrets]).collect())
 }
 
-async fn load_secrets(context: &Context<'_>) -> Result<Vec<String>, StoreError> {
-    let value = context.store().data(&context.account.jid, SECRETS_KEY).await?.unwrap_or_default();
-    Ok(String::from_utf8_lossy(&value).lines().map(str::to_owned).collect())
+/// The secrets of the occupant ids in a room, and in the destroyed rooms of its name that have left messages.
+pub(in crate::xep0045_muc) async fn load_secrets(store: &dyn Store, room: &BareJid) -> Result<Vec<String>, StoreError> {
+    let earlier = store.data(room, SECRETS_KEY).await?.unwrap_or_default();
+    let current = store.data(room, ROOM_KEY).await?.and_then(|it| secret_of(&it));
+    Ok(String::from_utf8_lossy(&earlier).lines().map(str::to_owned).chain(current).collect())
 }
 
 fn put(StoredMessage { id, stanza: value, .. }: StoredMessage) -> Change {
@@ -103,15 +104,12 @@ pub(super) fn drop_unneeded(periods: &[Period]) -> Vec<Change> {
     }
 }
 
-/// Has every room delete an author's retained messages, or pass them to the author's `new` address.
-pub(in crate::xep0045_muc) async fn update_author_everywhere(
+/// Has every room delete the retained messages that an erase request covers.
+pub(in crate::xep0045_muc) async fn erase_everywhere(
     call: &CommandContext,
-    old: &BareJid,
-    new: Option<&BareJid>,
+    request: Element,
 ) -> vesta_management::Result<()> {
-    let request = Element::new(ADMIN_NAMESPACE, "author")
-        .with("old", old.as_str())
-        .with_optional("new", new.map(|it| it.as_str()));
+    let request = request.with_namespace(ADMIN_NAMESPACE);
     let mut last = String::new();
     while let Some((name, _)) = call.database().next_owner_with_value(SECRETS_KEY, &last).await? {
         if let Ok(room) = BareJid::from_prepared(&name)
@@ -124,28 +122,12 @@ pub(in crate::xep0045_muc) async fn update_author_everywhere(
     Ok(())
 }
 
-pub(super) async fn update_author(
-    context: &Context<'_>,
-    old: &BareJid,
-    new: Option<&BareJid>,
-) -> Result<(), StoreError> {
-    let (messages, mut changes) =
-        (read_range(context, &context.account.jid, ALL_POSITIONS, u32::MAX).await?, Vec::new());
-    for secret in load_secrets(context).await? {
-        let old_id = occupant_id_of(&secret, old);
-        for message in &messages {
-            let text = String::from_utf8_lossy(&message.stanza);
-            if text.contains(&old_id) && Element::parse(&message.stanza).is_ok_and(|it| is_from_occupant(&it, &old_id))
-            {
-                changes.push(match new {
-                    Some(new) => put(StoredMessage {
-                        stanza: text.replace(&old_id, &occupant_id_of(&secret, new)).into(),
-                        ..*message
-                    }),
-                    None => remove(message.id.0..=message.id.0),
-                });
-            }
-        }
-    }
+pub(super) async fn erase(context: &Context<'_>, authors: &[AccountId]) -> Result<(), StoreError> {
+    let room = &context.account.jid;
+    let (secrets, messages) =
+        (load_secrets(context.store(), room).await?, read_range(context, room, ALL_POSITIONS, u32::MAX).await?);
+    let erased =
+        messages.iter().filter(|it| Element::parse(&it.stanza).is_ok_and(|it| is_from_any(&it, &secrets, authors)));
+    let changes = Vec::from_iter(erased.map(|it| remove(it.id.0..=it.id.0)));
     if changes.is_empty() { Ok(()) } else { context.write(changes).await }
 }

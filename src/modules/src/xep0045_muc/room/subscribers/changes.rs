@@ -119,7 +119,8 @@ impl Room {
     ) {
         let former_address = (self.affiliation(new) != subscription.affiliation).then(|| old.clone());
         self.subscribers.needs_review |= former_address.is_some();
-        let subscription = Subscription { occupant_id: self.occupant_id(new), former_address, ..subscription };
+        let subscription =
+            Subscription { account_id: Some(subscription.account_id_or(old)), former_address, ..subscription };
         self.put_subscription(new.clone(), subscription, effects);
     }
 
@@ -214,8 +215,8 @@ impl Room {
                 Ok(Subscription {
                     affiliation,
                     assigned_role: subscription.assigned_role.filter(stays),
-                    // The engine renames a subscriber by itself while rooms are disabled.
-                    occupant_id: self.occupant_id(account),
+                    // An earlier release renames a subscriber without the room while rooms are disabled.
+                    occupant_id: self.occupant_id(&subscription.account_id_or(account)),
                     former_address: None,
                     ..subscription.clone()
                 })

@@ -110,6 +110,7 @@ impl Room {
             role: subscription.role(&self.config),
             group_affiliation: self.groups.affiliation(user),
             id: subscription.occupant_id.clone(),
+            account_id: subscription.account_id_or(&user.to_bare()),
             is_presence_broadcast: false,
             sessions: Vec::new(),
         })

@@ -1,6 +1,7 @@
 //! The rules for subscribing, unsubscribing and listing subscribers.
 
 use vesta_engine::Timestamp;
+use vesta_engine::account_id::AccountId;
 use vesta_engine::message_store::StoredId;
 use vesta_xmpp::payload::muc::{Affiliation, Role};
 use vesta_xmpp::stanza_error::Condition;
@@ -21,6 +22,7 @@ impl Room {
     pub(in crate::xep0045_muc) fn authorize_subscription(
         &mut self,
         request: &Request<'_>,
+        account_id: AccountId,
         now: Timestamp,
     ) -> Result<Subscription, StanzaError> {
         let Request { requester, account, .. } = request;
@@ -67,7 +69,8 @@ impl Room {
             nodes,
             since: StoredId(self.newest_archive_id),
             subscribed_at: now,
-            occupant_id: self.occupant_id(account),
+            occupant_id: self.occupant_id(&account_id),
+            account_id: Some(account_id),
             affiliation,
             assigned_role: role.filter(|role| *role < initial_role(affiliation, &self.config)),
             former_address: None,

@@ -1,0 +1,41 @@
+//! The parts of a stored message that only audited reads by administrators see: its author in a room, and its content before a retraction.
+//!
+//! They are children of the stored stanza, so they expire and are erased with it. [`StoredMessage::read`](super::message_store::StoredMessage::read)
+//! removes them.
+
+use vesta_xmpp::{Element, Envelope, ns};
+
+use super::account_id::AccountId;
+
+/// The namespace of those children.
+pub const NAMESPACE: &str = "urn:vesta:audit";
+
+/// Names the account that wrote a room's message.
+pub fn add_author(message: &mut Envelope, author: &AccountId) {
+    message.append(&Element::new(NAMESPACE, "author").with("id", author.as_str()));
+}
+
+/// The id from [`add_author`]. The last one counts, because the sender may have included another.
+pub fn author(message: &Element) -> Option<AccountId> {
+    message.children().filter(|it| it.is(NAMESPACE, "author")).last()?.attribute("id").map(AccountId::new)
+}
+
+/// The child of a tombstone that keeps the content of `message`.
+pub fn original(message: &Element) -> Element {
+    let content = message.children().filter(|it| it.namespace() != NAMESPACE).cloned();
+    Element::new(NAMESPACE, "original").with_children(content)
+}
+
+/// A stored message's body, or else the body that it had before its retraction.
+pub fn body(message: &Element) -> Option<String> {
+    let original = || message.child(NAMESPACE, "original")?.child(ns::CLIENT, "body");
+    message.child(ns::CLIENT, "body").or_else(original).map(Element::text)
+}
+
+/// Removes these parts. Returns `None` if the message is malformed.
+pub fn remove(mut message: Envelope) -> Option<Envelope> {
+    if memchr::memmem::find(&message.content, NAMESPACE.as_bytes()).is_some() {
+        message.remove_children(|namespace, _| namespace == NAMESPACE).ok()?;
+    }
+    Some(message)
+}
