@@ -1,14 +1,18 @@
-//! A domain's lists of blocked and allowed addresses. They apply to messages and subscription requests.
+//! A domain's lists of blocked and allowed addresses. They apply to messages, subscription requests, and its rooms and other services.
 
 use std::sync::Arc;
 
 use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use vesta_engine::hooks::{Context, Flow, Hook, Hooks, InboundMessage, InboundSubscription, Order, OutboundMessage};
+use vesta_engine::hooks::{
+    AddressPolicy, Context, Flow, Hook, Hooks, InboundMessage, InboundSubscription, Order, OutboundMessage,
+};
 use vesta_engine::module::{Module, Spec};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Envelope, Jid, StanzaError};
+
+use crate::entity::mediated_sender;
 
 /// Key `access_lists`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -42,6 +46,7 @@ impl Module for AccessLists {
 
     fn register(self: Arc<Self>, hooks: &mut Hooks) {
         if !self.0.blocked.is_empty() || !self.0.allowed.is_empty() {
+            hooks.add_address_policy(self.clone());
             hooks.outbound_message(Order::Filters, self.clone());
             hooks.inbound_message(Order::Filters, self.clone());
             hooks.inbound_subscription(Order::Filters, self);
@@ -55,14 +60,21 @@ fn entry_matches(entry: &str, jid: &Jid) -> bool {
         || jid.domain().strip_suffix(&entry).is_some_and(|rest| rest.is_empty() || rest.ends_with('.'))
 }
 
+impl AddressPolicy for AccessLists {
+    fn admits(&self, host: &str, jid: &Jid) -> bool {
+        let Config { blocked, allowed, .. } = &self.0;
+        let listed = |list: &[String]| list.iter().any(|entry| entry_matches(entry, jid));
+        !listed(blocked) && (allowed.is_empty() || listed(allowed) || entry_matches(host, jid))
+    }
+}
+
 impl AccessLists {
     fn check_stanza(&self, context: &Context<'_>, stanza: &Envelope) -> Flow {
-        let Config { blocked, allowed, .. } = &self.0;
-        let is_allowed = |jid: &Jid| {
-            let listed = |list: &[String]| list.iter().any(|entry| entry_matches(entry, jid));
-            !listed(blocked) && (allowed.is_empty() || listed(allowed) || entry_matches(&context.host.domain, jid))
-        };
-        match stanza.from.iter().chain(&stanza.to).all(is_allowed) {
+        if mediated_sender(stanza).is_some_and(|it| !self.admits(&context.host.domain, &it)) {
+            // A room would take an error as a sign that the user has left.
+            return Flow::Handled;
+        }
+        match stanza.from.iter().chain(&stanza.to).all(|it| self.admits(&context.host.domain, it)) {
             true => Flow::Continue,
             false => {
                 Flow::Reject(StanzaError::new(Condition::PolicyViolation).with_text("The server blocks this address."))

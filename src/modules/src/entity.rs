@@ -83,11 +83,12 @@ pub(crate) fn take_child(stanza: &mut Envelope, namespace: &str, name: &str) -> 
     Some(child)
 }
 
-/// The inviter, if the stanza is a mediated room invitation (XEP-0045 §7.8.2).
-pub(crate) fn inviter(stanza: &Envelope) -> Option<Jid> {
+/// The sender that a mediated invitation or decline names (XEP-0045 §7.8.2). Only a local room's claim is certain.
+pub(crate) fn mediated_sender(stanza: &Envelope) -> Option<Jid> {
     let is_candidate = stanza.kind == StanzaType::Message(MessageType::Normal) && stanza.flags.has(Flags::MUC_USER);
     let message = is_candidate.then(|| stanza.to_element().ok())??;
-    Jid::parse(message.child(ns::MUC_USER, "x")?.child(ns::MUC_USER, "invite")?.attribute("from")?).ok()
+    let user = message.child(ns::MUC_USER, "x")?;
+    Jid::parse(user.child(ns::MUC_USER, "invite").or(user.child(ns::MUC_USER, "decline"))?.attribute("from")?).ok()
 }
 
 /// An attribute's value, or an empty string if it is missing.

@@ -9,13 +9,17 @@ use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use vesta_engine::hooks::{Context, Flow, Hook, Hooks, InboundMessage, Order, UndeliverableMessage};
-use vesta_engine::message_store::{StoredQuery, View};
+use vesta_engine::message_store::{StoredMessage, StoredQuery, View};
 use vesta_engine::module::{Module, Spec};
-use vesta_engine::{DomainKind, StoreError};
+use vesta_engine::{DomainKind, StoreError, is_within};
+use vesta_xmpp::payload::muc::user::User;
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{Envelope, Flags, Jid, StanzaError};
+use vesta_xmpp::{Envelope, Flags, Jid, StanzaError, ns};
 
-use crate::entity::inviter;
+use crate::entity::mediated_sender;
+
+/// How many of the newest messages are searched for one that is no invitation.
+const MESSAGES_EXAMINED: u32 = 4;
 
 /// Key `strangers`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -70,17 +74,61 @@ impl StrangerFilter {
             after: None,
             before: None,
             ids: None,
-            limit: 1,
+            limit: MESSAGES_EXAMINED,
             backwards: true,
         };
-        Ok(!context.store().log_page(&context.account.jid, &query).await?.is_empty())
+        let messages = context.store().log_page(&context.account.jid, &query).await?;
+        let is_conversation =
+            |it: &&StoredMessage| Envelope::read_standalone(&it.stanza).is_ok_and(|it| mediated_sender(&it).is_none());
+        let Some(newest) = messages.iter().rfind(is_conversation) else { return Ok(false) };
+        // The conversation may have been with an earlier owner of the name.
+        let is_local = context.routes.is_host(sender.domain());
+        let owner = if is_local { context.store().name_owner(&sender.to_bare()).await? } else { None };
+        Ok(owner.is_none_or(|it| it.since <= newest.id.arrival_time()))
     }
 
-    async fn check_sender(&self, context: &mut Context<'_>, stanza: &Envelope) -> Flow {
-        let Some(sender) = inviter(stanza).or_else(|| stanza.from.clone()).filter(|_| !stanza.kind.is_error()) else {
+    /// Whether a message passes. An invitation or decline may lose its text.
+    async fn admit(
+        &self,
+        context: &mut Context<'_>,
+        from: &Jid,
+        stanza: &mut Arc<Envelope>,
+    ) -> Result<bool, StoreError> {
+        let kind = context.domain_kind(from.domain());
+        let may_be_room = !from.is_full() && kind != Some(DomainKind::Host);
+        let Some(sender) = mediated_sender(stanza).filter(|_| may_be_room) else {
+            return self.is_known_sender(context, from).await;
+        };
+        let is_local_room = kind == Some(DomainKind::Service);
+        // Another server can vouch only for its own users.
+        let is_vouched =
+            is_local_room || (is_within(from.domain(), sender.domain()) && !context.routes.is_local(sender.domain()));
+        let is_known = (is_local_room
+            || (sender.local().is_some()
+                && sender.bare_str() != context.account.jid.as_str()
+                && context.domain_kind(sender.domain()) != Some(DomainKind::Service)))
+            && self.is_known_sender(context, &sender).await?;
+        if is_known && is_vouched {
+            return Ok(true);
+        }
+        let Some(mut user) = stanza.to_element().ok().as_ref().and_then(User::from_stanza) else { return Ok(false) };
+        let passes = is_known || (is_local_room && user.invitations.is_empty());
+        for it in user.invitations.iter_mut().chain(&mut user.decline) {
+            (it.reason, it.goes_on) = (None, None);
+        }
+        let user =
+            User { invitations: user.invitations, decline: user.decline, password: user.password, ..User::default() };
+        let stanza = Arc::make_mut(stanza);
+        stanza.content = user.to_element().to_bytes(ns::CLIENT);
+        stanza.flags.0 &= !(Flags::BODY | Flags::SUBJECT).0;
+        Ok(passes)
+    }
+
+    async fn check_sender(&self, context: &mut Context<'_>, stanza: &mut Arc<Envelope>) -> Flow {
+        let Some(sender) = stanza.from.clone().filter(|_| !stanza.kind.is_error()) else {
             return Flow::Continue;
         };
-        match self.is_known_sender(context, &sender).await {
+        match self.admit(context, &sender, stanza).await {
             Ok(true) => Flow::Continue,
             Ok(false) if stanza.flags.is_chat_state_alone() || stanza.flags.has(Flags::MUC_USER) => Flow::Handled,
             Ok(false) => {
@@ -98,7 +146,7 @@ impl StrangerFilter {
 #[async_trait]
 impl Hook<InboundMessage> for StrangerFilter {
     async fn on(&self, context: &mut Context<'_>, event: &mut InboundMessage) -> Flow {
-        self.check_sender(context, &event.stanza).await
+        self.check_sender(context, &mut event.stanza).await
     }
 }
 
@@ -110,7 +158,7 @@ impl Hook<UndeliverableMessage> for StrangerFilter {
     }
 
     async fn on(&self, context: &mut Context<'_>, event: &mut UndeliverableMessage) -> Flow {
-        self.check_sender(context, &event.stanza).await
+        self.check_sender(context, &mut event.stanza).await
     }
 }
 

@@ -9,7 +9,8 @@
 //! | presence, subscription request | dropped | `not-acceptable` with `<blocked/>`; broadcasts leave the address out |
 //! | room message, or an invitation through a room | dropped, because a room may remove an occupant who returns errors | |
 //!
-//! In a room, people are known by their occupant JID, so blocking someone there means blocking `room@service/nick`.
+//! In a room, people are known by their occupant JID, so hiding someone's groupchat messages means blocking `room@service/nick`. Hiding them
+//! by the real JID would reveal who is behind a nickname. A local room applies the real JID to everything that it relays to one user.
 
 mod list;
 
@@ -24,14 +25,14 @@ use vesta_engine::hooks::{
 };
 use vesta_engine::module::{Module, Spec, Status};
 use vesta_engine::rename::{Rename, StoredValues};
-use vesta_engine::{Slot, Store, StoreError};
+use vesta_engine::{Slot, StoreError};
 use vesta_xmpp::stanza_error::{Condition, ErrorType};
 use vesta_xmpp::{BareJid, Element, Envelope, Flags, IqType, Jid, MessageType, PresenceType, StanzaError, StanzaType};
 
 pub(crate) use self::list::STORAGE_KEY;
 pub use self::list::{BlockList, Traffic};
 use self::list::{EXCEPTION_PREFIX, HAS_EXCEPTIONS_KEY};
-use crate::entity::inviter;
+use crate::entity::mediated_sender;
 use crate::xep0377_spam_reports::SpamReports;
 
 /// The XEP that this module implements.
@@ -113,21 +114,6 @@ impl BlockList {
     }
 }
 
-/// Whether another account's stored block list stops messages from `sender`.
-pub(crate) async fn blocks_messages_from(
-    store: &dyn Store,
-    account: &BareJid,
-    sender: &Jid,
-) -> Result<bool, StoreError> {
-    let Some(stored) = store.data(account, STORAGE_KEY).await? else { return Ok(false) };
-    let mut list = BlockList::default();
-    list.read_stored(STORAGE_KEY, &stored);
-    for (key, value) in store.data_with_prefix(account, EXCEPTION_PREFIX).await? {
-        list.read_stored(&key, &value);
-    }
-    Ok(!list.allows(sender.as_str(), Traffic::Message))
-}
-
 fn traffic_of(direction: Direction, stanza: &Envelope) -> Traffic {
     use PresenceType::{Available, Unavailable};
     match (direction, stanza.kind) {
@@ -160,7 +146,7 @@ impl Rules for BlockList {
     fn check(&self, direction: Direction, peer: &Jid, stanza: &Envelope) -> FilterDecision {
         let is_blocked = |jid: &Jid| !self.allows(jid.as_str(), traffic_of(direction, stanza));
         let error = match (direction, stanza.kind) {
-            (Direction::Inbound, _) if inviter(stanza).is_some_and(|inviter| is_blocked(&inviter)) => None,
+            (Direction::Inbound, _) if mediated_sender(stanza).is_some_and(|it| is_blocked(&it)) => None,
             _ if !is_blocked(peer) => return FilterDecision::Pass,
             (Direction::Outbound, _) => blocked_error(stanza),
             // The room's subject completes the join sequence, so it passes even if a blocked occupant has set it.
@@ -209,6 +195,10 @@ impl IqHandler for Blocking {
         self.save(context, &list, changed).await?;
         push_change(context, payload.name(), &items);
         context.reload_filters().await?;
+        if payload.name() == "block" {
+            crate::xep0045_muc::mucsub::consent::withdraw_after_block(context, &items).await?;
+        }
+        crate::xep0357_push::unread_total_changed(context).await;
         if let Some(reports) = self.1.as_ref().filter(|_| payload.name() == "block") {
             reports.store_reports(context, &payload).await?;
         }

@@ -134,6 +134,15 @@ impl Account {
         self.module_caches.retain(|value| value.size_bytes.is_some());
     }
 
+    /// Loads the list of the account's keys, and its id.
+    pub(crate) async fn load_keys(&mut self, ports: &dyn Ports) -> Result<(), StoreError> {
+        let (keys, id) = ports.store().data_keys_and_id(&self.jid).await?;
+        self.sender_stamp = SenderStamp::new(&self.jid, &id.unwrap_or_else(|| AccountId::from_name(&self.jid)));
+        self.is_being_imported |= keys.iter().any(|it| it == UNFINISHED_IMPORT_KEY);
+        self.stored_keys = StoredKeys::new(&keys);
+        Ok(())
+    }
+
     /// Reads a value from the account's key-value data. A missing key costs no query once the account's list of keys is loaded.
     pub(crate) async fn read_value(&mut self, ports: &dyn Ports, key: &str) -> Result<Option<Bytes>, StoreError> {
         match self.stored_keys.contains(key) {
@@ -141,11 +150,8 @@ impl Account {
             Some(true) => {}
             None => {
                 ports.yield_if_fenced(ports.fence_off(&self.jid).await)?;
-                let (keys, id) = ports.store().data_keys_and_id(&self.jid).await?;
-                self.sender_stamp = SenderStamp::new(&self.jid, &id.unwrap_or_else(|| AccountId::from_name(&self.jid)));
-                self.is_being_imported |= keys.iter().any(|it| it == UNFINISHED_IMPORT_KEY);
-                self.stored_keys = StoredKeys::new(&keys);
-                if !keys.iter().any(|it| it == key) {
+                self.load_keys(ports).await?;
+                if self.stored_keys.contains(key) == Some(false) {
                     return Ok(None);
                 }
             }

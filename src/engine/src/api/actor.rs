@@ -2,7 +2,9 @@
 
 use vesta_xmpp::{BareJid, Envelope, StanzaType};
 
+use super::account::Account;
 use super::context::Context;
+use super::filter::{Direction, RuleSet};
 use crate::data::account_id::{AccountId, SenderStamp};
 use crate::data::store::StoreError;
 
@@ -26,5 +28,32 @@ impl Context<'_> {
             _ if !self.supports_account_ids() => Ok(AccountId::from_name(sender)),
             _ => self.account_id(sender).await,
         }
+    }
+
+    /// Whether a module is enabled at the virtual host that a host's or a service's domain belongs to.
+    pub fn has_module_at(&self, domain: &str, module: &str) -> bool {
+        self.deployment.hooks_for(domain).is_some_and(|hooks| hooks.has_module(module))
+    }
+
+    /// Whether the recipient's filters would let a stanza pass if it came directly. A service asks before it relays the stanza from an address
+    /// of its own, which hides the sender from them. As with direct stanzas, an outage of the database stops nothing.
+    pub async fn would_receive(&self, recipient: &BareJid, stanza: &Envelope) -> Result<bool, StoreError> {
+        let Some(hooks) = self.deployment.hooks_by_host.get(recipient.domain()) else { return Ok(true) };
+        if !stanza.from.iter().all(|from| hooks.admits(from)) {
+            return Ok(false);
+        }
+        let (mut account, mut rules) = (Account::new(recipient.clone()), Vec::new());
+        if let Some(mut context) = self
+            .deployment
+            .context(&mut account, None, self.ports)
+            .filter(|_| !hooks.filters.is_empty() && !self.store().is_away())
+        {
+            // This copy is not cached, so it needs no fence.
+            context.account.load_keys(self.ports).await?;
+            for filter in &hooks.filters {
+                rules.extend(filter.load(&mut context).await?);
+            }
+        }
+        Ok(RuleSet(rules.into()).allows(recipient, Direction::Inbound, stanza))
     }
 }

@@ -58,6 +58,12 @@ pub trait Filter: Send + Sync {
     async fn load(&self, context: &mut Context<'_>) -> Result<Option<Arc<dyn Rules>>, StoreError>;
 }
 
+/// Decides with whom a whole virtual host and its services exchange stanzas.
+pub trait AddressPolicy: Send + Sync {
+    /// Whether `host` admits the address.
+    fn admits(&self, host: &str, address: &Jid) -> bool;
+}
+
 /// The rules of all filters for one account.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct RuleSet(pub(crate) Box<[Arc<dyn Rules>]>);

@@ -29,7 +29,7 @@ pub use super::event::{
     SessionUnavailable, Signal, Timer, UndeliverableMessage,
 };
 pub(crate) use super::filter::RuleSet;
-pub use super::filter::{Direction, Filter, FilterDecision, Rules, Watcher};
+pub use super::filter::{AddressPolicy, Direction, Filter, FilterDecision, Rules, Watcher};
 use super::groups::GroupSource;
 use super::http::HttpHandler;
 pub use super::indexer::{ArchivedMessage, Indexer};
@@ -246,6 +246,7 @@ pub struct Hooks {
     /// The domains of disabled modules' services.
     pub(crate) reserved_domains: Vec<String>,
     pub(crate) filters: Vec<Arc<dyn Filter>>,
+    address_policies: Vec<Arc<dyn AddressPolicy>>,
     pub(crate) indexers: Vec<Arc<dyn Indexer>>,
     pub(crate) watchers: Vec<Arc<dyn Watcher>>,
     pub(crate) feed_reader: Option<Arc<dyn super::feed::FeedReader>>,
@@ -389,6 +390,16 @@ impl Hooks {
     /// Filters the messages, presence and IQs of every account, in both directions.
     pub fn filter(&mut self, filter: Arc<dyn Filter>) {
         self.filters.push(filter);
+    }
+
+    /// Keeps the addresses that the policy does not admit from using the host's services.
+    pub fn add_address_policy(&mut self, policy: Arc<dyn AddressPolicy>) {
+        self.address_policies.push(policy);
+    }
+
+    /// Whether every [`AddressPolicy`] admits the address.
+    pub fn admits(&self, address: &vesta_xmpp::Jid) -> bool {
+        self.address_policies.iter().all(|it| it.admits(&self.host.domain, address))
     }
 
     /// Fires when a session is detached or resumed, or its client becomes inactive or active. An event can be repeated or lost when the

@@ -20,6 +20,9 @@ impl MucService {
             }
         }
         let mut effects = room.apply_groups(current);
+        if room.subscribers.needs_review {
+            effects = effects.merge(room.remove_unless(|user| context.hooks.admits(user)));
+        }
         mucsub::requests::review(context, room, &mut effects).await?;
         Ok(effects)
     }

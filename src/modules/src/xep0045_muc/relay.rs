@@ -5,6 +5,7 @@
 
 use std::sync::Arc;
 
+use vesta_engine::StoreError;
 use vesta_engine::extension::{Decision, relay_targets};
 use vesta_engine::hooks::Context;
 use vesta_engine::service::Outgoing;
@@ -37,6 +38,19 @@ pub(super) fn apply_rules(context: &Context<'_>, room: &Room, stanza: &Arc<Envel
         Decision::Pass(stanza) => context.filter_relayed_stanza(stanza, recipient),
         stop => stop,
     })
+}
+
+/// Whether the user behind `nick` blocks the real sender of a private message, or of a request such as a call.
+pub(super) async fn is_blocked(
+    context: &Context<'_>,
+    room: &Room,
+    nick: &str,
+    stanza: &Envelope,
+) -> Result<bool, StoreError> {
+    let is_checked = matches!(stanza.kind, StanzaType::Message(_) | StanzaType::Iq(IqType::Set));
+    let recipient = room.participant_by_nick(nick).filter(|_| is_checked).map(|it| it.jid.clone());
+    let Some(recipient) = recipient else { return Ok(false) };
+    Ok(!context.would_receive(&recipient, stanza).await?)
 }
 
 /// Relays a request or a response from one occupant to another.

@@ -16,6 +16,7 @@ use vesta_xmpp::payload::register::Register;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Envelope, IqType, Jid, StanzaError, StanzaType, ns};
 
+use super::mucsub::consent;
 use super::room::{Effects, FASTENING_NAMESPACE, OWNERS_FIELD, Room, VCARD_KEY, avatar_hashes};
 use super::service::{Outcome, retract_from_archive};
 use super::{MucService, discovery, inbox, mucsub};
@@ -78,6 +79,10 @@ impl MucService {
             }
             (admin_requests::NAMESPACE, true) if is_from_service && payload.name() == inbox::ACCESS_REQUEST => {
                 inbox::answer_access(room, &payload)
+            }
+            (admin_requests::NAMESPACE, true) if is_from_service && payload.name() == consent::REVIEW_REQUEST => {
+                let account = crate::entity::jid_attribute(&payload, "jid")?.to_bare();
+                done(Box::pin(consent::review(context, room, &account)).await?)
             }
             (admin_requests::NAMESPACE, true) if is_from_service && payload.name() == "invite" => {
                 room.invite_for_service(&payload).map(|(effects, banned)| (effects, Some(banned)))

@@ -55,7 +55,6 @@ use self::requests::Requests;
 
 pub(crate) use self::badge::unread_total_changed;
 pub(crate) use self::stored::STORAGE_KEY;
-pub(crate) use self::stored::STORAGE_KEY;
 
 /// The XEP that this module implements.
 pub const SPEC: Spec = Spec {

@@ -29,7 +29,7 @@ use crate::data::store::StoreError;
 use crate::data::writes::{AfterWriteStep, OfflineState, StoredEntry};
 use crate::rfc6121::routing::repair;
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{Envelope, Flags, IqType, Jid, StanzaType};
+use vesta_xmpp::{Envelope, Flags, IqType, Jid, PresenceType, StanzaError, StanzaType};
 
 /// Dispatches a stanza from a session's client.
 pub(crate) async fn handle_outbound(context: &mut Context<'_>, session: &Arc<Session>, stanza: Arc<Envelope>) {
@@ -222,6 +222,19 @@ fn emit_stored_message(context: &Context<'_>, step: &AfterWriteStep) {
 
 /// Dispatches a stanza that is addressed to a service or to one of its entities, such as a room.
 pub(crate) async fn handle_for_service(context: &mut Context<'_>, service: &dyn Service, stanza: Arc<Envelope>) {
+    // An address that the host does not admit can still leave, and query.
+    let is_harmless = !stanza.kind.may_be_answered()
+        || matches!(
+            stanza.kind,
+            StanzaType::Presence(PresenceType::Unavailable | PresenceType::Probe) | StanzaType::Iq(IqType::Get)
+        );
+    if !is_harmless && !stanza.from.iter().all(|from| context.hooks.admits(from)) {
+        return bounce(
+            context,
+            &stanza,
+            &StanzaError::new(Condition::PolicyViolation).with_text("The server blocks this address."),
+        );
+    }
     let is_handled = match stanza.kind {
         StanzaType::Iq(IqType::Result) => receive_signal(context, &stanza).await,
         StanzaType::Iq(IqType::Get | IqType::Set) => iq::answer_for_service(context, &stanza).await,

@@ -1,15 +1,30 @@
 //! Decides whom a moderator may subscribe. Every user can create a room, so without these checks a subscription would be a way to message
 //! people past their block lists and the operator's rules.
 
-use vesta_engine::hooks::Context;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use vesta_engine::account_id::AccountId;
+use vesta_engine::hooks::{Context, Flow, Hook, Hooks, Signal};
+use vesta_engine::store::Change;
+use vesta_engine::{DomainKind, StoreError, admin_requests};
 use vesta_xmpp::payload::muc::user::{Invitation, User};
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{Envelope, Flags, MessageType, StanzaError, StanzaType};
+use vesta_xmpp::{BareJid, Element, Envelope, Flags, Jid, MessageType, StanzaError, StanzaType};
 
-use super::super::room::Room;
-use super::SubscribeOthers;
+use super::super::room::{Effects, Room};
 use super::protocol::Request;
-use crate::xep0191_blocking::blocks_messages_from;
+use super::stored::subscriptions_of;
+use super::{MODULE_NAME, SubscribeOthers};
+
+/// The account's value that lists the rooms that it has left, one per line. It is not in the room, which its owner can create anew.
+const LEFT_ROOMS_KEY: &str = "mucsub-left";
+const LEFT_ROOMS_MAX: usize = 1_000;
+/// The signal from a room to an account that has unsubscribed.
+const LEFT_SIGNAL: &str = "mucsub-left";
+/// The admin request that [`review`] handles.
+pub(in super::super) const REVIEW_REQUEST: &str = "review-consent";
 
 /// Whether the requester needs no consent. An admin command has checked its caller's domain and the account. A service's administrator
 /// has authority only over the accounts of its host.
@@ -32,13 +47,14 @@ pub(super) async fn check(
     let needs_no_contact = policy == SubscribeOthers::Local
         && [requester.domain(), account.domain()].iter().all(|domain| *domain == context.host.domain)
         && !context.is_guest(requester)
-        && !context.hooks.has_module("strangers");
+        && !context.hooks.has_module("strangers")
+        && !has_left(context, account).await?;
     let is_allowed = policy != SubscribeOthers::Nobody
         && context.routes.is_host(account.domain())
         && rules_allow_invitation(context, request)
         && context.store().access(account).await?.is_some()
         && (needs_no_contact || context.contacts_of(account).await?.contains(requester))
-        && !blocks_messages_from(context.store(), account, requester).await?;
+        && context.would_receive(account, &message_from(Jid::clone(requester))).await?;
     is_allowed.then_some(()).ok_or_else(|| {
         StanzaError::new(Condition::Forbidden).with_text("You cannot subscribe this user. Send an invitation instead.")
     })
@@ -53,4 +69,88 @@ fn rules_allow_invitation(context: &Context<'_>, request: &Request<'_>) -> bool 
     message.append(&User { invitations: vec![invitation], ..User::default() }.to_element());
     message.flags.set(Flags::MUC_USER);
     context.allows_implied_stanza(message, &[request.account.clone().into()])
+}
+
+async fn name_of(context: &Context<'_>, id: &AccountId) -> Result<Option<BareJid>, StoreError> {
+    Ok(context.store().id_owner(id).await?.map(|it| it.name).or_else(|| BareJid::parse(id.as_str()).ok()))
+}
+
+fn message_from(sender: Jid) -> Envelope {
+    Envelope::new(StanzaType::Message(MessageType::Chat)).with_from(sender)
+}
+
+pub(super) fn register(hooks: &mut Hooks) {
+    hooks.signal(LEFT_SIGNAL, Arc::new(RecordLeftRoom));
+}
+
+/// Records that only a contact may subscribe the account to this room again.
+pub(super) fn report_left(context: &Context<'_>, account: &BareJid) {
+    context.signal(LEFT_SIGNAL, "", Default::default(), &[account.clone().into()]);
+}
+
+async fn has_left(context: &Context<'_>, account: &BareJid) -> Result<bool, StoreError> {
+    let rooms = context.store().data(account, LEFT_ROOMS_KEY).await?.unwrap_or_default();
+    Ok(String::from_utf8_lossy(&rooms).lines().any(|room| room == context.account.jid.as_str()))
+}
+
+struct RecordLeftRoom;
+
+#[async_trait]
+impl Hook<Signal> for RecordLeftRoom {
+    async fn on(&self, context: &mut Context<'_>, Signal { from, .. }: &mut Signal) -> Flow {
+        let record = async {
+            let stored = context.read_value(LEFT_ROOMS_KEY).await?.unwrap_or_default();
+            let stored = String::from_utf8_lossy(&stored);
+            let rooms = [from.as_str()].into_iter().chain(stored.lines().filter(|room| *room != from.as_str()));
+            let value = Vec::from_iter(rooms.take(LEFT_ROOMS_MAX)).join("\n").into();
+            context.write(vec![Change::DataPut { key: LEFT_ROOMS_KEY.into(), value }]).await
+        };
+        if let Err(error) = record.await {
+            tracing::warn!(%error, "cannot record that a user has left a room; check the database");
+        }
+        Flow::Continue
+    }
+}
+
+/// Has the rooms end the subscriptions that somebody whom the account now blocks has made for it.
+pub(crate) async fn withdraw_after_block(context: &Context<'_>, blocked: &BTreeSet<String>) -> Result<(), StanzaError> {
+    let account = &context.account.jid;
+    if !context.supports_account_ids()
+        || !context.routes.domains(DomainKind::Service).any(|it| context.has_module_at(it, MODULE_NAME))
+    {
+        return Ok(());
+    }
+    for (room, subscription) in subscriptions_of(context.store(), account).await? {
+        let Some(id) = subscription.added_by.filter(|_| context.routes.is_local(room.domain())) else { continue };
+        if blocked.iter().any(|it| it.starts_with(room.as_str()))
+            || name_of(context, &id).await?.is_some_and(|it| !context.may_receive(&message_from(it.into())))
+        {
+            let request = Element::new(admin_requests::NAMESPACE, REVIEW_REQUEST).with("jid", account.as_str());
+            context.send_admin_iq(&room, request).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Ends a subscription if its account blocks the moderator who has made it, by real JID or by nickname.
+pub(in super::super) async fn review(
+    context: &Context<'_>,
+    room: &mut Room,
+    account: &BareJid,
+) -> Result<Effects, StoreError> {
+    let mut effects = Effects::default();
+    let Some(id) = room.subscribers.get(account).and_then(|it| it.added_by.as_ref()) else { return Ok(effects) };
+    let Some(name) = name_of(context, id).await? else { return Ok(effects) };
+    let occupant = room.occupant_by_account(name.as_str()).map(|it| it.address.clone());
+    let occupant = occupant.or_else(|| room.participant(&name).map(|it| it.address.clone()));
+    // Blocking the whole room only silences it.
+    let blocks_room = !context.would_receive(account, &message_from(room.jid.clone().into())).await?;
+    for sender in [Some(name.into()), occupant.filter(|_| !blocks_room).map(Jid::from)].into_iter().flatten() {
+        if room.subscribers.get(account).is_some() && !context.would_receive(account, &message_from(sender)).await? {
+            room.end_subscription(account, &mut effects);
+            effects.ended_subscriptions.clear();
+            report_left(context, account);
+        }
+    }
+    Ok(effects)
 }

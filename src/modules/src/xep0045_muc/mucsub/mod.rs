@@ -5,7 +5,7 @@
 //! | `settings` | the configuration |
 //! | `protocol` | the event nodes, the requests, and the wrapping of stanzas |
 //! | `stored` | a subscription in the store |
-//! | `consent` | whom a moderator may subscribe |
+//! | `consent` | whom a moderator may subscribe, and how the user ends that |
 //! | `requests` | the requests to a room and to the service, with the checks that need the store |
 //! | `delivery` | sends events to subscribers |
 //! | `room_store` | reads a room's messages on a subscriber's shard |
@@ -15,7 +15,7 @@
 //! The room's own rules for subscribers are in `room/subscribers`.
 
 mod catch_up;
-mod consent;
+pub(crate) mod consent;
 pub(super) mod delivery;
 pub(super) mod ended;
 pub(super) mod protocol;
@@ -54,6 +54,7 @@ impl Module for MucSub {
     }
 
     fn register(self: Arc<Self>, hooks: &mut Hooks) {
+        consent::register(hooks);
         catch_up::register(hooks, self.0.offline_messages_max);
         if self.0.in_user_archive {
             hooks.account.feature(USER_ARCHIVE_FEATURE);

@@ -26,26 +26,44 @@ pub(in super::super) async fn handle(
         ("subscribe", true) => {
             let request = Request::parse(from, payload)?;
             let account_id = context.account_id(&request.account).await?;
-            let subscription = room.authorize_subscription(&request, account_id, context.now())?;
+            let mut subscription = room.authorize_subscription(&request, account_id, context.now())?;
             if room.subscribers.get(&request.account).is_none() {
-                check_new_subscriber(context, room, &request).await?;
+                let is_imposed = !request.is_own() && consent::is_waived(context, room, &request).await?;
+                check_new_subscriber(context, room, &request, is_imposed).await?;
+                if !request.is_own() && !is_imposed {
+                    subscription.added_by = Some(context.account_id(&from.to_bare()).await?);
+                }
                 context.count_event(MODULE_NAME, "subscribed", 1);
             }
             let result = element("subscribe", None, Some(&subscription.nick), subscription.nodes);
             Ok((room.subscribe(request.account, subscription), Some(result)))
         }
-        ("unsubscribe", true) => Ok((room.unsubscribe(&Request::parse(from, payload)?)?, None)),
+        ("unsubscribe", true) => {
+            let request = Request::parse(from, payload)?;
+            if request.is_own() && room.subscribers.get(from).is_some() {
+                consent::report_left(context, &request.account);
+            }
+            Ok((room.unsubscribe(&request)?, None))
+        }
         ("subscriptions", false) => Ok((Effects::default(), Some(room.list_subscribers(from)?))),
         _ => Err(StanzaError::new(Condition::BadRequest)
             .with_text("Send subscribe or unsubscribe with the type set, or subscriptions with the type get.")),
     }
 }
 
-async fn check_new_subscriber(context: &Context<'_>, room: &Room, request: &Request<'_>) -> Result<(), StanzaError> {
+async fn check_new_subscriber(
+    context: &Context<'_>,
+    room: &Room,
+    request: &Request<'_>,
+    is_imposed: bool,
+) -> Result<(), StanzaError> {
     let refused = |text: &str| Err(StanzaError::new(Condition::NotAcceptable).with_text(text));
     // An older router that leads the room would neither serve its subscriptions nor end them.
     if !context.supports_feeds() {
         return refused("Subscriptions are possible once all routers are upgraded.");
+    }
+    if !context.hooks.admits(&request.account) {
+        return refused("The server blocks this address.");
     }
     match context.domain_kind(request.account.domain()) {
         None => return refused("This server has no route to the subscriber's domain."),
@@ -54,7 +72,7 @@ async fn check_new_subscriber(context: &Context<'_>, room: &Room, request: &Requ
     }
     let settings = room.subscribers.settings;
     let mut limit = u64::from(settings.subscriptions_per_account);
-    let is_imposed = !request.is_own() && consent::is_waived(context, room, request).await?;
+
     if !request.is_own() && !is_imposed {
         consent::check(context, settings.subscribe_others, request).await?;
         // Other users must not be able to use up an account's quota.

@@ -35,6 +35,8 @@ pub struct Subscription {
     pub occupant_id: String,
     /// `None` if an earlier release has stored the subscription. The id is then the account's name.
     pub(in super::super) account_id: Option<AccountId>,
+    /// The moderator who has subscribed the account, until the account subscribes by itself.
+    pub(in super::super) added_by: Option<AccountId>,
     /// The affiliation when the room last checked it, by which a new leader finds the changes that it has missed.
     pub(in super::super) affiliation: Affiliation,
     /// The role that a moderator has given the subscriber, in place of the affiliation's.
@@ -54,6 +56,7 @@ impl Subscription {
             subscribed_at: Timestamp(stored.attribute("time")?.parse().ok()?),
             occupant_id: stored.attribute("occupant-id")?.to_owned(),
             account_id: stored.attribute("account-id").map(AccountId::new),
+            added_by: stored.attribute("added-by").map(AccountId::new),
             affiliation: Affiliation::from_name(stored.attribute("affiliation")?)?,
             assigned_role: stored.attribute("role").and_then(Role::from_name),
             former_address: stored.attribute("formerly").and_then(|jid| BareJid::from_prepared(jid).ok()),
@@ -76,6 +79,7 @@ impl Subscription {
             .with("since", self.since.0.to_string())
             .with("time", self.subscribed_at.0.to_string())
             .with("occupant-id", &self.occupant_id)
+            .with_optional("added-by", self.added_by.as_ref().map(AccountId::as_str))
             .with_optional("account-id", self.account_id.as_ref().map(AccountId::as_str))
             .with("affiliation", self.affiliation.name())
             .with_optional("role", self.assigned_role.map(Role::name))

@@ -64,11 +64,8 @@ impl Room {
         if invitations.len() > INVITEES_MAX {
             return Err(StanzaError::new(Condition::PolicyViolation).with_text("The message has too many invitations."));
         }
-        // Only a non-anonymous room reveals the inviter's real JID. Other rooms use the occupant JID.
-        let from: Jid = match self.config.is_non_anonymous {
-            true => inviter.jid.clone().into(),
-            false => inviter.address.clone().into(),
-        };
+        // The invitee's filters need the real JID. The nickname is left out, so that the two stay unlinked.
+        let from = Jid::from(inviter.jid.clone());
         let to = |invitation: &Invitation| invitation.to.clone().ok_or(StanzaError::new(Condition::JidMalformed));
         let invited: Vec<Jid> = invitations.iter().map(to).collect::<Result<_, _>>()?;
         if invited.iter().any(|to| self.affiliation(to) == Affiliation::Outcast) {
@@ -118,7 +115,7 @@ impl Room {
     /// XEP-0045 §9.3: invites a new member of a members-only room who is not in the room.
     pub(super) fn invite_member(&self, person: &BareJid, inviter: &Jid, effects: &mut Effects) {
         if self.config.is_members_only && self.occupant_by_account(person.as_str()).is_none() {
-            let from = self.occupant(inviter).map_or_else(|| self.jid.clone().into(), |it| it.address.clone().into());
+            let from = if inviter.as_str() == self.jid.domain() { self.jid.clone() } else { inviter.to_bare() }.into();
             effects.send_to(
                 &person.clone().into(),
                 self.invitation_message(&from, &Invitation::default(), self.config.password()),
@@ -148,14 +145,19 @@ impl Room {
     /// (T35).
     fn decline(&self, stanza: &Envelope, decline: &Invitation) -> Result<Effects, StanzaError> {
         let (Some(from), Some(to)) = (&stanza.from, &decline.to) else { return Err(Condition::BadRequest.into()) };
-        let is_non_anonymous = self.config.is_non_anonymous;
-        let is_inviter = |it: &&Occupant| {
-            it.address.as_str() == to.as_str() || (is_non_anonymous && it.jid.as_str() == to.bare_str())
-        };
-        let may_answer = self.affiliation(from) > Affiliation::Outcast;
-        let inviters = self.occupants().filter(is_inviter).filter(|_| may_answer);
-        let to: Vec<Jid> = inviters.flat_map(Occupant::session_jids).collect();
-        if to.is_empty() {
+        let mut sessions = Vec::from_iter(
+            self.occupants()
+                .filter(|it| it.address.as_str() == to.as_str() || it.jid.as_str() == to.bare_str())
+                .flat_map(Occupant::session_jids),
+        );
+        if sessions.is_empty()
+            && (self.subscribers.get(to).is_some() || self.affiliation(to) >= Affiliation::Member)
+            && to.local().is_some()
+        {
+            sessions.push(to.to_bare().into());
+        }
+        let to = sessions;
+        if to.is_empty() || self.affiliation(from) == Affiliation::Outcast {
             return Ok(Effects::default());
         }
         let decline = Invitation { to: None, from: Some(from.to_bare().into()), ..decline.clone() };

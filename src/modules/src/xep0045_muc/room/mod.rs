@@ -195,7 +195,7 @@ pub(super) struct Effects {
 
 impl Effects {
     /// Appends the effects of the next operation.
-    fn merge(mut self, next: Self) -> Self {
+    pub(super) fn merge(mut self, next: Self) -> Self {
         let Self {
             store_changes,
             ended_subscriptions,

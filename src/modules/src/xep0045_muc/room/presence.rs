@@ -273,6 +273,18 @@ impl Room {
         Ok(Effects { outgoing_stanzas: vec![Outgoing::to(session.clone(), kick)], ..Effects::default() })
     }
 
+    /// Removes the occupants and subscribers whom the room's host no longer admits.
+    pub(in super::super) fn remove_unless(&mut self, is_admitted: impl Fn(&Jid) -> bool) -> Effects {
+        let mut effects = Effects::default();
+        for session in self.all_sessions().iter().filter(|it| !is_admitted(it)) {
+            effects = effects.merge(self.leave(session, Bytes::new(), &[Status::Kicked]));
+        }
+        for account in Vec::from_iter(self.subscribers.accounts().filter(|it| !is_admitted(it)).cloned()) {
+            self.end_subscription(&account, &mut effects);
+        }
+        effects
+    }
+
     /// Removes a session (§7.14) that has sent unavailable presence or has become unreachable.
     pub(in super::super) fn leave(&mut self, session: &Jid, presence: Bytes, statuses: &[Status]) -> Effects {
         let mut effects = Effects::default();

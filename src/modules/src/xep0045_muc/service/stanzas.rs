@@ -58,19 +58,17 @@ impl MucService {
                 return Ok(());
             }
         };
-        let handled = match (stanza.kind, nick) {
-            (StanzaType::Presence(kind), nick) => {
-                handle_presence(context, &mut room, from, kind, nick.as_deref(), stanza)
-                    .await
-                    .map(|effects| with_request_id(effects, stanza))
-            }
+        let mut handled = match (stanza.kind, nick.as_deref()) {
+            (StanzaType::Presence(kind), nick) => handle_presence(context, &mut room, from, kind, nick, stanza)
+                .await
+                .map(|effects| with_request_id(effects, stanza)),
             (StanzaType::Message(MessageType::Error), _) => Ok(remove_if_unreachable(&mut room, from, stanza)),
             (StanzaType::Message(MessageType::Groupchat), None) => {
                 return handle_groupchat(context, room, stanza).await;
             }
             (StanzaType::Message(_), None) => room.handle_message(stanza, context.now()),
             (StanzaType::Message(_), Some(nick)) => {
-                room.handle_private_message(stanza, &nick, context.now(), || context.stanza_key())
+                room.handle_private_message(stanza, nick, context.now(), || context.stanza_key())
             }
             (StanzaType::Iq(IqType::Get | IqType::Set), None) => {
                 self.handle_iq(context, &mut room, from, stanza).await.and_then(|(mut effects, result)| {
@@ -85,9 +83,16 @@ impl MucService {
                     Ok(effects)
                 })
             }
-            (StanzaType::Iq(_), Some(nick)) => relay::relay_iq(&room, from, &nick, stanza),
+            (StanzaType::Iq(_), Some(nick)) => relay::relay_iq(&room, from, nick, stanza),
             (StanzaType::Iq(_), None) => Ok(Effects::default()),
         };
+        if let Some(nick) = nick.filter(|_| handled.is_ok() && !is_presence && !stanza.kind.is_error()) {
+            // An error would tell the sender who is behind the nickname.
+            match Box::pin(relay::is_blocked(context, &room, &nick, stanza)).await {
+                Ok(false) => {}
+                blocked => handled = blocked.map(|_| Effects::default()).map_err(Into::into),
+            }
+        }
         if is_presence && handled.is_ok() && inbox::is_enabled(context) {
             Box::pin(inbox::record_join(context, &room, from, stanza)).await;
         }

@@ -58,6 +58,10 @@ impl Subscribers {
         self.by_account.get(user.bare_str())
     }
 
+    pub(super) fn accounts(&self) -> impl Iterator<Item = &BareJid> {
+        self.by_account.keys()
+    }
+
     pub(super) fn account_by_nick(&self, nick: &str) -> Option<&BareJid> {
         self.accounts_by_nick.get(nick)
     }

@@ -60,7 +60,8 @@ impl Room {
         if let Some(existing) = existing {
             let since =
                 if existing.nodes.contains(Node::Messages) { existing.since } else { StoredId(self.newest_archive_id) };
-            return Ok(Subscription { nick, nodes, since, ..existing.clone() });
+            let added_by = existing.added_by.clone().filter(|_| !request.is_own());
+            return Ok(Subscription { nick, nodes, since, added_by, ..existing.clone() });
         }
         // An occupant who has lost voice does not get it back by subscribing.
         let role = self.occupants().filter(|it| it.jid == *account).map(|it| it.role).min();
@@ -71,6 +72,7 @@ impl Room {
             subscribed_at: now,
             occupant_id: self.occupant_id(&account_id),
             account_id: Some(account_id),
+            added_by: None,
             affiliation,
             assigned_role: role.filter(|role| *role < initial_role(affiliation, &self.config)),
             former_address: None,
