@@ -16,7 +16,7 @@ use vesta_xmpp::{BareJid, Element, Envelope, MessageType, StanzaType};
 use super::NAME;
 use super::room::{ACCESS_REQUEST, READER_KEY_PREFIX, TIMELINE_KEY, reader_key};
 use super::timeline::{Position, Timeline, decode, encode};
-use crate::xep0045_muc::mucsub::{Node, Subscription, subscription_key, subscriptions_of};
+use crate::xep0045_muc::mucsub::{Node, Subscription, is_in_force, subscription_key, subscriptions_of};
 use crate::xep0060_pubsub::item_collection;
 use crate::xep0402_bookmarks::NATIVE_NODE;
 
@@ -71,7 +71,8 @@ impl Group {
         if subscription.is_none() && reader.is_none() {
             return Ok(None);
         }
-        let subscription = subscription.as_deref().and_then(Subscription::parse);
+        let subscription =
+            subscription.as_deref().and_then(Subscription::parse).filter(|_| is_in_force(context, &room));
         let mut group = Self::new(room, subscription, reader.as_ref(), marker.as_ref());
         group.load_timeline(context).await?;
         Ok(Some(group))
@@ -127,6 +128,7 @@ async fn load_positions(context: &Context<'_>) -> Result<(Vec<Group>, Vec<Change
         true => BTreeMap::from_iter(subscriptions_of(store, account).await?),
         false => BTreeMap::new(),
     };
+    subscriptions.retain(|room, _| is_in_force(context, room));
     let readers = BTreeMap::from_iter(store.values_granted_to(account, READER_KEY_PREFIX, POSITIONS_MAX).await?);
     let rooms = BTreeSet::from_iter(subscriptions.keys().chain(readers.keys()).cloned());
     if rooms.is_empty() {

@@ -31,6 +31,7 @@ use vesta_engine::module::{Module, Spec};
 
 pub use protocol::{NAMESPACE, Node, Nodes, Notification, unwrap, wrap};
 pub use settings::{Config, SubscribeOthers};
+pub(crate) use stored::is_in_force;
 pub use stored::{KEY_PREFIX, Subscription, subscription_key, subscriptions_of};
 
 /// The module's name.

@@ -12,7 +12,7 @@ use vesta_xmpp::{BareJid, Envelope};
 use super::super::room::without_muc_user;
 use super::ended::Period;
 use super::protocol::{Node, Nodes, wrap};
-use super::stored::{Subscription, subscription_key, subscriptions_of};
+use super::stored::{Subscription, is_in_force, subscription_key, subscriptions_of};
 
 /// A room whose messages the context's account subscribes to.
 pub(crate) struct SubscribedRoom {
@@ -31,19 +31,24 @@ pub(crate) struct WrappedMessage {
 }
 
 impl SubscribedRoom {
-    fn new(jid: BareJid, Subscription { since, nodes, .. }: Subscription) -> Option<Self> {
-        nodes.contains(Node::Messages).then_some(Self { jid, since, nodes, ended_id: None })
+    fn new(context: &Context<'_>, jid: BareJid, Subscription { since, nodes, .. }: Subscription) -> Option<Self> {
+        (nodes.contains(Node::Messages) && is_in_force(context, &jid)).then_some(Self {
+            jid,
+            since,
+            nodes,
+            ended_id: None,
+        })
     }
 
     /// All such rooms, sorted by JID.
     pub(crate) async fn load_all(context: &Context<'_>) -> Result<Vec<Self>, StoreError> {
         let all = subscriptions_of(context.store(), &context.account.jid).await?;
-        Ok(all.into_iter().filter_map(|(room, subscription)| Self::new(room, subscription)).collect())
+        Ok(all.into_iter().filter_map(|(room, subscription)| Self::new(context, room, subscription)).collect())
     }
 
     /// The part of a room that ended subscriptions cover, from the first of them.
     pub(super) fn from_periods(context: &Context<'_>, jid: &BareJid, periods: &[Period]) -> Option<Self> {
-        let first = periods.first()?;
+        let first = periods.first().filter(|_| is_in_force(context, jid))?;
         let unexpired = StoredId::first_at_or_after(retention_cutoff(first.retention_days.unwrap_or(0), context.now()));
         let ended_id = periods.last().map(Period::last_id);
         Some(Self { jid: jid.clone(), since: first.since.max(unexpired), nodes: first.nodes, ended_id })
@@ -63,7 +68,7 @@ impl SubscribedRoom {
 
     pub(super) async fn load(context: &Context<'_>, room: &BareJid) -> Result<Option<Self>, StoreError> {
         let value = context.store().data(room, &subscription_key(&context.account.jid)).await?;
-        Ok(value.and_then(|value| Self::new(room.clone(), Subscription::parse(&value)?)))
+        Ok(value.and_then(|value| Self::new(context, room.clone(), Subscription::parse(&value)?)))
     }
 
     /// Leaves out the messages that are past the room's retention, which the store may still be deleting.

@@ -3,6 +3,7 @@
 
 use bytes::Bytes;
 use vesta_engine::account_id::AccountId;
+use vesta_engine::hooks::Context;
 use vesta_engine::message_store::StoredId;
 use vesta_engine::{Store, StoreError, Timestamp};
 use vesta_xmpp::payload::muc::{Affiliation, Role};
@@ -86,6 +87,12 @@ impl Subscription {
             .with_optional("formerly", self.former_address.as_ref().map(|jid| jid.as_str()))
             .to_bytes("")
     }
+}
+
+/// Whether a room's subscriptions give any rights. Whoever reads a room's store for a subscriber must ask, because the subscriber's host may
+/// have other modules than the room's.
+pub(crate) fn is_in_force(context: &Context<'_>, room: &BareJid) -> bool {
+    context.has_module_at(room.domain(), super::MODULE_NAME)
 }
 
 /// An account's subscriptions at all room services of this deployment, sorted by room.

@@ -133,13 +133,15 @@ async fn update_positions(
     let sessions = Vec::from_iter(
         sessions.iter().filter_map(|it| Some((context.feed_marks(it)?, state.by_session_number.get(&it.key.number)))),
     );
-    let positions = Positions::from_iter(rooms.iter().filter_map(|SubscribedRoom { jid, since, .. }| {
+    let mut positions = Positions::from_iter(rooms.iter().filter_map(|SubscribedRoom { jid, since, .. }| {
         let confirmed = sessions.iter().filter_map(|(marks, progress)| match progress {
             Some(progress) => progress.confirmed_id(marks, jid),
             None => marks.newest_confirmed(jid),
         });
         Some((jid.clone(), confirmed.chain(stored.get(jid).copied()).max().filter(|id| id > since)?))
     }));
+    let suspended = stored.iter().filter(|(room, _)| !super::stored::is_in_force(context, room));
+    positions.extend(suspended.map(|(room, id)| (room.clone(), *id)));
     if positions != stored {
         positions::save(context, &positions).await?;
     }
