@@ -1,14 +1,17 @@
 //! Deletes an erased account's messages from other accounts' archives and offline messages.
 
 use vesta_management::CommandContext;
+use vesta_management::personal_data::Erasure;
+use vesta_modules::xep0430_inbox::forget_conversation;
 use vesta_storage::traces::MessageCursor;
 use vesta_xmpp::{BareJid, Element, Jid, ns};
 
 use crate::error::Result;
 use crate::{Admin, mentions, registry};
 
-/// Deletes the account's messages from other accounts, and returns their number.
-pub(super) async fn erase(admin: &Admin, call: &CommandContext, account: &BareJid) -> Result<u64> {
+/// Deletes the account's messages from other accounts.
+pub(super) async fn erase(admin: &Admin, call: &CommandContext, erasure: &mut Erasure) -> Result<()> {
+    let account = &erasure.account.clone();
     let mut count = admin.store.erase_conversations(account).await?;
     // Messages that a module relayed or the server sent are not indexed by this account, so scan for them.
     let (hosts, mut next) = (admin.hosts(), Some(MessageCursor::default()));
@@ -19,6 +22,10 @@ pub(super) async fn erase(admin: &Admin, call: &CommandContext, account: &BareJi
             if let (Ok(owner), Ok(stanza)) = (BareJid::parse(&message.owner), Element::parse(&message.stanza))
                 && involves_account(admin, call, &stanza, account).await?
             {
+                if let Some(from) = stanza.attribute("from").and_then(|from| Jid::parse(from).ok()).filter(Jid::is_full)
+                {
+                    erasure.record_outcome(&owner, forget_conversation(call, &owner, from).await)?;
+                }
                 count += admin.store.delete_messages(&owner, &[message.id]).await?;
             }
         }
@@ -27,7 +34,8 @@ pub(super) async fn erase(admin: &Admin, call: &CommandContext, account: &BareJi
         // Shard leaders cache the number of each account's offline messages, so invalidate their caches.
         admin.store.increment_cache_epoch().await?;
     }
-    Ok(count)
+    erasure.deleted_message_count += count;
+    Ok(())
 }
 
 /// Whether the account sent the message, directly or through a module, or the message is a server notice that names the account.

@@ -69,7 +69,7 @@ pub(crate) async fn erase(admin: &Call, account: &BareJid, options: Options<'_>)
         module.erase(&call, &mut erasure).await?;
     }
     if !options.keep_conversations {
-        erasure.deleted_message_count += messages::erase(admin, &call, account).await?;
+        messages::erase(admin, &call, &mut erasure).await?;
     }
     records::erase(admin, account).await?;
     admin.store.delete_erased_ids(account).await?;

@@ -61,7 +61,7 @@ pub(crate) async fn unread_total(context: &mut Context<'_>) -> Result<Option<u64
         return Ok(None);
     }
     let (chats, cutoff) = (Chats::take(context).await?, context.archive_cutoff(&context.host.domain));
-    let mut total: u64 = chats.0.values().map(|chat| chat.timeline.unread(chat.read, cutoff)).sum();
+    let mut total: u64 = chats.visible(context).map(|(_, chat)| chat.timeline.unread(chat.read, cutoff)).sum();
     chats.cache(context);
     if context.hooks.has_module("mucsub") {
         let now = context.now();

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use vesta_engine::hooks::{ArchivedMessage, Context, Direction};
 use vesta_engine::store::Change;
 use vesta_engine::{DomainKind, StoreError};
-use vesta_xmpp::{Envelope, Flags, Jid};
+use vesta_xmpp::{Envelope, Flags, Jid, MessageType, StanzaType};
 
 use super::message::{Kind, Summary};
 use super::timeline::{Position, Timeline, decode, encode};
@@ -63,6 +63,12 @@ impl Chats {
         context.account.cache_sized(self, bytes);
     }
 
+    /// The conversations with peers whom the account does not block.
+    pub(super) fn visible(&self, context: &Context<'_>) -> impl Iterator<Item = (&Jid, &Chat)> {
+        let message = || Envelope::new(StanzaType::Message(MessageType::Chat));
+        self.0.iter().filter(move |(peer, _)| context.may_receive(&message().with_from(Jid::clone(peer))))
+    }
+
     /// The conversation of an address: that of a room's occupant if there is one, and otherwise that of the bare JID.
     pub(super) fn peer_for(&self, address: &Jid) -> Jid {
         if self.0.contains_key(address) { address.clone() } else { address.to_bare().into() }
@@ -113,7 +119,7 @@ impl Chats {
     }
 }
 
-fn key(peer: &Jid, is_guest: bool) -> String {
+pub(super) fn key(peer: &Jid, is_guest: bool) -> String {
     [KEY_PREFIX, if is_guest { GUEST_MARK } else { "" }, peer.as_str()].concat()
 }
 

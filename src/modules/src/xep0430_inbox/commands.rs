@@ -36,6 +36,7 @@ pub(crate) fn declare(it: &mut Declarations) {
 
 pub(super) fn register(hooks: &mut Hooks, markers: Arc<Markers>) {
     request::register::<ListRequest>(hooks, Arc::new(Lister));
+    request::register::<Forget>(hooks, Arc::new(Lister));
     request::register::<MarkRead>(hooks, markers);
 }
 
@@ -217,5 +218,28 @@ impl PersonalData for RoomPositions {
     async fn export(&self, database: &dyn Database, account: &BareJid, export: &mut Export) -> Result<()> {
         let key = reader_key(account.as_str());
         export.add_memberships(database, "inbox", &key, &key).await
+    }
+}
+
+#[derive(Serialize, Deserialize)]
+struct Forget(Address);
+
+impl Request for Forget {
+    const NAME: &'static str = "urn:vesta:inbox:forget";
+    type Response = ();
+}
+
+#[async_trait]
+impl Respond<Forget> for Lister {
+    async fn respond(&self, context: &mut Context<'_>, Forget(peer): Forget) -> Result<()> {
+        Ok(super::chats::Chats::delete(context, &[peer.0]).await?)
+    }
+}
+
+/// Removes a private conversation with a room's occupant from an account's inbox, also while the module is disabled.
+pub async fn forget_conversation(call: &CommandContext, account: &BareJid, occupant: vesta_xmpp::Jid) -> Result<()> {
+    match call.engine().hooks(account.domain()).is_some_and(|hooks| hooks.has_module(NAME)) {
+        true => call.send(account, Forget(Address(occupant))).await,
+        false => Ok(call.database().delete_uncached_value(account, &super::chats::key(&occupant, false)).await?),
     }
 }

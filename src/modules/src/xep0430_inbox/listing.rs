@@ -115,7 +115,7 @@ pub(super) async fn read_page(context: &mut Context<'_>, request: PageRequest) -
 async fn all_entries(context: &mut Context<'_>) -> Result<Vec<Entry>, StoreError> {
     let (chats, cutoff) = (Chats::take(context).await?, context.archive_cutoff(&context.host.domain));
     let (mut entries, mut expired) = (Vec::new(), Vec::new());
-    for (peer, chat) in &chats.0 {
+    for (peer, chat) in chats.visible(context) {
         let unread = chat.timeline.unread(chat.read, cutoff);
         match chat.timeline.is_expired(cutoff) {
             true => expired.push(peer.clone()),

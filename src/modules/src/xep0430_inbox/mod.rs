@@ -41,6 +41,7 @@ use vesta_xmpp::{MessageType, StanzaType};
 
 use crate::xep0163_pep::{Conversions, Pep};
 pub(crate) use badge::unread_total;
+pub use commands::forget_conversation;
 
 /// The XEP that this module implements.
 pub const SPEC: Spec = Spec {
