@@ -70,6 +70,7 @@ mod paging;
 pub mod probe_name;
 mod refusal;
 mod rename;
+pub mod retraction;
 pub mod shared_state;
 pub mod stored;
 pub mod strangers;
@@ -244,6 +245,7 @@ pub fn declare(declarations: &mut vesta_management::Declarations) {
     xep0401_invitations::commands::declare_commands(declarations);
     xep0377_spam_reports::commands::declare_commands(declarations);
     xep0313_archive::declare(declarations);
+    retraction::declare(declarations);
     xep0430_inbox::commands::declare(declarations);
     xep0060_pubsub::declare_commands(declarations);
     xep0045_muc::administration::declare(declarations);

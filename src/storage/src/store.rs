@@ -132,6 +132,11 @@ impl Store for SqlStore {
         self.change_account(fence, entity, Operation::Replace { changes, now }).await.map(drop)
     }
 
+    async fn has_kept_retracted_messages(&self) -> Result<bool, StoreError> {
+        let sql = "SELECT 1 FROM deployment_secrets WHERE name = 'keeps-retracted'";
+        Ok(self.reader.fetch_optional_row(sql, &[]).await?.is_some())
+    }
+
     async fn log_delete(&self, account: &BareJid, ids: &[StoredId]) -> Result<(), StoreError> {
         self.delete_messages(account, ids).await.map(drop)
     }

@@ -8,7 +8,7 @@
 //! | `roster`, `subscription_state`, `audience` | a roster; the tables of RFC 6121 appendix A; sets of recipients |
 //! | `message_store`, `writes`, `dedup`, `archive_ids` | stored messages, pending writes, deduplication, and the ids that clients see |
 //! | `access`, `identity`, `passwords`, `login_cache` | who may use an account; the cache between SCRAM's two steps |
-//! | `audit` | the parts of a stored message that only administrators see |
+//! | `audit`, `retraction` | the parts of a stored message that only administrators see; the XML of retractions |
 //! | `feed` | an entity's messages to subscribed accounts |
 //! | `account_id`, `rename` | an account's permanent id; its change of name |
 //! | `submission` | messages that a command sends in the name of an account or a room |
@@ -34,6 +34,7 @@ pub mod ports;
 pub(crate) mod provider;
 pub mod push;
 pub mod rename;
+pub mod retraction;
 pub(crate) mod roster;
 pub(crate) mod secrets;
 pub mod session;

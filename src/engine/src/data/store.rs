@@ -445,6 +445,11 @@ pub trait Store: Send + Sync + 'static {
         self.write(fence, entity, changes).await
     }
 
+    /// Whether a release that kept retracted one-to-one messages has used this database.
+    async fn has_kept_retracted_messages(&self) -> Result<bool, StoreError> {
+        Ok(false)
+    }
+
     /// Deletes those of these entries that exist.
     async fn log_delete(&self, _account: &BareJid, _ids: &[StoredId]) -> Result<(), StoreError> {
         Err(StoreError::Broken("this store cannot delete single messages".into()))

@@ -127,9 +127,9 @@ const RETRACTION_SPEC: Spec = Spec {
     number: 424,
     title: "Message Retraction",
     version: "0.4.2",
-    status: Status::Partial,
+    status: Status::Complete,
     since: "0.1.0",
-    note: "a room's archive keeps a tombstone. Optional and missing: tombstones in users' archives",
+    note: "archives keep a tombstone",
 };
 
 /// Retraction of messages by moderators.
@@ -169,6 +169,7 @@ pub struct MucService {
     archive_queries: QueryHandler,
     /// The retention of the rooms' archives, in days. Rooms have archives even if user archives are disabled.
     retention_days: u32,
+    keeps_retracted: bool,
     groups: Arc<GroupCache>,
     subscriptions: mucsub::Config,
 }
@@ -183,6 +184,7 @@ impl MucService {
             administrators,
             archive_queries,
             retention_days: archive.retention_days,
+            keeps_retracted: archive.retracted_messages == crate::retraction::RetractedMessages::Keep,
             groups: Arc::default(),
             subscriptions: mucsub::Config::default(),
         }

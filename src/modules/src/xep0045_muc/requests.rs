@@ -5,6 +5,7 @@ use std::sync::Arc;
 use vesta_engine::admin_requests;
 use vesta_engine::hooks::Context;
 use vesta_engine::message_store::StoredId;
+use vesta_engine::retraction::FASTENING_NAMESPACE;
 use vesta_engine::service::Outgoing;
 use vesta_engine::store::Change;
 use vesta_xmpp::payload::archive;
@@ -17,8 +18,8 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Envelope, IqType, Jid, StanzaError, StanzaType, ns};
 
 use super::mucsub::consent;
-use super::room::{Effects, FASTENING_NAMESPACE, OWNERS_FIELD, Room, VCARD_KEY, avatar_hashes};
-use super::service::{Outcome, retract_from_archive};
+use super::room::{Effects, OWNERS_FIELD, Retraction, Room, VCARD_KEY, avatar_hashes};
+use super::service::retract;
 use super::{MucService, discovery, inbox, mucsub};
 use crate::xep0313_archive::pages;
 
@@ -64,8 +65,12 @@ impl MucService {
                 Ok((effects, Some(answer.to_element())))
             }
             (ns::MODERATION | FASTENING_NAMESPACE, true) => {
-                moderate(context, room, from, &payload, stanza).await?;
-                done(Effects::default())
+                let retraction = room.moderate(from, &payload, context.stanza_key())?;
+                done(moderate(context, room, &retraction, stanza, self.keeps_retracted).await?)
+            }
+            (admin_requests::NAMESPACE, true) if is_from_service && payload.name() == "remove-message" => {
+                let retraction = room.removal(&payload.text(), payload.attribute("reason"), context.stanza_key());
+                done(moderate(context, room, &retraction, stanza, self.keeps_retracted).await?)
             }
             (ns::MUC_ADMIN, false) => {
                 reply_with(room.list_admin_items(from, &admin::Query::parse(&payload)?)?.to_element())
@@ -174,21 +179,29 @@ fn set_vcard(room: &mut Room, from: &Jid, card: &Element) -> Result<Effects, Sta
 async fn moderate(
     context: &mut Context<'_>,
     room: &mut Room,
-    from: &Jid,
-    payload: &Element,
+    retraction: &Retraction,
     stanza: &Arc<Envelope>,
-) -> Outcome {
-    let retraction = room.moderate(from, payload, context.stanza_key())?;
-    if !retract_from_archive(context, room, &retraction).await? {
+    keeps_original: bool,
+) -> Result<Effects, StanzaError> {
+    if !retract(context, room, retraction, keeps_original).await? {
         return Err(Condition::ItemNotFound.into());
     }
     let (announcement, to) = (retraction.announcement(room), room.all_sessions());
     let subscribers = room.message_notification(&announcement);
+    if !room.config.is_archived {
+        let stanza = Arc::new(announcement);
+        room.add_to_history(stanza.clone(), context.now(), None);
+        return Ok(Effects {
+            outgoing_stanzas: vec![Outgoing { stanza, to }],
+            notifications: Vec::from_iter(subscribers),
+            ..Effects::default()
+        });
+    }
     if let Some(message) =
         mucsub::delivery::store_and_notify(context, stanza, announcement.clone(), &announcement, to, subscribers)
             .await?
     {
         room.add_to_history(message, context.now(), None);
     }
-    Ok(())
+    Ok(Effects::default())
 }

@@ -146,6 +146,9 @@ impl Module for OfflineMessages {
     }
 
     fn register(self: Arc<Self>, hooks: &mut Hooks) {
+        if !hooks.has_module("archive") {
+            crate::retraction::register(hooks, Default::default());
+        }
         hooks.server.feature(ns::OFFLINE);
         hooks.undeliverable_message(Order::Records, self);
     }

@@ -28,6 +28,8 @@ use vesta_engine::module::{Module, Spec, Status};
 use vesta_xmpp::payload::archive::Policy;
 use vesta_xmpp::{Envelope, Jid, ns};
 
+use crate::retraction::RetractedMessages;
+
 /// The XEP that this module implements.
 pub const SPEC: Spec = Spec {
     number: 313,
@@ -89,6 +91,9 @@ pub struct Config {
     pub default: DefaultPolicy,
     /// Days after which archived messages are deleted, also in rooms. 0 keeps them forever.
     pub retention_days: u32,
+    /// What happens to the content of a retracted or removed message, also in rooms. Users never see it again. `keep` shows it in
+    /// audited archive searches. `auto` is `delete`, except that a database from before release 0.1.3 keeps retracted one-to-one messages.
+    pub retracted_messages: RetractedMessages,
     /// Messages per page if the client requests no page size.
     pub page_default: u32,
     /// Largest page size, at most 500. Larger requests get this many messages.
@@ -119,6 +124,7 @@ impl Default for Config {
             is_searchable: false,
             default: DefaultPolicy::Always,
             retention_days: 0,
+            retracted_messages: RetractedMessages::Auto,
             page_default: 50,
             page_max: 100,
             preferences_max: 1_000,
@@ -191,6 +197,7 @@ impl Module for Archive {
         set_retention(self.config.retention_days, hooks);
         hooks.outbound_message(Order::Records, self.clone());
         hooks.inbound_message(Order::Records, self.clone());
+        crate::retraction::register(hooks, self.config.retracted_messages);
         pages::register(&self.config, hooks);
         preferences::register(self.default_policy(), self.config.preferences_max, hooks);
     }

@@ -10,6 +10,7 @@ use async_trait::async_trait;
 use vesta_engine::archive_ids::ArchiveIds;
 use vesta_engine::hooks::{Context, Hooks, IqAnswer, IqHandler, IqRequest, Scope};
 use vesta_engine::message_store::{StoredId, StoredMessage, StoredQuery, View};
+use vesta_engine::retraction::is_tombstone;
 use vesta_engine::{Session, StoreError, Timestamp};
 use vesta_xmpp::envelope::Name;
 use vesta_xmpp::payload::archive::{ArchiveResult, BoundaryMessage, Fin, Metadata, Query};
@@ -95,6 +96,31 @@ impl IqHandler for QueryHandler {
     }
 }
 
+/// The ids of the messages with these words. The index also has the words of the retracted messages that are kept for audits.
+async fn search_unretracted(
+    context: &Context<'_>,
+    text: &str,
+    mut query: StoredQuery,
+) -> Result<Vec<StoredId>, StanzaError> {
+    let (store, owner, mut found) = (context.store(), &context.account.jid, Vec::new());
+    loop {
+        let ids = store.log_search(owner, text, &query).await?.ok_or(Condition::FeatureNotImplemented)?;
+        let page = store
+            .log_page(owner, &StoredQuery { ids: Some(ids.clone()), limit: query.limit, ..unfiltered_query() })
+            .await?;
+        let retracted = Vec::from_iter(page.iter().filter(|it| is_tombstone(&it.stanza)).map(|it| it.id));
+        found.extend(ids.iter().filter(|id| !retracted.contains(id)));
+        if retracted.is_empty() {
+            return Ok(found);
+        }
+        query.limit = retracted.len() as u32;
+        match query.backwards {
+            true => query.before = ids.into_iter().min(),
+            false => query.after = ids.into_iter().max(),
+        }
+    }
+}
+
 impl QueryHandler {
     /// Takes the page limits from `config`.
     pub(crate) fn new(config: &Config) -> Self {
@@ -136,7 +162,7 @@ impl QueryHandler {
             return Err(Condition::ItemNotFound.into());
         }
         let paging = query.page.clone().unwrap_or_default();
-        let (owner, ids) = (&context.account.jid, context.load_archive_ids().await?);
+        let ids = context.load_archive_ids().await?;
         let mut store_query = self.build_store_query(context, ids, query, &paging).await?;
         if let Some(text) = text {
             let is_one_page = paging.max != Some(0) && store_query.ids.is_none();
@@ -144,11 +170,7 @@ impl QueryHandler {
                 limit: if is_one_page { store_query.limit + 1 } else { QUERY_IDS_MAX as u32 },
                 ..store_query.clone()
             };
-            let mut found = context
-                .store()
-                .log_search(owner, text, &search_query)
-                .await?
-                .ok_or(Condition::FeatureNotImplemented)?;
+            let mut found = search_unretracted(context, text, search_query).await?;
             found.retain(|id| store_query.ids.as_ref().is_none_or(|named| named.contains(id)));
             store_query.ids = Some(found);
         }

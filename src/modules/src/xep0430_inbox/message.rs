@@ -3,10 +3,6 @@
 use vesta_xmpp::hash::digest128;
 use vesta_xmpp::{Element, ns};
 
-/// The namespaces of XEP-0424 up to version 0.3.
-const FASTENING_NAMESPACE: &str = "urn:xmpp:fasten:0";
-const LEGACY_RETRACTION_NAMESPACE: &str = "urn:xmpp:message-retract:0";
-
 /// A message's effect on its conversation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
@@ -50,9 +46,7 @@ pub(crate) fn hash(text: &str) -> u64 {
 fn kind(message: &Element) -> Kind {
     let has = |namespace, name| message.child(namespace, name).is_some();
     let target = |element: &Element| element.attribute("id").map(hash);
-    let fastening = message.child(FASTENING_NAMESPACE, "apply-to");
-    let legacy_retraction = fastening.filter(|it| it.child(LEGACY_RETRACTION_NAMESPACE, "retract").is_some());
-    if let Some(target) = message.child(ns::RETRACTION, "retract").or(legacy_retraction).and_then(target) {
+    if let Some(target) = vesta_engine::retraction::target(message).map(hash) {
         Kind::Retraction(target)
     } else if has(ns::REACTIONS, "reactions") {
         Kind::Ancillary

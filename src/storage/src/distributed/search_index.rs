@@ -36,7 +36,9 @@ pub(super) async fn update(
                     let key = [owner, Value::from_u64(entry.id.0), Value::Integer(domain_key(account.domain()))];
                     added.extend(indexed_words(&entry.stanza).map(|words| (location, key, words)));
                 }
-                Change::LogReplace { id, .. } => replaced.push([owner, Value::from_u64(id.0)]),
+                Change::LogReplace { id, stanza } if indexed_words(stanza).is_none() => {
+                    replaced.push([owner, Value::from_u64(id.0)])
+                }
                 _ => {}
             }
         }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use vesta_engine::StoreError;
 use vesta_engine::message_store::{StoredId, StoredMessage};
 use vesta_engine::store::Change;
-use vesta_xmpp::{BareJid, Element, ns};
+use vesta_xmpp::{BareJid, Element};
 
 use crate::SqlStore;
 use crate::database::{Connection, Value};
@@ -56,9 +56,9 @@ pub(super) fn extract_words(text: &str) -> BTreeSet<String> {
         .collect()
 }
 
-/// The words of a message's body, separated by spaces. Returns `None` if it has none.
+/// The words of a message's body or kept original, separated by spaces. Returns `None` if it has none.
 pub(crate) fn indexed_words(stanza: &[u8]) -> Option<String> {
-    let words = Vec::from_iter(extract_words(&Element::parse(stanza).ok()?.child(ns::CLIENT, "body")?.text()));
+    let words = Vec::from_iter(extract_words(&vesta_engine::audit::body(&Element::parse(stanza).ok()?)?));
     (!words.is_empty()).then(|| words.join(" "))
 }
 
@@ -81,7 +81,7 @@ pub(crate) async fn update_index(
                 Change::Log(it) if has_search_index && it.archived => {
                     added.extend(index_entry(account, it.id, &it.stanza))
                 }
-                Change::LogReplace { id, .. } => replaced.push((*account, *id)),
+                Change::LogReplace { id, stanza } if indexed_words(stanza).is_none() => replaced.push((*account, *id)),
                 _ => {}
             }
         }

@@ -83,9 +83,7 @@ fn id_of(element: &Element) -> Option<Digest> {
 }
 
 fn retracted_id(message: &Element) -> Option<Digest> {
-    let fastening = message.child("urn:xmpp:fasten:0", "apply-to");
-    let legacy_form = fastening.filter(|it| it.child("urn:xmpp:message-retract:0", "retract").is_some());
-    id_of(message.child(ns::RETRACTION, "retract").or(legacy_form)?)
+    vesta_engine::retraction::target(message).map(digest)
 }
 
 impl History {

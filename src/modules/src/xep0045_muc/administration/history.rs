@@ -2,17 +2,19 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use vesta_engine::account_id::AccountId;
 use vesta_engine::admin_requests::NAMESPACE;
 use vesta_engine::message_store::StoredQuery;
 use vesta_management::Role::Operator;
 use vesta_management::command::Effect;
-use vesta_management::error::Result;
+use vesta_management::error::{Result, none_if_not_found, not_found_error};
 use vesta_management::types::{Done, Room, Time, done_response};
 use vesta_management::{CommandContext, Declarations};
 use vesta_xmpp::Element;
 
 use super::super::service::ARCHIVE_QUERY;
 use super::send_to_room;
+use super::senders::{Sender, Senders};
 
 const DELETION_BATCH_SIZE: u32 = 250;
 
@@ -22,6 +24,9 @@ pub(super) fn declare(it: &mut Declarations) {
         Effect::AuditedRead;
     let text = "Clear history. Deletes the room's messages from the archive, the search index and the join history.";
     it.add_command("room.clear-history", "DELETE /rooms/{room}/history", Operator, text, clear);
+    let text =
+        "Remove message. Removes one message from the archive and the join history, and tells the occupants' clients.";
+    it.add_command("room.remove-message", "DELETE /rooms/{room}/history/{id}", Operator, text, remove);
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -41,16 +46,42 @@ struct Message {
     time: Option<Time>,
     from: Option<String>,
     body: String,
+    #[serde(flatten)]
+    sender: Sender,
+    /// Names the message for `room.remove-message`.
+    id: Option<String>,
 }
 
 async fn show(call: CommandContext, OneRoom { room }: OneRoom) -> Result<JoinHistory> {
     let history = send_to_room(&call, &room, false, Element::new(NAMESPACE, "join-history")).await?;
-    let messages = history.children().map(|it| Message {
-        time: it.attribute("time").and_then(|time| time.parse().ok()).map(Time),
-        from: it.attribute("from").map(str::to_owned),
-        body: it.text(),
-    });
-    Ok(JoinHistory { messages: messages.collect() })
+    let (mut messages, mut senders) = (Vec::new(), Senders::default());
+    for it in history.children() {
+        messages.push(Message {
+            time: it.attribute("time").and_then(|time| time.parse().ok()).map(Time),
+            from: it.attribute("from").map(str::to_owned),
+            body: it.text(),
+            sender: senders.name(call.database(), it.attribute("author").map(AccountId::new)).await?,
+            id: it.attribute("id").map(str::to_owned),
+        });
+    }
+    Ok(JoinHistory { messages })
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct OneMessage {
+    /// The room, as name@rooms.domain.
+    room: Room,
+    /// The message's `id` in the history or in the result of a search.
+    id: String,
+    /// A reason, which the occupants see.
+    reason: Option<String>,
+}
+
+async fn remove(call: CommandContext, OneMessage { room, id, reason }: OneMessage) -> Result<Done> {
+    let request = Element::new(NAMESPACE, "remove-message").with_optional("reason", reason).with_text(id.trim());
+    none_if_not_found(send_to_room(&call, &room, true, request).await)?
+        .ok_or_else(|| not_found_error("such message"))?;
+    done_response("Removed the message.")
 }
 
 /// Messages that are archived during the deletion stay.

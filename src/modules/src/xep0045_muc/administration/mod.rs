@@ -22,6 +22,7 @@ mod list;
 mod people;
 mod personal_data;
 mod rooms;
+pub mod senders;
 mod subscriptions;
 
 use vesta_engine::Engine;

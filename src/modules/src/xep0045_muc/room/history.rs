@@ -9,6 +9,7 @@ use vesta_engine::admin_requests::NAMESPACE;
 use vesta_engine::feed::set_direct_previous_id;
 use vesta_engine::message_store::StoredId;
 use vesta_engine::store::retention_cutoff;
+use vesta_xmpp::hash::digest128;
 use vesta_xmpp::payload::date_time::DateTime;
 use vesta_xmpp::payload::delay::Delay;
 use vesta_xmpp::payload::muc::join::HistoryRequest;
@@ -30,7 +31,7 @@ const DEFAULT_STANZA_COUNT: usize = 20;
 /// The maximum total size in bytes of the messages in memory. They must fit into a joining user's outbound queue.
 const HISTORY_BYTES_MAX: usize = 1 << 20;
 
-/// The newest messages, oldest first. An unarchived one has its author's id.
+/// The newest messages, oldest first, each with its author's id.
 #[derive(Debug, Default)]
 pub(super) struct History(VecDeque<(Timestamp, Arc<Envelope>, Option<AccountId>)>);
 
@@ -51,7 +52,7 @@ impl History {
     }
 
     /// Drops the messages for which `is_erased` holds.
-    pub(super) fn erase(&mut self, is_erased: impl Fn(&Envelope) -> bool) {
+    pub(super) fn erase(&mut self, mut is_erased: impl FnMut(&Envelope) -> bool) {
         self.0.retain(|(_, message, _)| !is_erased(message));
     }
 
@@ -63,13 +64,13 @@ impl History {
         }
     }
 
-    /// The archive id of the newest message for which `is_wanted` holds.
-    pub(super) fn newest_archived_id(&self, is_wanted: impl Fn(&Envelope) -> bool) -> Option<StoredId> {
-        self.0
-            .iter()
-            .rev()
-            .find(|(_, it, _)| it.stored_id() > 0 && is_wanted(it))
-            .map(|(_, it, _)| StoredId(it.stored_id()))
+    /// The newest message for which `is_wanted` holds.
+    pub(super) fn newest(&self, is_wanted: impl Fn(&Envelope) -> bool) -> Option<Arc<Envelope>> {
+        self.0.iter().map(|(_, it, _)| it).rfind(|it| is_wanted(it)).cloned()
+    }
+
+    pub(super) fn find_by_removal_id(&self, id: &str) -> Option<Arc<Envelope>> {
+        self.0.iter().find(|(at, it, _)| removal_id(*at, it) == id).map(|(_, it, _)| it.clone())
     }
 
     /// Retransmissions of the archived messages that may not have reached every occupant yet, oldest first.
@@ -149,8 +150,9 @@ impl Room {
         let cutoff = self.expired_before(now);
         let messages = self.history.0.iter().rev().filter(|(at, message, _)| *at >= cutoff && !sets_subject(message));
         let items = messages.take(self.config.history_messages_max as usize).filter_map(|(at, message, author)| {
-            let message = message.to_element().ok()?;
+            let (id, message) = (removal_id(*at, message), message.to_element().ok()?);
             let item = Element::new(NAMESPACE, "item")
+                .with("id", id)
                 .with("time", at.0.to_string())
                 .with_optional("author", author.as_ref().map(AccountId::as_str));
             Some(
@@ -159,6 +161,14 @@ impl Room {
             )
         });
         Element::new(NAMESPACE, "join-history").with_children(items)
+    }
+}
+
+/// The id by which administrators name a message.
+fn removal_id(at: Timestamp, message: &Envelope) -> String {
+    match message.stored_id() {
+        0 => format!("{}-{:x}", at.0, digest128(&[&message.content]) as u32),
+        id => id.to_string(),
     }
 }
 

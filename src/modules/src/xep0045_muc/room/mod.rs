@@ -63,9 +63,7 @@ pub(super) use history::HISTORY_MESSAGES_MAX;
 use history::History;
 pub(crate) use messages::without_muc_user;
 pub(super) use messages::{AcceptedMessage, sets_subject};
-pub(super) use moderation::{
-    FASTENING_NAMESPACE, LEGACY_MODERATION_NAMESPACE, Retraction, TOMBSTONE_FEATURE, find_corrections,
-};
+pub(super) use moderation::{LEGACY_MODERATION_NAMESPACE, Retraction, TOMBSTONE_FEATURE};
 pub(super) use owner::OWNERS_FIELD;
 pub(super) use presence::{JoinRequest, broadcast_payload, leave_confirmation, not_in_room_presence};
 use rate_limits::RateLimiter;

@@ -4,8 +4,12 @@
 //!
 //! Clients speak either version 0.2 or 0.3 of XEP-0425. Both requests are served, and announcements and tombstones have both forms.
 
+use std::sync::Arc;
+
 use vesta_engine::Timestamp;
 use vesta_engine::message_store::{StoredId, StoredMessage};
+use vesta_engine::retraction::{self, FASTENING_NAMESPACE, LEGACY_NAMESPACE, author, sender_assigned_ids};
+use vesta_engine::store::Change;
 use vesta_xmpp::payload::date_time::DateTime;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Envelope, Flags, Jid, MessageType, StanzaError, StanzaType, ns};
@@ -13,19 +17,21 @@ use vesta_xmpp::{Element, Envelope, Flags, Jid, MessageType, StanzaError, Stanza
 use super::Room;
 use super::broadcast::occupant_id;
 use super::privileges::{Privilege, has_privilege};
+use crate::retraction::{Corrections, Tombstone};
 
-/// The namespaces of XEP-0425 version 0.2.
-pub(in super::super) const FASTENING_NAMESPACE: &str = "urn:xmpp:fasten:0";
+/// The namespace of XEP-0425 version 0.2.
 pub(in super::super) const LEGACY_MODERATION_NAMESPACE: &str = "urn:xmpp:message-moderate:0";
-const LEGACY_RETRACTION_NAMESPACE: &str = "urn:xmpp:message-retract:0";
+
 /// The disco feature for tombstones in the archive (XEP-0424 §5).
 pub(in super::super) const TOMBSTONE_FEATURE: &str = "urn:xmpp:message-retract:1#tombstone";
 
 /// A request to retract a message.
 #[derive(Debug)]
 pub(in super::super) struct Retraction {
-    /// The message's archive id.
-    pub(in super::super) archive_id: StoredId,
+    /// The message's stanza id, or an id that its sender gave it.
+    target: String,
+    /// The message in the history, if it is known by other means than its stanza id.
+    recent: Option<Arc<Envelope>>,
     /// The id of the message that announces the retraction.
     id: String,
     /// The occupant id that the message's author must have. `None` allows any author.
@@ -40,7 +46,7 @@ impl Room {
     /// Validates a moderator's request to retract a message (XEP-0425 §3). `announcement_id` must be unique.
     ///
     /// # Errors
-    /// `forbidden` for a non-moderator, `item-not-found` for an unknown message id, `bad-request` for a malformed request.
+    /// `forbidden` for a non-moderator,  `bad-request` for a malformed request.
     pub(in super::super) fn moderate(
         &self,
         moderator: &Jid,
@@ -52,7 +58,7 @@ impl Room {
         let (moderate, retraction) = match (request.namespace(), request.name()) {
             (ns::MODERATION, "moderate") => (Some(request), ns::RETRACTION),
             (FASTENING_NAMESPACE, "apply-to") => {
-                (request.child(LEGACY_MODERATION_NAMESPACE, "moderate"), LEGACY_RETRACTION_NAMESPACE)
+                (request.child(LEGACY_MODERATION_NAMESPACE, "moderate"), LEGACY_NAMESPACE)
             }
             _ => (None, ""),
         };
@@ -60,7 +66,11 @@ impl Room {
         let id = request.attribute("id").ok_or(Condition::BadRequest)?;
         let moderated = Element::new(ns::MODERATION, "moderated").with("by", moderator.address.as_str());
         Ok(Retraction {
-            archive_id: self.archive_ids.parse(&self.jid, id).ok_or(Condition::ItemNotFound)?,
+            target: id.into(),
+            // An unarchived message has no stanza id.
+            recent: self.history.newest(|it| {
+                it.stored_id() == 0 && it.to_element().is_ok_and(|it| sender_assigned_ids(&it).any(|it| it == id))
+            }),
             id: announcement_id,
             author: None,
             moderated_element: Some(moderated.with_child(occupant_id(&moderator.id))),
@@ -68,93 +78,98 @@ impl Room {
         })
     }
 
+    /// An administrator's removal of the message with this `id` in the history.
+    pub(in super::super) fn removal(&self, id: &str, reason: Option<&str>, announcement_id: String) -> Retraction {
+        let recent = self.history.find_by_removal_id(id).filter(|it| it.stored_id() == 0);
+        let target = match &recent {
+            Some(message) => {
+                message.to_element().ok().and_then(|it| sender_assigned_ids(&it).last().map(str::to_owned))
+            }
+            None => id.parse().ok().map(|id| self.archive_ids.format(&self.jid, StoredId(id))),
+        };
+        let moderated_element = Some(Element::new(ns::MODERATION, "moderated").with("by", self.jid.as_str()));
+        Retraction {
+            target: target.unwrap_or_default(),
+            recent,
+            id: announcement_id,
+            author: None,
+            moderated_element,
+            reason: reason.map(Into::into),
+        }
+    }
+
     /// Parses an accepted message as a retraction, if it is one (XEP-0424 §3). A message from the room itself may retract any author's.
     pub(in super::super) fn parse_retraction(&self, stanza: &Envelope) -> Option<Retraction> {
-        let element = stanza.flags.has(Flags::VISIBLE_CONTENT).then(|| stanza.to_element().ok())??;
-        let legacy_form = || {
-            element
-                .child(FASTENING_NAMESPACE, "apply-to")
-                .filter(|it| it.child(LEGACY_RETRACTION_NAMESPACE, "retract").is_some())
-        };
-        let target = element.child(ns::RETRACTION, "retract").or_else(legacy_form)?.attribute("id")?;
-        let author = if stanza.from.as_ref()?.is_full() { Some(author_of(&element)?) } else { None };
+        let (element, target) = stanza.flags.has(Flags::VISIBLE_CONTENT).then(|| retraction::parse(stanza))??;
         // Up to version 0.3, XEP-0424 names the message by its origin id. That is also the only id that a back end gets on sending.
-        let is_target = |it: &Element| author_of(it) == author && sender_assigned_ids(it).any(|id| id == target);
-        let recent = || self.history.newest_archived_id(|it| it.to_element().is_ok_and(|it| is_target(&it)));
-        let archive_id = self.archive_ids.parse(&self.jid, target).or_else(recent)?;
-        let id = stanza.id.as_deref().unwrap_or(target).into();
-        Some(Retraction { archive_id, id, author: author.map(str::to_owned), moderated_element: None, reason: None })
+        let is_target =
+            |it: Element| author(&it) == author(&element) && sender_assigned_ids(&it).any(|id| id == target);
+        let is_target = |it: &Envelope| it.to_element().is_ok_and(is_target);
+        let recent = self.history.newest(is_target).or_else(|| self.subject.clone().filter(is_target).map(Arc::new));
+        let author = stanza.from.as_ref()?.is_full().then(|| author(&element).1.to_owned());
+        let id = stanza.id.as_deref().unwrap_or(&target).into();
+        Some(Retraction { target, recent, id, author, moderated_element: None, reason: None })
     }
 
-    /// Returns the tombstone that replaces a message in the archive, or `None` if this retraction may not retract the message.
-    pub(in super::super) fn replace_with_tombstone(
+    /// Removes a retracted message from the history and the subject. `tombstones` are its archive entry and those of its corrections.
+    pub(in super::super) fn apply_retraction(
         &mut self,
-        retraction: &Retraction,
-        original: &StoredMessage,
-        now: Timestamp,
-    ) -> Option<StoredMessage> {
-        let original =
-            StoredMessage { stanza: retraction.tombstone(&original.stanza, now)?.to_bytes(""), ..original.clone() };
-        if let Some(stanza) = original.read(&self.jid, self.archive_ids) {
-            self.history.replace(stanza);
+        original: &Element,
+        tombstones: &[StoredMessage],
+    ) -> Vec<Change> {
+        for tombstone in tombstones {
+            tombstone.read(&self.jid, self.archive_ids).into_iter().for_each(|it| self.history.replace(it));
         }
-        Some(original)
+        let mut corrections = Corrections::of(original);
+        self.history.erase(|it| {
+            it.stored_id() == 0 && it.to_element().is_ok_and(|it| it == *original || corrections.include(&it))
+        });
+        let text = |it: &Element| it.child(ns::CLIENT, "subject").map(Element::text);
+        let is_retracted = |it: Element| author(&it) == author(original) && text(&it) == text(original);
+        let subject = self.subject.take_if(|it| it.to_element().is_ok_and(is_retracted));
+        Vec::from_iter(subject.map(|_| Change::DataRemove { key: super::records::SUBJECT_KEY.into() }))
     }
-}
-
-/// The occupant id of a message's sender.
-fn author_of(message: &Element) -> Option<&str> {
-    message.child(ns::OCCUPANT_ID, "occupant-id")?.attribute("id")
-}
-
-/// The ids that the sender gave a message: its `id` attribute and its origin id.
-fn sender_assigned_ids(message: &Element) -> impl Iterator<Item = &str> {
-    [Some(message), message.child(ns::STANZA_ID, "origin-id")].into_iter().filter_map(|it| it?.attribute("id"))
-}
-
-/// Returns the messages in `later` that correct `original` (XEP-0308), directly or through another correction.
-pub(in super::super) fn find_corrections(original: &StoredMessage, later: Vec<StoredMessage>) -> Vec<StoredMessage> {
-    let Ok(original) = Element::parse(&original.stanza) else { return Vec::new() };
-    let mut ids: Vec<String> = sender_assigned_ids(&original).map(str::to_owned).collect();
-    let is_correction = |message: &StoredMessage| {
-        let Ok(message) = Element::parse(&message.stanza) else { return false };
-        let target = message.child(ns::CORRECTION, "replace").and_then(|it| it.attribute("id"));
-        let corrects = author_of(&message) == author_of(&original) && ids.iter().any(|id| Some(id.as_str()) == target);
-        ids.extend(sender_assigned_ids(&message).filter(|_| corrects).map(str::to_owned));
-        corrects
-    };
-    later.into_iter().filter(is_correction).collect()
 }
 
 impl Retraction {
+    /// The archive entry that the retraction names.
+    pub(in super::super) fn archive_id(&self, room: &Room) -> Option<StoredId> {
+        match &self.recent {
+            Some(message) => (message.stored_id() > 0).then(|| StoredId(message.stored_id())),
+            None => room.archive_ids.parse(&room.jid, &self.target),
+        }
+    }
+
+    /// The retracted message, which is `stored` if it is archived. `None` if there is none, or it is another author's.
+    pub(in super::super) fn original(&self, stored: Option<&StoredMessage>) -> Option<Element> {
+        let original =
+            stored.map_or_else(|| self.recent.as_ref()?.to_element().ok(), |it| Element::parse(&it.stanza).ok())?;
+        let occupant_id = original.child(ns::OCCUPANT_ID, "occupant-id").and_then(|it| it.attribute("id"));
+        self.author.as_deref().is_none_or(|id| occupant_id == Some(id)).then_some(original)
+    }
+
     /// The announcement for all occupants. It comes from the room's JID, the only sender allowed to announce it (XEP-0425 §6).
     pub(in super::super) fn announcement(&self, room: &Room) -> Envelope {
-        let target = room.archive_ids.format(&room.jid, self.archive_id);
-        let mut retract = Element::new(ns::RETRACTION, "retract").with("id", &target);
+        let target = &self.target;
+        let mut retract = Element::new(ns::RETRACTION, "retract").with("id", target);
         self.add_moderation_details(&mut retract);
         let mut message = Envelope::new(StanzaType::Message(MessageType::Groupchat)).with_from(room.jid.clone());
         message.id = Some(self.id.as_str().into());
         message.append(&retract);
-        let legacy_form = self.legacy_moderated_element(Element::new(LEGACY_RETRACTION_NAMESPACE, "retract"));
+        let legacy_form = self.legacy_moderated_element(Element::new(LEGACY_NAMESPACE, "retract"));
         message.append(&Element::new(FASTENING_NAMESPACE, "apply-to").with("id", target).with_children(legacy_form));
         message.flags.set(Flags::VISIBLE_CONTENT);
         message
     }
 
     /// Builds the tombstone of a message (XEP-0424 §5, XEP-0425 §4).
-    fn tombstone(&self, original: &[u8], now: Timestamp) -> Option<Element> {
-        let original = Element::parse(original).ok()?;
-        let author = original.child(ns::OCCUPANT_ID, "occupant-id");
-        let is_author = |id: &String| author_of(&original) == Some(id.as_str());
-        if !self.author.as_ref().is_none_or(is_author) {
-            return None;
-        }
+    pub(in super::super) fn tombstone(&self, keeps_original: bool, now: Timestamp) -> Tombstone {
         let stamp = DateTime::from_unix_ms(now.0).to_string();
         let mut retracted = Element::new(ns::RETRACTION, "retracted").with("id", &self.id).with("stamp", &stamp);
         self.add_moderation_details(&mut retracted);
         let legacy_form =
-            self.legacy_moderated_element(Element::new(LEGACY_RETRACTION_NAMESPACE, "retracted").with("stamp", stamp));
-        Some(original.without_content().with_children(author.cloned()).with_child(retracted).with_children(legacy_form))
+            self.legacy_moderated_element(Element::new(LEGACY_NAMESPACE, "retracted").with("stamp", stamp));
+        Tombstone { notices: [retracted].into_iter().chain(legacy_form).collect(), keeps_original }
     }
 
     /// The `<moderated/>` element in the format of XEP-0425 version 0.2. `None` if the author retracts the message.

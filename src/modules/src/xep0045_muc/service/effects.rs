@@ -6,16 +6,12 @@ use vesta_engine::audit;
 use vesta_engine::hooks::Context;
 use vesta_engine::message_store::{StoredQuery, View};
 use vesta_engine::service::Outgoing;
-use vesta_engine::store::Change;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Envelope, StanzaError};
 
 use crate::xep0045_muc::inbox;
 use crate::xep0045_muc::mucsub::{self, delivery, ended};
-use crate::xep0045_muc::room::{AcceptedMessage, Effects, Retraction, Room, find_corrections};
-
-/// How many messages after a retracted one are searched for its corrections, which are retracted too.
-const CORRECTIONS_SCAN_MAX: u32 = 250;
+use crate::xep0045_muc::room::{AcceptedMessage, Effects, Retraction, Room};
 
 /// The base query for a room's archived messages.
 pub(in super::super) const ARCHIVE_QUERY: StoredQuery =
@@ -32,17 +28,22 @@ pub(in super::super) async fn broadcast_message(
     stanza: &Arc<Envelope>,
     accepted: AcceptedMessage,
     effects: Effects,
+    keeps_retracted: bool,
 ) -> Result<Option<Arc<Envelope>>, StanzaError> {
-    let (now, retraction_request) = (context.now(), room.parse_retraction(&accepted.message));
+    let now = context.now();
+    // First, so that a failure reaches the sender, and a retransmission repeats it.
+    if let Some(retraction) = room.parse_retraction(&accepted.message) {
+        Box::pin(retract(context, &mut room, &retraction, keeps_retracted)).await?;
+    }
     if !commit_and_send(context, stanza, effects).await? {
         return Ok(None);
     }
-    let AcceptedMessage { message, mut archive_copy, mut author, recipients, is_stored } = accepted;
+    let AcceptedMessage { message, mut archive_copy, author, recipients, is_stored } = accepted;
     let subscribers = room.message_notification(&message);
     let message = if is_stored && room.config.is_archived {
         // A router of an earlier release would show the author to clients.
-        match author.take().filter(|_| context.supports_account_ids()) {
-            Some(author) => audit::add_author(&mut archive_copy, &author),
+        match author.as_ref().filter(|_| context.supports_account_ids()) {
+            Some(author) => audit::add_author(&mut archive_copy, author),
             None => drop(
                 archive_copy
                     .remove_children(|namespace, _| namespace == audit::NAMESPACE)
@@ -66,32 +67,35 @@ pub(in super::super) async fn broadcast_message(
     if let Some(message) = message.as_ref().filter(|_| is_stored) {
         room.add_to_history(message.clone(), now, author);
     }
-    if let Some(retraction) = retraction_request
-        && let Err(error) = retract_from_archive(context, &mut room, &retraction).await
-    {
-        tracing::warn!(room = %room.jid, ?error, "cannot remove a retracted message from the archive; check the database, then retract it again");
-    }
+
     cache_room(context, room);
     Ok(message)
 }
 
-/// Replaces an archived message with its tombstone. Returns `false` if there is no such message, or this retraction may not retract it.
-pub(in super::super) async fn retract_from_archive(
+/// Removes a message from the archive, the history and the subject. Returns `false` if there is none that this retraction may retract.
+pub(in super::super) async fn retract(
     context: &Context<'_>,
     room: &mut Room,
     retraction: &Retraction,
+    keeps_original: bool,
 ) -> Result<bool, StanzaError> {
-    let query = StoredQuery { ids: Some(vec![retraction.archive_id]), ..ARCHIVE_QUERY };
-    let found = context.store().log_page(&room.jid, &query).await?;
-    let Some(original) = found.first() else { return Ok(false) };
-    let Some(tombstone) = room.replace_with_tombstone(retraction, original, context.now()) else { return Ok(false) };
-    let later = StoredQuery { after: Some(original.id), limit: CORRECTIONS_SCAN_MAX, ..ARCHIVE_QUERY };
-    let corrections = find_corrections(original, context.store().log_page(&room.jid, &later).await?);
-    let tombstones = corrections
-        .iter()
-        .filter_map(|it| room.replace_with_tombstone(retraction, it, context.now()))
-        .chain([tombstone]);
-    context.write(tombstones.map(|it| Change::LogReplace { id: it.id, stanza: it.stanza }).collect()).await?;
+    let mut stored = None;
+    if let Some(id) = retraction.archive_id(room) {
+        context.wait_for_writes().await?;
+        stored =
+            context.store().log_page(&room.jid, &StoredQuery { ids: Some(vec![id]), ..ARCHIVE_QUERY }).await?.pop();
+    }
+    let Some(original) = retraction.original(stored.as_ref()) else { return Ok(false) };
+    let tombstones = match &stored {
+        Some(stored) => {
+            retraction.tombstone(keeps_original, context.now()).store(context, stored, ARCHIVE_QUERY).await?
+        }
+        None => Vec::new(),
+    };
+    let changes = room.apply_retraction(&original, &tombstones);
+    if !changes.is_empty() {
+        context.write(changes).await?;
+    }
     Ok(true)
 }
 

@@ -13,7 +13,7 @@ use vesta_engine::service::{Service, is_service_itself};
 use vesta_engine::{SessionKey, StoreError, admin_requests};
 use vesta_xmpp::{Element, Envelope, IqType, Jid, StanzaType};
 
-pub(super) use self::effects::{ARCHIVE_QUERY, Outcome, apply_effects, retract_from_archive, send_answer};
+pub(super) use self::effects::{ARCHIVE_QUERY, Outcome, apply_effects, retract, send_answer};
 use crate::xep0045_muc::mucsub::ended;
 use crate::xep0045_muc::room::Effects;
 use crate::xep0045_muc::{MucService, defaults, discovery, removal};

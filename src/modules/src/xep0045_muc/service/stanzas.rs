@@ -64,7 +64,7 @@ impl MucService {
                 .map(|effects| with_request_id(effects, stanza)),
             (StanzaType::Message(MessageType::Error), _) => Ok(remove_if_unreachable(&mut room, from, stanza)),
             (StanzaType::Message(MessageType::Groupchat), None) => {
-                return handle_groupchat(context, room, stanza).await;
+                return handle_groupchat(context, room, stanza, self.keeps_retracted).await;
             }
             (StanzaType::Message(_), None) => room.handle_message(stanza, context.now()),
             (StanzaType::Message(_), Some(nick)) => {
@@ -214,7 +214,12 @@ fn remove_if_unreachable(room: &mut Room, from: &Jid, stanza: &Envelope) -> Effe
 }
 
 /// Handles a groupchat message.
-async fn handle_groupchat(context: &mut Context<'_>, mut room: Room, stanza: &Arc<Envelope>) -> Outcome {
+async fn handle_groupchat(
+    context: &mut Context<'_>,
+    mut room: Room,
+    stanza: &Arc<Envelope>,
+    keeps_retracted: bool,
+) -> Outcome {
     let handled = match stanza.from.as_ref().filter(|_| is_submitted(context.routes, stanza)) {
         Some(from) => match context.account_id(&from.to_bare()).await {
             Ok(id) => room.handle_post(stanza, id, context.now()),
@@ -223,7 +228,9 @@ async fn handle_groupchat(context: &mut Context<'_>, mut room: Room, stanza: &Ar
         None => room.handle_groupchat(stanza, context.now()),
     };
     match handled {
-        Ok((accepted, effects)) => broadcast_message(context, room, stanza, accepted, effects).await.map(drop),
+        Ok((accepted, effects)) => {
+            broadcast_message(context, room, stanza, accepted, effects, keeps_retracted).await.map(drop)
+        }
         Err(error) => {
             let outcome = if room.is_silent_marker(stanza) { Ok(()) } else { Err(error) };
             cache_room(context, room);

@@ -1,0 +1,54 @@
+//! The XML of message retraction (XEP-0424), in its current form and that of version 0.3.
+
+use vesta_xmpp::{Element, Envelope, ns};
+
+/// The namespace of the `<apply-to/>` around the older form.
+pub const FASTENING_NAMESPACE: &str = "urn:xmpp:fasten:0";
+/// The namespace of the older form.
+pub const LEGACY_NAMESPACE: &str = "urn:xmpp:message-retract:0";
+
+/// Whether a stanza may be, or wrap, a retraction or a tombstone. This needs no parsing.
+pub fn is_mentioned(xml: &[u8]) -> bool {
+    memchr::memmem::find(xml, b"urn:xmpp:message-retract:").is_some()
+}
+
+/// The message as an element and its [`target`], if it is a retraction.
+pub fn parse(message: &Envelope) -> Option<(Element, String)> {
+    let element =
+        (is_mentioned(&message.content) || is_mentioned(&message.attributes)).then(|| message.to_element().ok())??;
+    let target = target(&element)?.to_owned();
+    Some((element, target))
+}
+
+/// The id of the message that this one retracts.
+pub fn target(message: &Element) -> Option<&str> {
+    let legacy_form =
+        || message.child(FASTENING_NAMESPACE, "apply-to").filter(|it| it.child(LEGACY_NAMESPACE, "retract").is_some());
+    message.child(ns::RETRACTION, "retract").or_else(legacy_form)?.attribute("id")
+}
+
+/// Whether a stored stanza has replaced a retracted message.
+pub fn is_tombstone(stanza: &[u8]) -> bool {
+    let is_marked =
+        |it: Element| it.child(ns::RETRACTION, "retracted").is_some() && it.child(ns::CLIENT, "body").is_none();
+    is_mentioned(stanza) && Element::parse(stanza).is_ok_and(is_marked)
+}
+
+/// The ids that the sender gave a message: its `id` attribute and its origin id.
+pub fn sender_assigned_ids(message: &Element) -> impl Iterator<Item = &str> {
+    [Some(message), message.child(ns::STANZA_ID, "origin-id")].into_iter().filter_map(|it| it?.attribute("id"))
+}
+
+/// The id of the message that this one corrects (XEP-0308).
+pub fn corrected_id(message: &Element) -> Option<&str> {
+    message.child(ns::CORRECTION, "replace")?.attribute("id")
+}
+
+/// Identifies a message's author: the bare JID and, in a room, the occupant id or else the nickname.
+pub fn author(message: &Element) -> (&str, &str) {
+    let from = message.attribute("from").unwrap_or_default();
+    let (bare, resource) = from.split_once('/').unwrap_or((from, ""));
+    let is_from_room = message.attribute("type") == Some("groupchat") || message.child(ns::MUC_USER, "x").is_some();
+    let occupant_id = message.child(ns::OCCUPANT_ID, "occupant-id").and_then(|it| it.attribute("id"));
+    (bare, occupant_id.unwrap_or(if is_from_room { resource } else { "" }))
+}

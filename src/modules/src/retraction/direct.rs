@@ -1,0 +1,245 @@
+//! Retracts and removes one-to-one messages, in archives and offline storage.
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use vesta_engine::hooks::{Context, Flow, Hook, Hooks, InboundMessage, Order, OutboundMessage};
+use vesta_engine::message_store::{StoredId, StoredMessage, StoredQuery, View};
+use vesta_engine::retraction::{self, author, is_tombstone, sender_assigned_ids};
+use vesta_engine::{Store, StoreError, Timestamp, audit};
+use vesta_management::Role::Administrator;
+use vesta_management::error::{invalid_input, not_found_error};
+use vesta_management::request::{self, Request, Respond};
+use vesta_management::types::{Account, Done, done_response};
+use vesta_management::{CommandContext, Declarations};
+use vesta_xmpp::payload::date_time::DateTime;
+use vesta_xmpp::{BareJid, Element, Envelope, Flags, Jid, MessageType, StanzaType, ns};
+
+use super::{RetractedMessages, Tombstone};
+use crate::entity::parse_stored_xml;
+
+/// How far back in its conversation a message can be retracted.
+const SEARCH_MESSAGES_MAX: u32 = 10_000;
+const SEARCH_BYTES_MAX: usize = 16 << 20;
+const PAGE_MESSAGES: u32 = 64;
+/// After a search in vain, that peer's retractions search only one page for this long.
+const SEARCH_PAUSE_MS: u64 = 5_000;
+/// The most time between the sender's and the recipient's copy of a message.
+const COPY_DELAY_MS_MAX: u64 = 60_000;
+const VIEWS: [View; 2] = [View::Archived, View::Waiting];
+
+pub(crate) fn register(hooks: &mut Hooks, policy: RetractedMessages) {
+    let handler = Arc::new(Retractor(policy));
+    hooks.outbound_message(Order::Records, handler.clone());
+    hooks.inbound_message(Order::Records, handler.clone());
+    request::register::<Remove>(hooks, handler);
+}
+
+pub(crate) fn declare(it: &mut Declarations) {
+    let text = "Remove message. Removes one chat message from the archives of both participants.";
+    it.add_command("archive.remove-message", "DELETE /users/{account}/messages/{id}", Administrator, text, remove);
+}
+
+fn conversation(view: View, peer: Option<&BareJid>) -> StoredQuery {
+    let peer = peer.cloned().map(Jid::from);
+    StoredQuery { view, peer, after: None, before: None, ids: None, limit: PAGE_MESSAGES, backwards: true }
+}
+
+fn tombstone(context: &Context<'_>, id: &str, keeps_original: bool) -> Tombstone {
+    let stamp = DateTime::from_unix_ms(context.now().0).to_string();
+    Tombstone {
+        notices: vec![Element::new(ns::RETRACTION, "retracted").with("id", id).with("stamp", stamp)],
+        keeps_original,
+    }
+}
+
+/// The peer and the time of the account's last search in vain.
+struct FailedSearch(BareJid, Timestamp);
+
+struct Retractor(RetractedMessages);
+
+impl Retractor {
+    async fn retract(
+        &self,
+        context: &mut Context<'_>,
+        stanza: &Envelope,
+        peer: Option<&Jid>,
+    ) -> Result<(), StoreError> {
+        let Some(((request, target), peer)) = retraction::parse(stanza).zip(peer.map(Jid::to_bare)) else {
+            return Ok(());
+        };
+        let (store, is_own) = (context.store(), author(&request).0 == context.account.jid.as_str());
+        // A name's next owner cannot retract the messages of an earlier one.
+        let owner =
+            if !is_own && context.routes.is_host(peer.domain()) { store.name_owner(&peer).await? } else { None };
+        let after = owner.and_then(|it| StoredId::first_at_or_after(it.since).0.checked_sub(1)).map(StoredId);
+        let is_target = |it: &Element| {
+            let is_author = if is_own { author(it).0 == author(&request).0 } else { author(it) == author(&request) };
+            is_author && retraction::target(it).is_none() && sender_assigned_ids(it).any(|id| id == target)
+        };
+        let is_paused = context
+            .account
+            .cached()
+            .is_some_and(|FailedSearch(with, at)| *with == peer && at.0.abs_diff(context.now().0) < SEARCH_PAUSE_MS);
+        let pages = if is_paused { 1 } else { SEARCH_MESSAGES_MAX.div_ceil(PAGE_MESSAGES) };
+        context.wait_for_writes().await?;
+        for view in VIEWS {
+            let query = StoredQuery { after, ..conversation(view, Some(&peer)) };
+            let Some(stored) = find_newest(context, query.clone(), pages, is_target).await? else { continue };
+            if !is_tombstone(&stored.stanza) {
+                let keeps_original = match self.0 {
+                    RetractedMessages::Auto => store.has_kept_retracted_messages().await?,
+                    policy => policy == RetractedMessages::Keep,
+                };
+                tombstone(context, stanza.id.as_deref().unwrap_or(&target), keeps_original)
+                    .store(context, &stored, query)
+                    .await?;
+            }
+            return Ok(());
+        }
+        let failed = FailedSearch(peer, context.now());
+        context.account.cache(failed);
+        Ok(())
+    }
+}
+
+async fn find_newest(
+    context: &Context<'_>,
+    mut query: StoredQuery,
+    pages: u32,
+    is_wanted: impl Fn(&Element) -> bool,
+) -> Result<Option<StoredMessage>, StoreError> {
+    let mut bytes = 0;
+    for _ in 0..pages {
+        let page = context.store().log_page(&context.account.jid, &query).await?;
+        let found = page.iter().rfind(|it| Element::parse(&it.stanza).is_ok_and(|it| is_wanted(&it)));
+        bytes += page.iter().map(|it| it.stanza.len()).sum::<usize>();
+        if found.is_some() || page.len() < query.limit as usize || bytes > SEARCH_BYTES_MAX {
+            return Ok(found.cloned());
+        }
+        query.before = Some(page[0].id);
+    }
+    Ok(None)
+}
+
+macro_rules! impl_hook {
+    ($event:ty, $peer:ident) => {
+        #[async_trait]
+        impl Hook<$event> for Retractor {
+            fn applies(&self, event: &$event) -> bool {
+                matches!(event.stanza.kind, StanzaType::Message(MessageType::Chat | MessageType::Normal))
+                    && event.stanza.flags.has(Flags::VISIBLE_CONTENT)
+            }
+
+            async fn on(&self, context: &mut Context<'_>, event: &mut $event) -> Flow {
+                let outcome = self.retract(context, &event.stanza, event.stanza.$peer.as_ref()).await;
+                outcome.map_or_else(|error| Flow::Reject(error.into()), |()| Flow::Continue)
+            }
+        }
+    };
+}
+impl_hook!(OutboundMessage, to);
+impl_hook!(InboundMessage, from);
+
+/// Replaces the entry with this id by a tombstone.
+#[derive(Serialize, Deserialize)]
+struct Remove(u64);
+
+impl Request for Remove {
+    const NAME: &'static str = "urn:vesta:retraction:remove";
+    type Response = ();
+}
+
+/// An entry, its parsed stanza, and the query for its conversation.
+async fn load(
+    store: &dyn Store,
+    account: &BareJid,
+    id: u64,
+) -> vesta_management::Result<(StoredMessage, Element, StoredQuery)> {
+    for view in VIEWS {
+        let query = StoredQuery { ids: Some(vec![StoredId(id)]), ..conversation(view, None) };
+        if let Some(stored) = store.log_page(account, &query).await?.pop() {
+            let message = parse_stored_xml(&stored.stanza)?;
+            let mut addresses =
+                ["from", "to"].into_iter().filter_map(|it| Some(Jid::parse(message.attribute(it)?).ok()?.to_bare()));
+            let query = conversation(view, Some(addresses.find(|it| it != account).as_ref().unwrap_or(account)));
+            return Ok((stored, message, query));
+        }
+    }
+    Err(not_found_error("such message"))
+}
+
+#[async_trait]
+impl Respond<Remove> for Retractor {
+    async fn respond(&self, context: &mut Context<'_>, Remove(id): Remove) -> vesta_management::Result<()> {
+        let (stored, _, conversation) = load(context.store(), &context.account.jid, id).await?;
+        tombstone(context, &context.random_id(), self.0 == RetractedMessages::Keep)
+            .store(context, &stored, conversation)
+            .await?;
+        Ok(())
+    }
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct OneMessage {
+    /// The account whose archive has the message, as user@domain.
+    account: Account,
+    /// The message's `id` in the result of a search.
+    id: String,
+    /// Why you remove it. It is recorded in the audit log.
+    reason: String,
+}
+
+async fn remove(
+    call: CommandContext,
+    OneMessage { account, id, reason }: OneMessage,
+) -> vesta_management::Result<Done> {
+    call.check_account_exists(&account).await?;
+    if reason.trim().is_empty() {
+        return Err(invalid_input("a removal needs a reason"));
+    }
+    let id = id.trim().parse().map_err(|_| not_found_error("such message"))?;
+    let (stored, message, query) = load(call.database(), &account, id).await?;
+    let is_managed = |peer: &BareJid| {
+        call.check_host(peer.domain()).is_ok() && call.caller_domain().is_none_or(|it| it == peer.domain())
+    };
+    let peer = query.peer.map(|it| it.to_bare()).filter(is_managed);
+    // The peer's copy comes first, because a second attempt could not recognise it by a tombstone.
+    if let Some(peer) = &peer
+        && let Some(copy) = find_copy(call.database(), peer, &account, stored.id, &message).await?
+    {
+        call.send(peer, Remove(copy.0)).await?;
+    }
+    call.send(&account, Remove(id)).await?;
+    done_response(if peer.is_some() { "Removed the message." } else { "Removed the message from this archive only." })
+}
+
+/// The entry in `owner`'s store with the same message as the entry `id` of `peer`. Of equal messages, the closest in time.
+async fn find_copy(
+    store: &dyn Store,
+    owner: &BareJid,
+    peer: &BareJid,
+    id: StoredId,
+    message: &Element,
+) -> Result<Option<StoredId>, StoreError> {
+    let identity = |it: &Element| (["from", "id"].map(|name| it.attribute(name).map(str::to_owned)), audit::body(it));
+    let (time, mut copies) = (id.arrival_time().0, Vec::new());
+    let [start, end] = [time.saturating_sub(COPY_DELAY_MS_MAX), time + COPY_DELAY_MS_MAX]
+        .map(|it| Some(StoredId::first_at_or_after(Timestamp(it))));
+    for view in VIEWS {
+        let mut query = StoredQuery { after: start, before: end, ..conversation(view, Some(peer)) };
+        while let page = store.log_page(owner, &query).await?
+            && let Some(oldest) = page.first()
+        {
+            query.before = Some(oldest.id);
+            copies.extend(
+                page.iter()
+                    .filter(|it| Element::parse(&it.stanza).is_ok_and(|it| identity(&it) == identity(message)))
+                    .map(|it| it.id),
+            );
+        }
+    }
+    Ok(copies.into_iter().min_by_key(|it| it.0.abs_diff(id.0)))
+}

@@ -1,0 +1,116 @@
+//! Removes a message from the places that hold it, after a retraction (XEP-0424), a moderation (XEP-0425) or an administrator's command.
+//!
+//! The stored entry is the one copy that every deletion changes, also clearing, expiry and erasure. The other places follow it:
+//!
+//! | place | how it follows |
+//! |---|---|
+//! | archive, offline storage | They share the entry, which becomes a [`Tombstone`] or is deleted. Sender and recipient each have one |
+//! | search index | The store changes it in the entry's write |
+//! | inbox | It holds only ids, and reads the entry |
+//! | a room's history and subject | The room changes them together with the entry (`xep0045_muc/room/moderation`) |
+//! | a destroyed room's undelivered messages | Only an erasure can reach them (`xep0045_muc/mucsub/ended/retained`) |
+//! | queues of sessions | They are compared with the entries before they are sent again (`Engine::find_withdrawn`) |
+//! | deferred push notifications | The retraction cancels them (`xep0357_push/cancellation`) |
+//! | queues of webhooks | An erasure deletes the events. A retraction is an event of its own |
+
+mod direct;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use vesta_engine::hooks::Context;
+use vesta_engine::message_store::{StoredMessage, StoredQuery};
+use vesta_engine::retraction::{author, corrected_id, is_tombstone, sender_assigned_ids};
+use vesta_engine::store::Change;
+use vesta_engine::{StoreError, audit};
+use vesta_xmpp::{Element, ns};
+
+pub(crate) use self::direct::{declare, register};
+
+/// How many messages after a retracted one are searched for its corrections, which are retracted too.
+const CORRECTIONS_SCAN_MAX: u32 = 250;
+
+/// What happens to the content of a retracted message.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum RetractedMessages {
+    /// Deleted, except that a database from before release 0.1.3 keeps one-to-one messages.
+    #[default]
+    Auto,
+    /// Kept for audited archive searches.
+    Keep,
+    /// Deleted.
+    Delete,
+}
+
+/// The stanza that takes a retracted message's place.
+pub(crate) struct Tombstone {
+    /// The children that say who has retracted the message, and when.
+    pub(crate) notices: Vec<Element>,
+    pub(crate) keeps_original: bool,
+}
+
+impl Tombstone {
+    fn replace(&self, stored: &StoredMessage, message: &Element) -> StoredMessage {
+        let (is_direct, was_retracted) = (message.attribute("type") != Some("groupchat"), is_tombstone(&stored.stanza));
+        let kept = message.children().filter_map(|it| match (it.namespace(), it.name()) {
+            (ns::OCCUPANT_ID, "occupant-id") | (audit::NAMESPACE, "author") => Some(it.without_content()),
+            (ns::STANZA_ID, "origin-id") | (ns::MUC_USER, "x") if is_direct => Some(it.without_content()),
+            (audit::NAMESPACE, "original") if was_retracted && self.keeps_original => Some(it.clone()),
+            _ => None,
+        });
+        let original = (self.keeps_original && !was_retracted).then(|| audit::original(message));
+        let tombstone = message.without_content().with_children(kept.chain(self.notices.clone()).chain(original));
+        StoredMessage { stanza: tombstone.to_bytes(""), ..*stored }
+    }
+
+    /// Replaces a message in the context's store, and its corrections (XEP-0308) within `conversation`. Returns the new entries.
+    pub(crate) async fn store(
+        &self,
+        context: &Context<'_>,
+        stored: &StoredMessage,
+        conversation: StoredQuery,
+    ) -> Result<Vec<StoredMessage>, StoreError> {
+        let original = crate::entity::parse_stored_xml(&stored.stanza)?;
+        let (mut replaced, mut corrections) = (vec![self.replace(stored, &original)], Corrections::of(&original));
+        let later = StoredQuery {
+            after: Some(stored.id),
+            before: None,
+            ids: None,
+            limit: CORRECTIONS_SCAN_MAX,
+            backwards: false,
+            ..conversation
+        };
+        for stored in context.store().log_page(&context.account.jid, &later).await? {
+            replaced.extend(
+                Element::parse(&stored.stanza)
+                    .ok()
+                    .filter(|it| corrections.include(it))
+                    .map(|it| self.replace(&stored, &it)),
+            );
+        }
+        context
+            .write(replaced.iter().map(|it| Change::LogReplace { id: it.id, stanza: it.stanza.clone() }).collect())
+            .await?;
+        Ok(replaced)
+    }
+}
+
+/// Finds the corrections of a message among the later ones, also those that correct another correction.
+pub(crate) struct Corrections<'a> {
+    original: &'a Element,
+    ids: Vec<String>,
+}
+
+impl<'a> Corrections<'a> {
+    pub(crate) fn of(original: &'a Element) -> Self {
+        Self { original, ids: sender_assigned_ids(original).map(str::to_owned).collect() }
+    }
+
+    /// Call it with the later messages in their order.
+    pub(crate) fn include(&mut self, message: &Element) -> bool {
+        let corrects = author(message) == author(self.original)
+            && self.ids.iter().any(|id| Some(id.as_str()) == corrected_id(message));
+        self.ids.extend(sender_assigned_ids(message).filter(|_| corrects).map(str::to_owned));
+        corrects
+    }
+}
