@@ -37,6 +37,7 @@ pub(crate) enum Request {
         duration: Duration,
     },
     Stanzas(Account),
+    EraseQueued(Account),
     OnlineAmong(Vec<String>),
     OnlineInDomain {
         domain: String,
@@ -76,6 +77,7 @@ impl Admin {
             }
             Request::OnlineAmong(accounts) => json!(online_users::local_among(self, &accounts)),
             Request::OnlineInDomain { domain, from } => json!(online_users::local_batch(self, &domain, &from)),
+            Request::EraseQueued(account) => json!(crate::erasure::queues::erase_locally(self, &account).await?),
             Request::Stanzas(account) => json!(archive::local_traced_stanzas(self, &account)),
             Request::Warnings => {
                 let with_node_name = |warning| Warning { node: self.router.config.name.clone(), ..warning };

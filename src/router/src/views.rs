@@ -1,11 +1,13 @@
 //! Gives the administration layer access to a router's sessions and peer queues.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use futures_util::future::join_all;
-use vesta_engine::Session;
+use vesta_engine::{Session, SessionKey};
 use vesta_wire::ShardId;
 use vesta_wire::ids::shard_of;
-use vesta_xmpp::BareJid;
+use vesta_xmpp::{BareJid, Envelope};
 
 pub use crate::federation::PeerStatus;
 use crate::router::Router;
@@ -66,6 +68,18 @@ impl Router {
     pub fn dial_peer(&self, queue: &BareJid) {
         if let Some(leader) = self.active_shard_leader(shard_of(queue.as_str(), self.shard_count())) {
             leader.as_federation_leadership().dial(queue);
+        }
+    }
+
+    /// The unacked stanzas of a session that this router leads.
+    pub fn unacked_stanzas(&self, shard: ShardId, session: SessionKey) -> Vec<Arc<Envelope>> {
+        self.active_shard_leader(shard).map(|it| it.delivery.unacked_stanzas(session)).unwrap_or_default()
+    }
+
+    /// Drops some of a session's [unacked stanzas](Self::unacked_stanzas).
+    pub fn withdraw_stanzas(&self, shard: ShardId, session: SessionKey, stanzas: &[Arc<Envelope>]) {
+        if let Some(leader) = self.active_shard_leader(shard) {
+            leader.delivery.withdraw(session, stanzas.iter());
         }
     }
 

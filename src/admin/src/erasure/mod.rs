@@ -4,10 +4,12 @@
 //! | file | subject |
 //! |---|---|
 //! | `messages` | its messages in other accounts |
+//! | `queues` | its messages in the queues of sessions |
 //! | `rosters` | its entries in other accounts' rosters |
 //! | `records` | the administration layer's tables |
 
 mod messages;
+pub(crate) mod queues;
 mod records;
 mod rosters;
 
@@ -69,6 +71,9 @@ pub(crate) async fn erase(admin: &Call, account: &BareJid, options: Options<'_>)
         module.erase(&call, &mut erasure).await?;
     }
     if !options.keep_conversations {
+        admin
+            .query_all_routers::<()>(crate::peers::Request::EraseQueued(crate::types::Account(account.clone())))
+            .await?;
         messages::erase(admin, &call, &mut erasure).await?;
     }
     records::erase(admin, account).await?;

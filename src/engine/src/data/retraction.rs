@@ -1,6 +1,6 @@
 //! The XML of message retraction (XEP-0424), in its current form and that of version 0.3.
 
-use vesta_xmpp::{Element, Envelope, ns};
+use vesta_xmpp::{Element, Envelope, Flags, StanzaType, ns};
 
 /// The namespace of the `<apply-to/>` around the older form.
 pub const FASTENING_NAMESPACE: &str = "urn:xmpp:fasten:0";
@@ -51,4 +51,16 @@ pub fn author(message: &Element) -> (&str, &str) {
     let is_from_room = message.attribute("type") == Some("groupchat") || message.child(ns::MUC_USER, "x").is_some();
     let occupant_id = message.child(ns::OCCUPANT_ID, "occupant-id").and_then(|it| it.attribute("id"));
     (bare, occupant_id.unwrap_or(if is_from_room { resource } else { "" }))
+}
+
+/// A message as its sender wrote it, without the wrapper of a feed or a carbon copy.
+pub fn inner_message(stanza: &Envelope) -> Option<Element> {
+    let outer = matches!(stanza.kind, StanzaType::Message(_)).then(|| stanza.to_element().ok())??;
+    let is_carbon = stanza.flags.has(Flags::SESSION_COPY) && stanza.from.as_ref().is_some_and(|it| !it.is_full());
+    let mut wrappers = std::iter::successors(Some(&outer), |it| it.children().next());
+    let inner = wrappers
+        .find_map(|it| it.child(ns::CLIENT, "message"))
+        .filter(|_| is_carbon || stanza.flags.has(Flags::FEED))
+        .cloned();
+    inner.or(Some(outer))
 }

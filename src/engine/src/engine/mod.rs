@@ -2,7 +2,7 @@
 
 mod administration;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -320,6 +320,17 @@ impl Engine {
         let Some(mut context) = self.deployment.context(account, None, ports) else { return };
         routing::filter::try_load(&mut context).await;
         presence::resend_presence(&mut context, session).await;
+    }
+
+    /// The indexes of the queued stanzas that have been retracted or deleted, and must not be sent again.
+    pub async fn find_withdrawn(
+        &self,
+        account: &mut Account,
+        stanzas: &[Arc<Envelope>],
+        ports: &dyn Ports,
+    ) -> BTreeSet<usize> {
+        let Some(mut context) = self.deployment.context(account, None, ports) else { return BTreeSet::new() };
+        routing::withdrawn::find(&mut context, stanzas).await
     }
 
     /// Reroutes a stanza that was still unacked when its session ended, following RFC 6121 §8. Call it in the stanzas' original order.

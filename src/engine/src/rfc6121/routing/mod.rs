@@ -5,7 +5,7 @@
 //! | filter | `size`, `filter` | checks the size, and applies the account's filters |
 //! | decide | `decide`, `rules` | selects the sessions by RFC 6121 §8.5 |
 //! | store | `store`, `offline`, `keys` | deduplicates, and writes to the archive or offline storage |
-//! | deliver | `deliver` | fills the sessions' outboxes |
+//! | deliver | `deliver`, `withdrawn` | fills the sessions' outboxes, and finds their deleted messages |
 //! | copy | `copy` | lets modules copy it to other sessions |
 //!
 //! `iq` answers requests to the server and to accounts. `entity` stores and orders the messages of services. `submitted` has the
@@ -31,6 +31,7 @@ mod store_tests;
 pub(crate) mod submitted;
 #[cfg(test)]
 mod tests;
+pub(crate) mod withdrawn;
 
 pub(crate) use decide::{Destination, destination};
 pub(crate) use deliver::{bounce, deliver};

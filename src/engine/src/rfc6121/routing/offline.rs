@@ -309,7 +309,10 @@ fn log_flush_failure(outcome: Result<(), StoreError>, context: &Context<'_>) {
 
 /// Copies the unacked messages of the account's detached sessions to `session`, because the detached ones may never be resumed (XEP-0198).
 async fn copy_detached_sessions_messages(context: &mut Context<'_>, session: &Session) {
-    let stanzas = context.ports.share(&context.account.jid);
+    let mut stanzas = context.ports.share(&context.account.jid);
+    for index in Box::pin(super::withdrawn::find(context, &stanzas)).await.into_iter().rev() {
+        stanzas.remove(index);
+    }
     for stanzas in stanzas.chunks(PAGE_SIZE as usize) {
         let ids = stanzas.iter().map(|stanza| StoredId(stanza.stored_id())).filter(|id| *id > StoredId(0)).collect();
         // If the store cannot be read, the copies in memory are sent.

@@ -256,6 +256,16 @@ impl ShardDelivery {
         .unwrap_or(false)
     }
 
+    /// Drops these of a session's [unacked stanzas](Self::unacked_stanzas).
+    pub fn withdraw<'a>(&self, key: SessionKey, stanzas: impl Iterator<Item = &'a Arc<Envelope>>) {
+        let stanzas = std::collections::BTreeSet::from_iter(stanzas.map(Arc::as_ptr));
+        if !stanzas.is_empty() {
+            complete_guards(self.update_mailbox(key.number, |mailbox| {
+                mailbox.outbox.withdraw(|it| stanzas.contains(&Arc::as_ptr(it)))
+            }));
+        }
+    }
+
     /// The stanzas that a session's client has not confirmed, oldest first.
     pub fn unacked_stanzas(&self, key: SessionKey) -> Vec<Arc<Envelope>> {
         self.update_mailbox_in_epoch(key.number, Epoch(key.epoch), |mailbox| {

@@ -35,6 +35,7 @@ mod ports;
 mod process;
 mod queues;
 mod submissions;
+mod withdrawn;
 mod work;
 mod writes;
 

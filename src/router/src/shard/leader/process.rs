@@ -17,7 +17,7 @@ use vesta_wire::{Epoch, Sequence, SessionId, StreamId};
 use vesta_xmpp::sasl::login::Verdict;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::stream_error::StreamCondition;
-use vesta_xmpp::{BareJid, Envelope, Flags, StanzaError, StanzaType, StreamError};
+use vesta_xmpp::{BareJid, Envelope, Flags, MessageType, StanzaError, StanzaType, StreamError};
 
 use super::{AccountEvent, ShardLeader, ShardPorts, submissions, writes};
 use crate::clock;
@@ -160,7 +160,10 @@ async fn process_control_event(leader: &Arc<ShardLeader>, account: &mut Account,
 async fn process_failover(leader: &Arc<ShardLeader>, account: &mut Account, event: FailoverEvent) {
     let (engine, failover) = (leader.router.engine(), &leader.failover);
     match event {
-        FailoverEvent::Resume { key, resume } => failover.resume(&account.jid, key, resume).await,
+        FailoverEvent::Resume { key, resume } => {
+            leader.drop_withdrawn(account, key).await;
+            failover.resume(&account.jid, key, resume).await
+        }
         FailoverEvent::Detach(key) => failover.detach(&account.jid, key).await,
         FailoverEvent::Attach(key) => failover.attach(&account.jid, key).await,
         FailoverEvent::Hibernate(key) => failover.hibernate(&account.jid, key).await,
@@ -448,8 +451,17 @@ async fn reroute_undelivered(
     session: &Arc<Session>,
     undelivered: Vec<UnconfirmedStanza>,
 ) {
-    for UnconfirmedStanza { stanza, guard, other_recipient_count: other_holders } in undelivered {
-        if leader.drain.has_stored(&stanza) {
+    let messages = undelivered
+        .iter()
+        .map(|it| it.stanza.clone())
+        .enumerate()
+        .filter(|(_, it)| it.kind != StanzaType::Message(MessageType::Groupchat));
+    let (indexes, messages): (Vec<_>, Vec<_>) = messages.unzip();
+    let withdrawn = Vec::from_iter(leader.find_withdrawn(account, &messages).await.into_iter().map(|it| indexes[it]));
+    for (index, UnconfirmedStanza { stanza, guard, other_recipient_count: other_holders }) in
+        undelivered.into_iter().enumerate()
+    {
+        if withdrawn.contains(&index) || leader.drain.has_stored(&stanza) {
             guard.mark_done();
             continue;
         }

@@ -119,6 +119,19 @@ impl Outbox {
         dropped
     }
 
+    /// Drops the messages that have been deleted.
+    pub fn withdraw(&mut self, is_withdrawn: impl Fn(&Arc<Envelope>) -> bool) -> super::ReleasedGuards {
+        let mut released = Vec::new();
+        for it in self.stanzas.iter_mut().filter(|it| is_withdrawn(&it.stanza)) {
+            self.usage.remove(&it.stanza);
+            it.stanza = PLACEHOLDER_STANZA.clone();
+            self.usage.add(&it.stanza);
+            released.push(std::mem::take(&mut it.guard));
+        }
+        self.remove_unsent_placeholders();
+        released
+    }
+
     /// The joined rooms whose dropped messages a client lacks, given that it has all stanzas up to `delivered`.
     pub fn take_rooms_with_gaps(&mut self, delivered: Sequence) -> Vec<BareJid> {
         let gaps = self.gaps.take().unwrap_or_default().0;

@@ -1,0 +1,100 @@
+//! Finds the messages in a session's queue that have been retracted, removed, erased or expired since they were queued.
+//!
+//! A queue can wait for days, and has copies at managers and in Raft. So no deletion visits it. Instead, its messages are compared with
+//! their stored entries before they are sent again.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use vesta_xmpp::{BareJid, Envelope, MessageType, StanzaType};
+
+use crate::api::hooks::Context;
+use crate::data::host::DomainKind;
+use crate::data::message_store::{StoredId, StoredQuery, View};
+use crate::data::retraction::{self, author, corrected_id, inner_message, is_tombstone, sender_assigned_ids};
+use crate::data::store::StoreError;
+
+const PAGE_MESSAGES: usize = 250;
+
+/// The indexes of the withdrawn stanzas. While the store cannot be read, its messages count as unchanged.
+pub(crate) async fn find(context: &mut Context<'_>, stanzas: &[Arc<Envelope>]) -> BTreeSet<usize> {
+    let mut withdrawn = retracted_by_later(stanzas);
+    if stanzas.iter().any(|it| it.stored_id() > 0) && !context.store().is_away() {
+        match deleted_from_store(context, stanzas).await {
+            Ok(deleted) => withdrawn.extend(deleted),
+            Err(error) => {
+                tracing::warn!(%error, "cannot check a session's queue for deleted messages; check the database")
+            }
+        }
+    }
+    withdrawn
+}
+
+async fn deleted_from_store(context: &mut Context<'_>, stanzas: &[Arc<Envelope>]) -> Result<Vec<usize>, StoreError> {
+    context.load_former_names().await?;
+    let (ids, store) = (context.load_archive_ids().await?, context.store());
+    let mut by_owner = BTreeMap::<BareJid, Vec<(usize, StoredId)>>::new();
+    for (index, stanza) in stanzas.iter().enumerate().filter(|(_, it)| it.stored_id() > 0) {
+        let id = StoredId(stanza.stored_id());
+        let (stanza_id, owner) =
+            match stanza.sender_bare_jid().filter(|_| stanza.kind == StanzaType::Message(MessageType::Groupchat)) {
+                Some(room) => (ids.format(&room, id), room),
+                None => (context.format_archive_id(ids, id), context.account.jid.clone()),
+            };
+        // Only an archived message has its stanza id. Any other entry is deleted when it is queued.
+        let mentions = |text: &str| memchr::memmem::find(&stanza.content, text.as_bytes()).is_some();
+        if mentions("<stanza-id") && mentions(&stanza_id) {
+            by_owner.entry(owner).or_default().push((index, id));
+        }
+    }
+    let mut deleted = Vec::new();
+    for (owner, entries) in by_owner {
+        let mut missing = Vec::new();
+        for entries in entries.chunks(PAGE_MESSAGES) {
+            let (ids, limit) = (Some(entries.iter().map(|(_, id)| *id).collect()), entries.len() as u32);
+            let query = StoredQuery {
+                view: View::Archived,
+                peer: None,
+                after: None,
+                before: None,
+                ids,
+                limit,
+                backwards: false,
+            };
+            let page = store.log_page(&owner, &query).await?;
+            for (index, id) in entries {
+                match page.binary_search_by_key(id, |it| it.id) {
+                    Ok(at) => deleted.extend(is_tombstone(&page[at].stanza).then_some(*index)),
+                    Err(_) => missing.push((*index, *id)),
+                }
+            }
+        }
+        // Those who were in a room still get its last messages after its destruction.
+        if !missing.is_empty() && context.routes.kind(owner.domain()) != Some(DomainKind::Host) {
+            let room = store.name_owner(&owner).await?;
+            missing.retain(|(_, id)| room.as_ref().is_some_and(|it| it.since < id.arrival_time()));
+        }
+        deleted.extend(missing.into_iter().map(|(index, _)| index));
+    }
+    Ok(deleted)
+}
+
+/// A message that has no stored entry is withdrawn if its retraction follows it in the queue.
+fn retracted_by_later(stanzas: &[Arc<Envelope>]) -> BTreeSet<usize> {
+    let end = stanzas.iter().rposition(|it| retraction::is_mentioned(&it.content)).map_or(0, |last| last + 1);
+    let (mut targets, mut withdrawn) = (BTreeSet::<[String; 3]>::new(), BTreeSet::new());
+    for (index, stanza) in stanzas[..end].iter().enumerate().rev() {
+        let Some(message) = inner_message(stanza) else { continue };
+        let (from, occupant) = author(&message);
+        // A room itself, which has no occupant id, may retract anybody's message.
+        let keys = |id: &str| [occupant, ""].map(|by| [from, by, id].map(str::to_owned));
+        if let Some(target) = retraction::target(&message) {
+            targets.insert([from, occupant, target].map(str::to_owned));
+        } else if corrected_id(&message).into_iter().flat_map(keys).any(|it| targets.contains(&it))
+            || sender_assigned_ids(&message).flat_map(keys).any(|it| targets.remove(&it))
+        {
+            withdrawn.insert(index);
+        }
+    }
+    withdrawn
+}

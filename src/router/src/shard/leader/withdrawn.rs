@@ -1,0 +1,35 @@
+//! Keeps retracted and deleted messages from leaving a session's queue.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use vesta_engine::{Account, SessionKey};
+use vesta_xmpp::Envelope;
+
+use super::{ShardLeader, ShardPorts};
+
+/// A resumption must succeed while the database hangs.
+const TIMEOUT: Duration = Duration::from_secs(3);
+
+impl ShardLeader {
+    /// See [`Engine::find_withdrawn`](vesta_engine::Engine::find_withdrawn).
+    pub(super) async fn find_withdrawn(
+        self: &Arc<Self>,
+        account: &mut Account,
+        stanzas: &[Arc<Envelope>],
+    ) -> BTreeSet<usize> {
+        let (engine, ports) = (self.router.engine(), ShardPorts::new(self));
+        tokio::time::timeout(TIMEOUT, engine.find_withdrawn(account, stanzas, &ports)).await.unwrap_or_else(|_| {
+            tracing::warn!("the check of a session's queue for deleted messages has timed out; check the database");
+            BTreeSet::new()
+        })
+    }
+
+    /// Drops the withdrawn messages of a session that is about to be resumed.
+    pub(super) async fn drop_withdrawn(self: &Arc<Self>, account: &mut Account, key: SessionKey) {
+        let stanzas = self.delivery.unacked_stanzas(key);
+        let withdrawn = self.find_withdrawn(account, &stanzas).await;
+        self.delivery.withdraw(key, withdrawn.into_iter().map(|index| &stanzas[index]));
+    }
+}
