@@ -78,7 +78,7 @@ impl Admin {
             Request::OnlineAmong(accounts) => json!(online_users::local_among(self, &accounts)),
             Request::OnlineInDomain { domain, from } => json!(online_users::local_batch(self, &domain, &from)),
             Request::EraseQueued(account) => json!(crate::erasure::queues::erase_locally(self, &account).await?),
-            Request::Stanzas(account) => json!(archive::local_traced_stanzas(self, &account)),
+            Request::Stanzas(account) => json!(archive::trace::local_traced_stanzas(self, &account)),
             Request::Warnings => {
                 let with_node_name = |warning| Warning { node: self.router.config.name.clone(), ..warning };
                 json!((self.warnings)().into_iter().map(with_node_name).collect::<Vec<_>>())

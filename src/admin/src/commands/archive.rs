@@ -2,27 +2,27 @@
 
 mod conversations;
 mod scan;
+pub(crate) mod trace;
 mod transcript;
-
-use std::time::Duration;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use vesta_engine::account_id::AccountId;
 use vesta_engine::message_store::{StoredId, StoredQuery, View};
-use vesta_engine::{Store, Timestamp};
+use vesta_engine::{Store, Timestamp, audit, retraction};
 use vesta_modules::xep0045_muc::administration as rooms;
+use vesta_modules::xep0045_muc::administration::senders::{Sender, Senders};
 use vesta_xmpp::{BareJid, Element, ns};
 
+use self::scan::Scan;
+use super::attribute_or_empty;
 use super::time_range::TimeRange;
-use super::{OneAccount, attribute_or_empty, users};
 use crate::Admin;
 use crate::access::Role::{Administrator, Operator};
 use crate::error::{ErrorKind, Result, invalid_input, not_found_error};
-use crate::peers::Request;
 use crate::registry::{Call, Effect, Registry};
-use crate::types::{Account, Address, Domain, Done, Page, Paging, Period, Room, Time, done_response};
+use crate::types::{Account, Address, Domain, Done, Page, Paging, Room, Time, done_response};
 
-const TRACE_DURATION_MAX: Duration = Duration::from_secs(3600);
 const ALL_ARCHIVED_QUERY: StoredQuery =
     StoredQuery { view: View::Archived, peer: None, after: None, before: None, ids: None, limit: 500, backwards: true };
 
@@ -54,14 +54,7 @@ pub(super) fn register(registry: &mut Registry) {
             list_room_history,
         )
         .effect = Effect::AuditedRead;
-    registry.add(
-        "stanzas.trace",
-        "PUT /users/{account}/trace",
-        Operator,
-        "Start trace. Records the structure of the account's stanzas, without their text.",
-        start_trace,
-    );
-    registry.add("stanzas.list", "GET /users/{account}/trace", Operator, "Traced stanzas", list_traced_stanzas);
+    trace::register(registry);
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -76,6 +69,8 @@ struct Selection {
     room: Option<Room>,
     /// The other participant of the account's conversation.
     with: Option<Address>,
+    /// Only this user's messages in rooms, whatever their nickname.
+    sender: Option<Address>,
     #[serde(flatten)]
     range: TimeRange,
 }
@@ -88,6 +83,9 @@ impl Selection {
             return Err(invalid_input("a search needs a reason"));
         }
         let owner = match (self.account.as_deref(), self.room.as_deref()) {
+            (Some(_), None) if self.sender.is_some() => {
+                return Err(invalid_input("specify either an account or a sender"));
+            }
             (Some(_), Some(_)) => return Err(invalid_input("specify either an account or a room")),
             (None, None) if self.with.is_some() => return Err(invalid_input("`with` needs an account")),
             (account, room) => account.or(room).cloned(),
@@ -117,22 +115,54 @@ struct Message {
     body: String,
     /// The account or room whose archive has this copy.
     archive: String,
-    #[serde(skip)]
+    #[serde(flatten)]
+    sender: Sender,
+    /// Whether the message was retracted or removed. It has a body only if the server keeps such messages.
+    #[schemars(extend("x-column" = false))]
+    retracted: bool,
+    /// Names the message for its removal.
+    #[serde(serialize_with = "serialize_id")]
+    #[schemars(with = "String", extend("x-column" = false))]
     id: StoredId,
+    #[serde(skip)]
+    author: Option<AccountId>,
+    #[serde(skip)]
+    occupant_id: Option<String>,
 }
 
-fn message_row(archive: &str, id: StoredId, stanza: &[u8]) -> Message {
-    let stanza = Element::parse(stanza).unwrap_or_else(|_| Element::new(ns::CLIENT, "message"));
-    let body = stanza.child(ns::CLIENT, "body").map(Element::text).unwrap_or_default();
-    let to = stanza.attribute("to").unwrap_or(archive).into();
+fn serialize_id<S: serde::Serializer>(id: &StoredId, serializer: S) -> std::result::Result<S::Ok, S::Error> {
+    serializer.collect_str(&id.0)
+}
+
+fn message_row(archive: &str, id: StoredId, stored: &[u8]) -> Message {
+    let stanza = Element::parse(stored).unwrap_or_else(|_| Element::new(ns::CLIENT, "message"));
+    let is_in_room = stanza.attribute("type") == Some("groupchat");
+    let sender = match is_in_room {
+        true => stanza.child(ns::MUC_USER, "x").and_then(|it| it.child(ns::MUC_USER, "item")?.attribute("jid")),
+        false => Some(retraction::author(&stanza).0).filter(|it| !it.is_empty()),
+    };
     Message {
         time: Time(id.arrival_time().0),
         from: attribute_or_empty(&stanza, "from"),
-        to,
-        body,
+        to: stanza.attribute("to").unwrap_or(archive).into(),
+        body: audit::body(&stanza).unwrap_or_default(),
         archive: archive.into(),
+        sender: Sender { sender: sender.map(Into::into), sender_removed: false },
+        retracted: retraction::is_tombstone(stored),
         id,
+        author: audit::author(&stanza).filter(|_| is_in_room),
+        occupant_id: stanza.child(ns::OCCUPANT_ID, "occupant-id").and_then(|it| it.attribute("id")).map(Into::into),
     }
+}
+
+async fn name_senders(call: &Call, mut messages: Vec<Message>) -> Result<Vec<Message>> {
+    let mut senders = Senders::default();
+    for message in &mut messages {
+        if message.author.is_some() {
+            message.sender = senders.name(&*call.store, message.author.take()).await?;
+        }
+    }
+    Ok(messages)
 }
 
 /// Parses the cursor, `ID ARCHIVE`, which names the page's first message. Returns the exclusive upper bound just above that message.
@@ -143,8 +173,31 @@ fn upper_bound_from_cursor(paging: &Paging, end: StoredId) -> Result<(StoredId, 
     parsed.ok_or_else(|| invalid_input("invalid cursor"))
 }
 
-fn message_page(paging: &Paging, messages: Vec<Message>) -> Page<Message> {
-    paging.build_page(messages, |message| format!("{} {}", message.id.0, message.archive))
+async fn message_page(call: &Call, paging: &Paging, messages: Vec<Message>) -> Result<Page<Message>> {
+    Ok(paging
+        .build_page(name_senders(call, messages).await?, |message| format!("{} {}", message.id.0, message.archive)))
+}
+
+/// One user's messages in rooms, newest first. A page is short if the scan has reached its limit.
+async fn search_by_sender(call: &Call, selection: &Selection, text: &str, paging: &Paging) -> Result<Page<Message>> {
+    let ((owner, mut query), mut messages) = (selection.validate(call)?, Vec::new());
+    let end = upper_bound_from_cursor(paging, query.before.unwrap_or(StoredId(u64::MAX)))?;
+    query.before = Some(StoredId(end.0.0.saturating_add(1)));
+    let wanted = paging.fetch_limit() as usize;
+    let found = |message: Message| {
+        if (message.id, &message.archive) < (end.0, &end.1) {
+            let at = messages.partition_point(|it: &Message| (it.id, &it.archive) > (message.id, &message.archive));
+            messages.insert(at, message);
+            messages.truncate(wanted);
+        }
+        messages.get(wanted - 1).map(|it| it.id)
+    };
+    let stopped_at = Scan::new(call, query, text, found).run(selection, owner).await?;
+    messages.retain(|it| stopped_at.is_none_or(|id| it.id >= id));
+    let page = message_page(call, paging, messages).await?;
+    // The archive sorts after all others.
+    let rest = stopped_at.map(|id| format!("{} {}", id.0.saturating_sub(1), char::MAX));
+    Ok(Page { next: page.next.or(rest), ..page })
 }
 
 fn no_index_error() -> crate::Error {
@@ -167,10 +220,14 @@ async fn read_archive(
         query.ids = Some(call.store.log_search(owner, text, &query).await?.ok_or_else(no_index_error)?);
     }
     let messages = call.store.log_page(owner, &query).await?;
-    Ok(message_page(paging, messages.iter().rev().map(|it| message_row(owner.as_str(), it.id, &it.stanza)).collect()))
+    message_page(call, paging, messages.iter().rev().map(|it| message_row(owner.as_str(), it.id, &it.stanza)).collect())
+        .await
 }
 
 async fn search(call: Call, ArchiveSearch { selection, text, paging }: ArchiveSearch) -> Result<Page<Message>> {
+    if selection.sender.is_some() {
+        return search_by_sender(&call, &selection, text.as_deref().unwrap_or_default(), &paging).await;
+    }
     let (owner, query) = selection.validate(&call)?;
     let (domain, after, before) = (selection.domain, query.after, query.before);
     match (owner, text) {
@@ -185,7 +242,8 @@ async fn search(call: Call, ArchiveSearch { selection, text, paging }: ArchiveSe
                 .store
                 .search_domains(&domains, &text, after.unwrap_or_default(), (id, &owner), paging.fetch_limit() as u32)
                 .await?;
-            Ok(message_page(&paging, found.iter().map(|it| message_row(&it.owner, it.id, &it.stanza)).collect()))
+            message_page(&call, &paging, found.iter().map(|it| message_row(&it.owner, it.id, &it.stanza)).collect())
+                .await
         }
     }
 }
@@ -203,7 +261,10 @@ async fn list_room_history(call: Call, RoomHistoryQuery { room, paging }: RoomHi
     if !call.store.account_exists(&room).await? {
         return Err(not_found_error(format!("room {room}")));
     }
-    read_archive(&call, &room, ALL_ARCHIVED_QUERY, None, &paging).await
+    let mut page = read_archive(&call, &room, ALL_ARCHIVED_QUERY, None, &paging).await?;
+    // Only a search, which needs a reason, shows what was retracted.
+    page.items.iter_mut().filter(|it| it.retracted).for_each(|it| it.body.clear());
+    Ok(page)
 }
 
 async fn reindex(call: Call, super::OneDomain { domain }: super::OneDomain) -> Result<Done> {
@@ -239,55 +300,4 @@ async fn index_domain(admin: &Admin, domain: &str) -> Result<usize> {
             }
         }
     }
-}
-
-#[derive(Deserialize, JsonSchema)]
-struct StartTrace {
-    /// The account, as user@domain.
-    account: Account,
-    /// How long to trace, at most 1h. 0s stops the trace. Default: 10min.
-    duration: Option<Period>,
-}
-
-async fn start_trace(call: Call, StartTrace { account, duration }: StartTrace) -> Result<Done> {
-    users::require_account(&call, &account).await?;
-    let duration = duration.map_or(Duration::from_secs(600), |period| period.0);
-    if duration > TRACE_DURATION_MAX {
-        return Err(invalid_input("a trace may last at most one hour"));
-    }
-    if call.query_all_routers::<bool>(Request::Trace { account: account.clone(), duration }).await?.contains(&false) {
-        return Err(ErrorKind::Conflict.with_detail("too many accounts are being traced"));
-    }
-    done_response(if duration.is_zero() {
-        format!("Stopped tracing {account}.")
-    } else {
-        format!("Tracing {account} for {}.", Period(duration))
-    })
-}
-
-#[derive(Serialize, Deserialize, JsonSchema)]
-pub(crate) struct Stanza {
-    time: Time,
-    resource: String,
-    /// `sent` or `received`, as the client sees it.
-    direction: String,
-    #[schemars(extend("format" = "xml"))]
-    stanza: String,
-}
-
-pub(crate) fn local_traced_stanzas(admin: &Admin, account: &Account) -> Vec<Stanza> {
-    let stanzas = admin.router.inspection.stanza_tracer.stanzas(account).into_iter().rev().map(|it| Stanza {
-        time: Time(it.recorded_at.0),
-        resource: it.session.resource().into(),
-        direction: if it.is_from_client { "sent" } else { "received" }.into(),
-        stanza: it.xml,
-    });
-    stanzas.collect()
-}
-
-async fn list_traced_stanzas(call: Call, OneAccount { account }: OneAccount) -> Result<Page<Stanza>> {
-    let mut page: Page<_> =
-        call.query_all_routers::<Vec<Stanza>>(Request::Stanzas(account)).await?.into_iter().flatten().collect();
-    page.items.sort_by_key(|stanza| std::cmp::Reverse(stanza.time.0));
-    Ok(page)
 }

@@ -116,13 +116,9 @@ async fn list(
         let is_room = selection.room.is_some() || services.iter().any(|it| it.as_str() == domain);
         let with = (!is_room).then(|| other_participant(&message));
         tallies.entry((message.archive.clone(), with)).or_default().add(&message);
+        None
     };
-    let scan = Scan { call: &call, query, text: text.as_deref().unwrap_or_default().trim(), found };
-    let domains = Vec::from_iter(services.iter().chain([&selection.domain.0]).map(|it| it.as_str()));
-    let stopped_at = match owner {
-        Some(owner) => scan.search_archive(&owner).await?,
-        None => scan.search_domains(&domains).await?,
-    };
+    let stopped_at = Scan::new(&call, query, text.as_deref().unwrap_or_default(), found).run(&selection, owner).await?;
     let mut rows = without_copies(tallies);
     rows.retain(|it| it.with.iter().chain([&it.archive]).any(|name| listing.matches_address(name)));
     Ok(Conversations {

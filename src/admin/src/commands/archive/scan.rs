@@ -1,13 +1,15 @@
 //! Searches archives from the newest message backwards, with a bounded number of queries.
 
-use std::collections::BinaryHeap;
+use std::collections::{BTreeMap, BinaryHeap};
 
 use vesta_engine::Store;
+use vesta_engine::account_id::AccountId;
 use vesta_engine::message_store::{StoredId, StoredQuery};
 use vesta_management::list::fold;
+use vesta_modules::xep0045_muc::administration::senders::by_occupant_id;
 use vesta_xmpp::BareJid;
 
-use super::{Message, message_row};
+use super::{Message, Selection, message_row, rooms};
 use crate::error::{ErrorKind, Result};
 use crate::registry::Call;
 
@@ -17,15 +19,55 @@ const BATCHES_MAX: u64 = 1_000;
 const INDEX_BATCH_SIZE: u32 = 500;
 const INDEX_BATCHES_MAX: u64 = 20;
 
-/// The methods pass each match to `found`. If they stop at the limit, they return an id from which on all messages were searched.
+/// Passes each match to `found`, which may return an id below which it needs no more.
 pub(super) struct Scan<'a, F> {
-    pub(super) call: &'a Call,
-    pub(super) query: StoredQuery,
-    pub(super) text: &'a str,
-    pub(super) found: F,
+    call: &'a Call,
+    query: StoredQuery,
+    text: &'a str,
+    found: F,
+    needed_from: Option<StoredId>,
+    sender_ids: Option<Vec<AccountId>>,
+    /// The sender's ids by room and occupant id.
+    occupants: BTreeMap<String, BTreeMap<String, AccountId>>,
 }
 
-impl<F: FnMut(Message)> Scan<'_, F> {
+impl<'a, F: FnMut(Message) -> Option<StoredId>> Scan<'a, F> {
+    pub(super) fn new(call: &'a Call, query: StoredQuery, text: &'a str, found: F) -> Self {
+        Self { call, query, text: text.trim(), found, needed_from: None, sender_ids: None, occupants: BTreeMap::new() }
+    }
+
+    /// Searches one archive or a whole domain. If it stops early, it returns an id from which on all messages were searched.
+    pub(super) async fn run(mut self, selection: &Selection, owner: Option<BareJid>) -> Result<Option<StoredId>> {
+        let mut domains = rooms::services(&self.call.to_module_call(), selection.domain.as_str())?;
+        match &selection.sender {
+            Some(sender) => self.sender_ids = Some(self.call.store.ids_of_name(&sender.to_bare(), false).await?),
+            None => domains.push(selection.domain.0.clone()),
+        }
+        match owner {
+            Some(owner) => self.search_archive(&owner).await,
+            None => self.search_domains(&Vec::from_iter(domains.iter().map(|it| it.as_str()))).await,
+        }
+    }
+
+    /// Reports a message, unless it is another sender's.
+    async fn report(&mut self, mut message: Message) -> Result<()> {
+        if let Some(ids) = &self.sender_ids {
+            if message.author.is_none()
+                && !self.occupants.contains_key(&message.archive)
+                && let Ok(room) = BareJid::parse(&message.archive)
+            {
+                self.occupants.insert(message.archive.clone(), by_occupant_id(&*self.call.store, &room, ids).await?);
+            }
+            let by_occupant = || self.occupants.get(&message.archive)?.get(message.occupant_id.as_ref()?).cloned();
+            message.author = message.author.or_else(by_occupant).filter(|it| ids.contains(it));
+            if message.author.is_none() {
+                return Ok(());
+            }
+        }
+        self.needed_from = (self.found)(message);
+        Ok(())
+    }
+
     fn uses_index(&self) -> bool {
         !self.text.is_empty() && self.call.store.has_search_index()
     }
@@ -34,12 +76,12 @@ impl<F: FnMut(Message)> Scan<'_, F> {
         (self.query.after.unwrap_or_default(), self.query.before.unwrap_or(StoredId(u64::MAX)))
     }
 
-    pub(super) async fn search_archive(self, owner: &BareJid) -> Result<Option<StoredId>> {
+    async fn search_archive(self, owner: &BareJid) -> Result<Option<StoredId>> {
         let unread = BinaryHeap::from([(self.bounds().1, owner.to_string())]);
         self.merge(unread).await
     }
 
-    pub(super) async fn search_domains(self, domains: &[&str]) -> Result<Option<StoredId>> {
+    async fn search_domains(self, domains: &[&str]) -> Result<Option<StoredId>> {
         if self.uses_index() {
             return self.search_index(domains).await;
         }
@@ -54,6 +96,9 @@ impl<F: FnMut(Message)> Scan<'_, F> {
         let words = if self.uses_index() { String::new() } else { fold(self.text) };
         for _ in 0..BATCHES_MAX {
             let Some((before, archive)) = unread.pop() else { break };
+            if Some(before) <= self.needed_from {
+                return Ok(Some(before));
+            }
             let owner =
                 BareJid::parse(&archive).map_err(|error| ErrorKind::Unavailable.with_detail(error.to_string()))?;
             (self.query.before, self.query.ids, self.query.limit) = (Some(before), None, BATCH_SIZE);
@@ -65,7 +110,7 @@ impl<F: FnMut(Message)> Scan<'_, F> {
                 let message = message_row(&archive, stored.id, &stored.stanza);
                 let body = fold(&message.body);
                 if words.split_whitespace().all(|word| body.contains(word)) {
-                    (self.found)(message);
+                    self.report(message).await?;
                 }
             }
             if batch.len() == BATCH_SIZE as usize {
@@ -82,11 +127,14 @@ impl<F: FnMut(Message)> Scan<'_, F> {
                 self.call.store.search_domains(domains, self.text, after, (before, &owner), INDEX_BATCH_SIZE).await?;
             let is_last = hits.len() < INDEX_BATCH_SIZE as usize;
             for hit in hits {
-                (self.found)(message_row(&hit.owner, hit.id, &hit.stanza));
+                self.report(message_row(&hit.owner, hit.id, &hit.stanza)).await?;
                 (before, owner) = (hit.id, hit.owner);
             }
             if is_last {
                 return Ok(None);
+            }
+            if self.needed_from.is_some() {
+                break;
             }
         }
         Ok(Some(before))

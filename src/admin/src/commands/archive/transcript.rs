@@ -53,9 +53,9 @@ async fn read(call: Call, TranscriptQuery { selection, position }: TranscriptQue
     (query.after, query.before, query.backwards) = (query.after.max(position.checked_sub(1).map(StoredId)), end, false);
     let newer = call.store.log_page(&owner, &query).await?;
     let shown = newer.iter().take(CONTEXT_LENGTH).rev().chain(older.iter().rev().take(CONTEXT_LENGTH));
-    let items = Vec::from_iter(
-        shown.map(|it| Line { message: message_row(owner.as_str(), it.id, &it.stanza), position: it.id.0.to_string() }),
-    );
+    let messages = Vec::from_iter(shown.map(|it| message_row(owner.as_str(), it.id, &it.stanza)));
+    let messages = super::name_senders(&call, messages).await?.into_iter();
+    let items = messages.map(|message| Line { position: message.id.0.to_string(), message }).collect();
     let page = Page { items, next: None, total: None };
     Ok(Transcript { page, has_older: older.len() > CONTEXT_LENGTH, has_newer: newer.len() > CONTEXT_LENGTH })
 }

@@ -1,0 +1,78 @@
+//! Traces the structure of an account's stanzas.
+
+use std::time::Duration;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::Admin;
+use crate::access::Role::Operator;
+use crate::commands::{OneAccount, users};
+use crate::error::{ErrorKind, Result, invalid_input};
+use crate::peers::Request;
+use crate::registry::{Call, Registry};
+use crate::types::{Account, Done, Page, Period, Time, done_response};
+
+const TRACE_DURATION_MAX: Duration = Duration::from_secs(3600);
+
+pub(super) fn register(registry: &mut Registry) {
+    registry.add(
+        "stanzas.trace",
+        "PUT /users/{account}/trace",
+        Operator,
+        "Start trace. Records the structure of the account's stanzas, without their text.",
+        start_trace,
+    );
+    registry.add("stanzas.list", "GET /users/{account}/trace", Operator, "Traced stanzas", list_traced_stanzas);
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct StartTrace {
+    /// The account, as user@domain.
+    account: Account,
+    /// How long to trace, at most 1h. 0s stops the trace. Default: 10min.
+    duration: Option<Period>,
+}
+
+async fn start_trace(call: Call, StartTrace { account, duration }: StartTrace) -> Result<Done> {
+    users::require_account(&call, &account).await?;
+    let duration = duration.map_or(Duration::from_secs(600), |period| period.0);
+    if duration > TRACE_DURATION_MAX {
+        return Err(invalid_input("a trace may last at most one hour"));
+    }
+    if call.query_all_routers::<bool>(Request::Trace { account: account.clone(), duration }).await?.contains(&false) {
+        return Err(ErrorKind::Conflict.with_detail("too many accounts are being traced"));
+    }
+    done_response(if duration.is_zero() {
+        format!("Stopped tracing {account}.")
+    } else {
+        format!("Tracing {account} for {}.", Period(duration))
+    })
+}
+
+#[derive(Serialize, Deserialize, JsonSchema)]
+pub(crate) struct Stanza {
+    time: Time,
+    resource: String,
+    /// `sent` or `received`, as the client sees it.
+    direction: String,
+    #[schemars(extend("format" = "xml"))]
+    stanza: String,
+}
+
+pub(crate) fn local_traced_stanzas(admin: &Admin, account: &Account) -> Vec<Stanza> {
+    let stanzas = admin.router.inspection.stanza_tracer.stanzas(account).into_iter().rev().map(|it| Stanza {
+        time: Time(it.recorded_at.0),
+        resource: it.session.resource().into(),
+        direction: if it.is_from_client { "sent" } else { "received" }.into(),
+        stanza: it.xml,
+    });
+    stanzas.collect()
+}
+
+async fn list_traced_stanzas(call: Call, OneAccount { account }: OneAccount) -> Result<Page<Stanza>> {
+    let mut page: Page<_> =
+        call.query_all_routers::<Vec<Stanza>>(Request::Stanzas(account)).await?.into_iter().flatten().collect();
+    page.items.sort_by_key(|stanza| std::cmp::Reverse(stanza.time.0));
+    Ok(page)
+}
