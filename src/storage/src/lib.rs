@@ -19,6 +19,7 @@
 //! | [`backup`] | snapshots of either database as an SQLite file, their check, and their restore |
 //! | [`citus`], [`status`] | distributes the archive over Citus workers; describes the database to operators |
 //! | `rename` | moves an account to a new name, and rewrites its address in stored messages |
+//! | [`secrets`] | encrypts the stored secrets |
 //! | [`audit`] | the audit log |
 //! | [`traces`], `purge` | scans for an erased account's name; removes deleted text from SQLite's files |
 //! | `fence` | only the newest leader of a shard writes |
@@ -83,6 +84,7 @@ mod retry;
 pub mod roles;
 pub mod rollback;
 pub mod search;
+pub mod secrets;
 mod sql;
 pub mod status;
 mod store;
@@ -92,7 +94,7 @@ mod verifiers;
 mod write_failures;
 mod writer;
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
@@ -176,6 +178,8 @@ pub struct SqlStore {
     verifiers: VerifierReader,
     account_reads: AccountReads,
     pruner: Pruner,
+    /// The file with the key of the stored [`secrets`].
+    key_file: PathBuf,
     cutoffs: partitions::Cutoffs,
     /// Whether new archive entries are added to the full-text search index. The writer tasks share this flag.
     has_search_index: Arc<AtomicBool>,
@@ -315,6 +319,7 @@ impl SqlStore {
             verifiers,
             account_reads,
             pruner: Pruner::default(),
+            key_file: PathBuf::new(),
             cutoffs: partitions::Cutoffs::default(),
             has_search_index,
             writers,

@@ -369,14 +369,7 @@ impl Store for SqlStore {
     }
 
     async fn deployment_secret(&self, name: &str, fresh: [u8; 32]) -> Result<Secret, StoreError> {
-        let sql = "INSERT INTO deployment_secrets (name, value) VALUES ($1, $2) ON CONFLICT (name) DO NOTHING";
-        self.reader.fetch_rows(sql, &[Value::Text(name), Value::Bytes(&fresh)]).await?;
-        let row = self
-            .reader
-            .fetch_optional_row("SELECT value FROM deployment_secrets WHERE name = $1", &[Value::Text(name)])
-            .await?;
-        let row = row.ok_or_else(|| StoreError::Broken("the deployment secret was not stored".into()))?;
-        Ok(Secret::new(row.get::<Vec<u8>>("value")?))
+        Ok(Secret::new(self.load_or_create_secret(name, &fresh).await?))
     }
 }
 

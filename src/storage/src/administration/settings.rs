@@ -25,8 +25,14 @@ pub struct StoredSetting {
 }
 
 impl SqlStore {
-    /// All run-time settings, sorted by scope and key.
+    /// All run-time settings, sorted by scope and key. A random value stands in for a secret that cannot be decrypted.
     pub async fn settings(&self) -> Result<Vec<StoredSetting>, StoreError> {
+        let mut settings = self.stored_settings().await?;
+        self.decrypt_settings(&mut settings).await?;
+        Ok(settings)
+    }
+
+    pub(crate) async fn stored_settings(&self) -> Result<Vec<StoredSetting>, StoreError> {
         let setting = |row: &Record| {
             Ok(StoredSetting {
                 scope: row.text("scope")?,
@@ -50,7 +56,8 @@ impl SqlStore {
         let Some(value) = value else {
             return self.query(DELETE_SETTING, &[scope.into(), key.into()]).await.map(drop);
         };
-        self.query(UPSERT_SETTING, &[scope.into(), key.into(), value.into(), now.into()]).await.map(drop)
+        let value = self.encrypt_setting(scope, key, value).await?;
+        self.query(UPSERT_SETTING, &[scope.into(), key.into(), value.as_str().into(), now.into()]).await.map(drop)
     }
 
     /// Like [`SqlStore::put_setting`], for several keys in one transaction.
@@ -63,14 +70,21 @@ impl SqlStore {
         if let &[(key, value)] = changes {
             return self.put_setting(scope, key, value, now).await;
         }
+        let mut rows = Vec::new();
+        for &(key, value) in changes {
+            let stored = match value {
+                Some(text) => Some(self.encrypt_setting(scope, key, text).await?),
+                None => None,
+            };
+            rows.push((key, stored));
+        }
         // Concurrent transactions lock their rows in the same order, so they cannot deadlock.
-        let mut changes = changes.to_vec();
-        changes.sort_by_key(|(key, _)| *key);
+        rows.sort_by_key(|(key, _)| *key);
         let database = self.reader.ready_database()?;
         let transaction = async {
             let mut connection = database.connect().await?;
             connection.begin().await?;
-            for (key, value) in changes {
+            for (key, value) in &rows {
                 let (scope, key) = (Value::Text(scope), Value::Text(key));
                 match value {
                     Some(text) => {
