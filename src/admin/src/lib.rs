@@ -10,6 +10,7 @@
 //! | [`account`], [`mail`] | the pages for users; their emails |
 //! | `pages` | templates and translations |
 //! | [`listener`] | the HTTP and HTTPS listeners of the console and the two REST APIs |
+//! | `secrets` | turns the encryption of stored secrets on, and logs a lost key |
 //! | [`settings`] | hosts, settings and bans that change at run time |
 //! | [`setting_details`] | a configuration key's type, value and source, without secrets |
 //! | [`domains`] | the hosts' certificates and DNS records |
@@ -52,6 +53,7 @@ mod plugins;
 pub mod registry;
 mod rename;
 mod rest;
+mod secrets;
 pub mod setting_details;
 pub mod settings;
 mod statistics;

@@ -25,8 +25,7 @@ pub const BAN_KEY: &str = "ban";
 pub const PROPERTY_KEY_PREFIX: &str = "property:";
 
 /// The keys whose values are never shown, logged or sent to connection managers.
-pub const SECRET_KEYS: [&str; 3] =
-    ["authentication.ldap.bind_password", "authentication.oidc.client_secret", "authentication.jwt.secret"];
+pub const SECRET_KEYS: [&str; 3] = vesta_storage::secrets::SECRET_SETTINGS;
 /// The names of the lists in `[plugins]`. Each is also the key of the settings rows that hold one list entry as JSON. Such a row's `scope`
 /// is `KEY/NAME`.
 pub const PLUGIN_LIST_KEYS: [&str; 3] = ["grpc", "webhooks", "rules"];

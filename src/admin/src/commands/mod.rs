@@ -26,6 +26,7 @@ pub(crate) mod properties;
 mod property_secrets;
 pub(crate) mod room_services;
 mod rosters;
+mod secrets;
 pub(crate) mod sessions;
 mod setting_topics;
 mod time_range;
@@ -58,6 +59,7 @@ pub(crate) fn builtin_registry() -> Registry {
         cluster::register,
         nodes::register,
         problems::register,
+        secrets::register,
         federation::register,
         domains::register,
         domain_status::register,

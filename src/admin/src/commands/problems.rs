@@ -41,6 +41,7 @@ enum Kind {
     Logins,
     CertificateExpired,
     CertificateInvalid,
+    SecretsLost,
     FileStore,
     Plugin,
     RouterUnreachable,
@@ -85,6 +86,7 @@ async fn list_problems(call: Call, _: Nothing) -> Result<Page<Problem>> {
         ("cluster.health", check_outcomes(&call).boxed()),
         ("cluster.health", check_rollback(&call).boxed()),
         ("cluster.health", check_backup(&call).boxed()),
+        ("cluster.health", check_secrets(&call).boxed()),
         ("cluster.warnings", check_log(&call).boxed()),
         ("ldap.status", check_directories(&call).boxed()),
         list("cluster.certificates", check_certificate),
@@ -164,6 +166,14 @@ async fn check_backup(call: &Call) -> Result<Vec<Problem>> {
     let time =
         time.filter(|time| now().saturating_sub(time.0) > BACKUP_OVERDUE_MS && !checklist::is_backup_skipped(call));
     Ok(Vec::from_iter(time.map(|time| Kind::BackupOverdue.of(text_of(&json!(time)), ""))))
+}
+
+async fn check_secrets(call: &Call) -> Result<Vec<Problem>> {
+    let problem = match call.store.secrets_problem().await {
+        Err(StoreError::Unavailable(_)) => None,
+        outcome => outcome?,
+    };
+    Ok(Vec::from_iter(problem.map(|problem| Kind::SecretsLost.of(call.router.config.name.as_str(), problem))))
 }
 
 async fn check_log(call: &Call) -> Result<Vec<Problem>> {

@@ -21,9 +21,10 @@ const LEGACY_ARGUMENT_NAMES: [(&str, &str); 4] =
 /// The ids of the arguments that take a domain.
 pub(super) const DOMAIN_IDS: [&str; 4] = ["domain", "input.domain", "service", "invited"];
 
-const COMMAND_GROUPS: [(&str, &str); 25] = [
+const COMMAND_GROUPS: [(&str, &str); 26] = [
     ("certificate", "Manage the domains' uploaded certificates"),
     ("checklist", "Review the set-up checklist"),
+    ("secrets", "Encrypt the secrets in the database"),
     ("mail", "Test the outgoing mail server"),
     ("bookmark", "Put rooms and URLs into users' clients"),
     ("plugin", "Manage gRPC plug-ins"),

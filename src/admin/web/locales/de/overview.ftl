@@ -75,6 +75,8 @@ problem-certificate-self-signed = { $count ->
     } selbstsigniert
     .help = Clients zeigen eine Warnung, und andere Server lehnen die Verbindung womöglich ab.
     .remedy = Zertifikate ersetzen
+problem-secrets-lost = Gespeicherte Geheimnisse lassen sich nicht entschlüsseln
+    .help = Stellen Sie die Schlüsseldatei wieder her, oder setzen Sie die verlorenen Geheimnisse zurück und geben Sie sie neu ein. Anmeldungen mit Passwort und Chat funktionieren weiter.
 problem-file-store = Der Dateispeicher ist gestört
     .help = Hochladen, Herunterladen oder das Löschen abgelaufener Dateien kann fehlschlagen. Der Chat ist nicht betroffen.
     .remedy = { problem-recent-errors.remedy }

@@ -74,6 +74,8 @@ problem-certificate-self-signed = { $count ->
     } self-signed
     .help = Clients show a warning, and other servers may refuse to connect.
     .remedy = Replace certificates
+problem-secrets-lost = Stored secrets cannot be decrypted
+    .help = Restore the key file, or reset the lost secrets and enter them again. Password logins and chat still work.
 problem-file-store = The file store is failing
     .help = Uploads, downloads or the deletion of expired files may fail. Chat is not affected.
     .remedy = { problem-recent-errors.remedy }

@@ -75,6 +75,8 @@ problem-certificate-self-signed = { $count ->
     }
     .help = Los clientes muestran un aviso y otros servidores pueden rechazar la conexión.
     .remedy = Sustituir certificados
+problem-secrets-lost = No se pueden descifrar los secretos guardados
+    .help = Restaure el archivo de clave, o restablezca los secretos perdidos y vuelva a introducirlos. Los accesos con contraseña y el chat siguen funcionando.
 problem-file-store = El almacén de archivos está fallando
     .help = Pueden fallar las subidas, las descargas o el borrado de archivos caducados. El chat no se ve afectado.
     .remedy = { problem-recent-errors.remedy }
