@@ -63,7 +63,8 @@ x-manager: &manager
     manager-certificate: {condition: service_completed_successfully}
 
 services:
-  # These three run once. Only they mount the volume with the CA's key.
+  # These three run once. Only they mount the volume with the CA's key. They also give the routers secrets.key, which encrypts the
+  # secrets in the database.
   ca:
     <<: *vesta
     command: [certificates, ca, --if-missing]

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
 use clap::{Subcommand, ValueEnum, value_parser};
+use vesta_storage::secrets::{KEY_FILE_NAME, create_key_file};
 use vesta_wire::tls::{NodeIdentity, PemCertificateAndKey, Role, create_ca, issue_certificate};
 
 use super::{Failure, output};
@@ -15,7 +16,7 @@ use crate::clock;
 /// The subcommands of `vesta certificates`.
 #[derive(Debug, Subcommand)]
 pub enum CertificatesAction {
-    /// Create a CA: authority.pem for every node, and authority.key, which must stay off the nodes.
+    /// Create a CA: authority.pem for every node, and authority.key, which must stay off the nodes. Also creates secrets.key for the routers.
     #[command(visible_alias = "authority")]
     Ca {
         /// Output directory.
@@ -29,7 +30,7 @@ pub enum CertificatesAction {
         if_missing: bool,
     },
     /// Create a certificate and key for one node (NAME.pem, NAME.key) or for all nodes of a role (ROLE.pem, ROLE.key). Also copies
-    /// authority.pem to the output directory.
+    /// authority.pem to the output directory, and secrets.key for a router.
     Issue {
         /// The role that the certificate grants.
         #[arg(long)]
@@ -78,13 +79,23 @@ impl CertificatesAction {
     pub fn run(self) -> Result<(), Failure> {
         let refused = |error: &dyn std::fmt::Display| Failure::Usage(error.to_string());
         match self {
-            CertificatesAction::Ca { out, if_missing: true, .. } if out.join("authority.pem").exists() => Ok(()),
+            CertificatesAction::Ca { out, if_missing: true, .. } if out.join("authority.pem").exists() => {
+                create_secrets_key(&out)
+            }
             CertificatesAction::Ca { out, days, .. } => {
-                write_pem_files(&out, "authority", &create_ca(validity_period(days)).map_err(|error| refused(&error))?)
+                write_pem_files(
+                    &out,
+                    "authority",
+                    &create_ca(validity_period(days)).map_err(|error| refused(&error))?,
+                )?;
+                create_secrets_key(&out)
             }
             CertificatesAction::Issue { role, name, ca, out, days, if_missing } => {
                 let role = Role::from(role);
                 let file_name = name.as_deref().unwrap_or(role.name());
+                if matches!(role, Role::SessionRouter) {
+                    copy_secrets_key(&ca, &out)?;
+                }
                 if if_missing && out.join(format!("{file_name}.pem")).exists() {
                     return Ok(());
                 }
@@ -105,6 +116,18 @@ impl CertificatesAction {
             }
         }
     }
+}
+
+/// The key is created with the CA, because that is done once per cluster. Scripts read the standard output, so it is not listed there.
+fn create_secrets_key(directory: &Path) -> Result<(), Failure> {
+    let path = directory.join(KEY_FILE_NAME);
+    create_key_file(&path).map_err(|reason| Failure::Io { what: format!("cannot create {}", path.display()), reason })
+}
+
+/// The CA of an earlier release has no such key.
+fn copy_secrets_key(ca: &Path, out: &Path) -> Result<(), Failure> {
+    let (from, to) = (ca.join(KEY_FILE_NAME), out.join(KEY_FILE_NAME));
+    if from.exists() && !to.exists() { create_new_file(&to, &read_text_file(&from)?, 0o600) } else { Ok(()) }
 }
 
 /// A validity period that ends in `days` days. It starts one day ago, to allow for nodes whose clocks are behind.

@@ -63,6 +63,7 @@ pub(super) async fn start(
     if let Err(error) = admin.refresh_settings().await {
         tracing::warn!(%error, "cannot read the run-time settings; retrying");
     }
+    admin.watch_secrets().await;
     let url = console.serve(&admin, running_router);
     Ok((admin, url))
 }

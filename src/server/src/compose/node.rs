@@ -189,7 +189,9 @@ impl Node {
         let listener = bind("cluster.listen", self.settings.cluster.listen).await?;
         let engine = self.engine_builder.build_initial(&self.settings)?;
         let raft = router::open_raft(&config)?;
-        let store = self.report_opening(router::open_postgres(&self.settings, has_used_a_database(&raft)?)).await?;
+        let store = self
+            .report_opening(router::open_postgres(&self.settings, &self.data_directory, has_used_a_database(&raft)?))
+            .await?;
         let dialer = Arc::new(GrpcDialer::new(security.clone(), self.tasks.clone(), self.stop_token.clone()));
         let dialers = Dialers { raft: dialer.clone(), forward: dialer.clone(), cluster: dialer };
         let running_router = router::build(&self.settings, config, dialers, raft, store, engine, metrics).await?;

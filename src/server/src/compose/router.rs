@@ -77,13 +77,18 @@ pub async fn open_store(
     is_single_process: bool,
 ) -> Result<Arc<SqlStore>, ComposeError> {
     if is_single_process && uses_sqlite(settings)? {
-        return Ok(Arc::new(SqlStore::open_sqlite(&data.join(SQLITE_FILE_NAME)).await?));
+        let store = SqlStore::open_sqlite(&data.join(SQLITE_FILE_NAME)).await?;
+        return Ok(Arc::new(store.with_key_file(secrets::key_file(settings, data))));
     }
-    open_postgres(settings, false).await
+    open_postgres(settings, data, false).await
 }
 
 /// Opens the configured PostgreSQL database. See [`PostgresOptions::expects_schema`].
-pub async fn open_postgres(settings: &Settings, expects_schema: bool) -> Result<Arc<SqlStore>, ComposeError> {
+pub async fn open_postgres(
+    settings: &Settings,
+    data: &Path,
+    expects_schema: bool,
+) -> Result<Arc<SqlStore>, ComposeError> {
     let Some((url, options)) = postgres_options(settings)? else {
         let reason = "a cluster's routers share their data: set a PostgreSQL URL \
                       (postgres://user:password@host:5432/database)";
@@ -91,7 +96,7 @@ pub async fn open_postgres(settings: &Settings, expects_schema: bool) -> Result<
     };
     let store = SqlStore::open_postgres(&url, PostgresOptions { expects_schema, ..options }).await?;
     super::replicas::apply(&store, secrets::replica_credentials(settings)?.as_ref())?;
-    Ok(Arc::new(store))
+    Ok(Arc::new(store.with_key_file(secrets::key_file(settings, data))))
 }
 
 /// Opens the router's Raft logs.

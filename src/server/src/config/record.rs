@@ -33,7 +33,7 @@ const LOCATIONS: [Location; 3] = [
     Location {
         table: "storage",
         selectors: ["url", "url_file"],
-        details: &["password_file", "replica_url", "replica_url_file"],
+        details: &["password_file", "replica_url", "replica_url_file", "secrets_key_file"],
     },
     Location { table: "redis", selectors: ["url", "url_file"], details: &["password_file"] },
     Location {

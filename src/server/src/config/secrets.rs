@@ -1,8 +1,9 @@
 //! Reads secrets from the configuration or from the files that it names. No error message contains a secret.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use vesta_connection_manager::ExternalAccount;
+use vesta_storage::secrets::KEY_FILE_NAME;
 
 use super::headers::Headers;
 use super::{ConfigError, Settings};
@@ -27,6 +28,15 @@ pub fn storage_credentials(settings: &Settings) -> Result<Credentials, ConfigErr
         url: url.as_deref().unwrap_or(&storage.url).trim().to_owned(),
         password: read_secret_file("storage.password_file", storage.password_file.as_deref())?,
     })
+}
+
+/// The file with the key of the stored secrets. Routers get it with their certificates, because they share no data directory.
+pub(crate) fn key_file(Settings { storage, cluster, .. }: &Settings, data: &Path) -> PathBuf {
+    match (&storage.secrets_key_file, &cluster.key) {
+        (Some(path), _) => path.clone(),
+        (None, Some(node_key)) if !cluster.join.is_empty() => node_key.with_file_name(KEY_FILE_NAME),
+        (None, _) => data.join(KEY_FILE_NAME),
+    }
 }
 
 /// The URL and password of the database's read replicas, if any are configured.

@@ -154,6 +154,9 @@ pub struct Storage {
     pub url_file: Option<PathBuf>,
     /// File that contains the PostgreSQL password, which replaces any password in the URL. Reloaded when it changes.
     pub password_file: Option<PathBuf>,
+    /// File with the key that encrypts the secrets in the database: at least 32 random characters, the same on every router. The default
+    /// is `secrets.key`, in a cluster beside `cluster.key`, and otherwise in the data directory.
+    pub secrets_key_file: Option<PathBuf>,
     /// PostgreSQL URL of one or more standbys, which then serve archive searches, analytics and exports. The primary takes over while they
     /// lag or are down. `password_file` applies here too.
     pub replica_url: Option<String>,
@@ -185,6 +188,7 @@ impl Default for Storage {
             url: "sqlite".into(),
             url_file: None,
             password_file: None,
+            secrets_key_file: None,
             replica_url: None,
             replica_url_file: None,
             pool_size: 12,
