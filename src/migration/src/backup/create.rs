@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 use std::fs::Permissions;
 use std::io;
 use std::os::unix::fs::PermissionsExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use tempfile::TempDir;
 use vesta_engine::Timestamp;
 use vesta_storage::backup::{SnapshotError, SqliteFile};
+use vesta_storage::secrets::KEY_FILE_NAME;
 use vesta_xmpp::payload::date_time::DateTime;
 
 use super::check::size_fault;
@@ -26,6 +27,8 @@ use crate::tarball::Packer;
 pub struct CreateOptions {
     /// The content of [`BACKUP_CONFIGURATION`].
     pub configuration: String,
+    /// The file with the key of the stored secrets. It need not exist.
+    pub key_file: PathBuf,
     /// Leaves out the uploaded files.
     pub without_uploads: bool,
     /// The current time.
@@ -131,7 +134,8 @@ impl Writer<'_> {
         let database = self.directory.join(DATABASE);
         let failed = |error| BackupError::Write(format!("a copy of the database to {}: {error}", database.display()));
         let foreign_tables = self.source.snapshot(&database).await.map_err(failed)?;
-        let read_errors = self.copy_certificates().await?;
+        let mut read_errors = self.copy_certificates().await?;
+        read_errors.extend(self.copy_key_file(&options.key_file)?);
         let skipped_files = self.copy_other_files().await?;
         let mut created =
             Created { foreign_tables, skipped_files, read_errors: read_errors.clone(), ..Created::default() };
@@ -178,12 +182,26 @@ impl Writer<'_> {
         self.copy_files(&storage, storage.names(&[]), &format!("{CERTIFICATES}/")).await
     }
 
+    /// Returns the read error.
+    fn copy_key_file(&mut self, path: &Path) -> Result<Option<String>> {
+        match disk::if_exists(std::fs::read(path)).map_err(read_error(path)) {
+            Ok(Some(key)) => {
+                let copy = self.directory.join(KEY_FILE_NAME);
+                write_private_file(&copy, &key).map_err(write_error(&copy))?;
+                self.add_file(KEY_FILE_NAME).map(|()| None)
+            }
+            Ok(None) => Ok(None),
+            Err(error) => Ok(Some(error.to_string())),
+        }
+    }
+
     /// Copies the rest of the data directory. Returns the read errors.
     async fn copy_other_files(&mut self) -> Result<Vec<String>> {
         let data = self.source.data.clone();
         let default_uploads = data.join(UPLOADS);
         let uploads = self.source.files.directory().unwrap_or(&default_uploads);
-        let names = list_files(&data, &[&default_uploads, uploads, &data.join(CERTIFICATES)]);
+        let mut names = list_files(&data, &[&default_uploads, uploads, &data.join(CERTIFICATES)]);
+        names.retain(|name| !name.as_ref().is_ok_and(|name| self.files.contains_key(name)));
         self.copy_files(&FileStorage::Directory(data), names, "").await
     }
 

@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 
 use vesta_engine::Timestamp;
 use vesta_storage::backup::{SnapshotError, SqliteFile};
+use vesta_storage::secrets::KEY_FILE_NAME;
 
 use super::disk::{self, Owner, PRIVATE_DIRECTORY, if_exists, parent_of};
 use super::layout::{
@@ -169,8 +170,8 @@ impl Restore<'_> {
         Ok(())
     }
 
-    /// The files to write to the data directory, apart from the database and the uploads. Of the existing files only certificates are
-    /// replaced: another one may be the configuration or a password of this installation.
+    /// The files to write to the data directory, apart from the database and the uploads. Of the existing files only certificates and the
+    /// database's key are replaced: another one may be the configuration or a password of this installation.
     fn select_data_files(&mut self) -> Result<Vec<String>> {
         let is_data_file =
             |name: &str| object_name(name).is_none() && ![DATABASE, BACKUP_CONFIGURATION].contains(&name);
@@ -180,7 +181,7 @@ impl Restore<'_> {
             if has_same_content(&self.backup.directory.join(name), &path)? {
                 continue;
             }
-            if path.exists() && !Path::new(name).starts_with(CERTIFICATES) {
+            if path.exists() && name != KEY_FILE_NAME && !Path::new(name).starts_with(CERTIFICATES) {
                 self.notes.push(format!(
                     "{} differs from the backup's, and is kept. Delete it first to restore it.",
                     path.display()

@@ -104,6 +104,7 @@ impl BackupArguments {
         let outside_files = record.outside_files();
         let options = CreateOptions {
             configuration: record.without_locations().to_text().map_err(io_failure(data))?,
+            key_file: crate::config::secrets::key_file(&settings, data),
             without_uploads: self.without_uploads,
             now: clock::now(),
         };

@@ -53,6 +53,11 @@ pub(super) fn check_recorded_paths(record: &Record, access: FileAccess) -> Resul
     check("storage", "replica_url_file", Access::Read)?;
     check("storage", "password_file", Access::Read)?;
     if access != FileAccess::None {
+        let beside_node_key =
+            record.path("cluster", "key").map(|it| it.with_file_name(vesta_storage::secrets::KEY_FILE_NAME));
+        if let Some(path) = record.path("storage", "secrets_key_file").or(beside_node_key.as_deref()) {
+            check_reference(&record.file, path, Access::Read)?;
+        }
         check("files", "s3_secret_file", Access::Read)?;
         check("files", "directory", if access == FileAccess::Write { Access::Write } else { Access::Read })?;
     }

@@ -1,25 +1,27 @@
 //! `vesta import sqlite`: copies a single process's data into a cluster's database and file storage.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use vesta_migration::backup::layout::{MANIFEST, RECORDED_CONFIGURATION, UPLOADS};
 use vesta_migration::backup::{FileStorage, UploadImport};
 use vesta_migration::{Progress, Report};
+use vesta_storage::secrets::KEY_FILE_NAME;
 use vesta_storage::{CopyError, SqliteCopy};
 
 use super::data_directory::{FileAccess, check_recorded_paths, file_storage, load_settings};
 use super::database::{Database, ProgressDisplay, Scratch, no_database_error};
 use super::import::ImportOptions;
-use super::{Failure, RunArguments, output};
+use super::{Failure, RunArguments, copied_secrets, output};
 use crate::compose::{self, ADMIN_SOCKET_FILE, SQLITE_FILE_NAME};
-use crate::config::Settings;
 use crate::config::record::Record;
+use crate::config::{Settings, secrets};
 
 pub(super) fn run(directory: &Path, url: Option<String>, common: &ImportOptions) -> Result<Report, Failure> {
     if !directory.join(SQLITE_FILE_NAME).is_file() {
         return Err(no_database_error(directory));
     }
     let source_files = source_storage(directory)?;
+    let source_key = source_key_file(directory)?;
     let database = Database::open_with(target_settings(&common.target, url)?, directory, true)?;
     if !common.dry_run {
         database.check_not_in_use(Path::new("/dev/null"), "stop the cluster's routers first")?;
@@ -43,7 +45,22 @@ pub(super) fn run(directory: &Path, url: Option<String>, common: &ImportOptions)
     bar.begin(copy.tables.iter().map(|(_, rows)| rows).sum());
     let store = database.existing_store(directory)?;
     runtime.block_on(copy.run(store, common.overwrite, common.dry_run, &|rows| bar.advance(rows)))?;
+    if !common.dry_run {
+        runtime.block_on(copied_secrets::adopt(store, &source_key));
+    }
     Ok(report)
+}
+
+/// A backup has the key under the default name. A server on PostgreSQL may have recorded the cluster's key file since.
+fn source_key_file(directory: &Path) -> Result<PathBuf, Failure> {
+    let default = directory.join(KEY_FILE_NAME);
+    if !directory.join(RECORDED_CONFIGURATION).exists() {
+        return Ok(default);
+    }
+    let Some(mut record) = Record::read(directory)? else { return Ok(default) };
+    record.move_to(directory);
+    let settings = record.settings(Vec::new())?;
+    Ok(if compose::uses_sqlite(&settings)? { secrets::key_file(&settings, directory) } else { default })
 }
 
 fn target_settings(target: &RunArguments, url: Option<String>) -> Result<Settings, Failure> {
@@ -54,6 +71,8 @@ fn target_settings(target: &RunArguments, url: Option<String>) -> Result<Setting
     if compose::uses_sqlite(&settings)? {
         return Err(CopyError::NotPostgres.into());
     }
+    // The store is opened with the source's directory, whose key is not the target's.
+    settings.storage.secrets_key_file = Some(secrets::key_file(&settings, &target.data));
     Ok(settings)
 }
 

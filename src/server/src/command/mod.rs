@@ -14,6 +14,7 @@ mod check;
 mod cluster;
 mod config;
 mod confirmation;
+mod copied_secrets;
 mod ctl;
 mod data_directory;
 mod database;

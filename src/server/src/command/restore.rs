@@ -5,14 +5,15 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use vesta_migration::backup::layout::RECORDED_CONFIGURATION;
 use vesta_migration::backup::{Backup, RestoreOptions, delete_replaced, restore};
+use vesta_storage::secrets::KEY_FILE_NAME;
 
 use super::backup_location::BackupDirectory;
 use super::data_directory::{FileAccess, Purpose, load_settings, open_installation};
 use super::database::io_failure;
-use super::{Failure, RunArguments, backup, build_runtime, output};
-use crate::compose::SQLITE_FILE_NAME;
+use super::{Failure, RunArguments, backup, build_runtime, copied_secrets, output};
+use crate::compose::{SQLITE_FILE_NAME, open_store};
 use crate::config::record::Record;
-use crate::config::{Settings, environment};
+use crate::config::{Settings, environment, secrets};
 
 /// The options of `vesta restore`.
 #[derive(Debug, Args)]
@@ -64,6 +65,13 @@ impl RestoreArguments {
         let options =
             RestoreOptions { dry_run, overwrite, allow_missing_files, discard_uploads, now: crate::clock::now() };
         restore(&backup, &mut target, &options)?.iter().for_each(output::print_error_line);
+        let restored_key = data.join(KEY_FILE_NAME);
+        if !dry_run && directory.path.join(KEY_FILE_NAME).exists() && secrets::key_file(&settings, data) != restored_key
+        {
+            let store = runtime.block_on(open_store(&settings, data, true))?;
+            runtime.block_on(copied_secrets::adopt(&store, &restored_key));
+            runtime.block_on(store.close());
+        }
         if !dry_run && let Err(error) = self.record_configuration(&directory.path, settings) {
             output::print_error_line(format_args!(
                 "Other commands need --config until the server has started: {error}"
