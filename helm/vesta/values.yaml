@@ -51,6 +51,10 @@ web:
   # @schema {items: {type: object, required: [name]}}
   parentRefs: []
 
+secretsKey:
+  # -- Secret whose key `password` encrypts the secrets in the database: at least 32 random characters. By default one is generated.
+  existingSecret: ""
+
 firstAdmin:
   # -- Secret with the first administrator's initial password, of at least 8 characters. The account is created once per database.
   existingSecret: ""

@@ -36,7 +36,7 @@ def test_the_job_reaches_the_database_and_the_buckets():
     objects = render(CLUSTER | S3 | {"backup": {"enabled": True, "bucket": "backups/chat"}})
     assert "s3://backups/chat" in job(objects)["spec"]["containers"][0]["args"]
     assert "--allow-missing-files" not in str(job(objects))
-    assert sources(job(objects), "secret", "secretName") == {"database", "s3"}
+    assert sources(job(objects), "secret", "secretName") == {"database", "s3", "vesta-secrets-key"}
     assert "s3_secret_file" in tomllib.loads(objects["ConfigMap/vesta-backup"]["data"]["vesta.toml"])["files"]
     assert "s3_secret_file" not in str(objects["ConfigMap/vesta-router"])
     policy = objects["NetworkPolicy/vesta-backup"]["spec"]
@@ -51,7 +51,8 @@ def test_maintenance_stops_the_servers_and_uses_the_owner_of_the_schema():
     assert objects["StatefulSet/vesta-router"]["spec"]["replicas"] == 0
     assert objects["CronJob/vesta-backup"]["spec"]["suspend"]
     assert [it for it in objects if it.startswith(("Deployment", "Job/vesta-migration"))] == ["Deployment/vesta-tools"]
-    assert sources(objects["Deployment/vesta-tools"]["spec"]["template"], "secret", "secretName") == {"owner"}
+    tools = objects["Deployment/vesta-tools"]["spec"]["template"]
+    assert sources(tools, "secret", "secretName") == {"owner", "vesta-secrets-key"}
 
 
 @pytest.mark.parametrize("enabled", [False, True])

@@ -84,3 +84,12 @@ def test_jobs_may_ask_every_server_for_its_certificates():
         for component in ("secrets", "certificates"):
             labels = job(objects, component)["spec"]["template"]["metadata"]["labels"]
             assert any(selector.items() <= labels.items() for selector in allowed)
+
+
+@pytest.mark.parametrize("given", ["", "own-key"])
+def test_routers_but_not_managers_get_the_key_of_the_stored_secrets(given):
+    objects = render(CLUSTER | {"secretsKey": {"existingSecret": given}})
+    assert ("vesta-secrets-key" in spec(objects)["passwords"]) == (not given)
+    assert f'"{given or "vesta-secrets-key"}"' in json.dumps(objects["StatefulSet/vesta-router"])
+    assert "/etc/vesta/secrets-key/password" in objects["ConfigMap/vesta-router"]["data"]["vesta.toml"]
+    assert "secrets-key" not in json.dumps(objects["Deployment/vesta-manager"])

@@ -138,7 +138,7 @@ spec:
 {{- $_ := set $task "env" (include "vesta.databaseEnv" $root | fromYamlArray) -}}
 {{- $_ := set $task "values" (set (include "vesta.taskValues" $root | fromJson) "resources" $root.Values.backup.resources) -}}
 {{- range include "vesta.serverSecrets" (list $root $backend) | fromYamlArray -}}
-  {{- if has .name (list "postgresql" "postgresql-ca" "postgresql-replicas" "s3") }}{{ $_ := set $task "secrets" (append $task.secrets .) }}{{ end -}}
+  {{- if has .name (list "postgresql" "postgresql-ca" "postgresql-replicas" "secrets-key" "s3") }}{{ $_ := set $task "secrets" (append $task.secrets .) }}{{ end -}}
 {{- end -}}
 {{- $pod := include "vesta.taskPod" $task | fromJson -}}
 {{- $_ := set $pod.spec "serviceAccountName" (printf "%s-backup" $name) -}}

@@ -122,6 +122,10 @@
   {{- $_ := set $config.administration "probe_password_file" "/etc/vesta/probe/password" -}}
 {{- end -}}
 
+{{- if and (ne $component "manager") (include "vesta.secretsKeySecret" $root) -}}
+  {{- $_ := merge $config (dict "storage" (dict "secrets_key_file" "/etc/vesta/secrets-key/password")) -}}
+{{- end -}}
+
 {{- with $v.turn.services -}}
   {{- if and (regexMatch "(^|,)turn" (join "," .)) (not $v.turn.existingSecret) }}{{ fail "turn.existingSecret is required for a TURN server" }}{{ end -}}
   {{- $_ := set $config "modules" (dict "external_services" (dict "services" . "secret_file" "/etc/vesta/turn/secret")) -}}

@@ -103,6 +103,9 @@ spec:
 
 {{- /* The names of the Secrets that are created once, each with 32 random hexadecimal digits in the key `password`, as a YAML list. */ -}}
 {{- define "vesta.generatedPasswords" -}}
+{{- with and (not .Values.secretsKey.existingSecret) (include "vesta.secretsKeySecret" .) }}
+- {{ . }}
+{{- end }}
 {{- with include "vesta.probeSecret" . }}
 - {{ . }}
 {{- end }}

@@ -177,6 +177,10 @@ spec:
 {{- with and (ne $component "manager") (include "vesta.probeSecret" $root) }}
 - {name: probe, secretName: {{ . }}, optional: true}
 {{- end }}
+{{- with and (ne $component "manager") (include "vesta.secretsKeySecret" $root) }}
+{{- /* Optional, so that pods still start if the key is lost. */}}
+- {name: secrets-key, secretName: {{ quote . }}, optional: true}
+{{- end }}
 {{- with $v.telemetry.otlp.headersSecret }}
 - {name: otlp, secretName: {{ quote . }}, items: [{key: headers, path: headers}]}
 {{- end }}

@@ -27,6 +27,7 @@ internalTls.caGeneration: {{ .internalTls.caGeneration }}
 maintenance: {{ .maintenance }}
 postgresql.throwaway.enabled: {{ .postgresql.throwaway.enabled }}
 probe.enabled: {{ eq (toString .probe.enabled) "true" }}
+secretsKey.existingSecret: {{ toJson .secretsKey.existingSecret }}
 smtp.host: {{ toJson .smtp.host }}
 {{- end -}}
 

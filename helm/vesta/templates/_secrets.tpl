@@ -152,6 +152,15 @@ spec:
 {{ toJson $box.node }}
 {{- end -}}
 
+{{- /* The Secret with the key of the database's secrets. By default a trial has none, and keeps its key on its volume. */ -}}
+{{- define "vesta.secretsKeySecret" -}}
+{{- if .Values.secretsKey.existingSecret -}}
+  {{- .Values.secretsKey.existingSecret -}}
+{{- else if and .Values.postgresql.existingSecret (not (include "vesta.isPreviousImage" .)) -}}
+  {{- include "vesta.fullname" . }}-secrets-key
+{{- end -}}
+{{- end -}}
+
 {{- define "vesta.secretOutline" -}}
 metadata:
   labels: {{ include "vesta.labels" . }}
