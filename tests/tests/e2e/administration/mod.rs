@@ -16,6 +16,7 @@ mod output;
 mod rename;
 mod rights;
 mod runtime;
+mod secrets;
 mod settings;
 mod users;
 mod xmpp;

@@ -15,7 +15,7 @@ use vesta_tests::{postgres, run_async_test, with_timeout};
 use super::{assert_closed_with, ctl_json, login_outcome, open_tls_stream, to_xml, user_agent, user_config};
 
 const ANN_JID: &str = "ann@vesta.example";
-const TOKEN_REQUEST: &str = "<request-token xmlns='urn:xmpp:fast:0' mechanism='HT-SHA-256-NONE'/>";
+pub(crate) const TOKEN_REQUEST: &str = "<request-token xmlns='urn:xmpp:fast:0' mechanism='HT-SHA-256-NONE'/>";
 
 /// Sends `<authenticate/>` from one device, and returns the answer.
 pub(super) async fn authenticate(
@@ -32,11 +32,11 @@ pub(super) async fn authenticate(
     (player, answer)
 }
 
-pub(super) async fn authenticate_with_password(access: &Endpoints, extra_xml: &str) -> (TestClient, Element) {
+pub(crate) async fn authenticate_with_password(access: &Endpoints, extra_xml: &str) -> (TestClient, Element) {
     authenticate(access, "phone", "PLAIN", format!("\0ann\0{PASSWORD}").as_bytes(), extra_xml).await
 }
 
-async fn authenticate_with_token(
+pub(crate) async fn authenticate_with_token(
     access: &Endpoints,
     device: &str,
     token: &str,
@@ -54,7 +54,7 @@ async fn authenticate_with_token(
     .await
 }
 
-fn issued_token(success: &Element) -> String {
+pub(crate) fn issued_token(success: &Element) -> String {
     success
         .child(ns::FAST, "token")
         .and_then(|token| token.attribute("token"))

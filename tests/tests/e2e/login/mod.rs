@@ -2,7 +2,7 @@
 
 mod account_page;
 mod active_directory;
-mod fast;
+pub(crate) mod fast;
 mod history;
 mod kdc;
 mod kerberos;
