@@ -25,10 +25,10 @@ def test_jobs_may_read_only_their_own_secrets():
     objects = render(CLUSTER | {"extraDomains": [{"domain": "example.org"}]})
     assert sorted(spec(objects)["domains"].values()) == ["example.com", "example.org"]
     marker = (["configmaps"], ["get"], ["vesta-secrets-marker"])
-    for role, further_rules in (("Role/vesta-secrets", [marker]), ("Role/vesta-certificates", [])):
+    for role, further_rules, hidden in (("Role/vesta-secrets", [marker], []), ("Role/vesta-certificates", [], ["vesta-secrets-key"])):
         assert [(rule["resources"], rule["verbs"], rule.get("resourceNames")) for rule in objects[role]["rules"]] == [
             (["secrets"], ["create"], None),
-            (["secrets"], ["get", "list", "update"], sorted(spec(objects)["metadata"])),
+            (["secrets"], ["get", "list", "update"], sorted(spec(objects)["metadata"].keys() - hidden)),
             (["pods"], ["list"], None),
             *further_rules,
         ]
