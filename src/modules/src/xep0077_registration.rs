@@ -29,13 +29,13 @@ pub const SPEC: Spec = Spec {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Config {
-    /// Lets users remove their account, and strangers create one if `new_accounts` allows that.
+    /// Lets clients remove and create accounts, if `account_deletion` and `new_accounts` allow that.
     pub enabled: bool,
     /// Lets users change their own password, whatever `enabled` says.
     pub password_change: bool,
     /// Lets anyone create an account, if `enabled` is set.
     pub new_accounts: bool,
-    /// Lets users delete their own account on the account page, whatever `enabled` says.
+    /// Lets users delete their own account: on the account page, and in a client if `enabled` is set.
     pub account_deletion: bool,
     /// Text shown in the registration form.
     pub instructions: String,
@@ -128,7 +128,9 @@ impl IqHandler for OwnAccountHandler {
         }
         let submitted = Register::parse(&request.payload()?)?;
         match submitted.remove {
-            true if self.0.enabled => remove_own_account(context).await,
+            true if self.0.enabled && self.0.account_deletion && !has_rights(context).await? => {
+                remove_own_account(context).await
+            }
             false if self.0.password_change => change_password(context, submitted).await,
             _ => Err(StanzaError::new(Condition::NotAllowed)
                 .with_text("On this server, only an administrator can make this change.")),
@@ -142,6 +144,12 @@ fn is_from_own_session(context: &Context<'_>, request: &IqRequest<'_>) -> bool {
     context.session.is_some()
         && request.from.bare_str() == account.as_str()
         && request.stanza.to.as_ref().is_none_or(|to| to.domain() == account.domain())
+}
+
+/// A user with rights may be the last administrator.
+async fn has_rights(context: &Context<'_>) -> Result<bool, StanzaError> {
+    let access = context.store().access(&context.account.jid).await?;
+    Ok(context.is_privileged() || access.is_some_and(|access| access.has_role))
 }
 
 async fn remove_own_account(context: &mut Context<'_>) -> IqAnswer {
@@ -299,6 +307,16 @@ mod tests {
         let bill = set_iq("<username>juliet</username><password>Calliope</password>");
         let created = world.register("juliet@example.com", "example.com", &bill);
         assert_eq!(created.kind, StanzaType::Iq(IqType::Result), "the name is free again");
+    }
+
+    #[test]
+    fn removal_needs_account_deletion_and_an_account_without_rights() {
+        use crate::transcript::{assert_iq_response, online_users, world};
+        for config in ["registration.account_deletion = false", "muc.administrators = ['bill@example.com']"] {
+            let world = world(&format!("registration.enabled = true\n{config}"));
+            let [bill] = online_users(&world, ["bill"]);
+            assert_iq_response(&bill, "set", "example.com", &query("<remove/>"), "not-allowed");
+        }
     }
 
     #[test]

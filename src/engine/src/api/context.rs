@@ -87,7 +87,7 @@ impl<'a> Context<'a> {
     }
 
     /// Whether the configuration gives the account a [privilege](Hooks::grant_privilege) at any host.
-    pub(crate) fn is_privileged(&self) -> bool {
+    pub fn is_privileged(&self) -> bool {
         self.deployment.is_privileged(&self.account.jid)
     }
 
