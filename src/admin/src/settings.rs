@@ -229,6 +229,14 @@ impl Admin {
         self.settings.get().is_some()
     }
 
+    /// The [value](Setting::value) of a setting that this router has applied to a virtual host.
+    pub(crate) fn applied_value(&self, host: &str, key: &str) -> Result<String> {
+        let entries = self.settings.get().map(|(_, entries)| entries).unwrap_or_default();
+        let settings = self.configuration.describe(&entries, Some(host)).map_err(invalid_input)?;
+        let value = settings.into_iter().find(|setting| setting.key == key).map(|setting| setting.value);
+        value.ok_or_else(|| invalid_input(format!("{key} is not a run-time setting")))
+    }
+
     pub(crate) async fn load_setting_entries(&self) -> Result<Vec<Entry>> {
         Ok(Entry::read_all(&self.store).await?)
     }

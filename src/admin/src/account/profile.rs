@@ -16,8 +16,18 @@ const FIELD_CHARACTERS_MAX: usize = 256;
 /// In base64, an avatar of this size fits the default limits of a vCard and a stanza. The page's script scales larger photos.
 const AVATAR_BYTES_MAX: usize = 90 * 1024;
 
-/// The fields that a directory or identity provider fills.
+fn is_enabled(visit: &Visit, user: &User, key: &str) -> PageResult<bool> {
+    Ok(visit.admin.applied_value(user.account.domain(), key)? == "true")
+}
+
+/// The fields that the user cannot change, because administrators, a directory or an identity provider fill them.
 fn managed_fields(visit: &Visit, user: &User) -> PageResult<Vec<&'static str>> {
+    if is_enabled(visit, user, "modules.vcard.read_only")? {
+        let mut fields = vec!["name", "nickname", "email", "phone", "organisation", "title"];
+        // With PEP, a client can publish an avatar too.
+        fields.extend((!is_enabled(visit, user, "modules.pep.enabled")?).then_some("avatar"));
+        return Ok(fields);
+    }
     Ok(match user.access.owning_provider() {
         Some(oidc::PROVIDER_NAME) => vec!["name", "email"],
         Some(ldap::PROVIDER_NAME) => {
@@ -105,6 +115,9 @@ pub(super) async fn upload_avatar(visit: &Visit, user: &User) -> PageResult {
 
 pub(super) async fn set_avatar(visit: &Visit, user: &User, avatar: Option<Photo>) -> PageResult {
     user.policy.has_profiles.then_some(()).ok_or(PageError::NOT_ALLOWED)?;
+    if managed_fields(visit, user)?.contains(&"avatar") {
+        return Err(PageError::NOT_ALLOWED);
+    }
     let notice = if avatar.is_some() { "avatar" } else { "avatar-removed" };
     photo::save(&visit.admin.unrestricted_module_call(), &user.account, avatar).await?;
     user.record_change(visit, "user.set-profile", &["avatar"]).await;
