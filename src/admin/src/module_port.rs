@@ -70,6 +70,10 @@ impl Server for ModulePort {
         self.caller.grant.role >= role
     }
 
+    fn is_back_end_caller(&self) -> bool {
+        self.caller.is_back_end
+    }
+
     fn caller_domain(&self) -> Option<&str> {
         self.caller.grant.domain.as_deref()
     }

@@ -39,6 +39,11 @@ pub trait Server: Send + Sync {
         self.is_cli_caller()
     }
 
+    /// Whether the caller is an app's back end, which must not obtain a login to an existing account.
+    fn is_back_end_caller(&self) -> bool {
+        false
+    }
+
     /// The virtual host to which the caller's role is limited, if any.
     fn caller_domain(&self) -> Option<&str> {
         None

@@ -219,7 +219,8 @@ async fn set_up_account(call: &Call, account: &Account, profile: Profile, locked
         set_locked(call, account, true).await?;
     }
     if profile != Profile::default() {
-        profiles::save_profile(&call.to_module_call(), account, profile).await?;
+        // The caller has chosen the password, so even a back end may choose the first recovery address.
+        profiles::save_profile(&call.admin.unrestricted_module_call(), account, profile).await?;
     }
     Ok(())
 }

@@ -8,6 +8,7 @@ mod commands;
 mod console;
 mod first_admin;
 mod first_steps;
+mod inherited_rights;
 mod listener;
 mod monitoring;
 mod objects;

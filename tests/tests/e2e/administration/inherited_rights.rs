@@ -1,0 +1,30 @@
+//! Tests that rights do not pass to a lesser role, to a name's next owner, or beyond a token's end.
+
+use serde_json::{Value, json};
+use vesta_tests::deployment::{DOMAIN, PASSWORD, SingleServer};
+use vesta_tests::run_async_test;
+
+use super::{ApiClient, server_options};
+use crate::plugins::run_ctl;
+
+const ANN: &str = "ann@vesta.example";
+
+/// Starts a server with the account [`ANN`]. Returns it with an administrator's client and one of `role`.
+async fn start(settings: &str, role: &str) -> (SingleServer, ApiClient, ApiClient) {
+    let server = SingleServer::start_with(&server_options(settings)).await;
+    server.endpoints.add_user(ANN).await;
+    let root = ApiClient::new(&server.process, &server.endpoints, "administrator").await;
+    let lesser = ApiClient::new(&server.process, &server.endpoints, &format!("{role} --domain {DOMAIN}")).await;
+    (server, root, lesser)
+}
+
+#[test]
+fn back_end_cannot_change_a_recovery_email() {
+    run_async_test(async {
+        let (_server, root, back_end) = start("", "back-end").await;
+        for (api, email) in [(&root, "ann@mail.example"), (&back_end, "app@mail.example")] {
+            api.request_ok(&format!("PUT /users/{ANN}/profile"), json!({ "email": email })).await;
+            assert_eq!(root.get(&format!("/users/{ANN}/recovery-email")).await["email"], "ann@mail.example");
+        }
+    });
+}
