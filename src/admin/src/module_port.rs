@@ -82,6 +82,10 @@ impl Server for ModulePort {
         self.caller.account.as_ref().zip(self.caller.credential_generation)
     }
 
+    fn caller_token(&self) -> Option<(&str, Timestamp)> {
+        self.caller.token.as_ref().map(|token| (token.hash.as_str(), Timestamp(token.expires_at)))
+    }
+
     async fn check_may_manage(&self, account: &BareJid) -> Result<()> {
         self.admin.check_may_manage(&self.caller, account).await
     }

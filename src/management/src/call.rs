@@ -52,6 +52,11 @@ pub trait Server: Send + Sync {
     /// The caller's account and credential generation. Any credential that the caller issues must record them.
     fn caller_identity(&self) -> Option<(&BareJid, CredentialGeneration)>;
 
+    /// The hash and expiry of the caller's API token. Any credential that the caller issues must end with that token.
+    fn caller_token(&self) -> Option<(&str, Timestamp)> {
+        None
+    }
+
     /// Fails if the account has more privileges than the caller, or would have them once it is created.
     async fn check_may_manage(&self, account: &BareJid) -> Result<()>;
 

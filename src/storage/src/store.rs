@@ -78,6 +78,15 @@ impl Store for SqlStore {
         Ok(self.reader.fetch_optional_row(sql, &[Value::Text(account.as_str())]).await?.is_some())
     }
 
+    async fn has_api_token(&self, hash: &str) -> Result<bool, StoreError> {
+        let mut next = Some(hash.to_owned());
+        while let Some(hash) = next {
+            let Some(token) = self.token(&hash).await? else { return Ok(false) };
+            next = token.parent;
+        }
+        Ok(true)
+    }
+
     async fn is_locked(&self, account: &BareJid) -> Result<bool, StoreError> {
         let sql = "SELECT account FROM account_locks WHERE account = $1";
         Ok(self.reader.fetch_optional_row(sql, &[Value::Text(account.as_str())]).await?.is_some())
@@ -249,7 +258,7 @@ impl Store for SqlStore {
     }
 
     async fn data(&self, account: &BareJid, key: &str) -> Result<Option<Bytes>, StoreError> {
-        self.account_reads.value(account, key).await
+        self.decrypt_shared_state(account, key, self.account_reads.value(account, key).await?).await
     }
 
     async fn all_data(&self, account: &BareJid) -> Result<Vec<(String, Bytes)>, StoreError> {
@@ -326,7 +335,8 @@ impl Store for SqlStore {
         Ok(rows.iter().map(read).collect::<Result<_, DatabaseFault>>()?)
     }
 
-    async fn write(&self, fence: Fence, account: &BareJid, changes: Vec<Change>) -> Result<(), StoreError> {
+    async fn write(&self, fence: Fence, account: &BareJid, mut changes: Vec<Change>) -> Result<(), StoreError> {
+        self.encrypt_shared_state(account, &mut changes).await?;
         self.execute_operation(fence, account, Operation::Change(changes)).await.map(drop)
     }
 

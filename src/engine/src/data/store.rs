@@ -267,6 +267,11 @@ pub trait Store: Send + Sync + 'static {
     /// Whether the account exists.
     async fn account_exists(&self, account: &BareJid) -> Result<bool, StoreError>;
 
+    /// Whether the API token with this hash, and each token that it descends from, is still stored.
+    async fn has_api_token(&self, _hash: &str) -> Result<bool, StoreError> {
+        Ok(false)
+    }
+
     /// Whether an administrator has locked the account. A locked account has no verifiers either.
     async fn is_locked(&self, _account: &BareJid) -> Result<bool, StoreError> {
         Ok(false)

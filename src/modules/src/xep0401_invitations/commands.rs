@@ -145,6 +145,10 @@ async fn invite(call: CommandContext, Invited { invited, user_name }: Invited) -
         }
         None => request,
     };
+    let request = match call.caller_token() {
+        Some((hash, expiry)) => request.with("api-token", hash).with("not-after", expiry.0.to_string()),
+        None => request,
+    };
     let answer = call_service(&call, invited.domain(), request).await?;
     Ok(Link {
         link: answer.attribute("uri").ok_or_else(|| invalid_input(answer.text()))?.into(),

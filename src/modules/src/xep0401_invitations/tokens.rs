@@ -26,6 +26,7 @@ use crate::refusal::respond;
 /// |---|---|---|
 /// | `create` | `creator`, `contact`, `account`, `register`, `username` | answers with `uri`, `url` and `expires`, or with `<refused/>` |
 /// | | `issuer`, `generation` | an administrator instead of a `creator`; the invitation ends with that generation |
+/// | | `api-token`, `not-after` | the hash and expiry of the administrator's API token; the invitation ends with that token |
 /// | `list` | | answers with all invitations |
 /// | `show` | `id` | answers with the invitation, unless it is claimed |
 /// | `check`, `claim` | `id`, `username` | answers if it can register an account; `claim` reserves it for that name |
@@ -62,9 +63,14 @@ fn is_unexpired(context: &Context<'_>, invitation: &Element) -> bool {
         .is_some_and(|expires| expires > DateTime::from_unix_ms(context.now().0))
 }
 
-/// Whether the issuing administrator's logins have not been invalidated since the invitation was issued. The administrator may belong to
-/// another host.
+/// Whether the issuing administrator's logins and API token have not been revoked since the invitation was issued. The administrator may
+/// belong to another host.
 async fn has_valid_issuer(context: &Context<'_>, invitation: &Element) -> Result<bool, StoreError> {
+    if let Some(hash) = invitation.attribute("api-token")
+        && !context.store().has_api_token(hash).await?
+    {
+        return Ok(false);
+    }
     let Some(issuer) = invitation.attribute("issuer").and_then(|it| BareJid::parse(it).ok()) else { return Ok(true) };
     let issued = CredentialGeneration::parse(invitation.attribute("generation"));
     Ok(context.store().access(&issuer).await?.is_some_and(|access| access.check_credential(issued).is_ok()))
@@ -74,11 +80,12 @@ async fn has_valid_issuer(context: &Context<'_>, invitation: &Element) -> Result
 async fn partition_usable(context: &Context<'_>) -> Result<(Vec<Element>, Vec<Element>), StoreError> {
     let (mut usable, mut unusable, mut issuers) = (Vec::new(), Vec::new(), BTreeMap::new());
     for invitation in load_all(context).await? {
-        let is_valid =
-            match issuers.entry(["issuer", "generation"].map(|it| invitation.attribute(it).map(str::to_owned))) {
-                Entry::Occupied(known) => *known.get(),
-                Entry::Vacant(new) => *new.insert(has_valid_issuer(context, &invitation).await?),
-            };
+        let is_valid = match issuers
+            .entry(["issuer", "generation", "api-token"].map(|it| invitation.attribute(it).map(str::to_owned)))
+        {
+            Entry::Occupied(known) => *known.get(),
+            Entry::Vacant(new) => *new.insert(has_valid_issuer(context, &invitation).await?),
+        };
         if is_valid && is_unexpired(context, &invitation) { &mut usable } else { &mut unusable }.push(invitation);
     }
     Ok((usable, unusable))
@@ -129,12 +136,14 @@ impl Invitations {
             return Ok(Some(Element::new(NAMESPACE, "refused").with_text(text)));
         }
         let (token, host) = (hash_name(&context.random_id()), &context.host.domain);
-        let expires =
-            DateTime::from_unix_ms(context.now().0 + u64::from(self.config.valid_days) * 86_400_000).to_string();
+        let not_after = request.attribute("not-after").and_then(|time| time.parse().ok()).unwrap_or(u64::MAX);
+        let expires_at = context.now().0 + u64::from(self.config.valid_days) * 86_400_000;
+        let expires = DateTime::from_unix_ms(expires_at.min(not_after)).to_string();
         let invitation = Element::new(NAMESPACE, "invitation")
             .with("id", hash_name(&token))
             .with("expires", expires)
             .with_optional("creator", creator)
+            .with_optional("api-token", request.attribute("api-token"))
             .with_optional("issuer", request.attribute("issuer"))
             .with_optional("generation", request.attribute("generation"));
         let invitation = invitation

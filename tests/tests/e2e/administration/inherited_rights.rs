@@ -28,3 +28,18 @@ fn back_end_cannot_change_a_recovery_email() {
         }
     });
 }
+
+#[test]
+fn invitation_ends_with_its_api_token() {
+    run_async_test(async {
+        let (server, root, manager) =
+            start("modules.invitations.accounts = 'administrators'", "user-manager --lifetime 1h").await;
+        let invitation = manager.request_ok("POST /invitations", json!({ "invited": DOMAIN })).await;
+        let (tokens, list) = (root.get("/tokens").await, format!("/domains/{DOMAIN}/invitations"));
+        let token = tokens["items"].as_array().unwrap().iter().find(|it| it["role"] == "user-manager").unwrap();
+        assert_eq!(invitation["expires"].as_str().unwrap()[..19], token["expires"].as_str().unwrap()[..19]);
+        assert_eq!(root.get_field_values(&list, "id").await.len(), 1);
+        run_ctl(&server.endpoints, &format!("token revoke {}", token["id"].as_str().unwrap())).await;
+        assert!(root.get_field_values(&list, "id").await.is_empty());
+    });
+}
