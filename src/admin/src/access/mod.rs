@@ -2,6 +2,7 @@
 
 pub(crate) mod back_end;
 mod first_administrator;
+mod locks;
 mod login;
 mod rights;
 mod throttle;
@@ -95,6 +96,11 @@ impl Caller {
             token: None,
             is_back_end: false,
         }
+    }
+
+    /// The role by which the caller's decisions rank. A back end ranks as a user manager, although its grant is an administrator's.
+    pub(crate) fn rank(&self) -> Role {
+        if self.is_back_end { Role::UserManager } else { self.grant.role }
     }
 
     pub(crate) fn for_account(

@@ -51,6 +51,7 @@ async fn rename_user(call: Call, NewName { account, new_name }: NewName) -> Resu
         if rename.old == rename.new {
             return saved_response(format!("{account} has this name already."), Renamed { account });
         }
+        call.check_may_unlock(&call.caller, &account).await?;
         check_names(&call, &rename).await?;
         check_rules(&call, &rename)?;
         check_account(&call, &account).await?;

@@ -245,6 +245,9 @@ async fn update(
     UserUpdate { account, name, email, locked, password }: UserUpdate,
 ) -> Result<Saved<Details>> {
     let is_locked = require_account(&call, &account).await?.is_locked;
+    if locked == Some(false) {
+        call.check_may_unlock(&call.caller, &account).await?;
+    }
     if let Some(password) = password {
         call.run_account_action(&account, AccountAction::SetPassword { password: password.0 }).await?;
     }
@@ -348,14 +351,15 @@ async fn set_locked(call: &Call, account: &Account, locked: bool) -> Result<()> 
         if call.caller.account.as_ref() == Some(account) {
             return Err(invalid_input("you cannot lock your own account"));
         }
-        call.store.set_locked(account, true).await?;
+        call.store_lock(&call.caller, account).await?;
         call.revoke_logins(account, RevocationCause::Lock).await?;
         // For `revoke_logins`, a shard leader of release 0.1.1 revokes only the tokens, so close the sessions explicitly.
         call.run_account_action(account, AccountAction::CloseSessions { resource: None }).await?;
     } else if call.store.is_locked(account).await? {
+        call.check_may_unlock(&call.caller, account).await?;
         // An earlier release or an import may have locked the account without ending its sessions and tokens, so end them now.
         call.revoke_logins(account, RevocationCause::Lock).await?;
-        call.store.set_locked(account, false).await?;
+        call.delete_lock(account).await?;
     }
     Ok(())
 }
@@ -377,6 +381,7 @@ async fn remove(call: Call, OneAccount { account }: OneAccount) -> Result<Done> 
     if call.caller.front_end == "console" && call.caller.account.as_ref() == Some(&account) {
         return Err(invalid_input("you cannot remove your own account; ask another administrator"));
     }
+    call.check_may_unlock(&call.caller, &account).await?;
     call.run_account_action(&account, AccountAction::Remove).await?;
     done_response(format!("Removed {account}."))
 }

@@ -100,7 +100,7 @@ impl SqlStore {
     }
 
     /// Writes or deletes the value that `owner` stores under `key`. It bypasses the shard's leader, whose cache is not updated. Only for
-    /// imports.
+    /// imports, and for values that the leader never reads.
     pub async fn put_value_unfenced(&self, owner: &BareJid, key: &str, value: Option<&[u8]>) -> Result<(), StoreError> {
         let Some(value) = value else {
             let sql = "DELETE FROM account_data WHERE account = $1 AND key = $2";

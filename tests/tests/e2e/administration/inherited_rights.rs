@@ -43,3 +43,23 @@ fn invitation_ends_with_its_api_token() {
         assert!(root.get_field_values(&list, "id").await.is_empty());
     });
 }
+
+#[test]
+fn lesser_role_cannot_undo_a_lock() {
+    run_async_test(async {
+        let (_server, root, manager) = start("", "user-manager").await;
+        let [lock, unlock] = ["PUT", "DELETE"].map(|method| format!("{method} /users/{ANN}/lock"));
+        for (api, route) in [(&manager, &lock), (&manager, &unlock), (&root, &lock), (&manager, &lock)] {
+            api.request_ok(route, json!({})).await;
+        }
+        for (route, body) in [
+            (unlock.clone(), Value::Null),
+            (format!("PATCH /users/{ANN}"), json!({ "locked": false })),
+            (format!("POST /users/{ANN}/rename"), json!({ "new_name": "anna" })),
+            (format!("DELETE /users/{ANN}"), Value::Null),
+        ] {
+            assert_eq!(manager.request(&route, body).await.0, 403, "{route}");
+        }
+        root.request_ok(&unlock, Value::Null).await;
+    });
+}

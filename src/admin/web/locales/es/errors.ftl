@@ -26,6 +26,7 @@ error-no-domain = No existe el dominio { $name }.
 error-no-page = Esta página no existe.
 error-role = Su rol no lo permite.
 error-needed-role = { error-role }
+error-higher-lock = Un rol superior ha bloqueado a { $account }.
 error-rights = { $account } tiene más permisos que usted.
 error-module = Esta función está desactivada en { $domain }. Un administrador puede activarla en los ajustes.
 error-no-selection = Seleccione primero al menos una fila.
