@@ -98,6 +98,10 @@ impl Server for ModulePort {
         crate::directory::check_not_synchronized(&self.admin, host, group, room).await
     }
 
+    fn controls_settings_of_group(&self, host: &str, group: &str) -> Result<bool> {
+        self.admin.controls_settings_of_group(&self.caller, host, group)
+    }
+
     async fn synchronized_groups(&self, host: &str) -> Result<BTreeSet<String>> {
         crate::directory::synchronized_groups(&self.admin, host).await
     }

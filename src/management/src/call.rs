@@ -69,6 +69,11 @@ pub trait Server: Send + Sync {
         Ok(())
     }
 
+    /// Whether the caller could change each setting and filter rule that names a group.
+    fn controls_settings_of_group(&self, _host: &str, _group: &str) -> Result<bool> {
+        Ok(true)
+    }
+
     /// The names of a host's groups whose members a directory decides.
     async fn synchronized_groups(&self, _host: &str) -> Result<BTreeSet<String>> {
         Ok(BTreeSet::new())

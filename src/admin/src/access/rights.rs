@@ -109,6 +109,23 @@ impl Admin {
         }
     }
 
+    /// Whether the caller could change each setting and filter rule that names a group.
+    pub(crate) fn controls_settings_of_group(&self, caller: &Caller, host: &str, group: &str) -> Result<bool> {
+        let is_administrator = caller.rank() == Role::Administrator;
+        let mut plugins = self.configuration.plugins();
+        // A disabled rule may be enabled again.
+        plugins.rules.iter_mut().for_each(|rule| rule.enabled = true);
+        if plugins.referenced_groups().contains(&format!("{group}@{host}")) {
+            return Ok(is_administrator && caller.grant.domain.is_none());
+        }
+        if is_administrator {
+            return Ok(true);
+        }
+        // The list cannot be split, because a group's name may contain the separator.
+        let creators = self.applied_value(host, "modules.muc.creator_groups")?;
+        Ok(group.is_empty() || !format!(", {creators}, ").contains(&format!(", {group}, ")))
+    }
+
     /// Replaces or revokes an account's role, and ends its earlier logins. `source` is the provider that manages the role, or empty.
     pub(crate) async fn change_role(&self, account: &BareJid, grant: Option<&Grant>, source: &str) -> Result<()> {
         let role = grant.map(Grant::to_stored);

@@ -6,7 +6,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use vesta_management::Role::{UserManager, Viewer};
+use vesta_management::Role::{Administrator, UserManager, Viewer};
 use vesta_management::command::Effect;
 use vesta_management::error::{Result, invalid_input, none_if_not_found, not_found_error};
 use vesta_management::list::{Listing, Page};
@@ -17,13 +17,13 @@ use vesta_management::types::{
 use vesta_management::{CommandContext, Database, Declarations};
 use vesta_xmpp::{BareJid, Element, Jid};
 
-use super::description;
 use super::publish::PENDING_CHANGE_KEY;
 use super::requests::Request;
 use super::sharing_fields::{SharedWith, SharingFields};
 use super::stored::{
     GROUP_KEY, Header, MEMBER_KEY_PREFIX, Sharing, check_name, group_address, member_key, read_members,
 };
+use super::{description, rights};
 use crate::entity::{parse_stored_xml, stored_values};
 
 /// The maximum number of members in one add or remove request.
@@ -93,6 +93,18 @@ pub(crate) fn declare(it: &mut Declarations) {
         "Groups. Lists the groups that the account belongs to.",
         groups_of_user,
     );
+    let text =
+        "Delegate. Lets user managers change the members, even if rooms, settings or rules give the group rights.";
+    it.add_command("group.delegate", "PUT /domains/{domain}/groups/{name}/delegation", Administrator, text, delegate);
+    let text = "End delegation. If the group carries rights, user managers can no longer change its members.";
+    it.add_command(
+        "group.undelegate",
+        "DELETE /domains/{domain}/groups/{name}/delegation",
+        Administrator,
+        text,
+        undelegate,
+    )
+    .effect = Effect::Change;
     it.personal_data.push(Box::new(GroupPersonalData));
     super::bookmarks::commands::declare(it);
     it.add_job("groups", REPUBLISH_INTERVAL, publish_interrupted_changes);
@@ -149,7 +161,12 @@ impl Group {
         resolve_group_address(call, self.domain.as_str(), Some(&self.name))
     }
 
+    async fn check_permitted(&self, call: &CommandContext, request: &Request) -> Result<()> {
+        rights::check(call, self.domain.as_str(), &self.name, &self.address(call)?, request).await
+    }
+
     async fn send_request(&self, call: &CommandContext, request: Request) -> Result<Element> {
+        self.check_permitted(call, &request).await?;
         let answer = none_if_not_found(call.send_iq(&self.address(call)?, true, request.to_element()).await)?;
         answer.ok_or_else(|| not_found_error(format!("group {:?}", self.name)))
     }
@@ -236,6 +253,7 @@ impl Group {
     /// Deletes the group. A later group of the same name inherits nothing.
     pub async fn delete(&self, call: &CommandContext) -> Result<()> {
         self.header(call).await?;
+        self.check_permitted(call, &Request::Delete).await?;
         for Header { name, label, mut sharing, .. } in read_headers(call, &self.domain).await? {
             if let Sharing::Groups(viewers) = &mut sharing
                 && viewers.remove(&self.name)
@@ -326,6 +344,9 @@ struct Details {
     #[serde(flatten)]
     group: GroupSummary,
     member_count: u64,
+    /// Whether user managers can change its members even if it carries rights.
+    #[schemars(extend("x-column" = false))]
+    delegated: bool,
 }
 
 async fn get(call: CommandContext, group: Group) -> Result<Details> {
@@ -333,7 +354,8 @@ async fn get(call: CommandContext, group: Group) -> Result<Details> {
     let description = description::read(&call, &group.address(&call)?).await?;
     let directory_groups = call.synchronized_groups(group.domain.as_str()).await?;
     let summary = GroupSummary::new(group.header(&call).await?, description, &directory_groups);
-    Ok(Details { group: summary, domain: group.domain, member_count })
+    let delegated = rights::is_delegated(&call, &group.address(&call)?).await?;
+    Ok(Details { group: summary, domain: group.domain, member_count, delegated })
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -413,6 +435,16 @@ async fn configure_sharing(
     let note = if before == Sharing::Nobody && sharing != before { " Its members now see each other." } else { "" };
     group.set_sharing(&call, label, sharing).await?;
     done_response(format!("Saved the sharing of {:?}.{note}", group.name))
+}
+
+async fn delegate(call: CommandContext, group: Group) -> Result<Done> {
+    group.send_request(&call, Request::Delegate(true)).await?;
+    done_response(format!("Saved the group {:?}.", group.name))
+}
+
+async fn undelegate(call: CommandContext, group: Group) -> Result<Done> {
+    group.send_request(&call, Request::Delegate(false)).await?;
+    done_response(format!("Saved the group {:?}.", group.name))
 }
 
 async fn delete(call: CommandContext, group: Group) -> Result<Done> {

@@ -11,6 +11,7 @@
 //! | `requests`, `service`, `publish` | the requests to a group; storing a change; telling routers, rooms and accounts |
 //! | `accounts`, `other_domains` | an account's reaction to a change; subscriptions with members on other domains |
 //! | [`bookmarks`] | rooms and URLs that an administrator puts into the members' clients |
+//! | `rights` | which roles may change a group that carries rights |
 //! | `rename` | gives a renamed account its place in groups |
 //! | [`commands`], `sharing_fields`, `description` | the commands of `vesta ctl`, REST and the console |
 
@@ -26,6 +27,7 @@ mod other_domains;
 mod publish;
 mod rename;
 mod requests;
+mod rights;
 mod service;
 mod sharing_fields;
 mod stored;

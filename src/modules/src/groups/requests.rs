@@ -37,6 +37,8 @@ pub(super) enum Request {
     },
     /// Publishes the last change again, if that was interrupted.
     Publish,
+    /// Sets whether user managers may change the members even if the group carries rights.
+    Delegate(bool),
     Delete,
 }
 
@@ -51,6 +53,8 @@ impl Request {
             Request::Replace { .. } => "replace",
             Request::SetName { .. } => "set-name",
             Request::Publish => "publish",
+            Request::Delegate(true) => "delegate",
+            Request::Delegate(false) => "end-delegation",
             Request::Delete => "delete",
         }
     }
@@ -63,7 +67,7 @@ impl Request {
             Request::Configure { label, sharing } => sharing.add_to(empty.with_optional("label", label.as_ref())),
             Request::Replace { old, new } => empty.with("old", old.as_str()).with("new", new.as_str()),
             Request::SetName { member, name } => empty.with("jid", member.as_str()).with("name", name),
-            Request::Show | Request::Publish | Request::Delete => empty,
+            Request::Show | Request::Publish | Request::Delegate(_) | Request::Delete => empty,
         }
     }
 
@@ -80,6 +84,8 @@ impl Request {
                 Request::SetName { member: jid_attribute(element, "jid")?, name: text("name").unwrap_or_default() }
             }
             "publish" => Request::Publish,
+            "delegate" => Request::Delegate(true),
+            "end-delegation" => Request::Delegate(false),
             "delete" => Request::Delete,
             _ => return Err(Condition::BadRequest.into()),
         })

@@ -12,7 +12,7 @@ use vesta_xmpp::{Element, Envelope, Jid, StanzaError};
 
 use super::publish::{GroupChanged, PendingChange, upgrade_pending_error};
 use super::requests::{NAMESPACE, Request, member_list};
-use super::stored::{GROUP_KEY, Header, LoadedGroup, Sharing, check_name, group_address, member_key};
+use super::stored::{DELEGATED_KEY, GROUP_KEY, Header, LoadedGroup, Sharing, check_name, group_address, member_key};
 use super::{Groups, UNSHARED_MEMBERS_MAX, bookmarks};
 use crate::entity::{hash_name, parse_stored_xml, values_by_account};
 use crate::refusal::respond;
@@ -113,6 +113,13 @@ impl Groups {
         match request {
             Request::Delete => {
                 return self.commit(context, vec![Change::DataRemove { key: GROUP_KEY.into() }], change).await;
+            }
+            Request::Delegate(is_delegated) => {
+                let write = match is_delegated {
+                    true => Change::DataPut { key: DELEGATED_KEY.into(), value: Default::default() },
+                    false => Change::DataRemove { key: DELEGATED_KEY.into() },
+                };
+                context.write(vec![write]).await?;
             }
             Request::Add(members) => change.added = &members - group.members(),
             Request::Remove(members) => change.removed = &members & group.members(),

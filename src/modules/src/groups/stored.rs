@@ -13,6 +13,8 @@ use crate::entity::{attribute_or_empty, hash_name, parse_stored_xml, service_add
 /// The subdomain of the internal service that holds the groups.
 pub const SUBDOMAIN: &str = "roster-groups";
 pub(super) const GROUP_KEY: &str = "group";
+/// Present if user managers may change the members of a group that carries rights.
+pub(super) const DELEGATED_KEY: &str = "delegated";
 pub(super) const MEMBER_KEY_PREFIX: &str = "group:member:";
 pub(super) const NAME_BYTES_MAX: usize = 255;
 

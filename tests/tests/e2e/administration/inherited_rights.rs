@@ -63,3 +63,31 @@ fn lesser_role_cannot_undo_a_lock() {
         root.request_ok(&unlock, Value::Null).await;
     });
 }
+
+#[test]
+fn user_manager_changes_a_group_with_rights_only_while_it_is_delegated() {
+    run_async_test(async {
+        let (server, root, manager) = start("modules.muc.creator_groups = ['creators']", "user-manager").await;
+        let (groups, room) = (format!("/domains/{DOMAIN}/groups"), format!("board@rooms.{DOMAIN}"));
+        for (api, name, expected) in
+            [(&manager, "board", 200), (&manager, "muted", 200), (&manager, "creators", 403), (&root, "creators", 200)]
+        {
+            assert_eq!(api.request(&format!("POST {groups}"), json!({ "name": name })).await.0, expected, "{name}");
+        }
+        let members = json!({ "accounts": [ANN] });
+        manager.request_ok(&format!("POST {groups}/board/members"), members.clone()).await;
+        root.request_ok("POST /rooms", json!({ "room": room, "owner": [ANN] })).await;
+        root.request_ok(&format!("PUT /rooms/{room}/groups/board"), json!({ "affiliation": "member" })).await;
+        run_ctl(&server.endpoints, &format!("rule add quiet reject --senders group:muted@{DOMAIN}")).await;
+        for name in ["board", "muted", "creators"] {
+            for (expected, next) in [(403, "PUT"), (200, "DELETE"), (403, "DELETE")] {
+                for method in ["POST", "DELETE"] {
+                    let route = format!("{method} {groups}/{name}/members");
+                    assert_eq!(manager.request(&route, members.clone()).await.0, expected, "{route}");
+                }
+                assert_eq!(manager.request(&format!("DELETE {groups}/{name}"), Value::Null).await.0, 403);
+                root.request_ok(&format!("{next} {groups}/{name}/delegation"), json!({})).await;
+            }
+        }
+    });
+}

@@ -27,6 +27,7 @@ error-no-page = Esta página no existe.
 error-role = Su rol no lo permite.
 error-needed-role = { error-role }
 error-higher-lock = Un rol superior ha bloqueado a { $account }.
+error-group-rights = El grupo { $name } tiene derechos que solo un rol superior puede cambiar. Un administrador puede delegarlo.
 error-rights = { $account } tiene más permisos que usted.
 error-module = Esta función está desactivada en { $domain }. Un administrador puede activarla en los ajustes.
 error-no-selection = Seleccione primero al menos una fila.
