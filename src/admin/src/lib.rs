@@ -19,6 +19,7 @@
 //! | `audit` | the audit log: its entries, their subjects, pseudonyms and retention |
 //! | `erasure`, `mentions` | deletes an account's traces; finds its address in text |
 //! | `rename` | runs the steps of a rename, and completes interrupted ones |
+//! | [`listed_names`] | updates the settings and rules that name a renamed or removed account |
 //! | `cache_epoch` | drops the router's caches after an import |
 //! | `user_index` | keeps the index of users' names up to date |
 //! | `logins` | the login history, and the diagnosis of failed logins |
@@ -40,6 +41,7 @@ pub mod grpc;
 pub mod health;
 pub mod http;
 mod jobs;
+pub mod listed_names;
 pub mod listener;
 mod logins;
 pub mod mail;

@@ -67,6 +67,7 @@ async fn run_remaining_steps(admin: &Arc<Admin>, rename: &Rename) -> Result<()> 
     if pending.blocks_login {
         admin.send_iq(&rename.new, true, rename.request(RenameStep::Adopt)).await?;
         update_holders(admin, &call, rename).await?;
+        admin.replace_in_settings(&rename.old, Some(&rename.new)).await?;
         admin.store.readdress_conversations(rename, &admin.hosts()).await?;
         admin.send_iq(&rename.new, true, rename.request(RenameStep::Resubscribe)).await?;
         admin.store.allow_login_after_rename(rename).await?;
@@ -118,7 +119,7 @@ async fn update_holders(admin: &Admin, call: &CommandContext, rename: &Rename) -
     Ok(())
 }
 
-async fn finish_removal(admin: &Admin, name: &BareJid) -> Result<()> {
+pub(crate) async fn finish_removal(admin: &Admin, name: &BareJid) -> Result<()> {
     admin.send_iq(name, true, Element::new(admin_requests::NAMESPACE, "finish-removal")).await.map(drop)
 }
 

@@ -155,6 +155,11 @@ pub trait Configuration: Send + Sync {
         None
     }
 
+    /// The items that the configuration file gives a list, globally or at any host.
+    fn file_items(&self, _key: &str) -> Vec<String> {
+        Vec::new()
+    }
+
     /// How a virtual host is deployed. `None` if there is no such host.
     fn deployment(&self, _host: &str) -> Option<crate::domains::deployment::Deployment> {
         None

@@ -175,6 +175,8 @@ async fn add_user(call: Call, NewAppUser { account, name }: NewAppUser) -> Resul
         return Err(invalid_input(format!("name must be one line of at most {NAME_CHARACTERS_MAX} characters")));
     }
     if call.store.access(&account).await?.is_none() {
+        call.check_may_assign_name(&call.caller, &account).await?;
+        call.end_retirement(&account).await?;
         let profile = Vec::from_iter(name.map(|name| ("FN".to_owned(), name)));
         let identity = Identity { profile, ..Identity::new(PROVIDER_NAME, BareJid::clone(&account)) };
         let lookup = policy.look_up(&account).await;

@@ -10,6 +10,7 @@ use vesta_xmpp::Jid;
 use super::users::require_account;
 use crate::access::Role::UserManager;
 use crate::error::{ErrorKind, Result, invalid_input};
+use crate::listed_names::lists;
 use crate::registry::{Call, Registry};
 use crate::rename;
 use crate::types::{Account, Saved, saved_response};
@@ -68,8 +69,10 @@ async fn check_names(call: &Call, Rename { old, new }: &Rename) -> Result<()> {
     if call.store.account_exists(new).await? || call.store.pending_rename(new).await?.is_some() {
         return Err(rename::name_taken_error(new));
     }
-    for name in [old, new] {
-        if call.config.admins.contains(name) || !call.router.engine().privileges(name).is_empty() {
+    call.check_may_assign_name(&call.caller, new).await?;
+    let privileges_follow = !call.is_listed_in_file(old) && call.is_listed_at_run_time(old).await?;
+    for (name, is_exempt) in [(old, privileges_follow), (new, false)] {
+        if call.config.admins.contains(name) || (!is_exempt && call.router.engine().is_privileged(name)) {
             let text = format!("the configuration gives {name} privileges; remove the name there before the rename");
             return Err(ErrorKind::Forbidden.with_detail(text));
         }
@@ -79,9 +82,11 @@ async fn check_names(call: &Call, Rename { old, new }: &Rename) -> Result<()> {
 
 /// Refuses a rename that would take the account out of a filter rule.
 fn check_rules(call: &Call, Rename { old, new }: &Rename) -> Result<()> {
-    let has = |list: &[String], name: &Jid| list.iter().any(|it| Jid::parse(it.trim()).is_ok_and(|it| it == *name));
     for rule in call.configuration.plugins().rules {
-        if [&rule.senders, &rule.recipients].into_iter().any(|list| has(list, old) && !has(list, new)) {
+        let is_in_file = call.configuration.file_plugins().is_some_and(|file| file.rules.contains(&rule));
+        let follows = lists::is_permissive(&rule) && !is_in_file;
+        let loses_account = |list: &[String]| lists::contains(list, old) && !lists::contains(list, new);
+        if !follows && (loses_account(&rule.senders) || loses_account(&rule.recipients)) {
             return Err(invalid_input(format!(
                 "the rule {} names {old}; add {new} to it before the rename",
                 rule.name

@@ -202,6 +202,7 @@ async fn add(call: Call, NewUser { account, password, name, email, locked }: New
     if profile != Profile::default() {
         profiles::check_enabled(&call.to_module_call(), account.domain())?;
     }
+    call.check_may_assign_name(&call.caller, &account).await?;
     call.run_account_action(&account, AccountAction::Create { password: password.0 }).await?;
     if let Err(error) = set_up_account(&call, &account, profile, locked).await {
         call.run_account_action(&account, AccountAction::Remove).await.map_err(|cause| {

@@ -171,6 +171,16 @@ pub enum Privilege {
     Administrator,
 }
 
+/// Keeps what settings grant to an account from passing to the next owner of its name.
+#[async_trait]
+pub trait NameGuard: Send + Sync {
+    /// Revokes the grants to the name of a removed or renamed account. It must be idempotent. The name stays taken until it succeeds.
+    async fn release(&self, name: &BareJid) -> Result<(), AccountError>;
+
+    /// Whether the name still has a former owner's grants. Registration and providers cannot create an account of such a name.
+    async fn is_retired(&self, name: &BareJid) -> Result<bool, AccountError>;
+}
+
 /// Says whether a value in the key-value store represents a ban.
 type BanPredicate = fn(&[u8]) -> bool;
 
@@ -273,6 +283,7 @@ pub struct Hooks {
     pub(crate) rename_rewriters: Vec<(Option<&'static str>, Rewriter)>,
     pub(crate) ban_predicates: Vec<(&'static str, BanPredicate)>,
     pub(crate) privileges: Vec<(BareJid, Privilege)>,
+    pub(crate) name_guards: Vec<Arc<dyn NameGuard>>,
     pub(crate) archive_retention_ms: Option<u64>,
 }
 
@@ -505,6 +516,11 @@ impl Hooks {
     /// the account, no identity provider takes it over at login, and nobody can register its name.
     pub fn grant_privilege(&mut self, account: BareJid, privilege: Privilege) {
         self.privileges.push((account, privilege));
+    }
+
+    /// Registers a guard for the names of this host's accounts.
+    pub fn add_name_guard(&mut self, guard: Arc<dyn NameGuard>) {
+        self.name_guards.push(guard);
     }
 
     /// Registers a disabled module. Its privileges, its bans and the ownership of its services' data stay in force, because it may be

@@ -309,6 +309,7 @@ impl Pubsub {
         if context.store().is_removal_pending(account).await? {
             let mut nodes = Transaction::open(context, &self.profile).await?;
             nodes.remove_account(context, account).await?;
+            nodes.erase_creator(account);
             *notifications = nodes.commit(context).await?;
         }
         Ok(())

@@ -59,6 +59,7 @@ pub(super) async fn start(
         files,
     });
     engines.service_administration.connect(&admin);
+    engines.listed_names.connect(&admin);
     engines.bridge_reports.connect(&admin);
     if let Err(error) = admin.refresh_settings().await {
         tracing::warn!(%error, "cannot read the run-time settings; retrying");
@@ -156,6 +157,10 @@ impl Configuration for RouterConfiguration {
     fn deployment(&self, host: &str) -> Option<vesta_admin::domains::deployment::Deployment> {
         let effective = self.last_applied_settings.lock().1.clone();
         super::domains::deployment(&effective, self.engine_builder.roles, &self.data_directory, host)
+    }
+
+    fn file_items(&self, key: &str) -> Vec<String> {
+        self.file_settings.explicit.items(key)
     }
 
     fn audit_retention(&self) -> Option<std::time::Duration> {

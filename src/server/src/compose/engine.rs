@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use vesta_admin::access::ConfiguredAdministrators;
 use vesta_admin::bridges::BridgeReports;
+use vesta_admin::listed_names::ListedNames;
 use vesta_admin::xep0133::ServiceAdministration;
 use vesta_engine::host::DomainOwner;
 use vesta_engine::module::Module;
@@ -23,6 +24,7 @@ pub struct EngineBuilder {
     pub bridge_reports: Arc<BridgeReports>,
     pub hub: Arc<PluginHub>,
     pub push: NativePush,
+    pub(super) listed_names: Arc<ListedNames>,
     started_at: Timestamp,
     has_identity_providers: bool,
 }
@@ -36,6 +38,7 @@ impl EngineBuilder {
             bridge_reports,
             hub,
             push,
+            listed_names: Arc::default(),
             started_at: crate::clock::now(),
             has_identity_providers: roles != Roles::ConnectionManager,
         }
@@ -83,9 +86,10 @@ impl EngineBuilder {
             let mut modules = vesta_modules::enabled_modules(&config, self.started_at);
             // Insert before the entity capabilities module, which must be last because it hashes the features of all others.
             let (host, at) = (Host { domain: host.domain.clone() }, modules.len().saturating_sub(1));
-            let server_modules: [Arc<dyn Module>; 5] = [
+            let server_modules: [Arc<dyn Module>; 6] = [
                 vesta_modules::disabled_modules(&config),
                 admins.clone(),
+                self.listed_names.clone(),
                 self.service_administration.clone(),
                 self.bridge_reports.clone(),
                 plugins.clone(),

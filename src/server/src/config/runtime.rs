@@ -72,6 +72,15 @@ impl std::fmt::Debug for ExplicitKeys {
 }
 
 impl ExplicitKeys {
+    /// The items that the file or the environment gives a list, globally or at any host.
+    pub(crate) fn items(&self, key: &str) -> Vec<String> {
+        let Some((section, path)) = key.split_once('.') else { return Vec::new() };
+        let hosts = self.0.get("hosts").and_then(Value::as_array).into_iter().flatten();
+        let sections = hosts.filter_map(|host| host.get(section)).chain(self.0.get(section));
+        let lists = sections.filter_map(|section| path.split('.').try_fold(section, |table, name| table.get(name)));
+        lists.filter_map(Value::as_array).flatten().filter_map(Value::as_str).map(str::to_owned).collect()
+    }
+
     /// Whether the file or the environment sets this key.
     pub fn sets(&self, key: &str) -> bool {
         contains_path(&self.0, key)

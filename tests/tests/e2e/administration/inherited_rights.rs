@@ -91,3 +91,36 @@ fn user_manager_changes_a_group_with_rights_only_while_it_is_delegated() {
         }
     });
 }
+
+#[test]
+fn run_time_settings_follow_a_rename_and_drop_a_removed_account() {
+    run_async_test(async {
+        let (server, root, manager) = start("", "user-manager").await;
+        let access = &server.endpoints;
+        run_ctl(access, &format!("rule add trusted allow --senders {ANN} --notify {ANN}")).await;
+        run_ctl(access, &format!("setting set modules.muc.creators {ANN}")).await;
+        manager.request_ok(&format!("POST /users/{ANN}/rename"), json!({ "new_name": "anna" })).await;
+        let (rule, anna) = (root.get("/rules/trusted").await, "anna@vesta.example");
+        assert_eq!([&rule["senders"], &rule["notify"]], [&json!([anna]); 2]);
+        assert!(run_ctl(access, "--json setting list").await.contains(anna));
+
+        manager.request_ok(&format!("DELETE /users/{anna}"), Value::Null).await;
+        let rule = root.get("/rules/trusted").await;
+        assert_eq!([&rule["enabled"], &rule["notify"]], [&json!(false), &json!([])]);
+        for account in [ANN, anna] {
+            assert!(!run_ctl(access, "--json setting list").await.contains(account));
+            manager.request_ok("POST /users", json!({ "account": account, "password": PASSWORD })).await;
+        }
+    });
+}
+
+#[test]
+fn only_an_administrator_reassigns_a_name_that_the_file_lists() {
+    run_async_test(async {
+        let (_server, root, back_end) = start(&format!("modules.muc.creators = ['{ANN}']"), "back-end").await;
+        back_end.request_ok(&format!("DELETE /users/{ANN}"), Value::Null).await;
+        let user = json!({ "account": ANN, "password": PASSWORD });
+        assert_eq!(back_end.request("POST /users", user.clone()).await.0, 403);
+        root.request_ok("POST /users", user).await;
+    });
+}

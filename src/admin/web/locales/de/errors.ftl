@@ -28,6 +28,7 @@ error-role = Ihre Rolle erlaubt das nicht.
 error-needed-role = { error-role }
 error-higher-lock = Eine höhere Rolle hat { $account } gesperrt.
 error-group-rights = Die Gruppe { $name } hat Rechte, die nur eine höhere Rolle ändern kann. Ein Administrator kann sie delegieren.
+error-listed-name = Eine Einstellung oder Regel nennt { $account }. Nur ein Administrator kann diesen Namen vergeben.
 error-rights = { $account } hat mehr Rechte als Sie.
 error-module = Diese Funktion ist für { $domain } ausgeschaltet. Ein Administrator kann sie in den Einstellungen einschalten.
 error-no-selection = Wählen Sie zuerst mindestens eine Zeile aus.

@@ -28,6 +28,7 @@ error-role = Su rol no lo permite.
 error-needed-role = { error-role }
 error-higher-lock = Un rol superior ha bloqueado a { $account }.
 error-group-rights = El grupo { $name } tiene derechos que solo un rol superior puede cambiar. Un administrador puede delegarlo.
+error-listed-name = Un ajuste o una regla menciona a { $account }. Solo un administrador puede asignar ese nombre.
 error-rights = { $account } tiene más permisos que usted.
 error-module = Esta función está desactivada en { $domain }. Un administrador puede activarla en los ajustes.
 error-no-selection = Seleccione primero al menos una fila.

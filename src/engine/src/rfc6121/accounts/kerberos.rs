@@ -25,6 +25,10 @@ pub(super) async fn open_account(
         return Ok(Some(SaslCondition::NotAuthorized));
     }
     if access.is_none() {
+        if lifecycle::is_name_retired(context).await? {
+            tracing::warn!(account = %context.account.jid, "Kerberos login refused: the configuration file still names the former owner");
+            return Ok(Some(SaslCondition::NotAuthorized));
+        }
         lifecycle::create_without_password(context).await?;
     }
     if access.is_none_or(|access| !access.is_external() && access.provider_link(KERBEROS_PROVIDER).is_none()) {

@@ -34,7 +34,7 @@ pub(crate) async fn create(context: &mut Context<'_>, password: &Secret) -> Resu
 
 /// Creates a self-registered account. A name that has privileges in the configuration counts as taken.
 pub(crate) async fn register(context: &mut Context<'_>, password: &Secret) -> Result<(), AccountError> {
-    if context.is_privileged() {
+    if context.is_privileged() || is_name_retired(context).await? {
         return Err(AccountError::Exists);
     }
     create(context, password).await?;
@@ -146,7 +146,7 @@ pub(crate) async fn remove(context: &mut Context<'_>) -> Result<(), AccountError
     let hooks = context.hooks;
     hooks.account_removed.run(context, &mut AccountRemoved).await;
     // The removal stays marked as pending even if this succeeds, because a stanza from the account may still be in flight to a room.
-    if let Err(error) = notify_services(context).await {
+    if let Err(error) = notify_services(context).await.and(notify_name_guards(context).await) {
         tracing::warn!(account = %context.account.jid, %error, "could not revoke a removed account's affiliations; will retry");
     }
     end_other_sessions(context, account_removed_error).await;
@@ -176,9 +176,28 @@ async fn release_name(context: &mut Context<'_>) -> Result<bool, AccountError> {
     notify_services(context).await?;
     if is_name_unused {
         grants::revoke_all(context).await?;
+        notify_name_guards(context).await?;
     }
     ports.yield_if_fenced(ports.store().finish_removal(ports.fence(), &context.account.jid).await)?;
     Ok(true)
+}
+
+/// Whether the name still has a former owner's grants, so that only an administrator may give it to a new account.
+pub(super) async fn is_name_retired(context: &mut Context<'_>) -> Result<bool, AccountError> {
+    finish_removal(context).await?;
+    for guard in &context.hooks.name_guards {
+        if guard.is_retired(&context.account.jid).await? {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+async fn notify_name_guards(context: &Context<'_>) -> Result<(), AccountError> {
+    for guard in &context.hooks.name_guards {
+        guard.release(&context.account.jid).await?;
+    }
+    Ok(())
 }
 
 async fn notify_services(context: &Context<'_>) -> Result<(), AccountError> {

@@ -63,6 +63,8 @@ pub(crate) async fn provision(
             Ok(access) => old_link = stored_provider_link(&access, provider)?,
             Err(refusal) => return Ok(Err(refusal)),
         }
+    } else if lifecycle::is_name_retired(context).await? {
+        return Ok(Err(ProvisioningRefusal::ForeignAccount("the configuration file still names its former owner")));
     } else {
         lifecycle::create_without_password(context).await?;
     }

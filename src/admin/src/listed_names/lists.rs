@@ -1,0 +1,89 @@
+//! Finds and replaces an account in the lists of settings and filter rules.
+
+use serde_json::Value;
+use vesta_plugins::config::{Action, Rule};
+use vesta_xmpp::BareJid;
+
+use crate::error::{Result, invalid_input};
+use crate::settings::Entry;
+
+/// The settings that grant or send something to the accounts that they list.
+pub(super) const GRANTING_KEYS: &[&str] = &[
+    "administration.admins",
+    "modules.contact_addresses.abuse",
+    "modules.contact_addresses.admin",
+    "modules.contact_addresses.feedback",
+    "modules.contact_addresses.sales",
+    "modules.contact_addresses.security",
+    "modules.contact_addresses.status",
+    "modules.contact_addresses.support",
+    "modules.invitations.administrators",
+    "modules.muc.administrators",
+    "modules.muc.creators",
+    "modules.pubsub.administrators",
+    "modules.spam_reports.notify",
+];
+
+/// The address in a list's item, which may be an `xmpp:` URI.
+fn address_of(item: &str) -> &str {
+    item.trim().strip_prefix("xmpp:").and_then(|uri| uri.split('?').next()).unwrap_or(item.trim())
+}
+
+fn is_account(item: &str, account: &BareJid) -> bool {
+    BareJid::parse(address_of(item)).is_ok_and(|address| address == *account)
+}
+
+pub(crate) fn contains(list: &[String], account: &BareJid) -> bool {
+    list.iter().any(|item| is_account(item, account))
+}
+
+fn replace(list: &[String], old: &BareJid, new: Option<&BareJid>) -> Vec<String> {
+    let new = new.filter(|new| !contains(list, new));
+    let replace_item = |item: &String| match is_account(item, old) {
+        true => new.map(|new| item.replacen(address_of(item), new.as_str(), 1)),
+        false => Some(item.clone()),
+    };
+    list.iter().filter_map(replace_item).collect()
+}
+
+/// Whether a rule favours its senders and recipients. Other rules restrict them, and stay with the name as bans do.
+pub(crate) fn is_permissive(rule: &Rule) -> bool {
+    matches!(rule.action, Action::Allow | Action::AutoAccept)
+}
+
+/// The fields in which a rule grants or sends something to the account, with their lists.
+pub(super) fn granting_fields<'a>(rule: &'a Rule, account: &BareJid) -> Vec<(&'static str, &'a Vec<String>)> {
+    let mut fields = vec![("notify", &rule.notify), ("senders", &rule.senders), ("recipients", &rule.recipients)];
+    fields.retain(|(field, list)| (*field == "notify" || is_permissive(rule)) && contains(list, account));
+    fields
+}
+
+/// The value of a settings row with `new`, or nobody, in place of `old`. `None` if the row grants `old` nothing.
+pub(super) fn rewrite(entry: &Entry, old: &BareJid, new: Option<&BareJid>) -> Result<Option<String>> {
+    if entry.key == "rules" {
+        return rewrite_rule(&entry.value, old, new)
+            .map_err(|error| invalid_input(format!("{} is corrupt: {error}", entry.scope)));
+    }
+    if !GRANTING_KEYS.contains(&entry.key.as_str()) {
+        return Ok(None);
+    }
+    let items = entry.value.split(if entry.value.contains('\n') { '\n' } else { ',' });
+    let list = Vec::from_iter(items.map(str::trim).filter(|item| !item.is_empty()).map(str::to_owned));
+    // The final line break keeps a single name with a comma from being read as two.
+    Ok(contains(&list, old).then(|| replace(&list, old, new).into_iter().map(|item| item + "\n").collect()))
+}
+
+fn rewrite_rule(text: &str, old: &BareJid, new: Option<&BareJid>) -> serde_json::Result<Option<String>> {
+    let (rule, mut stored): (Rule, serde_json::Map<String, Value>) =
+        (serde_json::from_str(text)?, serde_json::from_str(text)?);
+    let fields = granting_fields(&rule, old);
+    for &(field, list) in &fields {
+        let list = replace(list, old, new);
+        // Without senders or recipients, the rule would apply to everyone.
+        if list.is_empty() && field != "notify" {
+            stored.insert("enabled".into(), false.into());
+        }
+        stored.insert(field.into(), list.into());
+    }
+    Ok((!fields.is_empty()).then(|| Value::Object(stored).to_string()))
+}
