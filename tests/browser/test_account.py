@@ -246,3 +246,15 @@ def test_a_logo_that_is_no_image_stops_the_start(tmp_path, name):
     (tmp_path / name).write_text("<html>Not found</html>")
     with pytest.raises(RuntimeError, match="account_pages.logo"), Server(tmp_path, f"account_pages.logo = '{tmp_path / name}'"):
         pass
+
+
+def test_read_only_profile_cannot_be_saved(site, new_page):
+    page = new_user(site, new_page(), "clerk")
+    site.ctl("setting", "set", "modules.vcard.read_only", "true")
+    try:
+        assert post_as(page, {"_action": "profile", "name": "Chief Executive"}) >= 400
+        page.reload()
+        expect(page.get_by_label("Full name")).to_have_value("")
+        expect(page.get_by_label("Full name")).not_to_be_editable()
+    finally:
+        site.ctl("setting", "reset", "modules.vcard.read_only")

@@ -132,8 +132,8 @@ impl Module for VCards {
 impl IqHandler for VCards {
     async fn answer(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> IqAnswer {
         if request.is_set() {
-            // The server's own requests for an account have no resource.
-            if self.is_read_only && request.from.resource().is_some() {
+            // The server's own requests for an account have neither a resource nor, unlike a privileged component's, a recipient.
+            if self.is_read_only && (request.from.resource().is_some() || request.stanza.to.is_some()) {
                 return Err(
                     StanzaError::new(Condition::NotAllowed).with_text("Only an administrator can change your profile.")
                 );
