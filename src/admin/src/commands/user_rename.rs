@@ -80,12 +80,16 @@ async fn check_names(call: &Call, Rename { old, new }: &Rename) -> Result<()> {
     Ok(())
 }
 
-/// Refuses a rename that would take the account out of a filter rule.
+/// Refuses a rename that would take the account out of a filter rule, or out of the configuration file's blocked addresses.
 fn check_rules(call: &Call, Rename { old, new }: &Rename) -> Result<()> {
+    let loses_account = |list: &[String]| lists::contains(list, old) && !lists::contains(list, new);
+    if loses_account(&call.configuration.file_items(lists::BLOCKED_KEY)) {
+        let key = lists::BLOCKED_KEY;
+        return Err(invalid_input(format!("the rule {key} names {old}; add {new} to it before the rename")));
+    }
     for rule in call.configuration.plugins().rules {
         let is_in_file = call.configuration.file_plugins().is_some_and(|file| file.rules.contains(&rule));
         let follows = lists::is_permissive(&rule) && !is_in_file;
-        let loses_account = |list: &[String]| lists::contains(list, old) && !lists::contains(list, new);
         if !follows && (loses_account(&rule.senders) || loses_account(&rule.recipients)) {
             return Err(invalid_input(format!(
                 "the rule {} names {old}; add {new} to it before the rename",

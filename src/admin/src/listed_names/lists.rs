@@ -7,9 +7,16 @@ use vesta_xmpp::BareJid;
 use crate::error::{Result, invalid_input};
 use crate::settings::Entry;
 
+const ALLOWED_KEY: &str = "modules.access_lists.allowed";
+/// A block follows a rename, and outlives a removal as a ban does.
+pub(crate) const BLOCKED_KEY: &str = "modules.access_lists.blocked";
+/// Replaces the last allowed address, because an empty list allows everyone.
+const NOBODY: &str = "nobody.invalid";
+
 /// The settings that grant or send something to the accounts that they list.
 pub(super) const GRANTING_KEYS: &[&str] = &[
     "administration.admins",
+    ALLOWED_KEY,
     "modules.contact_addresses.abuse",
     "modules.contact_addresses.admin",
     "modules.contact_addresses.feedback",
@@ -58,19 +65,24 @@ pub(super) fn granting_fields<'a>(rule: &'a Rule, account: &BareJid) -> Vec<(&'s
     fields
 }
 
-/// The value of a settings row with `new`, or nobody, in place of `old`. `None` if the row grants `old` nothing.
+/// The value of a settings row with `new`, or nobody, in place of `old`. `None` if the row stays as it is.
 pub(super) fn rewrite(entry: &Entry, old: &BareJid, new: Option<&BareJid>) -> Result<Option<String>> {
     if entry.key == "rules" {
         return rewrite_rule(&entry.value, old, new)
             .map_err(|error| invalid_input(format!("{} is corrupt: {error}", entry.scope)));
     }
-    if !GRANTING_KEYS.contains(&entry.key.as_str()) {
+    let moves_block = entry.key == BLOCKED_KEY && new.is_some();
+    if !moves_block && !GRANTING_KEYS.contains(&entry.key.as_str()) {
         return Ok(None);
     }
     let items = entry.value.split(if entry.value.contains('\n') { '\n' } else { ',' });
     let list = Vec::from_iter(items.map(str::trim).filter(|item| !item.is_empty()).map(str::to_owned));
+    let mut updated = replace(&list, old, new);
+    if updated.is_empty() && entry.key == ALLOWED_KEY {
+        updated.push(NOBODY.into());
+    }
     // The final line break keeps a single name with a comma from being read as two.
-    Ok(contains(&list, old).then(|| replace(&list, old, new).into_iter().map(|item| item + "\n").collect()))
+    Ok(contains(&list, old).then(|| updated.into_iter().map(|item| item + "\n").collect()))
 }
 
 fn rewrite_rule(text: &str, old: &BareJid, new: Option<&BareJid>) -> serde_json::Result<Option<String>> {
@@ -86,4 +98,30 @@ fn rewrite_rule(text: &str, old: &BareJid, new: Option<&BareJid>) -> serde_json:
         stored.insert(field.into(), list.into());
     }
     Ok((!fields.is_empty()).then(|| Value::Object(stored).to_string()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn lists_follow_a_rename_and_never_open_up() {
+        let [old, new] = ["a@x.example", "b@x.example"].map(|name| BareJid::parse(name).unwrap());
+        for (key, value, new, expected) in [
+            ("modules.muc.creators", "A@x.example, aa@x.example", None, Some("aa@x.example\n")),
+            (
+                "modules.contact_addresses.abuse",
+                "xmpp:a@x.example?message",
+                Some(&new),
+                Some("xmpp:b@x.example?message\n"),
+            ),
+            ("modules.contact_addresses.abuse", "mailto:a@x.example", None, None),
+            (ALLOWED_KEY, "a@x.example", None, Some("nobody.invalid\n")),
+            (BLOCKED_KEY, "a@x.example", None, None),
+            (BLOCKED_KEY, "a@x.example", Some(&new), Some("b@x.example\n")),
+        ] {
+            let entry = Entry { scope: String::new(), key: key.into(), value: value.into(), changed_at: 0 };
+            assert_eq!(rewrite(&entry, &old, new).unwrap().as_deref(), expected, "{key}");
+        }
+    }
 }

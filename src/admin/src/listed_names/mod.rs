@@ -102,7 +102,7 @@ impl Admin {
 
     /// Puts `new`, or nobody, in the place of `old` in the run-time settings and rules.
     pub(crate) async fn replace_in_settings(&self, old: &BareJid, new: Option<&BareJid>) -> Result<()> {
-        if !self.is_listed_at_run_time(old).await? {
+        if new.is_none() && !self.is_listed_at_run_time(old).await? {
             return Ok(());
         }
         let _lock = REWRITE_LOCK.lock().await;

@@ -78,7 +78,9 @@ impl ExplicitKeys {
         let hosts = self.0.get("hosts").and_then(Value::as_array).into_iter().flatten();
         let sections = hosts.filter_map(|host| host.get(section)).chain(self.0.get(section));
         let lists = sections.filter_map(|section| path.split('.').try_fold(section, |table, name| table.get(name)));
-        lists.filter_map(Value::as_array).flatten().filter_map(Value::as_str).map(str::to_owned).collect()
+        // A host's table is not normalized yet, so its list may be one string.
+        let joined = lists.clone().filter_map(Value::as_str).flat_map(|text| text.split([',', '\n']));
+        lists.filter_map(Value::as_array).flatten().filter_map(Value::as_str).chain(joined).map(str::to_owned).collect()
     }
 
     /// Whether the file or the environment sets this key.
