@@ -2,6 +2,7 @@
 
 mod rooms;
 mod webhook_delivery;
+mod webhook_withdrawal;
 pub(crate) mod webhooks;
 
 use std::collections::{HashMap, HashSet};

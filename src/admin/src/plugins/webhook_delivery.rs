@@ -114,7 +114,7 @@ impl QueueReader {
         if free > 0 {
             let lease_until = now() + 2 * REQUEST_TIMEOUT.as_millis() as u64;
             for claimed in store.claim_deliveries(name, now(), lease_until, free).await? {
-                self.requests.spawn(attempt(self.receiver.clone(), claimed));
+                self.requests.spawn(attempt(self.admin.clone(), self.receiver.clone(), claimed));
             }
         }
         if self.prune_at.take_if(|time| *time <= Instant::now()).is_some() {
@@ -125,13 +125,15 @@ impl QueueReader {
 }
 
 async fn attempt(
+    admin: Arc<Admin>,
     receiver: Arc<Receiver>,
-    ClaimedDelivery { id, body, attempts }: ClaimedDelivery,
+    ClaimedDelivery { id, body, attempts, created_at }: ClaimedDelivery,
 ) -> (String, Outcome) {
     let Receiver { webhook, sender } = &*receiver;
-    let sent = match sender {
-        Ok(sender) => sender.send(&id, &body, now()).await,
-        Err(error) => Err(error.clone()),
+    let sent = match (sender, super::webhook_withdrawal::current_body(&admin, body, created_at).await) {
+        (Ok(sender), Ok(body)) => sender.send(&id, &body, now()).await,
+        (Err(error), _) => Err(error.clone()),
+        (_, Err(error)) => Err(error.to_string()),
     };
     let retry_delay = RETRY_DELAYS_SECONDS.get(attempts.saturating_sub(1) as usize).copied();
     let (status, response) = match sent {

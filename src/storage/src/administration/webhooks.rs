@@ -38,6 +38,8 @@ pub struct ClaimedDelivery {
     pub body: String,
     /// The number of this attempt.
     pub attempts: u64,
+    /// When the event happened.
+    pub created_at: u64,
 }
 
 /// An event to be queued for a webhook.
@@ -102,13 +104,18 @@ impl SqlStore {
         let sql = self.for_dialect(
             "UPDATE webhook_deliveries SET due_at = $3, attempts = attempts + 1 WHERE webhook = $1 AND id = ANY (ARRAY \
              (SELECT id FROM webhook_deliveries WHERE webhook = $1 AND status = 'pending' AND due_at <= $2 ORDER BY due_at LIMIT $4 \
-             FOR UPDATE SKIP LOCKED)) RETURNING id, body, attempts",
+             FOR UPDATE SKIP LOCKED)) RETURNING id, body, attempts, created_at",
             "UPDATE webhook_deliveries SET due_at = $3, attempts = attempts + 1 WHERE webhook = $1 AND id IN \
              (SELECT id FROM webhook_deliveries WHERE webhook = $1 AND status = 'pending' AND due_at <= $2 ORDER BY due_at LIMIT $4) \
-             RETURNING id, body, attempts",
+             RETURNING id, body, attempts, created_at",
         );
         let claimed = |row: &Record| {
-            Ok(ClaimedDelivery { id: row.text("id")?, body: row.text("body")?, attempts: row.number("attempts")? })
+            Ok(ClaimedDelivery {
+                id: row.text("id")?,
+                body: row.text("body")?,
+                attempts: row.number("attempts")?,
+                created_at: row.number("created_at")?,
+            })
         };
         self.query(sql, &[webhook.into(), now.into(), until.into(), limit.into()]).await?.iter().map(claimed).collect()
     }
