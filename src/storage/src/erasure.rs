@@ -56,21 +56,27 @@ impl SqlStore {
 
     /// Deletes other accounts' copies of their conversations with an account. Returns how many there were.
     pub async fn erase_conversations(&self, account: &BareJid) -> Result<u64, StoreError> {
+        let after = self.end_of_predecessors(account, account).await?;
         let (mut first, mut count) = (0, 0);
         loop {
             let stores = self.message_stores_from(first, STORES_PER_STATEMENT).await?;
             let Some(last) = stores.last() else { return Ok(count) };
             first = last.number + 1;
-            count += self.erase_conversations_in(&stores, account).await?;
+            count += self.erase_conversations_in(&stores, account, after).await?;
         }
     }
 
-    async fn erase_conversations_in(&self, stores: &[MessageStore], account: &BareJid) -> Result<u64, StoreError> {
+    async fn erase_conversations_in(
+        &self,
+        stores: &[MessageStore],
+        account: &BareJid,
+        after: StoredId,
+    ) -> Result<u64, StoreError> {
         let sql = self.for_dialect(
             "SELECT CAST(owner AS BIGINT) AS number, id FROM log_entries WHERE owner = ANY (translate($1, '[]', '{}')::int[]) \
-             AND peer_hash = $2 AND (peer = $3 OR (peer >= $3 || '/' AND peer < $3 || '0')) LIMIT $4",
+             AND peer_hash = $2 AND (peer = $3 OR (peer >= $3 || '/' AND peer < $3 || '0')) AND id > $5 LIMIT $4",
             "SELECT owner AS number, id FROM log_entries WHERE owner IN (SELECT value FROM json_each($1)) \
-             AND peer_hash = $2 AND (peer = $3 OR (peer >= $3 || '/' AND peer < $3 || '0')) LIMIT $4",
+             AND peer_hash = $2 AND (peer = $3 OR (peer >= $3 || '/' AND peer < $3 || '0')) AND id > $5 LIMIT $4",
         );
         let owners = number_list(stores.iter().map(|store| store.number));
         let values = [
@@ -78,6 +84,7 @@ impl SqlStore {
             Value::Integer(peer::hash(account)),
             Value::Jid(account),
             Value::from_u64(BATCH_SIZE),
+            Value::from_u64(after.0),
         ];
         let mut count = 0;
         loop {

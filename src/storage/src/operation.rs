@@ -157,7 +157,7 @@ impl Operation {
                         connection
                             .execute(
                                 crate::account_ids::INSERT_ID,
-                                &[Value::Text(id.as_str()), Value::Text(account.as_str())],
+                                &[Value::Text(id.as_str()), Value::Jid(account), Value::from_u64(now.0)],
                             )
                             .await?;
                     }

@@ -12,13 +12,14 @@ use crate::{Admin, mentions, registry};
 /// Deletes the account's messages from other accounts.
 pub(super) async fn erase(admin: &Admin, call: &CommandContext, erasure: &mut Erasure) -> Result<()> {
     let account = &erasure.account.clone();
+    let predecessors = admin.store.end_of_predecessors(account, account).await?;
     let mut count = admin.store.erase_conversations(account).await?;
     // Messages that a module relayed or the server sent are not indexed by this account, so scan for them.
     let (hosts, mut next) = (admin.hosts(), Some(MessageCursor::default()));
     while let Some(after) = next {
         let messages;
         (messages, next) = admin.store.scan_messages_for_mentions(&hosts, account, after).await?;
-        for message in messages {
+        for message in messages.into_iter().filter(|it| it.id > predecessors) {
             if let (Ok(owner), Ok(stanza)) = (BareJid::parse(&message.owner), Element::parse(&message.stanza))
                 && involves_account(admin, call, &stanza, account).await?
             {

@@ -153,11 +153,15 @@ impl Transaction<'_> {
     ) -> Result<(), Refusal> {
         let item =
             if rights < WriteAccess::AllItems { self.load_item(context, request.node()?, id).await? } else { None };
-        if item.is_some_and(|item| item.publisher != request.from.bare_str()) {
-            Err(Condition::Forbidden.into())
-        } else {
-            Ok(())
-        }
+        let Some(item) = item else { return Ok(()) };
+        // The item may be from an earlier owner of the name.
+        let is_own = item.publisher == request.from.bare_str()
+            && context
+                .store()
+                .name_owner(&request.from.to_bare())
+                .await?
+                .is_none_or(|it| it.since <= item.published_at);
+        if is_own { Ok(()) } else { Err(Condition::Forbidden.into()) }
     }
 
     /// Creates a personal node with these options, unless it exists.

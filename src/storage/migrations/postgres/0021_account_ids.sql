@@ -4,6 +4,8 @@ CREATE TABLE account_ids (
     id              TEXT COLLATE "C" NOT NULL PRIMARY KEY,
     account         TEXT COLLATE "C" UNIQUE REFERENCES accounts (account) ON DELETE SET NULL,
     name            TEXT COLLATE "C" NOT NULL,
+    -- The account has no messages from before this time. 0 after an import, and NULL for an account of an earlier release.
+    since           BIGINT DEFAULT 0,
     is_being_erased BOOLEAN NOT NULL DEFAULT FALSE
 );
 

@@ -4,6 +4,8 @@ CREATE TABLE account_ids (
     id              TEXT NOT NULL PRIMARY KEY,
     account         TEXT UNIQUE REFERENCES accounts (account) ON DELETE SET NULL,
     name            TEXT NOT NULL,
+    -- The account has no messages from before this time. 0 after an import, and NULL for an account of an earlier release.
+    since           INTEGER DEFAULT 0,
     is_being_erased INTEGER NOT NULL DEFAULT FALSE
 ) STRICT;
 

@@ -47,7 +47,7 @@ impl SqlStore {
     /// Replaces the old address as sender, recipient and peer in the renamed account's messages, and in the copies of the accounts at `hosts`.
     pub async fn readdress_conversations(&self, rename: &Rename, hosts: &[String]) -> Result<(), StoreError> {
         if let Some(store) = self.message_store_number(&rename.new).await? {
-            self.readdress_store(rename, store, None).await?;
+            self.readdress_store(rename, store, None, 0).await?;
         }
         let mut first = 0;
         loop {
@@ -67,13 +67,14 @@ impl SqlStore {
             "SELECT owner AS number FROM log_entries WHERE owner IN (SELECT value FROM json_each($1)) AND peer_hash = $2 LIMIT $3",
         );
         let hash = peer::hash(&rename.old);
+        let after = self.end_of_predecessors(&rename.old, &rename.new).await?.0;
         loop {
             let owners = number_list(stores.iter().copied());
             let values = [Value::Text(&owners), Value::Integer(hash), Value::from_u64(BATCH_SIZE)];
             let rows = self.reader.fetch_archive_rows(sql, &values).await?;
             for row in &rows {
                 if let Some(store) = stores.take(&row.get_u64("number")?) {
-                    self.readdress_store(rename, store, Some(hash)).await?;
+                    self.readdress_store(rename, store, Some(hash), after).await?;
                 }
             }
             if (rows.len() as u64) < BATCH_SIZE {
@@ -82,14 +83,19 @@ impl SqlStore {
         }
     }
 
-    async fn readdress_store(&self, rename: &Rename, store: u64, peer_hash: Option<i64>) -> Result<(), StoreError> {
+    async fn readdress_store(
+        &self,
+        rename: &Rename,
+        store: u64,
+        peer_hash: Option<i64>,
+        mut after: u64,
+    ) -> Result<(), StoreError> {
         let sql = match peer_hash {
             Some(_) => {
                 "SELECT id, peer, stanza FROM log_entries WHERE owner = $1 AND id > $2 AND peer_hash = $4 ORDER BY id LIMIT $3"
             }
             None => "SELECT id, peer, stanza FROM log_entries WHERE owner = $1 AND id > $2 ORDER BY id LIMIT $3",
         };
-        let mut after = 0;
         loop {
             let mut values = [store, after, BATCH_SIZE].map(Value::from_u64).to_vec();
             values.extend(peer_hash.map(Value::Integer));
