@@ -602,10 +602,10 @@
     <implements>
       <xmpp:SupportedXep>
         <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0424.html"/>
-        <xmpp:status>partial</xmpp:status>
+        <xmpp:status>complete</xmpp:status>
         <xmpp:version>0.4.2</xmpp:version>
         <xmpp:since>0.1.0</xmpp:since>
-        <xmpp:note>a room's archive keeps a tombstone. Optional and missing: tombstones in users' archives</xmpp:note>
+        <xmpp:note>archives keep a tombstone</xmpp:note>
       </xmpp:SupportedXep>
     </implements>
     <implements>
