@@ -17,6 +17,7 @@ mod first_events;
 mod fixtures;
 mod grants;
 mod hosting;
+mod identity;
 mod imports;
 mod kubernetes;
 mod ledger;

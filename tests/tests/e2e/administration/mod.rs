@@ -88,6 +88,17 @@ impl ApiClient {
         self.request_ok(&format!("GET {path}"), Value::Null).await
     }
 
+    pub async fn download(&self, path: &str) -> Vec<u8> {
+        let response = self.http.get(format!("{}/api/v1{path}", self.url)).bearer_auth(&self.token).send().await;
+        response
+            .and_then(reqwest::Response::error_for_status)
+            .expect("a download")
+            .bytes()
+            .await
+            .expect("a body")
+            .into()
+    }
+
     /// Fetches a list and returns the field `name` of each item.
     async fn get_field_values(&self, path: &str, name: &str) -> Vec<String> {
         let page = self.get(path).await;

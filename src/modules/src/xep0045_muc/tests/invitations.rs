@@ -15,7 +15,7 @@ fn mediated_invitation_is_delivered_and_declined() {
          <reason>Hey Hecate</reason></invite></x></message>"
     ));
     hecate.receives(&format!(
-        "<message id='i1' from='{ROOM}'><x xmlns='http://jabber.org/protocol/muc#user'><invite from='{ROOM}/firstwitch'>\
+        "<message id='i1' from='{ROOM}'><x xmlns='http://jabber.org/protocol/muc#user'><invite from='crone1@example.com'>\
          <reason>Hey Hecate</reason></invite></x>\
          <x xmlns='jabber:x:conference' jid='{ROOM}' reason='Hey Hecate'/></message>"
     ));
@@ -99,6 +99,6 @@ fn declining_an_invitation_does_not_reveal_occupants() {
             "<message to='{ROOM}'><x xmlns='http://jabber.org/protocol/muc#user'><decline to='{to}'/></x></message>"
         ));
     }
-    crone.receives_nothing();
+    crone.receives(&format!("<message from='{ROOM}'><x xmlns='http://jabber.org/protocol/muc#user'><decline from='hecate@example.com'/></x></message>"));
     world.nobody_receives_anything();
 }

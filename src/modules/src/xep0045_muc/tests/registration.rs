@@ -130,7 +130,7 @@ fn admin_approves_registration_in_members_only_room() {
     assert_eq!(next_error_condition(&hag), "forbidden");
     crone.sends(&allow);
     hag.receives(&format!(
-        "<message from='{ROOM}'><x xmlns='http://jabber.org/protocol/muc#user'><invite from='{ROOM}'/></x>\
+        "<message from='{ROOM}'><x xmlns='http://jabber.org/protocol/muc#user'><invite from='crone1@example.com'/></x>\
          <x xmlns='jabber:x:conference' jid='{ROOM}'/></message>"
     ));
     join(&hag, "thirdwitch");

@@ -292,17 +292,15 @@ fn room_of_a_reused_name_keeps_the_subscribers_of_each_apart() {
 }
 
 #[test]
-fn destroyed_rooms_messages_are_erased_after_a_rename_and_the_rest_expires() {
+fn destroyed_rooms_messages_are_erased_and_the_rest_expires() {
     let world = world_with(Config::default());
     let [hecate, juliet] = subscribers(&world);
     juliet.disconnects();
     say(hecate, COVEN, "erased");
     request(hecate, COVEN, DESTROY);
-    for addresses in ["old='hecate@example.com' new='witch@example.com'", "old='witch@example.com'"] {
-        world
-            .send_admin_iq(COVEN, true, &format!("<author xmlns='{ADMIN_NAMESPACE}' {addresses}/>"))
-            .expect("a result");
-    }
+    world
+        .send_admin_iq(COVEN, true, &format!("<erase xmlns='{ADMIN_NAMESPACE}' ids='hecate@example.com'/>"))
+        .expect("a result");
     assert_eq!(bodies_and_reasons(log_in(&world, "second")), ["closed"]);
     for is_kept in [true, false] {
         world.advance(20 * 86_400_000);
