@@ -42,8 +42,7 @@ fn invitee_gets_room_password_and_membership() {
         )
     };
     crone.sends(&format!("<message to='{ROOM}'>{}</message>", invitation("to='hecate@example.com'", "")));
-    let from = format!("from='{ROOM}/firstwitch'");
-    let mediated = invitation(&from, "<password>cauldronburn</password>");
+    let mediated = invitation("from='crone1@example.com'", "<password>cauldronburn</password>");
     hecate.receives(&format!(
         "<message from='{ROOM}'>{mediated}<x xmlns='jabber:x:conference' jid='{ROOM}' password='cauldronburn' \
          reason='Hey Hecate' continue='true' thread='e0ffe42b'/></message>"

@@ -52,6 +52,10 @@ fn check_transaction(sql: &str) -> Result<(), String> {
                 new_tables.push(*table);
                 !statement.contains("SELECT ")
             }
+            // One row, which depends on whether a table is empty.
+            ["INSERT", "INTO", .., "WHERE", "EXISTS", "(SELECT", "1", "FROM", _] => {
+                statement.matches(" FROM ").count() == 1
+            }
             ["CREATE", "INDEX", _, "ON", table, ..]
             | ["CREATE", "UNIQUE", "INDEX", _, "ON", table, ..]
             | ["INSERT", "INTO", table, ..] => new_tables.contains(table) && !statement.contains(" FROM "),

@@ -65,6 +65,8 @@ pub const ACCEPTED_SCANS: &[AcceptedScan] = &[
         "FROM account_activity WHERE domain = $1 AND seen_at >=",
         "a periodic job counts the active users",
     ),
+    scan("account_data", "LIKE '%@shared-state.%'", "only the few shared values have this key"),
+    scan("audit_log", "SET input = replace(input", "hides a secret once, when encryption is turned on"),
     scan("account_data", "WHERE key = $1 AND value = $2", "an import removes the markers that it has written"),
     scan("account_data", "COUNT(*) AS found FROM account_data d", "counts a service's rooms, or one user's nodes"),
     scan("account_data", "d.key = $3 WHERE a.domain = $1", "returns all accounts that have the key"),
