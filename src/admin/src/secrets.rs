@@ -3,11 +3,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use serde_json::json;
 use tokio::time::sleep;
 use vesta_storage::secrets::SecretsError;
 
 use crate::Admin;
+use crate::audit::without_path;
 use crate::error::{Error, ErrorKind, Result};
+use crate::setting_details::redact_url;
 
 /// The first protocol version whose routers read encrypted secrets.
 const ENCRYPTION_FEATURE_LEVEL: u32 = 10;
@@ -41,6 +44,11 @@ impl Admin {
             );
         }
         let count = self.store.encrypt_secrets(self.router.config.is_single_node()).await.map_err(command_error)?;
+        // Earlier releases have recorded the paths of these URLs.
+        for webhook in self.configuration.plugins().webhooks {
+            let [old, new] = [redact_url, without_path].map(|redact| json!(redact(&webhook.url)).to_string());
+            self.store.replace_in_audit_inputs("webhook.", &old, &new).await?;
+        }
         if count > 0 && !self.store.purge_deleted().await? {
             tracing::warn!("plaintext secrets stay in the write-ahead log while another process reads the database");
         }
@@ -67,6 +75,10 @@ async fn watch(admin: Arc<Admin>, mut is_new: Option<bool>) {
     }
     if is_new == Some(true) {
         encrypt_new_installation(&admin).await;
+    } else if admin.store.encrypts_secrets().await == Ok(false) {
+        tracing::warn!(
+            "the stored secrets are not encrypted; once all routers are upgraded, run `vesta ctl secrets encrypt`"
+        );
     }
     loop {
         match admin.store.secrets_problem().await {

@@ -294,6 +294,12 @@ impl SqlStore {
         Ok(self.reader.fetch_optional_row(sql, &values).await?.is_some())
     }
 
+    /// Replaces a text in the input of the commands whose names start with `prefix`. It scans the log.
+    pub async fn replace_in_audit_inputs(&self, prefix: &str, old: &str, new: &str) -> Result<(), StoreError> {
+        let sql = "UPDATE audit_log SET input = replace(input, $2, $3) WHERE substr(command, 1, length($1)) = $1";
+        self.reader.fetch_rows(sql, &[prefix, old, new].map(Value::Text)).await.map(drop)
+    }
+
     /// Deletes at most `limit` entries from before a time, oldest first. Returns how many it deleted.
     pub async fn expire_audit_entries(&self, before: u64, limit: u64) -> Result<u64, StoreError> {
         let sql = "DELETE FROM audit_log WHERE id IN (SELECT id FROM audit_log WHERE at < $1 ORDER BY at LIMIT $2) RETURNING id";

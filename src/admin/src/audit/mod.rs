@@ -41,6 +41,9 @@ pub(crate) fn redacted_input(command: &Command, input: &Input) -> String {
         if let ("setting.update", "set", Value::Array(items)) = (command.name, name.as_str(), value) {
             return (name.clone(), Value::from_iter(items.iter().map(|item| redacted_assignment(&text_of(item)))));
         }
+        if command.name.starts_with("webhook.") && name == "url" {
+            return (name.clone(), without_path(&text_of(value)).into());
+        }
         if holds_server_urls(command, input, name) {
             let redact = |urls: &Value| Value::from(redact_url_lines(&text_of(urls)));
             return (
@@ -60,8 +63,17 @@ pub(crate) fn redacted_input(command: &Command, input: &Input) -> String {
 fn holds_server_urls(command: &Command, input: &Input, field: &str) -> bool {
     match command.name.split('.').next() {
         Some("setting") => field == "value" && input.get("key").is_some_and(|key| is_url_key(&text_of(key))),
-        Some("ldap" | "oidc" | "jwt" | "plugin" | "webhook") => is_url_key(field),
+        Some("ldap" | "oidc" | "jwt" | "plugin") => is_url_key(field),
         _ => false,
+    }
+}
+
+/// Many services put a token into the path of a webhook's URL.
+pub(crate) fn without_path(url: &str) -> String {
+    let url = redact_url(url);
+    match url.match_indices('/').nth(if url.contains("://") { 2 } else { 0 }) {
+        Some((at, _)) if at + 1 < url.len() => format!("{}/{HIDDEN}", &url[..at]),
+        _ => url,
     }
 }
 
@@ -71,7 +83,7 @@ fn redact_url_lines(urls: &str) -> String {
 
 /// An error without the credentials of the URLs that it quotes.
 fn redacted_error(error: &str) -> String {
-    let redact = |word: &str| if word.contains("://") { redact_url(word) } else { word.to_owned() };
+    let redact = |word: &str| if word.contains("://") { without_path(word) } else { word.to_owned() };
     let parts = error.split('"').map(|part| Vec::from_iter(part.split(' ').map(redact)).join(" "));
     Vec::from_iter(parts).join("\"")
 }

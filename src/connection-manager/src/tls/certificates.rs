@@ -185,7 +185,7 @@ impl Certificates {
         for entry in self.entries().iter().filter(|entry| !entry.is_configured) {
             let host = &entry.files.host;
             if let Err(error) = entry.set_upload(&self.provider, pem_by_name.get(host).map(|pem| pem.as_bytes())) {
-                tracing::error!(host, %error, "cannot use the uploaded certificate; upload it again");
+                tracing::error!(host, %error, "cannot use the uploaded certificate; see `vesta ctl cluster problems`, or upload it again");
             }
         }
     }

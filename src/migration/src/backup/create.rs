@@ -40,6 +40,8 @@ pub struct CreateOptions {
 pub struct Created {
     /// Why certificates, or uploads in a directory, could not be copied.
     pub read_errors: Vec<String>,
+    /// Why the backup lacks the key of its encrypted secrets.
+    pub key_fault: Option<String>,
     /// Why the bucket could not be read.
     pub bucket_error: Option<String>,
     /// Why other files of the data directory could not be copied.
@@ -134,11 +136,16 @@ impl Writer<'_> {
         let database = self.directory.join(DATABASE);
         let failed = |error| BackupError::Write(format!("a copy of the database to {}: {error}", database.display()));
         let foreign_tables = self.source.snapshot(&database).await.map_err(failed)?;
-        let mut read_errors = self.copy_certificates().await?;
-        read_errors.extend(self.copy_key_file(&options.key_file)?);
+        let read_errors = self.copy_certificates().await?;
+        let key_fault = self.copy_key_file(&options.key_file, &database).await?;
         let skipped_files = self.copy_other_files().await?;
-        let mut created =
-            Created { foreign_tables, skipped_files, read_errors: read_errors.clone(), ..Created::default() };
+        let mut created = Created {
+            foreign_tables,
+            key_fault,
+            skipped_files,
+            read_errors: read_errors.clone(),
+            ..Created::default()
+        };
         if !options.without_uploads {
             // A file is stored before its record says so. Every file that the snapshot lists therefore exists by now.
             let uploads = listed_uploads(&database, options.now).await?;
@@ -182,17 +189,18 @@ impl Writer<'_> {
         self.copy_files(&storage, storage.names(&[]), &format!("{CERTIFICATES}/")).await
     }
 
-    /// Returns the read error.
-    fn copy_key_file(&mut self, path: &Path) -> Result<Option<String>> {
-        match disk::if_exists(std::fs::read(path)).map_err(read_error(path)) {
-            Ok(Some(key)) => {
-                let copy = self.directory.join(KEY_FILE_NAME);
-                write_private_file(&copy, &key).map_err(write_error(&copy))?;
-                self.add_file(KEY_FILE_NAME).map(|()| None)
-            }
-            Ok(None) => Ok(None),
-            Err(error) => Ok(Some(error.to_string())),
+    /// Returns the [`Created::key_fault`].
+    async fn copy_key_file(&mut self, path: &Path, snapshot: &Path) -> Result<Option<String>> {
+        let mut database = SqliteFile::open_immutable(snapshot).await?;
+        let fault = database.key_fault(path).await?;
+        database.close().await?;
+        // A key that cannot be read is either the fault, or not in use.
+        if let Ok(key) = std::fs::read(path) {
+            let copy = self.directory.join(KEY_FILE_NAME);
+            write_private_file(&copy, &key).map_err(write_error(&copy))?;
+            self.add_file(KEY_FILE_NAME)?;
         }
+        Ok(fault.map(|it| format!("the backup lacks the key of the stored secrets: {it}")))
     }
 
     /// Copies the rest of the data directory. Returns the read errors.

@@ -172,6 +172,12 @@ impl BackupArguments {
         if !created.read_errors.is_empty() || created.bucket_error.is_some() {
             return Some("some files cannot be read. Give this command access to them".into());
         }
+        // It must not displace the backups that have the key.
+        if created.key_fault.is_some() && self.keep.is_some() && !self.allow_missing_files {
+            return Some(
+                "it lacks the key file. Restore that, or use --allow-missing-files if you keep it elsewhere".into(),
+            );
+        }
         let count = created.missing_uploads.len();
         (count > 0 && !self.allow_missing_files).then(|| {
             format!(
@@ -210,6 +216,7 @@ fn print_omissions(created: &Created) {
     print_left_out("files that this user cannot read", &created.skipped_files);
     print_list(&created.missing_uploads);
     print_list(&created.read_errors);
+    print_list(created.key_fault.as_slice());
     print_list(created.bucket_error.as_slice());
 }
 

@@ -7,6 +7,7 @@ use sqlx::sqlite::SqliteConnectOptions;
 use sqlx::{ConnectOptions, Connection, Executor, Row, SqliteConnection};
 
 use super::{Result, SELECT_HAS_DATA, SELECT_SCHEMA_VERSION, SnapshotError, refuse_newer_schema};
+use crate::secrets::{DATA_KEY_ROW, decrypt_data_key};
 
 /// A connection to an existing SQLite file.
 pub struct SqliteFile(SqliteConnection);
@@ -44,6 +45,13 @@ impl SqliteFile {
             visit(row.try_get(0)?, row.try_get(1)?, row.try_get(2)?);
         }
         Ok(())
+    }
+
+    /// Why a key file cannot decrypt the secrets, if they are encrypted.
+    pub async fn key_fault(&mut self, key_file: &Path) -> Result<Option<String>> {
+        let query = sqlx::query_scalar("SELECT value FROM deployment_secrets WHERE name = $1").bind(DATA_KEY_ROW);
+        let stored: Option<Vec<u8>> = query.fetch_optional(&mut self.0).await?;
+        Ok(stored.and_then(|it| decrypt_data_key(key_file, &it).err()))
     }
 
     /// Whether an account has data with this key.

@@ -9,7 +9,7 @@ use super::key_file;
 use crate::SqlStore;
 
 /// The row of `deployment_secrets` with the encrypted data key.
-pub(super) const DATA_KEY_ROW: &str = "data-key";
+pub(crate) const DATA_KEY_ROW: &str = "data-key";
 
 pub(super) enum DataKey {
     /// Encryption has not been turned on.
@@ -58,7 +58,7 @@ impl SqlStore {
     }
 }
 
-pub(super) fn decrypt_data_key(path: &Path, stored: &[u8]) -> Result<Vec<u8>, String> {
+pub(crate) fn decrypt_data_key(path: &Path, stored: &[u8]) -> Result<Vec<u8>, String> {
     let key = key_file::read(path)?.decrypt(DATA_KEY_ROW, stored);
     key.ok_or_else(|| format!("{} is not this database's key", path.display()))
 }

@@ -18,6 +18,7 @@ mod key_file;
 mod lifecycle;
 mod values;
 
+pub(crate) use data_key::{DATA_KEY_ROW, decrypt_data_key};
 pub use key_file::{KEY_FILE_NAME, create_key_file};
 pub use lifecycle::SecretsError;
 pub use values::SECRET_SETTINGS;

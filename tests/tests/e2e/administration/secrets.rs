@@ -201,3 +201,21 @@ fn routers_of_a_new_cluster_share_one_key() {
         }
     });
 }
+
+#[test]
+fn audit_log_hides_a_webhooks_path_and_a_backup_needs_the_key() {
+    run_async_test(async {
+        let server = SingleServer::start().await;
+        let (access, data) = (&server.endpoints, &server.endpoints.admin_data_directory);
+        for url in ["https://hooks.invalid/hush", "http://127.0.0.1:1/hush"] {
+            access.run_ctl(&["webhook", "add", "app", url], "").await;
+        }
+        let log = access.run_ctl_with_retry(&["--json", "audit", "list"], "").await;
+        assert!(log.contains("hooks.invalid") && !log.contains("hush"), "{log}");
+        std::fs::remove_file(data.join("secrets.key")).unwrap();
+        let backup = server.directory().join("backup");
+        let output =
+            run_vesta(&["backup", backup.to_str().unwrap(), "--keep", "1", "--data", data.to_str().unwrap()], "").await;
+        assert!(output.code != Some(0) && output.stderr.contains("secrets.key"), "{output:?}");
+    });
+}
