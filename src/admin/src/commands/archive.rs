@@ -11,7 +11,7 @@ use vesta_engine::account_id::AccountId;
 use vesta_engine::message_store::{StoredId, StoredQuery, View};
 use vesta_engine::{Store, Timestamp, audit, retraction};
 use vesta_modules::xep0045_muc::administration as rooms;
-use vesta_modules::xep0045_muc::administration::senders::{Sender, Senders};
+use vesta_modules::xep0045_muc::administration::senders::{Sender, Senders, is_local_occupant};
 use vesta_xmpp::{BareJid, Element, ns};
 
 use self::scan::Scan;
@@ -69,7 +69,7 @@ struct Selection {
     room: Option<Room>,
     /// The other participant of the account's conversation.
     with: Option<Address>,
-    /// Only this user's messages in rooms, whatever their nickname.
+    /// Only this user's messages in rooms, whatever their nickname. With `account`, their private messages to it through rooms.
     sender: Option<Address>,
     #[serde(flatten)]
     range: TimeRange,
@@ -83,9 +83,6 @@ impl Selection {
             return Err(invalid_input("a search needs a reason"));
         }
         let owner = match (self.account.as_deref(), self.room.as_deref()) {
-            (Some(_), None) if self.sender.is_some() => {
-                return Err(invalid_input("specify either an account or a sender"));
-            }
             (Some(_), Some(_)) => return Err(invalid_input("specify either an account or a room")),
             (None, None) if self.with.is_some() => return Err(invalid_input("`with` needs an account")),
             (account, room) => account.or(room).cloned(),
@@ -117,6 +114,8 @@ struct Message {
     archive: String,
     #[serde(flatten)]
     sender: Sender,
+    #[schemars(extend("x-column" = false))]
+    subject: Option<String>,
     /// Whether the message was retracted or removed. It has a body only if the server keeps such messages.
     #[schemars(extend("x-column" = false))]
     retracted: bool,
@@ -137,9 +136,11 @@ fn serialize_id<S: serde::Serializer>(id: &StoredId, serializer: S) -> std::resu
 fn message_row(archive: &str, id: StoredId, stored: &[u8]) -> Message {
     let stanza = Element::parse(stored).unwrap_or_else(|_| Element::new(ns::CLIENT, "message"));
     let is_in_room = stanza.attribute("type") == Some("groupchat");
-    let sender = match is_in_room {
-        true => stanza.child(ns::MUC_USER, "x").and_then(|it| it.child(ns::MUC_USER, "item")?.attribute("jid")),
-        false => Some(retraction::author(&stanza).0).filter(|it| !it.is_empty()),
+    let sender = match retraction::author(&stanza) {
+        _ if is_in_room => {
+            stanza.child(ns::MUC_USER, "x").and_then(|it| it.child(ns::MUC_USER, "item")?.attribute("jid"))
+        }
+        (from, _) => (!from.is_empty() && stanza.child(ns::OCCUPANT_ID, "occupant-id").is_none()).then_some(from),
     };
     Message {
         time: Time(id.arrival_time().0),
@@ -150,7 +151,8 @@ fn message_row(archive: &str, id: StoredId, stored: &[u8]) -> Message {
         sender: Sender { sender: sender.map(Into::into), sender_removed: false },
         retracted: retraction::is_tombstone(stored),
         id,
-        author: audit::author(&stanza).filter(|_| is_in_room),
+        author: audit::author(&stanza),
+        subject: stanza.child(ns::CLIENT, "subject").map(Element::text),
         occupant_id: stanza.child(ns::OCCUPANT_ID, "occupant-id").and_then(|it| it.attribute("id")).map(Into::into),
     }
 }
@@ -158,7 +160,7 @@ fn message_row(archive: &str, id: StoredId, stored: &[u8]) -> Message {
 async fn name_senders(call: &Call, mut messages: Vec<Message>) -> Result<Vec<Message>> {
     let mut senders = Senders::default();
     for message in &mut messages {
-        if message.author.is_some() {
+        if message.author.is_some() && is_local_occupant(call.router.engine().routes(), &message.from) {
             message.sender = senders.name(&*call.store, message.author.take()).await?;
         }
     }

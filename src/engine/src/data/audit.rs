@@ -3,7 +3,9 @@
 //! They are children of the stored stanza, so they expire and are erased with it. [`StoredMessage::read`](super::message_store::StoredMessage::read)
 //! removes them.
 
-use vesta_xmpp::{Element, Envelope, ns};
+use std::sync::Arc;
+
+use vesta_xmpp::{Element, Envelope, Flags, ns};
 
 use super::account_id::AccountId;
 
@@ -18,6 +20,13 @@ pub fn add_author(message: &mut Envelope, author: &AccountId) {
 /// The id from [`add_author`]. The last one counts, because the sender may have included another.
 pub fn author(message: &Element) -> Option<AccountId> {
     message.children().filter(|it| it.is(NAMESPACE, "author")).last()?.attribute("id").map(AccountId::new)
+}
+
+/// Takes the author out of a private message from a room, so that only the recipient's stored copy has it.
+pub(crate) fn take_author(message: &mut Arc<Envelope>) -> Option<AccountId> {
+    message.flags.has(Flags::MUC_USER).then_some(())?;
+    let found = author(&message.to_element().ok()?)?;
+    Arc::make_mut(message).remove_children(|namespace, _| namespace == NAMESPACE).ok().map(|_| found)
 }
 
 /// The child of a tombstone that keeps the content of `message`.

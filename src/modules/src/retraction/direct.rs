@@ -19,6 +19,7 @@ use vesta_xmpp::{BareJid, Element, Envelope, Flags, Jid, MessageType, StanzaType
 
 use super::{RetractedMessages, Tombstone};
 use crate::entity::parse_stored_xml;
+use crate::xep0045_muc::administration::senders::{Senders, is_local_occupant};
 
 /// How far back in its conversation a message can be retracted.
 const SEARCH_MESSAGES_MAX: u32 = 10_000;
@@ -205,10 +206,18 @@ async fn remove(
     let is_managed = |peer: &BareJid| {
         call.check_host(peer.domain()).is_ok() && call.caller_domain().is_none_or(|it| it == peer.domain())
     };
-    let peer = query.peer.map(|it| it.to_bare()).filter(is_managed);
+    let (mut peer, mut known_as) = (query.peer.map(|it| it.to_bare()), BareJid::clone(&account));
+    // The sender of a private message in a room has stored it under the room's address.
+    if let Some(room) =
+        peer.take_if(|_| is_local_occupant(call.engine().routes(), message.attribute("from").unwrap_or_default()))
+    {
+        let sender = Senders::default().name(call.database(), audit::author(&message)).await?.sender;
+        (peer, known_as) = (sender.and_then(|it| BareJid::parse(&it).ok()), room);
+    }
+    let peer = peer.filter(is_managed);
     // The peer's copy comes first, because a second attempt could not recognise it by a tombstone.
     if let Some(peer) = &peer
-        && let Some(copy) = find_copy(call.database(), peer, &account, stored.id, &message).await?
+        && let Some(copy) = find_copy(call.database(), peer, &known_as, stored.id, &message).await?
     {
         call.send(peer, Remove(copy.0)).await?;
     }
@@ -224,7 +233,13 @@ async fn find_copy(
     id: StoredId,
     message: &Element,
 ) -> Result<Option<StoredId>, StoreError> {
-    let identity = |it: &Element| (["from", "id"].map(|name| it.attribute(name).map(str::to_owned)), audit::body(it));
+    let is_relayed = message.child(ns::OCCUPANT_ID, "occupant-id").is_some();
+    let identity = |it: &Element| {
+        (
+            [it.attribute("from").filter(|_| !is_relayed), it.attribute("id")].map(|it| it.map(str::to_owned)),
+            audit::body(it),
+        )
+    };
     let (time, mut copies) = (id.arrival_time().0, Vec::new());
     let [start, end] = [time.saturating_sub(COPY_DELAY_MS_MAX), time + COPY_DELAY_MS_MAX]
         .map(|it| Some(StoredId::first_at_or_after(Timestamp(it))));

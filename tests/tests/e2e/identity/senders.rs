@@ -86,16 +86,36 @@ fn only_an_administrator_sees_the_account_behind_a_nickname() {
 }
 
 #[test]
+fn private_message_in_a_room_has_a_sender_even_after_the_room_has_gone() {
+    run_async_test(async {
+        let site = Site::start().await;
+        let [mut ann, mut ben] = site.occupants(ROOM, ["ann", "ben"]).await;
+        site.log_in(&ben.jid).await.join(ROOM, "ben").await;
+        for text in ["erased", "removed"] {
+            ann.write(&format!("{ROOM}/ben"), text).await;
+        }
+        assert!(!(ben.news().await + &ben.archive("").await + &site.export(&ben).await).contains("urn:vesta:audit"));
+        site.api.request_ok(&format!("DELETE /rooms/{ROOM}"), json!({})).await;
+        let newest = &site.search(&format!("account={}&sender={}", ben.jid, ann.jid)).await[0];
+        assert_eq!(newest["sender"], ann.jid);
+        let route = format!("DELETE /users/{}/messages/{}", ben.jid, newest["id"].as_str().unwrap());
+        site.api.request_ok(&route, json!({ "reason": "abuse" })).await;
+        assert_shows(&ann.archive("").await, &["erased"], &["removed"]);
+        site.erase(&ann).await;
+        assert_shows(&ben.archive("").await, &[], &["erased", "removed"]);
+    });
+}
+
+#[test]
 fn subscriber_of_another_host_reads_nothing_while_subscriptions_are_off() {
     run_async_test(async {
         let site = Site::start().await;
         let ([mut ann], mut sam) = (site.occupants(ROOM, ["ann"]).await, site.register(STRANGER).await);
-        site.ctl(&format!("room affiliation {ROOM} {STRANGER} member")).await;
+        site.api.request_ok(&format!("PATCH /rooms/{ROOM}"), json!({ "members_only": false })).await;
         sam.subscribe(ROOM, "nick='sam'").await;
         ann.write(ROOM, "before").await;
         assert_shows(&sam.news().await, &["before"], &[]);
         site.ctl(&format!("setting set modules.mucsub.enabled false --domain {DOMAIN}")).await;
-        site.ctl(&format!("room affiliation {ROOM} {STRANGER} none")).await;
         ann.write(ROOM, "after").await;
         let mut sam = site.log_in(STRANGER).await;
         assert_shows(&(sam.archive("").await + &sam.inbox().await), &[], &["after"]);

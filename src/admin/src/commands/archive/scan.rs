@@ -52,6 +52,9 @@ impl<'a, F: FnMut(Message) -> Option<StoredId>> Scan<'a, F> {
     /// Reports a message, unless it is another sender's.
     async fn report(&mut self, mut message: Message) -> Result<()> {
         if let Some(ids) = &self.sender_ids {
+            if !super::is_local_occupant(self.call.router.engine().routes(), &message.from) {
+                return Ok(());
+            }
             if message.author.is_none()
                 && !self.occupants.contains_key(&message.archive)
                 && let Ok(room) = BareJid::parse(&message.archive)
@@ -108,7 +111,7 @@ impl<'a, F: FnMut(Message) -> Option<StoredId>> Scan<'a, F> {
             let batch = self.call.store.scan_messages(&owner, &self.query).await?;
             for stored in &batch {
                 let message = message_row(&archive, stored.id, &stored.stanza);
-                let body = fold(&message.body);
+                let body = fold(&format!("{} {}", message.body, message.subject.as_deref().unwrap_or_default()));
                 if words.split_whitespace().all(|word| body.contains(word)) {
                     self.report(message).await?;
                 }

@@ -18,6 +18,8 @@ use super::store::{
 };
 use super::{copy, offline, rules, store};
 use crate::api::hooks::{Context, Flow, InboundMessage, OutboundMessage};
+use crate::data::account_id::AccountId;
+use crate::data::audit;
 use crate::data::dedup::DedupHashes;
 use crate::data::message_store::StoredId;
 use crate::data::writes::{AfterWriteStep, MessageDirection, StoredEntry};
@@ -66,7 +68,7 @@ async fn refuse(context: &mut Context<'_>, stanza: Arc<Envelope>, condition: Con
 }
 
 /// Routes a message that is addressed to the account, following RFC 6121 §8.
-pub(crate) async fn handle_inbound(context: &mut Context<'_>, stanza: Arc<Envelope>) {
+pub(crate) async fn handle_inbound(context: &mut Context<'_>, mut stanza: Arc<Envelope>) {
     let (address_match, targets) = match_address(&stanza, &context.sessions());
     let action = rules::delivery_action(stanza.kind, address_match);
     if stanza.kind == StanzaType::Message(MessageType::Groupchat) {
@@ -79,6 +81,7 @@ pub(crate) async fn handle_inbound(context: &mut Context<'_>, stanza: Arc<Envelo
             _ => bounce(context, &stanza, &Condition::ServiceUnavailable.into()),
         };
     }
+    let author = audit::take_author(&mut stanza);
     if stanza.stored_id() > 0 || stanza.flags.has(Flags::SESSION_COPY) {
         // An earlier leader had queued this message for a session. Its sender may also have retransmitted it.
         let may_be_duplicate = context.ports.ingress().is_some();
@@ -102,7 +105,9 @@ pub(crate) async fn handle_inbound(context: &mut Context<'_>, stanza: Arc<Envelo
     let mut event = InboundMessage { stanza, archived: false };
     let hook_point = &context.hooks.inbound_message;
     let outcome = match hook_point.run(context, &mut event).await {
-        Flow::Continue => store_or_deliver(context, event.stanza.clone(), event.archived, recipient_state).await,
+        Flow::Continue => {
+            store_or_deliver(context, event.stanza.clone(), author, event.archived, recipient_state).await
+        }
         Flow::Handled => Ok(()),
         Flow::Reject(error) => Err(error),
     };
@@ -118,6 +123,7 @@ pub(crate) async fn handle_inbound(context: &mut Context<'_>, stanza: Arc<Envelo
 async fn store_or_deliver(
     context: &mut Context<'_>,
     stanza: Arc<Envelope>,
+    author: Option<AccountId>,
     is_archived: bool,
     recipient_state: RecipientState,
 ) -> Result<(), StanzaError> {
@@ -179,7 +185,11 @@ async fn store_or_deliver(
         let new = NewEntry { direction: MessageDirection::In, dedup_hashes, is_archived, is_offline };
         let step =
             |entry| AfterWriteStep::Received { stanza: stanza.clone(), entry, was_unacked_at_session_end: false };
-        return append_indexed(context, &stanza, stanza.from.as_ref(), new, step).await;
+        let mut stored = stanza.clone();
+        if let Some(author) = author {
+            audit::add_author(Arc::make_mut(&mut stored), &author);
+        }
+        return append_indexed(context, &stored, stanza.from.as_ref(), new, step).await;
     }
     account_dedup_table(context).insert(StoredId(0), dedup_hashes);
     context.emit_received_message(&stanza, None);

@@ -4,7 +4,7 @@ use async_trait::async_trait;
 use vesta_engine::account_id::AccountId;
 use vesta_engine::message_store::{StoredId, StoredMessage};
 use vesta_engine::rename::Rename;
-use vesta_engine::{DomainKind, StoreError, Timestamp};
+use vesta_engine::{DomainKind, StoreError, Timestamp, audit};
 use vesta_management::error::{Result, none_if_not_found};
 use vesta_management::personal_data::{Erasure, Export, ExportPart, PersonalData};
 use vesta_management::{CommandContext, Database};
@@ -78,7 +78,8 @@ impl PersonalData for RoomPersonalData {
         let from = message.attribute("from").and_then(|from| Jid::parse(from).ok()).filter(is_at_service);
         let Some(from) = from else { return Ok(false) };
         let secrets = load_secrets(call.database(), &from.to_bare()).await?;
-        Ok(is_from_any(message, &secrets, &call.database().ids_being_erased(account).await?))
+        let ids = call.database().ids_being_erased(account).await?;
+        Ok(is_from_any(message, &secrets, &ids) || audit::author(message).is_some_and(|it| ids.contains(&it)))
     }
 
     async fn rename_in_relayed_message(

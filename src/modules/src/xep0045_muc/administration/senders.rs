@@ -5,8 +5,9 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::Serialize;
 use vesta_engine::account_id::AccountId;
+use vesta_engine::host::{DomainKind, RouteTable};
 use vesta_engine::{Store, StoreError};
-use vesta_xmpp::BareJid;
+use vesta_xmpp::{BareJid, Jid};
 
 use super::super::mucsub::ended::retained::load_secrets;
 use super::super::room::stored::occupant_id_of;
@@ -56,4 +57,9 @@ pub async fn by_occupant_id(
 ) -> Result<BTreeMap<String, AccountId>, StoreError> {
     let secrets = load_secrets(store, room).await?;
     Ok(secrets.iter().flat_map(|secret| accounts.iter().map(|it| (occupant_id_of(secret, it), it.clone()))).collect())
+}
+
+/// Whether a message from this address has its author from a local room. Any other sender may have forged it.
+pub fn is_local_occupant(routes: &RouteTable, from: &str) -> bool {
+    Jid::parse(from).is_ok_and(|it| it.is_full() && routes.kind(it.domain()) == Some(DomainKind::Service))
 }

@@ -4,13 +4,13 @@ use std::borrow::Cow;
 
 use vesta_engine::account_id::AccountId;
 use vesta_engine::service::Outgoing;
-use vesta_engine::{Timestamp, submission};
+use vesta_engine::{Timestamp, audit, submission};
 use vesta_xmpp::hash::digest128;
 use vesta_xmpp::payload::muc::user::User;
 use vesta_xmpp::payload::muc::{Affiliation, Item, Role};
 use vesta_xmpp::payload::stanza_id::OriginId;
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{Element, Envelope, Flags, Jid, MessageType, StanzaError, StanzaType, ns};
+use vesta_xmpp::{BareJid, Element, Envelope, Flags, Jid, MessageType, StanzaError, StanzaType, ns};
 
 use super::broadcast::occupant_id;
 use super::history::{with_delay, with_imported_delay};
@@ -211,7 +211,7 @@ impl Room {
     }
 
     /// Handles a private message to one occupant (§7.5). `unique_id` returns an id that is the same if the stanza is processed again, and
-    /// different for any other stanza.
+    /// different for any other stanza. `hides_author` says whether an account's server keeps the author's id from its clients.
     ///
     /// # Errors
     /// `not-acceptable` for a non-occupant, `item-not-found` for an unknown nick, `forbidden` if the room does not allow the private
@@ -222,6 +222,7 @@ impl Room {
         nick: &str,
         now: Timestamp,
         unique_id: impl FnOnce() -> String,
+        hides_author: impl FnOnce(&BareJid) -> bool,
     ) -> Result<Effects, StanzaError> {
         let account = self.sending_occupant(stanza)?.jid.clone();
         self.rate_limiter.check_size(&account, stanza.content_size(), now)?;
@@ -238,6 +239,10 @@ impl Room {
         let mut message = relayed_message(&sender, stanza)?;
         message.append(&Element::new(ns::MUC_USER, "x"));
         message.flags.set(Flags::MUC_USER);
+        message.remove_children(|namespace, _| namespace == audit::NAMESPACE).map_err(|_| Condition::BadRequest)?;
+        if hides_author(&recipient.jid) {
+            audit::add_author(&mut message, &sender.account_id);
+        }
         if recipient.sessions.is_empty() {
             let outgoing = self.private_message_for(&recipient.jid, message)?;
             return Ok(Effects { outgoing_stanzas: vec![outgoing], ..Effects::default() });

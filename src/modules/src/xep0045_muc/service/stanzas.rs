@@ -68,7 +68,9 @@ impl MucService {
             }
             (StanzaType::Message(_), None) => room.handle_message(stanza, context.now()),
             (StanzaType::Message(_), Some(nick)) => {
-                room.handle_private_message(stanza, nick, context.now(), || context.stanza_key())
+                let hides_author =
+                    |to: &vesta_xmpp::BareJid| context.supports_account_ids() && context.routes.is_host(to.domain());
+                room.handle_private_message(stanza, nick, context.now(), || context.stanza_key(), hides_author)
             }
             (StanzaType::Iq(IqType::Get | IqType::Set), None) => {
                 self.handle_iq(context, &mut room, from, stanza).await.and_then(|(mut effects, result)| {
