@@ -11,6 +11,7 @@ use vesta_xmpp::BareJid;
 use super::{Caller, Grant, Role};
 use crate::Admin;
 use crate::error::{ErrorKind, Result};
+use crate::listed_names::lists;
 
 /// Registers `administration.admins` with the engine, so that nobody can register those names or take them over through a login.
 pub struct ConfiguredAdministrators(pub Vec<BareJid>);
@@ -106,6 +107,15 @@ impl Admin {
         match is_own || self.effective_grants(account).await?.iter().all(|grant| caller.grant.covers(grant)) {
             true => Ok(()),
             false => Err(ErrorKind::Forbidden.with_detail(format!("{account} has more rights than you"))),
+        }
+    }
+
+    /// Fails if a rule sends other users' messages to the account, unless the caller is an administrator. A back end cannot obtain a login.
+    pub(crate) fn check_may_take_over(&self, caller: &Caller, account: &BareJid) -> Result<()> {
+        let is_notified = || self.configuration.plugins().rules.iter().any(|it| lists::contains(&it.notify, account));
+        match caller.grant.role < Role::Administrator && caller.account.as_ref() != Some(account) && is_notified() {
+            true => Err(ErrorKind::Forbidden.with_detail(format!("{account} has more rights than you"))),
+            false => Ok(()),
         }
     }
 

@@ -4,7 +4,7 @@ use vesta_xmpp::Jid;
 
 use super::{Command, Input, SCOPE_FIELDS};
 use crate::Admin;
-use crate::access::Caller;
+use crate::access::{Caller, Role};
 use crate::error::{ErrorKind, Result};
 
 impl Command {
@@ -46,6 +46,10 @@ impl Admin {
             }
             if let Some(address) = address.filter(|_| is_account && (caller.is_back_end || !command.is_read())) {
                 self.check_may_manage(caller, &address.to_bare()).await?;
+                // The rules follow a rename, and it gives no login.
+                if command.role == Role::UserManager && command.name != "user.rename" && !command.is_read() {
+                    self.check_may_take_over(caller, &address.to_bare())?;
+                }
             }
             target_host = host.unwrap_or(target_host);
         }

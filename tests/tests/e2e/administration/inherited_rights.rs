@@ -104,7 +104,11 @@ fn run_time_settings_follow_a_rename_and_drop_a_removed_account() {
         assert_eq!([&rule["senders"], &rule["notify"]], [&json!([anna]); 2]);
         assert!(run_ctl(access, "--json setting list").await.contains(anna));
 
-        manager.request_ok(&format!("DELETE /users/{anna}"), Value::Null).await;
+        assert_eq!(
+            manager.request(&format!("PUT /users/{anna}/password"), json!({ "password": PASSWORD })).await.0,
+            403
+        );
+        root.request_ok(&format!("DELETE /users/{anna}"), Value::Null).await;
         let rule = root.get("/rules/trusted").await;
         assert_eq!([&rule["enabled"], &rule["notify"]], [&json!(false), &json!([])]);
         for account in [ANN, anna] {
