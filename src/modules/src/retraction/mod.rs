@@ -26,7 +26,7 @@ use vesta_xmpp::{Element, ns};
 
 pub(crate) use self::direct::{declare, register};
 
-/// How many messages after a retracted one are searched for its corrections, which are retracted too.
+/// How many messages around a retracted one are searched for its other versions, which are retracted too.
 const CORRECTIONS_SCAN_MAX: u32 = 250;
 
 /// What happens to the content of a retracted message.
@@ -63,7 +63,7 @@ impl Tombstone {
         StoredMessage { stanza: tombstone.to_bytes(""), ..*stored }
     }
 
-    /// Replaces a message in the context's store, and its corrections (XEP-0308) within `conversation`. Returns the new entries.
+    /// Replaces a message in the context's store, and its other versions (XEP-0308) within `conversation`. Returns the new entries.
     pub(crate) async fn store(
         &self,
         context: &Context<'_>,
@@ -71,6 +71,19 @@ impl Tombstone {
         conversation: StoredQuery,
     ) -> Result<Vec<StoredMessage>, StoreError> {
         let original = crate::entity::parse_stored_xml(&stored.stanza)?;
+        let mut earlier = Vec::new();
+        if corrected_id(&original).is_some() {
+            let query = StoredQuery {
+                before: Some(stored.id),
+                ids: None,
+                limit: CORRECTIONS_SCAN_MAX,
+                backwards: true,
+                ..conversation.clone()
+            };
+            earlier = context.store().log_page(&context.account.jid, &query).await?;
+        }
+        let earlier = earlier.iter().rev().filter_map(|it| Some((it, Element::parse(&it.stanza).ok()?)));
+        let (stored, original) = first_version(&original, earlier).unwrap_or((stored, original));
         let (mut replaced, mut corrections) = (vec![self.replace(stored, &original)], Corrections::of(&original));
         let later = StoredQuery {
             after: Some(stored.id),
@@ -93,6 +106,19 @@ impl Tombstone {
             .await?;
         Ok(replaced)
     }
+}
+
+/// The message that a correction goes back to, among the `earlier` ones, which come newest first.
+pub(crate) fn first_version<T>(
+    correction: &Element,
+    earlier: impl Iterator<Item = (T, Element)>,
+) -> Option<(T, Element)> {
+    earlier.fold(None, |found, (key, message)| {
+        let wanted = corrected_id(found.as_ref().map_or(correction, |(_, it)| it));
+        let is_wanted =
+            author(&message) == author(correction) && sender_assigned_ids(&message).any(|id| Some(id) == wanted);
+        if is_wanted { Some((key, message)) } else { found }
+    })
 }
 
 /// Finds the corrections of a message among the later ones, also those that correct another correction.

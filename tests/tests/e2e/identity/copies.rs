@@ -3,12 +3,11 @@
 use std::path::Path;
 
 use serde_json::{Value, json};
-use tokio_util::task::AbortOnDropHandle;
-use vesta_client::xmpp::ns;
+use tokio::task::JoinSet;
 use vesta_tests::deployment::{Options, free_address};
 use vesta_tests::{poll_until, run_async_test, with_timeout};
 
-use super::site::{ROOM, Site, UNARCHIVED_ROOM, assert_shows, body};
+use super::site::{ROOM, Site, UNARCHIVED_ROOM, assert_shows};
 
 #[test]
 fn sleeping_phone_gets_no_erased_or_retracted_message() {
@@ -23,12 +22,21 @@ fn sleeping_phone_gets_no_erased_or_retracted_message() {
                 ben.write(to, "retracted").await;
                 ben.write(to, "kept").await;
                 ben.retract(to, "retracted").await;
+                ben.write(to, "draft").await;
+                ben.correct(to, "draft", "corrected").await;
+                ben.retract(to, "corrected").await;
             }
             site.erase(&ann).await;
             phone.resume().await;
             let news = phone.news().await;
-            assert_shows(&news, &["kept"], &["erased", "retracted"]);
+            assert_shows(&news, &["kept"], &["erased", "retracted", "draft", "corrected"]);
             assert_eq!(news.matches(">kept<").count(), 3);
+            phone.join(room, "phone").await;
+            assert_shows(
+                &(phone.news().await + &phone.archive("").await),
+                &["kept"],
+                &["erased", "retracted", "draft", "corrected"],
+            );
         }
     });
 }
@@ -47,8 +55,7 @@ fn retracted_message_is_kept_only_for_audits_and_only_where_the_site_keeps_it() 
             ann.write(&ben.jid, "stays").await;
             ben.retract(&ann.jid, "stays").await;
             ann.write(&ben.jid, "direct").await;
-            let correction = body("corrected") + &format!("<replace xmlns='{}' id='direct'/>", ns::CORRECTION);
-            ann.message("chat", &ben.jid, "2", &correction).await;
+            ann.correct(&ben.jid, "direct", "corrected").await;
             ann.retract(&ben.jid, "direct").await;
             ann.write(ROOM, "public").await;
             ann.retract(ROOM, "public").await;
@@ -133,7 +140,8 @@ fn waiting_webhook_event_loses_the_content_of_a_retracted_message() {
         let (sender, mut events) = tokio::sync::mpsc::channel(6);
         let app = axum::Router::new().fallback(async move |body: String| sender.send(body).await.unwrap());
         let listener = tokio::net::TcpListener::bind(address).await.unwrap();
-        let _receiver = AbortOnDropHandle::new(tokio::spawn(axum::serve(listener, app).into_future()));
+        let mut tasks = JoinSet::new();
+        tasks.spawn(axum::serve(listener, app).into_future());
         for _ in 0..6 {
             let event: Value = serde_json::from_str(&with_timeout("an event", events.recv()).await.unwrap()).unwrap();
             assert_eq!(event["data"]["body"].is_null(), event["data"]["id"] == "retracted", "{event}");

@@ -198,6 +198,11 @@ impl User {
         self.message(message_type(to), to, text, &body(text)).await;
     }
 
+    pub async fn correct(&mut self, to: &str, id: &str, text: &str) {
+        let content = body(text) + &format!("<replace xmlns='{}' id='{id}'/>", ns::CORRECTION);
+        self.message(message_type(to), to, text, &content).await;
+    }
+
     pub async fn retract(&mut self, to: &str, id: &str) {
         self.message(message_type(to), to, &format!("retraction-{}", self.sent_count), &retraction(id)).await;
     }

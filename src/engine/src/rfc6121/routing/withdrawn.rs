@@ -94,6 +94,7 @@ fn retracted_by_later(stanzas: &[Arc<Envelope>]) -> BTreeSet<usize> {
             || sender_assigned_ids(&message).flat_map(keys).any(|it| targets.remove(&it))
         {
             withdrawn.insert(index);
+            targets.extend(corrected_id(&message).map(|id| [from, occupant, id].map(str::to_owned)));
         }
     }
     withdrawn

@@ -96,12 +96,16 @@ async fn erase_messages(call: &CommandContext, erasure: &mut Erasure, id: Accoun
     let request = erase_request(&erasure.account, std::slice::from_ref(&id));
     erase_everywhere(call, request.clone()).await?;
     let mut messages = RoomMessages::new(call.database(), id);
+    let mut subject = None;
     while let Some((room, page)) = messages.next().await? {
+        let sets_subject =
+            |it: &Element| it.child(ns::CLIENT, "subject").is_some() && it.child(ns::CLIENT, "body").is_none();
+        subject = page.iter().filter_map(|it| Element::parse(&it.stanza).ok()).rfind(sets_subject).or(subject);
         let ids = Vec::from_iter(page.iter().map(|message| message.id));
         erasure.deleted_message_count += call.database().delete_messages(&room, &ids).await?;
         // Only after the room's last page, so that the room cannot reload an erased message.
         if messages.page_cursor.is_none() && call.engine().host_of(room.domain()).is_some() {
-            none_if_not_found(call.send_iq(&room, true, request.clone()).await)?;
+            none_if_not_found(call.send_iq(&room, true, request.clone().with_children(subject.take())).await)?;
         }
     }
     Ok(())

@@ -69,6 +69,10 @@ impl History {
         self.0.iter().map(|(_, it, _)| it).rfind(|it| is_wanted(it)).cloned()
     }
 
+    pub(super) fn unarchived(&self) -> impl DoubleEndedIterator<Item = Element> {
+        self.0.iter().filter(|(_, it, _)| it.stored_id() == 0).filter_map(|(_, it, _)| it.to_element().ok())
+    }
+
     pub(super) fn find_by_removal_id(&self, id: &str) -> Option<Arc<Envelope>> {
         self.0.iter().find(|(at, it, _)| removal_id(*at, it) == id).map(|(_, it, _)| it.clone())
     }

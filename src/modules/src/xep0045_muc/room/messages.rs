@@ -258,14 +258,24 @@ impl Room {
         Ok(Effects { outgoing_stanzas: vec![outgoing], ..Effects::default() })
     }
 
-    /// Drops an account's messages from the history in memory, and the subject if the account has set it.
-    pub(in super::super) fn erase_messages(&mut self, accounts: &[AccountId]) -> Effects {
+    /// Drops an account's messages from the history in memory, and the subject if the account has set it. An earlier release's rename has left the
+    /// subject with the old occupant id, so it is also compared with the account's last `archived_subject`.
+    pub(in super::super) fn erase_messages(
+        &mut self,
+        accounts: &[AccountId],
+        archived_subject: Option<&Element>,
+    ) -> Effects {
         let (ids, mut effects) = (Vec::from_iter(accounts.iter().map(|it| self.occupant_id(it))), Effects::default());
         let is_from_account = |message: &Envelope| {
             message.to_element().is_ok_and(|it| ids.iter().any(|id| super::stored::is_from_occupant(&it, id)))
         };
         self.history.erase(is_from_account);
-        if self.subject.take_if(|subject| is_from_account(subject)).is_some() {
+        let content = |it: &Element| {
+            (it.attribute("from").map(str::to_owned), it.child(ns::CLIENT, "subject").map(Element::text))
+        };
+        let is_archived =
+            |it: &Envelope| it.to_element().is_ok_and(|it| archived_subject.map(content) == Some(content(&it)));
+        if self.subject.take_if(|subject| is_from_account(subject) || is_archived(subject)).is_some() {
             effects
                 .store_changes
                 .push(vesta_engine::store::Change::DataRemove { key: super::records::SUBJECT_KEY.into() });

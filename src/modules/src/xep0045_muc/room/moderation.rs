@@ -17,7 +17,7 @@ use vesta_xmpp::{Element, Envelope, Flags, Jid, MessageType, StanzaError, Stanza
 use super::Room;
 use super::broadcast::occupant_id;
 use super::privileges::{Privilege, has_privilege};
-use crate::retraction::{Corrections, Tombstone};
+use crate::retraction::{Corrections, Tombstone, first_version};
 
 /// The namespace of XEP-0425 version 0.2.
 pub(in super::super) const LEGACY_MODERATION_NAMESPACE: &str = "urn:xmpp:message-moderate:0";
@@ -32,6 +32,8 @@ pub(in super::super) struct Retraction {
     target: String,
     /// The message in the history, if it is known by other means than its stanza id.
     recent: Option<Arc<Envelope>>,
+    /// Earlier messages are those of a former owner of the sender's name.
+    pub(in super::super) since: Timestamp,
     /// The id of the message that announces the retraction.
     id: String,
     /// The occupant id that the message's author must have. `None` allows any author.
@@ -66,6 +68,7 @@ impl Room {
         let id = request.attribute("id").ok_or(Condition::BadRequest)?;
         let moderated = Element::new(ns::MODERATION, "moderated").with("by", moderator.address.as_str());
         Ok(Retraction {
+            since: Timestamp(0),
             target: id.into(),
             // An unarchived message has no stanza id.
             recent: self.history.newest(|it| {
@@ -90,6 +93,7 @@ impl Room {
         let moderated_element = Some(Element::new(ns::MODERATION, "moderated").with("by", self.jid.as_str()));
         Retraction {
             target: target.unwrap_or_default(),
+            since: Timestamp(0),
             recent,
             id: announcement_id,
             author: None,
@@ -108,7 +112,7 @@ impl Room {
         let recent = self.history.newest(is_target).or_else(|| self.subject.clone().filter(is_target).map(Arc::new));
         let author = stanza.from.as_ref()?.is_full().then(|| author(&element).1.to_owned());
         let id = stanza.id.as_deref().unwrap_or(&target).into();
-        Some(Retraction { target, recent, id, author, moderated_element: None, reason: None })
+        Some(Retraction { target, since: Timestamp(0), recent, id, author, moderated_element: None, reason: None })
     }
 
     /// Removes a retracted message from the history and the subject. `tombstones` are its archive entry and those of its corrections.
@@ -120,6 +124,9 @@ impl Room {
         for tombstone in tombstones {
             tombstone.read(&self.jid, self.archive_ids).into_iter().for_each(|it| self.history.replace(it));
         }
+        let earlier = self.history.unarchived().rev().skip_while(|it| it != original).skip(1);
+        let first = first_version(original, earlier.map(|it| ((), it)));
+        let original = first.as_ref().map_or(original, |((), it)| it);
         let mut corrections = Corrections::of(original);
         self.history.erase(|it| {
             it.stored_id() == 0 && it.to_element().is_ok_and(|it| it == *original || corrections.include(&it))
@@ -145,7 +152,10 @@ impl Retraction {
         let original =
             stored.map_or_else(|| self.recent.as_ref()?.to_element().ok(), |it| Element::parse(&it.stanza).ok())?;
         let occupant_id = original.child(ns::OCCUPANT_ID, "occupant-id").and_then(|it| it.attribute("id"));
-        self.author.as_deref().is_none_or(|id| occupant_id == Some(id)).then_some(original)
+        self.author
+            .as_deref()
+            .is_none_or(|id| occupant_id == Some(id) && stored.is_none_or(|it| it.id.arrival_time() >= self.since))
+            .then_some(original)
     }
 
     /// The announcement for all occupants. It comes from the room's JID, the only sender allowed to announce it (XEP-0425 §6).

@@ -32,7 +32,14 @@ pub(in super::super) async fn broadcast_message(
 ) -> Result<Option<Arc<Envelope>>, StanzaError> {
     let now = context.now();
     // First, so that a failure reaches the sender, and a retransmission repeats it.
-    if let Some(retraction) = room.parse_retraction(&accepted.message) {
+    if let Some(mut retraction) = room.parse_retraction(&accepted.message) {
+        // An earlier release has given a name's former owners the same id.
+        if let Some(sender) =
+            stanza.sender_bare_jid().filter(|_| accepted.author.as_ref().is_some_and(|it| it.as_str().contains('@')))
+            && let Some(owner) = context.store().name_owner(&sender).await?
+        {
+            retraction.since = owner.since;
+        }
         Box::pin(retract(context, &mut room, &retraction, keeps_retracted)).await?;
     }
     if !commit_and_send(context, stanza, effects).await? {

@@ -55,7 +55,7 @@ impl Service for MucService {
         let from = Jid::from(context.account.jid.to_domain());
         let (mut room, is_new) = self.load_or_create(context, &from, request).await?;
         if let Some(erase) = iq.as_ref().and_then(|iq| iq.child(removal::NAMESPACE, "erase")) {
-            let effects = room.erase_messages(&removal::erased_ids(erase));
+            let effects = room.erase_messages(&removal::erased_ids(erase), erase.children().next());
             return apply_effects(context, room, request, effects).await.map(|()| None);
         }
         if let Some(account) = removal::requested_account(request, "forget") {
