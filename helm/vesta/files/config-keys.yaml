@@ -346,6 +346,7 @@ modules.archive.page_default: number
 modules.archive.page_max: number
 modules.archive.preferences_max: number
 modules.archive.retention_days: number
+modules.archive.retracted_messages: text
 modules.avatars: table
 modules.avatars.enabled: boolean
 modules.back_end: table
@@ -625,6 +626,7 @@ storage.replica_url: text
 storage.replica_url_file: text
 storage.retry_timeout: text
 storage.search_index: boolean
+storage.secrets_key_file: text
 storage.url: text
 storage.url_file: text
 telemetry: table

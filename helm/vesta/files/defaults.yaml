@@ -16,6 +16,7 @@ web.ingress.className: {"since": "0.1.1", "default": ""}
 web.ingress.annotations: {"since": "0.1.1", "default": {}}
 web.ingress.tlsSecret: {"since": "0.1.1", "default": ""}
 web.parentRefs: {"since": "0.1.1", "default": []}
+secretsKey.existingSecret: {"since": "0.1.3", "default": ""}
 firstAdmin.existingSecret: {"since": "0.1.2", "default": ""}
 firstAdmin.passwordKey: {"since": "0.1.2", "default": "password"}
 firstAdmin.account: {"since": "0.1.2", "default": "admin"}
