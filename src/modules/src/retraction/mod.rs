@@ -4,7 +4,7 @@
 //!
 //! | place | how it follows |
 //! |---|---|
-//! | archive, offline storage | They share the entry, which becomes a [`Tombstone`] or is deleted. Sender and recipient each have one |
+//! | archive, offline storage | They share the entry, which becomes a tombstone or is deleted. Sender and recipient each have one |
 //! | search index | The store changes it in the entry's write |
 //! | inbox | It holds only ids, and reads the entry |
 //! | a room's history and subject | The room changes them together with the entry (`xep0045_muc/room/moderation`) |
