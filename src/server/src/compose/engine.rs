@@ -94,7 +94,10 @@ impl EngineBuilder {
                 self.bridge_reports.clone(),
                 plugins.clone(),
             ];
-            modules.splice(at..at, server_modules.into_iter().chain(crate::extension::load_modules(settings, &host)?));
+            modules.splice(
+                at..at,
+                server_modules.into_iter().chain(crate::config::extensions::load_modules(settings, &host)?),
+            );
             hosts.push((host, modules));
         }
         let engine = vesta_engine::engine::Settings {

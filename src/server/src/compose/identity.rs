@@ -1,33 +1,16 @@
-//! A node's name, address, zone and certificate, with the defaults that come from its environment.
+//! A node's address, zone and certificate, with the defaults that come from its environment.
 
 use std::net::SocketAddr;
 
-use vesta_wire::tls::{NodeTls, NodeTlsFiles, Security};
+use vesta_wire::tls::{NodeTls, Security};
 
-use super::ComposeError;
+use super::error::ComposeError;
 use crate::config::Settings;
+use crate::config::node::{host_name, node_tls_files};
 use crate::kubernetes::{self, Api};
 
 /// The default node name of release 0.1.0.
 pub const FORMER_DEFAULT_NAME: &str = "vesta";
-
-/// The configured name, or the node name in the certificate, or the host name.
-pub fn node_name(settings: &Settings) -> String {
-    // An unusable certificate is reported when the node starts.
-    let name_in_certificate = || NodeTls::load(node_tls_files(settings)?).ok()?.identity().name;
-    settings.name.clone().or_else(name_in_certificate).unwrap_or_else(host_name)
-}
-
-/// The machine's host name, which in Kubernetes is the pod's name.
-pub fn host_name() -> String {
-    rustix::system::uname().nodename().to_string_lossy().into_owned()
-}
-
-/// The files for mutual TLS, if all three are configured.
-pub fn node_tls_files(settings: &Settings) -> Option<NodeTlsFiles> {
-    let cluster = &settings.cluster;
-    Some(NodeTlsFiles { ca: cluster.ca.clone()?, certificate: cluster.certificate.clone()?, key: cluster.key.clone()? })
-}
 
 /// How this node authenticates to the others.
 pub fn cluster_security(settings: &Settings) -> Result<Security, ComposeError> {

@@ -92,7 +92,7 @@ impl MetricSources {
             vesta_identity::metrics::register(&mut registry);
             vesta_push::metrics::register(&mut registry);
             vesta_plugins::metrics::register(&mut registry);
-            crate::extension::register_metrics(&mut registry);
+            crate::config::extensions::register_metrics(&mut registry);
         }
         #[cfg(feature = "bridges")]
         if roles == Roles::All {

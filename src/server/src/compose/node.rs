@@ -31,6 +31,7 @@ use super::{
     CertificateExpiry, ComposeError, MetricSources, Roles, administration, identity, manager, open_files, readiness,
     recovery,
 };
+use crate::config::node::host_name;
 use crate::config::record::{self, Record};
 use crate::config::{LiveSettings, Settings, secrets};
 use crate::kubernetes::Api;
@@ -318,7 +319,7 @@ impl Node {
             (self.engine_builder.build_initial(&self.settings)?, manager::router_addresses(&self.settings));
         let connections = self.start_client_listeners(&engine, Some(routers), dialer, metrics)?.connection_counter();
         if self.settings.kubernetes.pod_deletion_cost {
-            self.spawn(scaling::publish_deletion_cost(Api::in_cluster()?, identity::host_name(), connections));
+            self.spawn(scaling::publish_deletion_cost(Api::in_cluster()?, host_name(), connections));
         }
         Ok(())
     }

@@ -12,7 +12,9 @@ use vesta_router::raft::{RaftHost, RaftSettings, aborting_handler};
 use vesta_router::{Dialers, LogLocation, QueueLimits, Router, RouterConfig, RouterMetrics, RouterParts};
 use vesta_storage::{Durability, PostgresOptions, SqlStore};
 
-use super::{ComposeError, identity};
+use super::error::ComposeError;
+use super::identity;
+use crate::config::node::node_name;
 use crate::config::{Settings, secrets};
 
 /// The subdirectory of the data directory that holds a router's Raft state.
@@ -147,7 +149,7 @@ pub async fn build(
 /// The router configuration for `vesta serve`: a single-node cluster.
 pub fn single_process_config(settings: &Settings) -> RouterConfig {
     RouterConfig {
-        name: identity::node_name(settings),
+        name: node_name(settings),
         address: String::new(),
         join_addresses: Vec::new(),
         zone: String::new(),
@@ -176,7 +178,7 @@ pub async fn cluster_config(settings: &Settings, data: &Path) -> Result<RouterCo
         let reason = "set it to a router's `host:port` (the first router names itself), or to a DNS name that resolves to all routers";
         return Err(ComposeError::Setting { key: "cluster.join", reason: reason.into() });
     }
-    let name = identity::node_name(settings);
+    let name = node_name(settings);
     Ok(RouterConfig {
         address: identity::router_address(settings, &name).await,
         name,

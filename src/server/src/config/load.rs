@@ -245,7 +245,7 @@ pub(super) fn validate(mut settings: Settings) -> Result<Settings, ConfigError> 
     super::bridges::declare_local_bridges(&mut settings);
     super::peers::validate(&mut settings)?;
     settings.plugins.validate().map_err(|reason| ConfigError::Invalid { key: "plugins", reason })?;
-    crate::extension::validate_config(&settings)?;
+    super::extensions::validate_config(&settings)?;
     let is_account = |text: &String| vesta_xmpp::BareJid::parse(text).is_ok_and(|jid| jid.local().is_some());
     if let Some(wrong) = settings.administration.admins.iter().find(|text| !is_account(text)) {
         return invalid("administration.admins", format!("{wrong:?} is not an account such as ann@example.com"));

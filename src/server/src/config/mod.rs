@@ -11,6 +11,7 @@ pub mod bridges;
 pub(crate) mod catalog;
 pub mod console;
 pub mod document;
+pub(crate) mod extensions;
 pub(crate) mod first_admin;
 pub mod headers;
 #[cfg(feature = "importers")]
@@ -18,6 +19,7 @@ mod installation;
 pub(crate) mod key_types;
 pub mod live;
 pub mod load;
+pub(crate) mod node;
 mod normalize;
 mod paths;
 pub mod peers;

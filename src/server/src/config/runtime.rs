@@ -3,6 +3,7 @@
 use std::sync::LazyLock;
 
 use toml::{Table, Value};
+use tracing_subscriber::EnvFilter;
 use vesta_admin::registry::text_of;
 use vesta_admin::setting_details::{is_url_key, redact_url};
 use vesta_admin::settings::{Entry, HOST_KEY, PLUGIN_LIST_KEYS, SECRET_KEYS, Setting, Source};
@@ -163,7 +164,7 @@ pub fn effective_settings(file: &Settings, entries: &[Entry]) -> Result<Settings
     normalize(&mut table, root_schema());
     let settings: Settings =
         Value::Table(table).try_into().map_err(|error: toml::de::Error| error.to_string().trim().replace('\n', " "))?;
-    crate::telemetry::check_log_level(&settings.telemetry.log).map_err(|error| error.to_string())?;
+    EnvFilter::builder().parse(&settings.telemetry.log).map_err(|error| format!("telemetry.log: {error}"))?;
     validate(Settings { explicit: file.explicit.clone(), ..settings }).map_err(|error| error.to_string())
 }
 

@@ -47,7 +47,7 @@ use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
 use tracing_subscriber::{Layer, Registry as Spans};
 
-use crate::compose::Roles;
+use crate::config::node::Roles;
 use crate::config::{ConfigError, LiveSettings, Settings, secrets};
 pub(crate) use capacity::autoscaler_setting;
 #[allow(deprecated)]

@@ -32,7 +32,7 @@ use super::signal::{BoundedProcessor, CountingExporter, ExportMetrics, SignalExp
 use super::spans::SharedProcessor;
 use super::transport::{Connection, SharedHeaders, Transport};
 use super::{BoxedLayer, TelemetryError, logs as log_lines};
-use crate::compose::{Roles, node_name};
+use crate::config::node::{Roles, node_name};
 use crate::config::{Settings, secrets};
 
 const EXPORT_LIBRARIES: [&str; 7] = ["h2", "hyper", "opentelemetry", "reqwest", "rustls", "tonic", "tower"];

@@ -19,7 +19,7 @@ use vesta_storage::rollback::{INCOMPLETE, Position, Rollback};
 
 pub use self::metrics::register_metrics;
 use self::witness::{Verdict, Witness};
-use super::ComposeError;
+use super::error::ComposeError;
 use super::recovery::{ClusterLiveness, ClusterSilence};
 use super::router::RunningRouter;
 use crate::{clock, signals};
