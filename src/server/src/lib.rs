@@ -14,9 +14,9 @@
 mod chat_page;
 mod clock;
 pub mod command;
+mod compat;
 pub mod compose;
 pub mod config;
-mod deprecated;
 pub mod extension;
 mod kubernetes;
 pub mod probe;

@@ -41,19 +41,29 @@ pub use error::ComposeError;
 pub use expiry::CertificateExpiry;
 pub use manager::{CERTIFICATES_DIRECTORY, host_certificates};
 pub use metrics::{MetricSources, queues};
-#[allow(deprecated)]
-pub use node::SOCKET;
 pub use node::{ADMIN_SOCKET_FILE, Node};
 pub use peers::load_trust_store;
-#[allow(deprecated)]
-pub use peers::trust;
-#[allow(deprecated)]
-pub use router::DATABASE;
 pub(crate) use router::postgres_options;
 pub use router::{SQLITE_FILE_NAME, forget_cluster, make_directory, migrate, open_store, uses_sqlite};
-#[allow(deprecated)]
-pub use web::chat;
-#[allow(deprecated)]
-pub use web::files;
 pub(crate) use web::upload_storage;
 pub use web::{chat_page_config, open_upload_storage};
+
+/// The former name of [`ADMIN_SOCKET_FILE`].
+#[deprecated(note = "renamed to `ADMIN_SOCKET_FILE`")]
+pub const SOCKET: &str = ADMIN_SOCKET_FILE;
+
+/// The former name of [`load_trust_store`].
+#[deprecated(note = "renamed to `load_trust_store`")]
+pub use load_trust_store as trust;
+
+/// The former name of [`SQLITE_FILE_NAME`].
+#[deprecated(note = "renamed to `SQLITE_FILE_NAME`")]
+pub const DATABASE: &str = SQLITE_FILE_NAME;
+
+/// The former name of [`open_upload_storage`].
+#[deprecated(note = "renamed to `open_upload_storage`")]
+pub use open_upload_storage as files;
+
+/// The former name of [`chat_page_config`].
+#[deprecated(note = "renamed to `chat_page_config`")]
+pub use chat_page_config as chat;

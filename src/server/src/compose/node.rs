@@ -517,7 +517,3 @@ pub(super) async fn bind(key: &'static str, address: SocketAddr) -> Result<TcpLi
     record_listener(&key.replace('.', "-"), listener.local_addr().map_err(failure)?);
     Ok(listener)
 }
-
-/// The former name of [`ADMIN_SOCKET_FILE`].
-#[deprecated(note = "renamed to `ADMIN_SOCKET_FILE`")]
-pub const SOCKET: &str = ADMIN_SOCKET_FILE;

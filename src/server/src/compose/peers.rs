@@ -127,7 +127,3 @@ impl DomainPolicy for ConfiguredDomains {
         self.greetings.get(component).cloned()
     }
 }
-
-/// The former name of [`load_trust_store`].
-#[deprecated(note = "renamed to `load_trust_store`")]
-pub use load_trust_store as trust;

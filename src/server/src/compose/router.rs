@@ -248,7 +248,3 @@ pub fn make_directory(path: &Path) -> Result<(), ComposeError> {
     let created = std::fs::DirBuilder::new().recursive(true).mode(0o700).create(path);
     created.map_err(|reason| ComposeError::Directory { path: path.into(), reason })
 }
-
-/// The former name of [`SQLITE_FILE_NAME`].
-#[deprecated(note = "renamed to `SQLITE_FILE_NAME`")]
-pub const DATABASE: &str = SQLITE_FILE_NAME;

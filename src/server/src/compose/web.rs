@@ -173,14 +173,6 @@ pub fn acme_config(settings: &Settings) -> Option<AcmeConfig> {
     })
 }
 
-/// The former name of [`open_upload_storage`].
-#[deprecated(note = "renamed to `open_upload_storage`")]
-pub use open_upload_storage as files;
-
-/// The former name of [`chat_page_config`].
-#[deprecated(note = "renamed to `chat_page_config`")]
-pub use chat_page_config as chat;
-
 #[cfg(test)]
 mod tests {
     use super::*;
