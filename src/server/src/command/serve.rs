@@ -8,7 +8,8 @@ use std::path::{Path, PathBuf};
 use tokio::signal::unix::Signal;
 use tokio::task::JoinSet;
 
-use super::{Failure, RunArguments, build_runtime, welcome};
+use super::common::{Failure, RunArguments, build_runtime};
+use super::setup::welcome;
 use crate::compose::{Node, Roles};
 use crate::config::live::{count_reload, keys_that_need_a_restart};
 use crate::config::record::{self, Record};
@@ -92,7 +93,7 @@ async fn serve(settings: Settings, source: SettingsSource, data: &Path, roles: R
     reloading.spawn(telemetry.watch_settings(&live));
     let record_in = (roles != Roles::ConnectionManager).then(|| data.to_owned());
     reloading.spawn(reload_on_sighup(hangups, source, record_in, live.clone()));
-    super::spool::remove_abandoned(data);
+    super::common::spool::remove_abandoned(data);
     let is_first_start = !data.exists();
     tracing::info!(version = env!("CARGO_PKG_VERSION"), ?roles, data = %data.display(), "Vesta is starting");
     if roles == Roles::All {

@@ -1,0 +1,81 @@
+//! `vesta bridge`: runs the bridges to one kind of network (IRC, MQTT or Matrix) in a process of their own.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use clap::Args;
+use futures_util::future::select_all;
+use prometheus_client::registry::Registry;
+use vesta_bridges::BridgeFuture;
+
+use crate::command::common::{Failure, build_runtime, output};
+use crate::compose::Roles;
+use crate::config::{ConfigError, Settings, bridges, environment, load};
+use crate::{signals, telemetry};
+
+/// The options of `vesta bridge`.
+#[derive(Debug, Args)]
+pub struct BridgeArguments {
+    /// The network to bridge to.
+    #[arg(value_parser = ["irc", "mqtt", "matrix"])]
+    protocol: String,
+    /// Configuration file, with the bridges' tables.
+    #[arg(long, value_name = "FILE")]
+    config: PathBuf,
+    /// Print the registration file for the Matrix homeserver, and exit.
+    #[arg(long)]
+    registration: bool,
+}
+
+fn config_error(reason: String) -> ConfigError {
+    ConfigError::Invalid { key: "bridges", reason }
+}
+
+impl BridgeArguments {
+    pub(crate) fn run(self) -> Result<(), Failure> {
+        let mut settings = load(Some(&self.config), environment())?;
+        if self.registration {
+            if self.protocol != "matrix" || settings.bridges.matrix.len() != 1 {
+                return Err(Failure::Usage(
+                    "--registration needs the protocol matrix, and a file with one [[bridges.matrix]]".into(),
+                ));
+            }
+            output::print_text(settings.bridges.matrix[0].registration_file().map_err(config_error)? + "\n");
+            return Ok(());
+        }
+        if let Some(local) = settings.bridges.components().find(|it| bridges::is_local(it)) {
+            return Err(config_error(format!(
+                "set component.server and component.secret_file for {}, or run `vesta serve`",
+                local.domain
+            ))
+            .into());
+        }
+        let bridges = settings.bridges.build_bridges(Some(&self.protocol)).map_err(config_error)?;
+        if bridges.is_empty() {
+            return Err(
+                config_error(format!("{} has no table [[bridges.{}]]", self.config.display(), self.protocol)).into()
+            );
+        }
+        build_runtime(settings.threads.max(1))?.block_on(serve(&settings, bridges))
+    }
+}
+
+async fn serve(settings: &Settings, bridges: Vec<BridgeFuture>) -> Result<(), Failure> {
+    let (telemetry, mut registry) = (telemetry::start(settings, Roles::All)?, Registry::default());
+    telemetry::register_process_metrics(&mut registry);
+    telemetry::register_build_info(&mut registry, "bridge");
+    vesta_bridges::register_metrics(&mut registry);
+    let registry = Arc::new(registry);
+    let telemetry = telemetry.with_metrics(registry.clone());
+    let metrics = super::metrics_listener::serve(settings, registry);
+    // The bridges run on a worker thread, so that their wake-ups do not cross threads.
+    let mut running = tokio::task::JoinSet::new();
+    running.spawn(async { select_all(bridges).await.0 });
+    let outcome = tokio::select! {
+        () = signals::wait_for_stop() => Ok(()),
+        outcome = metrics => outcome,
+        Some(ended) = running.join_next() => Err(Failure::Unreachable(ended.unwrap_or_else(|panic| panic.to_string()))),
+    };
+    telemetry.end().await;
+    outcome
+}

@@ -1,0 +1,18 @@
+//! `vesta ctl …`: administers a running server, over its Unix socket or over mutual TLS.
+
+mod ban;
+mod cluster;
+pub(crate) mod confirmation;
+pub(crate) mod dispatch;
+mod group;
+mod invite;
+mod pubsub;
+mod recover;
+pub(crate) mod registry;
+mod report;
+mod request;
+mod room;
+pub(crate) mod short_names;
+mod smoke_test;
+mod status;
+pub(crate) mod verbs;

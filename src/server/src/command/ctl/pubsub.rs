@@ -1,0 +1,88 @@
+//! The `vesta ctl pubsub …` subcommands, with the arguments and output that earlier releases had.
+
+use clap::{Args, Subcommand};
+use serde_json::{Value, json};
+use vesta_wire::grpc::AdministrationClient;
+
+use super::request::{call_command, format_setting, list_all_pages, print_rows};
+use crate::command::common::{Failure, output};
+
+#[derive(Debug, Subcommand)]
+pub enum Action {
+    /// List the nodes of a service, including private ones.
+    List {
+        /// The service's domain, such as pubsub.example.com.
+        service: String,
+    },
+    /// Show a node's configuration, affiliations and subscriptions.
+    Show(NodeArguments),
+    /// Create a node.
+    Create(Settings),
+    /// Change a node's configuration.
+    Configure(Settings),
+    /// Set a user's affiliation with a node.
+    Affiliation {
+        #[command(flatten)]
+        node: NodeArguments,
+        /// The account, as user@domain.
+        account: String,
+        /// The new affiliation.
+        #[arg(value_parser = ["owner", "publisher", "publish-only", "member", "none", "outcast"])]
+        affiliation: String,
+    },
+    /// Remove all items of a node.
+    Purge(NodeArguments),
+    /// Delete a node with its items and subscriptions.
+    Delete(NodeArguments),
+}
+
+#[derive(Debug, Args)]
+pub struct NodeArguments {
+    /// The service's domain, such as pubsub.example.com.
+    service: String,
+    /// The node's name.
+    #[arg(value_parser = clap::builder::NonEmptyStringValueParser::new())]
+    node: String,
+}
+
+#[derive(Debug, Args)]
+pub struct Settings {
+    #[command(flatten)]
+    node: NodeArguments,
+    /// Settings, named as in `show`, such as access_model=whitelist.
+    #[arg(value_name = "NAME=VALUE")]
+    settings: Vec<String>,
+}
+
+pub async fn run(server: &AdministrationClient, action: &Action) -> Result<(), Failure> {
+    let (node, command, mut input, verb) = match action {
+        Action::List { service } => {
+            print_rows(&list_all_pages(server, "pubsub.list", json!({ "domain": service })).await?, ["node", "title"]);
+            return Ok(());
+        }
+        Action::Show(node) => return show_node(server, json!({ "domain": node.service, "node": node.node })).await,
+        Action::Create(it) => (&it.node, "pubsub.create", json!({ "settings": it.settings }), "Created"),
+        Action::Configure(it) => (&it.node, "pubsub.configure", json!({ "settings": it.settings }), "Configured"),
+        Action::Affiliation { node, account, affiliation } => {
+            (node, "pubsub.affiliation", json!({ "member": account, "affiliation": affiliation }), "Changed")
+        }
+        Action::Purge(node) => (node, "pubsub.purge", json!({}), "Purged"),
+        Action::Delete(node) => (node, "pubsub.delete", json!({}), "Deleted"),
+    };
+    (input["domain"], input["node"]) = (node.service.as_str().into(), node.node.as_str().into());
+    call_command(server, command, input).await?;
+    output::print_line(format_args!("{verb} the node {:?}.", node.node));
+    Ok(())
+}
+
+async fn show_node(server: &AdministrationClient, node: Value) -> Result<(), Failure> {
+    list_all_pages(server, "pubsub.show", node.clone())
+        .await?
+        .iter()
+        .for_each(|it| output::print_row([format_setting(it).as_str()]));
+    output::print_heading("affiliations");
+    print_rows(&list_all_pages(server, "pubsub.affiliations", node.clone()).await?, ["", "affiliation", "member"]);
+    output::print_heading("subscriptions");
+    print_rows(&list_all_pages(server, "pubsub.subscriptions", node).await?, ["", "state", "subscriber"]);
+    Ok(())
+}

@@ -1,0 +1,265 @@
+//! Generates `vesta ctl` subcommands from the registry of administration commands.
+//!
+//! Some commands have a hand-written subcommand from an earlier release. It keeps its arguments and output, and this file takes
+//! over only for `--json` or for an option that the older subcommand lacks. Both run the same command at the server.
+
+use clap::parser::ValueSource;
+use clap::{Arg, ArgAction, ArgMatches, FromArgMatches};
+use serde_json::{Value, json};
+use vesta_admin::registry::{Command, FILE_BYTES_MAX, Field, Input, Kind, command, commands, text_of};
+
+use super::dispatch::{Options, ask_password};
+use crate::command::common::{Failure, output, stdio};
+
+/// The prefix of the generated arguments' ids.
+const GENERATED_ID_PREFIX: &str = "input.";
+/// A hidden flag that marks a generated subcommand.
+const GENERATED_COMMAND_FLAG: &str = "generated-command";
+/// Maps argument names of the hand-written subcommands to the registry's field names.
+const LEGACY_ARGUMENT_NAMES: [(&str, &str); 4] =
+    [("jid", "session"), ("service", "domain"), ("account", "member"), ("lasts", "duration")];
+/// The ids of the arguments that take a domain.
+pub(crate) const DOMAIN_IDS: [&str; 4] = ["domain", "input.domain", "service", "invited"];
+
+const COMMAND_GROUPS: [(&str, &str); 26] = [
+    ("certificate", "Manage the domains' uploaded certificates"),
+    ("checklist", "Review the set-up checklist"),
+    ("secrets", "Encrypt the secrets in the database"),
+    ("mail", "Test the outgoing mail server"),
+    ("bookmark", "Put rooms and URLs into users' clients"),
+    ("plugin", "Manage gRPC plug-ins"),
+    ("webhook", "Manage webhooks and their deliveries"),
+    ("rule", "Manage the rules that filter stanzas"),
+    ("bridge", "Inspect the bridges to other networks"),
+    ("ldap", "Set up, test and synchronize a directory"),
+    ("oidc", "Set up and test single sign-on"),
+    ("jwt", "Set up, test and revoke your app's login tokens"),
+    ("federation", "Inspect and test the streams to other servers and components"),
+    ("message", "Send messages and announcements to users"),
+    ("archive", "Search the message archives"),
+    ("stanzas", "Watch one account's stanzas, without their text"),
+    ("analytics", "Read the daily statistics"),
+    ("domain", "Manage virtual hosts at run time"),
+    ("setting", "Manage settings at run time"),
+    ("property", "Manage the values that scripts store for a domain"),
+    ("role", "Manage administrators' roles"),
+    ("token", "Manage API tokens"),
+    ("audit", "Read the audit log"),
+    ("push", "List push apps, and manage users' devices"),
+    ("inbox", "Read users' inboxes, and mark conversations as read"),
+    ("console", "Set up the web console"),
+];
+
+pub(crate) fn field_for_argument<'a>(command: &'a Command, id: &str) -> Option<&'a Field> {
+    // `--key` is the global option for the certificate's key, not a command's `key` field.
+    if id == "key" {
+        return None;
+    }
+    let legacy = || command.input(LEGACY_ARGUMENT_NAMES.iter().find(|(old, _)| *old == id)?.1);
+    command.input(id.trim_start_matches(GENERATED_ID_PREFIX)).or_else(legacy)
+}
+
+/// An argument's values as text. Short names are whole addresses here.
+pub(crate) fn values_of(matches: &ArgMatches, id: &str) -> Vec<String> {
+    match matches.try_get_many::<String>(id) {
+        Ok(values) => values.into_iter().flatten().cloned().collect(),
+        Err(_) => matches.get_raw(id).into_iter().flatten().map(|it| it.to_string_lossy().into_owned()).collect(),
+    }
+}
+
+fn argument_for_field(field: &Field) -> Arg {
+    let argument = Arg::new(format!("{GENERATED_ID_PREFIX}{}", field.name))
+        .help(field.description.trim_end_matches('.').to_owned());
+    let argument = argument.value_name(field.name.to_uppercase()).required(field.is_required);
+    let argument = if field.is_required { argument } else { argument.long(field.name.replace('_', "-")) };
+    match field.kind {
+        _ if field.format == "password" => argument
+            .action(ArgAction::SetTrue)
+            .help(format!("{} It is read from the terminal or from standard input", field.description)),
+        _ if field.is_file() => argument.help(field.description.replace(", in base64.", ". `-` is standard input")),
+        Kind::Flag => argument.num_args(0..=1).require_equals(true).default_missing_value("true"),
+        Kind::List => argument.action(ArgAction::Append),
+        _ if !field.choices.is_empty() => argument.value_parser(field.choices.clone()),
+        _ => argument,
+    }
+}
+
+pub(crate) fn add_commands(ctl: clap::Command) -> clap::Command {
+    let group = |(name, about): (&'static str, &'static str)| {
+        clap::Command::new(name).about(about).subcommand_required(true).arg_required_else_help(true)
+    };
+    commands().iter().filter(|command| command.download.is_none()).fold(
+        ctl.subcommands(COMMAND_GROUPS.map(group)),
+        |ctl, command| {
+            let (subject, verb) = command.name.split_once('.').expect("a command's name has two words");
+            let ctl = if ctl.find_subcommand(subject).is_some() {
+                ctl
+            } else {
+                ctl.subcommand(group((subject, "Commands of an extension")))
+            };
+            ctl.mut_subcommand(subject, |subject| {
+                // A password is read from the terminal or from standard input.
+                let fields = command.inputs.iter().filter(|field| field.format != "password" || !field.is_required);
+                let Some(legacy) = subject.find_subcommand(verb) else {
+                    let about = if command.details.starts_with(&format!("{}s ", command.title)) {
+                        command.details.to_string()
+                    } else {
+                        format!("{}. {}", command.title, command.details)
+                    };
+                    let marker = Arg::new(GENERATED_COMMAND_FLAG)
+                        .long(GENERATED_COMMAND_FLAG)
+                        .hide(true)
+                        .action(ArgAction::SetTrue);
+                    let about = about.trim_end_matches(['.', ' ']).to_owned();
+                    return subject.subcommand(
+                        clap::Command::new(verb).about(about).arg(marker).args(fields.map(argument_for_field)),
+                    );
+                };
+                let known: Vec<_> = legacy
+                    .get_arguments()
+                    .filter_map(|it| field_for_argument(command, it.get_id().as_str()))
+                    .map(|it| &it.name)
+                    .collect();
+                let added: Vec<_> = fields
+                    .filter(|field| !field.is_required && !known.contains(&&field.name))
+                    .map(argument_for_field)
+                    .collect();
+                subject.mut_subcommand(verb, |legacy| legacy.args(added))
+            })
+        },
+    )
+}
+
+/// A parsed invocation of a registry command.
+pub(crate) struct CommandInvocation {
+    options: Options,
+    command: &'static Command,
+    input: Input,
+}
+
+/// Parses the command line into a call of a registry command. `None` if a hand-written subcommand handles it.
+pub(crate) fn parse_invocation(ctl: &ArgMatches) -> Result<Option<CommandInvocation>, Failure> {
+    let options = Options::from_arg_matches(ctl).map_err(|error| Failure::Usage(error.to_string()))?;
+    let Some((subject, matches)) = ctl.subcommand() else { return Ok(None) };
+    let (verb, matches) = matches.subcommand().unwrap_or(("", matches));
+    let Ok(command) = command(&format!("{subject}.{verb}")) else {
+        let has_json = !options.json || [subject, verb].contains(&"status");
+        return if has_json { Ok(None) } else { Err(Failure::Usage("this command has no --json".into())) };
+    };
+    // An omitted domain is supplied as a default value.
+    let is_given = |id: &&str| matches.value_source(id) == Some(ValueSource::CommandLine) || DOMAIN_IDS.contains(id);
+    let given = Vec::from_iter(matches.ids().map(|id| id.as_str()).filter(is_given));
+    let is_generated = matches.ids().any(|id| id == GENERATED_COMMAND_FLAG)
+        || given.iter().any(|id| id.starts_with(GENERATED_ID_PREFIX));
+    if !is_generated && !options.json {
+        return Ok(None);
+    }
+    if let Some(option) = given.iter().find(|id| ["file", "wait"].contains(id)) {
+        return Err(Failure::Usage(format!("--{option} cannot be combined with --json")));
+    }
+    let mut pairs = Vec::new();
+    for (id, field) in given.iter().filter_map(|id| Some((id, field_for_argument(command, id)?))) {
+        pairs.extend(values_of(matches, id).into_iter().map(|value| (&field.name, value)));
+    }
+    Ok(Some(CommandInvocation { options, command, input: command.input_from_text(pairs) }))
+}
+
+impl CommandInvocation {
+    pub(crate) async fn run(self) -> Result<(), Failure> {
+        run(&self.options, self.command, self.input).await
+    }
+}
+
+/// Runs a command and prints its result. Without a `limit`, a list is printed with all its pages.
+pub(crate) async fn run(options: &Options, command: &Command, mut input: Input) -> Result<(), Failure> {
+    let server = options.connect().await?;
+    for field in command.inputs.iter().filter(|field| field.format == "password") {
+        if field.is_required || input.contains_key(&field.name) {
+            input.insert(field.name.clone(), String::from_utf8_lossy(ask_password()?.expose()).into());
+        }
+    }
+    read_files(command, &mut input)?;
+    let wants_all = !input.contains_key("limit");
+    let limit = command.input("limit").filter(|_| wants_all).map(|field| (field.name.clone(), Value::from(1000)));
+    // Audited reads get large pages, because each page is an audit entry. For other lists, an older server may not know `limit`.
+    if command.effect == vesta_admin::registry::Effect::AuditedRead {
+        input.extend(limit.clone());
+    }
+    let call = async |input: &Input| -> Result<Value, Failure> {
+        let answer = super::request::send_command(&server, command.name, input.clone()).await?;
+        if let Some(error) = answer.as_ref().err().filter(|_| options.json) {
+            output::print_json(&json!({ "error": error }));
+        }
+        Ok(answer?)
+    };
+    let mut result = call(&input).await?;
+    while wants_all && command.is_list && !result["next"].is_null() {
+        input.insert("cursor".into(), result["next"].take());
+        input.extend(limit.clone());
+        let mut page = call(&input).await?;
+        if let (Some(all), Some(more)) = (result["items"].as_array_mut(), page["items"].as_array_mut()) {
+            all.append(more);
+        }
+        result["next"] = page["next"].take();
+    }
+    if options.json {
+        output::print_json(&result)
+    } else {
+        print_result(command, &result)
+    }
+    let has_failed = |step: &Value| command.name.ends_with(".test") && step["outcome"] == "failed";
+    match result["items"].as_array().is_some_and(|steps| steps.iter().any(has_failed)) {
+        true => Err(Failure::Unreachable("the test has failed".into())),
+        false => Ok(()),
+    }
+}
+
+/// Replaces the names of files with their content.
+fn read_files(command: &Command, input: &mut Input) -> Result<(), Failure> {
+    let fields = command.inputs.iter().filter(|field| field.is_file());
+    if fields.clone().filter(|field| input.get(&field.name).is_some_and(|value| value == "-")).count() > 1 {
+        return Err(Failure::Usage("only one file can be `-`; PEM files can be joined with `cat`".into()));
+    }
+    for field in fields {
+        let Some(value) = input.get_mut(&field.name) else { continue };
+        let content = match text_of(value).as_str() {
+            "-" => stdio::read_input(FILE_BYTES_MAX, command.name == "user.import")?,
+            path => stdio::read_file(path.as_ref(), FILE_BYTES_MAX)?,
+        };
+        *value = vesta_xmpp::sasl::encode_base64(&content).into();
+    }
+    Ok(())
+}
+
+fn print_result(command: &Command, result: &Value) {
+    let names = command.outputs.iter().filter(|field| field.is_column()).map(|field| field.name.as_str());
+    let has_several = names.clone().count() > 1;
+    let row = |item: &Value| Vec::from_iter(names.clone().map(|name| text_of(&item[name])));
+    match result["items"].as_array() {
+        Some(items) => {
+            output::print_table(&Vec::from_iter(names.clone()), items.iter().map(row));
+            if let Some(time) = result["searched_since"].as_str() {
+                output::print_error_line(format_args!(
+                    "(the search stopped at its limit; continue with --until {time})"
+                ));
+            }
+        }
+        None => {
+            for name in names {
+                // A list continues on the next lines. Those have no tab, so they cannot be mistaken for another field.
+                let items = result[name].as_array().map_or(std::slice::from_ref(&result[name]), Vec::as_slice);
+                let first = items.first().map(text_of).unwrap_or_default();
+                output::print_row(has_several.then_some(name).into_iter().chain([first.as_str()]));
+                items.iter().skip(1).for_each(|item| output::print_line(text_of(item)));
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn the_generated_interface_is_consistent() {
+        crate::command::Command::clap_definition().debug_assert();
+    }
+}

@@ -1,0 +1,77 @@
+//! Sends administration commands to the server, for the hand-written `vesta ctl` subcommands.
+
+use serde_json::{Value, json};
+use vesta_admin::grpc::Request;
+use vesta_admin::registry::{Input, command, text_of};
+use vesta_admin::{Error, ErrorKind};
+use vesta_wire::administration::Administration;
+use vesta_wire::grpc::AdministrationClient;
+use vesta_xmpp::BareJid;
+use vesta_xmpp::stanza_error::Condition;
+
+use super::dispatch::with_wait_notice;
+use crate::command::common::{Failure, output};
+
+/// Sends a command to the server. The outer error is a transport failure, and the inner one is the command's own error.
+pub(super) async fn send_command(
+    server: &AdministrationClient,
+    name: &str,
+    input: Input,
+) -> Result<Result<Value, Error>, Failure> {
+    let request = json!(Request { command: name.into(), input }).to_string();
+    serde_json::from_slice(&with_wait_notice(server.run_json_command(request.into())).await?)
+        .map_err(|error| Failure::Unreachable(format!("cannot read the server's answer: {error}")))
+}
+
+/// Runs an administration command with a JSON object as its input, and returns its result.
+pub(super) async fn call_command(server: &AdministrationClient, name: &str, input: Value) -> Result<Value, Failure> {
+    // These subcommands exit with 1, not 64, if a room, group or node has refused a value.
+    let is_refusal = |error: &Error| error.detail.split(':').next().and_then(Condition::from_name).is_some();
+    send_command(server, name, input.as_object().cloned().unwrap_or_default()).await?.map_err(|error| {
+        match error.kind {
+            ErrorKind::Invalid if is_refusal(&error) => Failure::Unreachable(error.detail),
+            _ => error.into(),
+        }
+    })
+}
+
+/// Runs a list command, and returns the items of all its pages.
+pub(super) async fn list_all_pages(
+    server: &AdministrationClient,
+    name: &str,
+    mut input: Value,
+) -> Result<Vec<Value>, Failure> {
+    let mut items = Vec::new();
+    if command(name)?.input("limit").is_some() {
+        input["limit"] = 1000.into();
+    }
+    loop {
+        let mut page = call_command(server, name, input.clone()).await?;
+        items.append(page["items"].as_array_mut().unwrap_or(&mut Vec::new()));
+        input["cursor"] = page["next"].take();
+        if input["cursor"].is_null() {
+            return Ok(items);
+        }
+    }
+}
+
+/// Prints some fields of each item as a row.
+pub(super) fn print_rows<const N: usize>(items: &[Value], fields: [&str; N]) {
+    output::print_table(&fields, items.iter().map(|item| fields.map(|field| text_of(&item[field]))));
+}
+
+/// Prints one field of a command's result.
+pub(super) fn print_field(result: &Value, field: &str) {
+    output::print_line(text_of(&result[field]));
+}
+
+/// Formats an item of `room.show` or `pubsub.show` as `NAME=VALUE`.
+pub(super) fn format_setting(item: &Value) -> String {
+    let values = item["values"].as_array().map(|values| Vec::from_iter(values.iter().map(text_of)).join(","));
+    // A server of release 0.1.1 returns only `value`, not `values`.
+    format!("{}={}", text_of(&item["name"]), values.unwrap_or_else(|| text_of(&item["value"]).replace('\n', ",")))
+}
+
+pub(super) fn parse_address(text: &str) -> Result<BareJid, Failure> {
+    BareJid::parse(text).map_err(|error| Failure::Usage(format!("{text:?} is not an address: {error}")))
+}

@@ -1,0 +1,180 @@
+//! The `vesta ctl room …` subcommands, with the arguments and output that earlier releases had.
+
+use std::io::IsTerminal;
+
+use clap::Subcommand;
+use serde_json::{Value, json};
+use vesta_admin::registry::text_of;
+use vesta_admin::{Error, ErrorKind};
+use vesta_wire::grpc::AdministrationClient;
+
+use super::request::{call_command, format_setting, list_all_pages, parse_address, print_rows};
+use crate::command::common::{Failure, output, parse_account};
+
+/// The defaults of the settings that release 0.1.1 lacks. Piped output omits these lines, so that it stays the same for scripts.
+const NEWER_DEFAULTS: [&str; 6] = [
+    "x-muc#roomconfig_registration=1",
+    "x-muc#roomconfig_canchangenick=1",
+    "x-muc#roomconfig_reservednick=0",
+    "x-muc#roomconfig_announcements=0",
+    "x-muc#roomconfig_retention_days=0",
+    "allow_subscription=1",
+];
+
+/// The subcommands of `vesta ctl room`.
+#[derive(Debug, Subcommand)]
+pub enum Action {
+    /// List the rooms of a service, including hidden ones.
+    List {
+        /// The room service's domain, such as rooms.example.com, or its virtual host.
+        domain: String,
+    },
+    /// Show a room's configuration, occupants and affiliations.
+    Show {
+        /// The room, as name@rooms.domain.
+        room: String,
+    },
+    /// Create a persistent room.
+    Create {
+        /// The room, as name@rooms.domain.
+        room: String,
+        /// An owner, as user@domain. Can be repeated.
+        #[arg(long, required = true, value_name = "ACCOUNT")]
+        owner: Vec<String>,
+        /// Settings, named as in `show`, such as membersonly=1.
+        #[arg(value_name = "NAME=VALUE")]
+        settings: Vec<String>,
+    },
+    /// Change a room's configuration.
+    Configure {
+        /// The room, as name@rooms.domain.
+        room: String,
+        /// Settings, named as in `show`, such as membersonly=1.
+        #[arg(required = true, value_name = "NAME=VALUE")]
+        settings: Vec<String>,
+    },
+    /// Set a user's affiliation in a room.
+    Affiliation {
+        /// The room, as name@rooms.domain.
+        room: String,
+        /// The account, as user@domain.
+        account: String,
+        /// owner, admin, member, none or outcast (banned).
+        affiliation: String,
+        /// Reason shown to the affected users.
+        #[arg(long)]
+        reason: Option<String>,
+    },
+    /// Kick an occupant, who can join again.
+    Kick {
+        /// The room, as name@rooms.domain.
+        room: String,
+        /// The occupant's nickname.
+        nick: String,
+        /// Reason shown to the affected users.
+        #[arg(long)]
+        reason: Option<String>,
+    },
+    /// Destroy a room and its archive.
+    Close {
+        /// The room, as name@rooms.domain.
+        room: String,
+        /// Reason shown to the affected users.
+        #[arg(long)]
+        reason: Option<String>,
+        /// Replacement room to point the occupants to, as room@domain.
+        #[arg(long, value_name = "ROOM")]
+        alternate: Option<String>,
+    },
+}
+
+/// Runs a `vesta ctl room` subcommand.
+pub async fn run(server: &AdministrationClient, action: &Action) -> Result<(), Failure> {
+    match action {
+        Action::List { domain } => {
+            let (domain, mut rooms) =
+                (parse_address(domain)?, list_all_pages(server, "room.list", json!({ "domain": domain })).await?);
+            // If the domain is a room service's rather than a host's, list only that service's rooms.
+            rooms.retain(|it| {
+                [format!("@{domain}"), format!(".{domain}")].iter().any(|end| text_of(&it["room"]).ends_with(end))
+            });
+            print_rows(&rooms, ["room", "title"]);
+        }
+        Action::Show { room } => show_room(server, room).await?,
+        Action::Create { room, owner, settings } => {
+            owner.iter().try_for_each(|owner| parse_account(owner).map(drop))?;
+            match call_command(server, "room.create", json!({ "room": room, "owner": owner, "settings": settings }))
+                .await
+            {
+                Err(Failure::Refused(Error { kind: ErrorKind::Conflict, detail }))
+                    if detail.ends_with("exists already") =>
+                {
+                    return Err(Failure::Usage(format!("{} already exists", parse_address(room)?)));
+                }
+                outcome => drop(outcome?),
+            }
+            output::print_line(format_args!("{} was made.", parse_address(room)?));
+        }
+        Action::Configure { room, settings } => {
+            let answer = call_command(server, "room.configure", json!({ "room": room, "settings": settings })).await?;
+            output::print_line(format_args!("{} was configured.", parse_address(room)?));
+            print_note(&answer);
+        }
+        Action::Affiliation { room, account, affiliation, reason } => {
+            let (member, to) = (parse_address(account)?.to_string(), affiliation.to_ascii_lowercase());
+            let answer = call_command(
+                server,
+                "room.affiliation",
+                json!({ "room": room, "member": member, "affiliation": to, "reason": reason }),
+            )
+            .await?;
+            output::print_line(format_args!("{account} is {affiliation} of {room} from now on."));
+            print_note(&answer);
+        }
+        Action::Kick { room, nick, reason } => {
+            call_command(server, "room.kick", json!({ "room": room, "nick": nick, "reason": reason })).await?;
+            output::print_line("Done.");
+        }
+        Action::Close { room, reason, alternate } => {
+            call_command(server, "room.close", json!({ "room": room, "reason": reason, "alternate": alternate }))
+                .await?;
+            output::print_line(format_args!("{room} was closed."));
+        }
+    }
+    Ok(())
+}
+
+/// Prints the sentences after the first of the server's message to standard error.
+fn print_note(answer: &Value) {
+    if let Some((_, note)) = answer["message"].as_str().and_then(|message| message.split_once(". ")) {
+        output::print_error_line(note);
+    }
+}
+
+async fn show_room(server: &AdministrationClient, room: &str) -> Result<(), Failure> {
+    let settings = match list_all_pages(server, "room.show", json!({ "room": room, "with_password": true })).await {
+        // A server of release 0.1.1 rejects `with_password`, so retry without it.
+        Err(Failure::Refused(error)) if error.detail.contains("with_password") => {
+            list_all_pages(server, "room.show", json!({ "room": room })).await?
+        }
+        settings => settings?,
+    };
+    let is_shown = |line: &String| std::io::stdout().is_terminal() || !NEWER_DEFAULTS.contains(&line.as_str());
+    settings.iter().map(format_setting).filter(is_shown).for_each(output::print_line);
+    for (heading, command, [rank, first, second], ranks) in [
+        ("occupants", "room.occupants", ["role", "nick", "address"], &["moderator", "participant", "visitor"][..]),
+        (
+            "affiliations",
+            "room.affiliations",
+            ["affiliation", "member", "nick"],
+            &["owner", "admin", "member", "outcast"],
+        ),
+    ] {
+        output::print_heading(heading);
+        let entries = list_all_pages(server, command, json!({ "room": room })).await?;
+        let ranked = ranks.iter().flat_map(|name| entries.iter().filter(move |it| it[rank] == *name));
+        let rows = ranked.map(|it| [format!("  {}", text_of(&it[rank])), text_of(&it[first]), text_of(&it[second])]);
+        output::print_table(&[&format!("  {rank}"), first, second], rows);
+    }
+    Ok(())
+}

@@ -1,0 +1,176 @@
+//! Helpers for the commands that access the database directly, such, export and backup.
+
+use std::collections::BTreeMap;
+use std::io::IsTerminal;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use indicatif::{ProgressBar, ProgressStyle};
+use tempfile::TempDir;
+use tokio::runtime::Runtime;
+use vesta_admin::settings::Entry;
+use vesta_engine::{Store, StoreError};
+use vesta_migration::{HostServices, Progress};
+use vesta_storage::SqlStore;
+
+use crate::command::common::data_directory::{FileAccess, load_settings};
+use crate::command::common::{Failure, RunArguments, build_runtime, io_failure, output, stdio};
+use crate::compose::{self, ADMIN_SOCKET_FILE, ComposeError, SQLITE_FILE_NAME};
+use crate::config::Settings;
+use crate::config::load::host_modules_config;
+
+/// The configured database.
+pub(super) struct Database {
+    /// `None` if it is an SQLite file that does not exist.
+    pub(super) store: Option<Arc<SqlStore>>,
+    /// The configuration, with the run-time settings.
+    pub(super) settings: Settings,
+    pub(super) runtime: Runtime,
+    _scratch: Option<Scratch>,
+}
+
+impl Database {
+    pub(super) fn open(arguments: &RunArguments, create_if_missing: bool) -> Result<Self, Failure> {
+        let settings = load_settings(arguments.config.as_deref(), &arguments.data, FileAccess::None)?;
+        Self::open_with(settings, &arguments.data, create_if_missing)
+    }
+
+    /// Opens the database for reading. Of a backup it opens a copy, because opening changes the file and so its checksum.
+    pub(super) fn open_to_read(arguments: &RunArguments) -> Result<Self, Failure> {
+        let RunArguments { data, config } = arguments;
+        let settings = load_settings(config.as_deref(), data, FileAccess::Read)?;
+        if !(is_snapshot(&data.join(SQLITE_FILE_NAME)) && compose::uses_sqlite(&settings)?) {
+            return Self::open_with(settings, data, false);
+        }
+        let scratch = Scratch::new(&build_runtime(1)?, data)?;
+        let mut database = Self::open_with(settings, scratch.0.path(), false)?;
+        database._scratch = Some(scratch);
+        Ok(database)
+    }
+
+    pub(super) fn open_with(settings: Settings, data: &Path, create_if_missing: bool) -> Result<Self, Failure> {
+        let mut database = Self { store: None, settings, runtime: build_runtime(1)?, _scratch: None };
+        if compose::uses_sqlite(&database.settings)? && !data.join(SQLITE_FILE_NAME).exists() {
+            if !create_if_missing {
+                return Ok(database);
+            }
+            compose::make_directory(data)?;
+        }
+        let entries = database.runtime.block_on(async {
+            // Migrate explicitly first: unlike opening the store, this call fails if the database is unavailable.
+            compose::migrate(&database.settings, data).await?;
+            let store = database.store.insert(compose::open_store(&database.settings, data, true).await?);
+            store.ping().await?;
+            Ok::<_, ComposeError>(Entry::read_all(store).await?)
+        })?;
+        database.settings =
+            crate::config::runtime::effective_settings(&database.settings, &entries).map_err(Failure::Usage)?;
+        Ok(database)
+    }
+
+    pub(super) fn existing_store(&self, data: &Path) -> Result<&SqlStore, Failure> {
+        self.store.as_deref().ok_or_else(|| no_database_error(data))
+    }
+
+    pub(super) fn hosts(&self) -> Result<BTreeMap<String, HostServices>, Failure> {
+        let host = |host: &crate::config::settings::Host| {
+            Ok((host.domain.clone(), host_services(&host_modules_config(&self.settings.modules, host)?)))
+        };
+        self.settings.hosts.iter().map(host).collect()
+    }
+
+    /// Fails if a server is using the database. A server caches accounts, so their data must not be replaced while it runs.
+    pub(super) fn check_not_in_use(&self, data: &Path, advice: &str) -> Result<(), Failure> {
+        let others =
+            self.store.as_ref().map_or(Ok(false), |store| self.runtime.block_on(store.is_used_by_other_processes()));
+        if others.map_err(|error: StoreError| ComposeError::from(error))?
+            || std::os::unix::net::UnixStream::connect(data.join(ADMIN_SOCKET_FILE)).is_ok()
+        {
+            return Err(Failure::Usage(format!("a server is using this database; {advice}")));
+        }
+        Ok(())
+    }
+}
+
+impl Drop for Database {
+    fn drop(&mut self) {
+        if let Some(store) = self.store.take() {
+            self.runtime.block_on(async move { store.close().await });
+        }
+    }
+}
+
+/// Whether no server has opened this SQLite file. A server switches it from the rollback journal to a write-ahead log.
+fn is_snapshot(database: &Path) -> bool {
+    const WRITE_VERSION_OFFSET: usize = 18;
+    const ROLLBACK_JOURNAL: u8 = 1;
+    stdio::read_file(database, WRITE_VERSION_OFFSET + 1)
+        .is_ok_and(|header| header.get(WRITE_VERSION_OFFSET) == Some(&ROLLBACK_JOURNAL))
+}
+
+/// A temporary directory with a snapshot, so that schema migrations do not change the source database.
+pub(super) struct Scratch(TempDir);
+
+impl Scratch {
+    pub(super) fn new(runtime: &Runtime, data: &Path) -> Result<Self, Failure> {
+        let mut builder = tempfile::Builder::new();
+        builder.prefix("copy-").permissions(std::os::unix::fs::PermissionsExt::from_mode(0o700));
+        let scratch = Self(builder.tempdir_in(data).or_else(|_| builder.tempdir()).map_err(io_failure(data))?);
+        runtime.block_on(vesta_storage::snapshot(&data.join(SQLITE_FILE_NAME), &scratch.snapshot()))?;
+        Ok(scratch)
+    }
+
+    pub(super) fn snapshot(&self) -> PathBuf {
+        self.0.path().join(SQLITE_FILE_NAME)
+    }
+}
+
+pub(super) fn host_services(modules: &vesta_modules::Config) -> HostServices {
+    HostServices {
+        muc_subdomains: modules.muc.subdomains(),
+        pubsub_subdomain: modules.pubsub.subdomain.clone(),
+        group_members_max: modules.groups.members_max,
+    }
+}
+
+pub(super) fn no_database_error(data: &Path) -> Failure {
+    Failure::Usage(format!(
+        "there is no {}; name the data directory with --data",
+        data.join(SQLITE_FILE_NAME).display()
+    ))
+}
+
+/// Shows a progress bar on a terminal, and otherwise prints a line at every 10%.
+pub(super) struct ProgressDisplay {
+    bar: ProgressBar,
+    /// The last printed progress, in tenths. `None` on a terminal.
+    last_printed_decile: Option<AtomicU64>,
+}
+
+impl ProgressDisplay {
+    pub(super) fn new() -> Self {
+        let style = ProgressStyle::with_template("{wide_bar} {percent:>3}% {elapsed}, about {eta} left")
+            .expect("a valid template");
+        Self {
+            bar: ProgressBar::new(1).with_style(style),
+            last_printed_decile: (!std::io::stderr().is_terminal()).then(AtomicU64::default),
+        }
+    }
+}
+
+impl Progress for ProgressDisplay {
+    fn begin(&self, total: u64) {
+        self.bar.set_length(total);
+    }
+
+    fn advance(&self, amount: u64) {
+        self.bar.inc(amount);
+        let Some(printed) = &self.last_printed_decile else { return };
+        let tenths = self.bar.position() * 10 / self.bar.length().unwrap_or(0).max(1);
+        if tenths > printed.load(Ordering::Relaxed) && self.bar.elapsed().as_secs() > 0 {
+            printed.store(tenths, Ordering::Relaxed);
+            output::print_error_line(format_args!("{}%", tenths.min(10) * 10));
+        }
+    }
+}

@@ -1,0 +1,173 @@
+//! `vesta export`: writes the server's data as XEP-0227, or one account's data as a ZIP archive.
+
+use std::io::{BufWriter, Write};
+use std::path::{Path, PathBuf};
+
+use clap::{Args, ValueEnum};
+use vesta_migration::tarball::Packer;
+use vesta_migration::xep0227::{Dialect, Exporter};
+use vesta_migration::{Progress, personal};
+use vesta_xmpp::BareJid;
+
+use super::database::{Database, ProgressDisplay};
+use crate::command::common::spool::Spool;
+use crate::command::common::{Failure, RunArguments, io_failure, output, stdio};
+use crate::compose::{self, ComposeError};
+
+/// The options of `vesta export`.
+#[derive(Debug, Args)]
+pub struct ExportArguments {
+    /// The new file. With `--for prosody`, a directory. `-` is standard output, where a directory is a tar archive.
+    output: PathBuf,
+    /// Export everything about this account, with its files and without its credentials, as a ZIP archive.
+    #[arg(long, value_parser = BareJid::parse, conflicts_with_all = ["domain", "reader"])]
+    account: Option<BareJid>,
+    /// Export only this domain.
+    #[arg(long)]
+    domain: Option<String>,
+    /// The server that will import the export.
+    #[arg(long = "for", value_name = "SERVER")]
+    reader: Option<TargetServer>,
+    #[command(flatten)]
+    source: RunArguments,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+enum TargetServer {
+    /// One file for each account
+    Prosody,
+    /// SCRAM keys that are encoded twice, as Debian 12's ejabberd 23.01 expects
+    Ejabberd,
+}
+
+/// Writes a new file that only its owner may read. It is written under a temporary name and renamed when complete.
+fn write_new_file<T>(
+    path: &Path,
+    content: impl FnOnce(&mut dyn Write) -> vesta_migration::Result<T>,
+) -> Result<T, Failure> {
+    if stdio::is_dash(path) {
+        return stdio::write_output(|out| Ok(content(out)?));
+    }
+    if path.exists() {
+        return Err(Failure::Usage(format!("{} exists already", path.display())));
+    }
+    let mut file = BufWriter::new(
+        tempfile::NamedTempFile::new_in(path.parent().unwrap_or(Path::new(""))).map_err(io_failure(path))?,
+    );
+    let outcome = content(&mut file)?;
+    let saved =
+        file.into_inner().map_err(|error| error.into_error()).and_then(|file| Ok(file.persist_noclobber(path)?));
+    saved.and_then(|file| file.sync_all()).map(|()| outcome).map_err(io_failure(path))
+}
+
+impl ExportArguments {
+    pub(crate) fn run(self) -> Result<(), Failure> {
+        let database = Database::open_to_read(&self.source)?;
+        let dialect = match self.reader {
+            _ if self.account.is_some() => Dialect::Personal,
+            Some(TargetServer::Ejabberd) => Dialect::Ejabberd23,
+            _ => Dialect::Standard,
+        };
+        let exporter = Exporter {
+            runtime: database.runtime.handle(),
+            store: database.existing_store(&self.source.data)?,
+            dialect,
+        };
+        match &self.account {
+            Some(account) => self.export_account(&database, &exporter, account),
+            None => self.export_server(&database, &exporter),
+        }
+    }
+
+    fn output_name(&self) -> String {
+        if stdio::is_dash(&self.output) { "standard output".into() } else { self.output.display().to_string() }
+    }
+
+    /// Writes a tar archive with a file for each account. Each is spooled, because tar needs its size first.
+    fn pack_accounts<'a>(
+        &self,
+        exporter: &Exporter<'_>,
+        domains: impl Iterator<Item = &'a String>,
+        bar: &ProgressDisplay,
+        out: &mut dyn Write,
+    ) -> Result<(), Failure> {
+        let spool = Spool::new(&self.source.data)?;
+        let path = spool.path().join("account.xml");
+        let mut archive = Packer::new(out);
+        for domain in domains {
+            exporter.for_each_account(domain, |record| {
+                bar.advance(1);
+                let mut file = BufWriter::new(std::fs::File::create(&path)?);
+                exporter.write_account(&mut file, &record.account)?;
+                file.flush()?;
+                Ok(archive.move_file(&path, &format!("{}.xml", record.account))?)
+            })?;
+        }
+        archive.finish().map_err(stdio::output_failure)
+    }
+
+    fn export_account(&self, database: &Database, exporter: &Exporter<'_>, account: &BareJid) -> Result<(), Failure> {
+        let files = compose::open_upload_storage(&database.settings, &self.source.data);
+        match write_new_file(&self.output, |out| {
+            personal::export(exporter, vesta_admin::registry::module_declarations(), &files, account, out)
+        })? {
+            0 => output::print_line(format_args!("Exported {account} to {}.", self.output_name())),
+            count => {
+                return Err(Failure::Unreachable(format!(
+                    "{count} files could not be read; missing-files.txt in the archive says why"
+                )));
+            }
+        }
+        Ok(())
+    }
+
+    fn export_server(&self, database: &Database, exporter: &Exporter<'_>) -> Result<(), Failure> {
+        let (mut hosts, bar, mut total) = (database.hosts()?, ProgressDisplay::new(), 0);
+        hosts.retain(|domain, _| self.domain.as_ref().is_none_or(|wanted| wanted.eq_ignore_ascii_case(domain)));
+        let mut empty = Vec::new();
+        for domain in hosts.keys() {
+            let (count, _) =
+                exporter.runtime.block_on(exporter.store.count_users(domain)).map_err(ComposeError::from)?;
+            empty.extend((count == 0).then(|| domain.clone()));
+            total += count;
+        }
+        if total == 0 {
+            let domain = self.domain.clone().unwrap_or_else(|| empty.join(", "));
+            return Err(Failure::Usage(format!(
+                "there are no accounts at {domain}; name the server's configuration with --config"
+            )));
+        }
+        hosts.retain(|domain, _| !empty.contains(domain));
+        bar.begin(total);
+        if self.reader == Some(TargetServer::Prosody) && stdio::is_dash(&self.output) {
+            stdio::write_output(|out| self.pack_accounts(exporter, hosts.keys(), &bar, out))?;
+        } else if self.reader == Some(TargetServer::Prosody) {
+            compose::make_directory(&self.output)?;
+            for domain in hosts.keys() {
+                exporter.for_each_account(domain, |record| {
+                    bar.advance(1);
+                    let written = write_new_file(&self.output.join(format!("{}.xml", record.account)), |out| {
+                        exporter.write_account(out, &record.account)
+                    });
+                    written.map_err(|failure| vesta_migration::Error::Input(failure.to_string()))
+                })?;
+            }
+        } else {
+            let content = |out: &mut dyn Write| {
+                hosts.keys().try_for_each(|domain| exporter.write_host(out, domain, &|| bar.advance(1)))?;
+                hosts
+                    .iter()
+                    .filter(|_| self.reader.is_none())
+                    .try_for_each(|(domain, host)| exporter.write_services(out, domain, host))
+            };
+            write_new_file(&self.output, |out| Exporter::write_document(out, content))?;
+        }
+        drop(bar);
+        output::print_line(format_args!(
+            "Exported {total} accounts of {} to {}.",
+            Vec::from_iter(hosts.into_keys()).join(", "),
+            self.output_name()
+        ));
+        Ok(())
+    }
+}

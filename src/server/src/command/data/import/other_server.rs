@@ -1,0 +1,40 @@
+//! `vesta import openfire` and `vesta import xep0227`, which need the feature `importers`.
+
+use std::io::Write;
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::{Path, PathBuf};
+
+use vesta_migration::{openfire, xep0227};
+
+use super::action::{ImportOptions, absolute_path};
+use crate::command::common::{Failure, io_failure, stdio};
+
+impl ImportOptions {
+    pub(super) fn import_openfire(&self, source: &openfire::Source, config_file: Option<&Path>) -> Result<(), Failure> {
+        if let Some(path) = config_file.filter(|path| !stdio::is_dash(path) && path.exists()) {
+            return Err(Failure::Usage(format!("{} exists already; --write-config needs a new file", path.display())));
+        }
+        // The input's name omits a URL's credentials, because they may change between two runs.
+        let name = source.location.split_once("://").map_or_else(
+            || absolute_path(source.location.as_ref()),
+            |(_, rest)| rest.rsplit('@').next().and_then(|location| location.split('?').next()).unwrap_or(rest).into(),
+        );
+        let database = self.open_database()?;
+        let (report, configuration) =
+            self.import(&database, &name, |importer| openfire::import(importer, source, &database.settings))?;
+        self.conclude(&report, config_file.is_none().then(|| configuration.to_text(false)))?;
+        let Some(path) = config_file else { return Ok(()) };
+        if stdio::is_dash(path) {
+            return stdio::copy_to_output(configuration.to_text(true).as_bytes());
+        }
+        let file = std::fs::File::options().write(true).create_new(true).mode(0o600).open(path);
+        file.and_then(|mut file| file.write_all(configuration.to_text(true).as_bytes())).map_err(io_failure(path))
+    }
+
+    pub(super) fn import_xep0227(&self, paths: &[PathBuf], domain: Option<&str>) -> Result<(), Failure> {
+        let name = Vec::from_iter(paths.iter().map(|path| absolute_path(path))).join(" ");
+        let (report, ()) = self
+            .import(&self.open_database()?, &name, |importer| xep0227::import_with_domain(importer, paths, domain))?;
+        self.conclude(&report, None)
+    }
+}
