@@ -8,7 +8,7 @@ use std::time::Duration;
 use clap::{Args, Subcommand};
 use vesta_connection_manager::reputation::{FAILURES_TTL, ReputationStore, StoreUnavailable, network_of};
 
-use super::dispatch::Options;
+use super::options::Options;
 use super::registry;
 use crate::command::common::{Failure, output, parse_period};
 use crate::compose::RedisReputation;

@@ -13,8 +13,7 @@ use vesta_wire::administration::{
 };
 use vesta_wire::grpc::AdministrationClient;
 
-use super::dispatch::with_wait_notice;
-use super::request::list_all_pages;
+use super::request::{list_all_pages, with_wait_notice};
 use crate::command::common::{Failure, output, parse_period};
 use crate::config::quantity::Period;
 

@@ -1,11 +1,13 @@
 //! `vesta ctl …`: administers a running server, over its Unix socket or over mutual TLS.
 
+mod account;
 mod ban;
 mod cluster;
 pub(crate) mod confirmation;
 pub(crate) mod dispatch;
 mod group;
 mod invite;
+mod options;
 mod pubsub;
 mod recover;
 pub(crate) mod registry;

@@ -8,7 +8,8 @@ use clap::{Arg, ArgAction, ArgMatches, FromArgMatches};
 use serde_json::{Value, json};
 use vesta_admin::registry::{Command, FILE_BYTES_MAX, Field, Input, Kind, command, commands, text_of};
 
-use super::dispatch::{Options, ask_password};
+use super::account::ask_password;
+use super::options::Options;
 use crate::command::common::{Failure, output, stdio};
 
 /// The prefix of the generated arguments' ids.

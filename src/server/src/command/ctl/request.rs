@@ -1,4 +1,6 @@
-//! Sends administration commands to the server, for the hand-written `vesta ctl` subcommands.
+//! Sends administration commands to the server.
+
+use std::time::Duration;
 
 use serde_json::{Value, json};
 use vesta_admin::grpc::Request;
@@ -9,7 +11,6 @@ use vesta_wire::grpc::AdministrationClient;
 use vesta_xmpp::BareJid;
 use vesta_xmpp::stanza_error::Condition;
 
-use super::dispatch::with_wait_notice;
 use crate::command::common::{Failure, output};
 
 /// Sends a command to the server. The outer error is a transport failure, and the inner one is the command's own error.
@@ -74,4 +75,22 @@ pub(super) fn format_setting(item: &Value) -> String {
 
 pub(super) fn parse_address(text: &str) -> Result<BareJid, Failure> {
     BareJid::parse(text).map_err(|error| Failure::Usage(format!("{text:?} is not an address: {error}")))
+}
+
+/// Awaits an answer, and prints a notice if it is slow. A router may be waiting for a shard's leader or for the database.
+pub(super) async fn with_wait_notice<T>(mut answer: impl Future<Output = T> + Unpin) -> T {
+    /// The delay before the notice is printed.
+    const NOTICE_DELAY: Duration = Duration::from_secs(1);
+    static NOTICE: std::sync::Once = std::sync::Once::new();
+    match tokio::time::timeout(NOTICE_DELAY, &mut answer).await {
+        Ok(answer) => answer,
+        Err(_) => {
+            NOTICE.call_once(|| {
+                output::print_error_line(
+                    "vesta: no response yet; the server may be waiting for another node or its database",
+                )
+            });
+            answer.await
+        }
+    }
 }

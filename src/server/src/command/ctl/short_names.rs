@@ -13,7 +13,7 @@ use vesta_admin::registry::{self, text_of};
 use vesta_admin::{Error, ErrorKind};
 use vesta_wire::grpc::AdministrationClient;
 
-use super::dispatch::Options;
+use super::options::Options;
 use super::registry::{DOMAIN_IDS, field_for_argument, values_of};
 use super::request::{call_command, list_all_pages};
 use crate::command::common::{Failure, build_runtime, output};

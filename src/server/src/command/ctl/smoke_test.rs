@@ -16,7 +16,7 @@ use vesta_wire::administration::{AccountAction, Administration};
 use vesta_wire::grpc::AdministrationClient;
 use vesta_xmpp::BareJid;
 
-use super::dispatch::run_account_action;
+use super::account::run_account_action;
 use crate::command::common::{Failure, output, parse_account, parse_period};
 use crate::config::quantity::Period;
 use crate::kubernetes::Api;
