@@ -5,7 +5,7 @@ use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use super::clients::{probe, send};
 use super::common::data_directory::{FileAccess, load_settings};
 use super::common::{Failure, RunArguments, build_runtime, output};
-use super::ctl::{confirmation, dispatch, registry, short_names, verbs};
+use super::ctl::{dispatch, short_names};
 use super::data::backup::{create, restore};
 use super::data::import::action::ImportAction;
 use super::data::{database_admin, export, idle};
@@ -46,7 +46,7 @@ enum Action {
         arguments: Vec<String>,
     },
     /// Administer a running server: accounts, sessions, rooms, domains, settings, access and the cluster.
-    Ctl(dispatch::Ctl),
+    Ctl,
     /// Send a message or a file, through any XMPP server.
     Send(send::SendArguments),
     /// Log in and send a message at an interval, and report the result as metrics.
@@ -92,9 +92,7 @@ enum Action {
 impl Command {
     /// The complete clap definition, including the `vesta ctl` subcommands generated from the registry of administration commands.
     pub fn clap_definition() -> clap::Command {
-        Self::command()
-            .name("vesta")
-            .mut_subcommand("ctl", |ctl| short_names::add_help(verbs::arrange(registry::add_commands(ctl))))
+        Self::command().name("vesta").mut_subcommand("ctl", dispatch::define)
     }
 
     /// Parses the process's arguments and runs the command.
@@ -103,23 +101,14 @@ impl Command {
     /// See [`Failure`].
     pub fn run_from_arguments() -> Result<(), Failure> {
         let matches = short_names::parse_arguments(Self::clap_definition)?;
-        let ctl = matches.subcommand_matches("ctl");
-        let invocation = ctl.map(registry::parse_invocation).transpose()?.flatten();
-        ctl.map_or(Ok(()), confirmation::confirm)?;
-        match invocation {
-            Some(call) => build_runtime(1)?.block_on(call.run()),
-            None => Self::from_arg_matches(&matches).unwrap_or_else(|error| error.exit()).run(),
-        }
-    }
-
-    fn run(self) -> Result<(), Failure> {
+        let Self { action } = Self::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
         if matches!(
-            self.action,
+            action,
             Action::Config(_) | Action::Migrate(_) | Action::Database(_) | Action::Import(_) | Action::Export(_)
         ) {
             crate::telemetry::print_database_warnings();
         }
-        match self.action {
+        match action {
             Action::Serve { domain, arguments } => serve::run(&arguments, &domain, Roles::All),
             Action::ConnectionManager(arguments) => serve::run(&arguments, &[], Roles::ConnectionManager),
             Action::SessionRouter(arguments) => serve::run(&arguments, &[], Roles::SessionRouter),
@@ -129,7 +118,7 @@ impl Command {
             Action::Bridge { .. } => Err(super::common::failure::missing_feature("bridges")),
             Action::Send(arguments) => arguments.run(),
             Action::Probe(arguments) => arguments.run(),
-            Action::Ctl(ctl) => ctl.run(),
+            Action::Ctl => dispatch::run(matches.subcommand_matches("ctl").expect("the action is ctl")),
             Action::Config(action) => action.run(),
             Action::Check(action) => action.run(),
             Action::Certificates(action) => action.run(),

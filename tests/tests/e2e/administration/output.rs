@@ -1,7 +1,7 @@
-//! Tests that command output escapes user-supplied text (threat T60).
+//! Tests that command output escapes user-supplied text (threat T60), and that `--json` prints one JSON value.
 
 use serde_json::Value;
-use vesta_tests::deployment::{DOMAIN, SingleServer};
+use vesta_tests::deployment::{Cluster, DOMAIN, SingleServer};
 use vesta_tests::process::run_vesta;
 use vesta_tests::run_async_test;
 
@@ -63,5 +63,34 @@ fn an_import_report_escapes_imported_text() {
             assert!(report.contains("forged"), "{report}");
             assert_escaped(&report);
         }
+    });
+}
+
+#[test]
+fn released_arguments_work_with_json() {
+    run_async_test(async {
+        let cluster = Cluster::start().await;
+        let ctl = async |line: &str, input: &str| -> Value {
+            let arguments = Vec::from_iter(line.split(' ').chain(["--json"]));
+            serde_json::from_str(&cluster.endpoints.run_ctl_with_retry(&arguments, input).await).unwrap()
+        };
+        // More than one batch. Members on other domains need no accounts.
+        let members = String::from_iter((0..201).map(|number| format!("user{number}@elsewhere.example\n")));
+        ctl(&format!("group create {DOMAIN} Team"), "").await;
+        for (verb, message, count) in
+            [("add", "Added 201 to \"Team\".", 201), ("remove", "Removed 201 from \"Team\".", 0)]
+        {
+            assert_eq!(ctl(&format!("group {verb} {DOMAIN} Team --file -"), &members).await["message"], message);
+            assert_eq!(ctl(&format!("group show {DOMAIN} Team"), "").await["items"].as_array().unwrap().len(), count);
+        }
+        let missing = cluster.endpoints.run_ctl(&["--json", "group", "add", DOMAIN, "None", "--file", "-"], "").await;
+        assert_eq!(missing.code, Some(1), "{missing:?}");
+        assert!(serde_json::from_str::<Value>(&missing.stdout).unwrap()["error"].is_object());
+
+        assert!(ctl("cluster size any --wait", "").await["message"].is_string());
+        let arguments = ["--json", "cluster", "size", "9", "--wait", "--timeout", "1s"];
+        let timed_out = cluster.endpoints.run_ctl(&arguments, "").await;
+        assert!(timed_out.code == Some(1) && timed_out.stderr.contains("timed out"), "{timed_out:?}");
+        assert!(serde_json::from_str::<Value>(&timed_out.stdout).unwrap()["message"].is_string());
     });
 }

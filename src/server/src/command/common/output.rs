@@ -9,7 +9,7 @@ use vesta_common::text::{escape_as_json, escape_controls};
 
 static IS_DIVERTED: AtomicBool = AtomicBool::new(false);
 
-/// Prints all further text to standard error, because standard output carries a file.
+/// Prints all further text to standard error, because standard output carries a file or JSON.
 pub fn divert_to_stderr() {
     IS_DIVERTED.store(true, Ordering::Relaxed);
 }

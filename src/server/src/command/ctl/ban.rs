@@ -9,7 +9,7 @@ use clap::{Args, Subcommand};
 use vesta_connection_manager::reputation::{FAILURES_TTL, ReputationStore, StoreUnavailable, network_of};
 
 use super::options::Options;
-use super::registry;
+use super::registry::CommandInvocation;
 use crate::command::common::{Failure, output, parse_period};
 use crate::compose::RedisReputation;
 use crate::config::quantity::Period;
@@ -91,7 +91,8 @@ impl BanAction {
             BanAction::Lift { network } => ("ban.lift", vec![("network", network.to_string())]),
         };
         let command = vesta_admin::registry::command(name)?;
-        registry::run(options, command, command.input_from_text(pairs)).await
+        let input = command.input_from_text(pairs);
+        CommandInvocation { command, input, is_json: options.json }.run(&options.connect().await?).await
     }
 }
 

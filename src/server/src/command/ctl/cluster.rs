@@ -13,6 +13,7 @@ use vesta_wire::administration::{
 };
 use vesta_wire::grpc::AdministrationClient;
 
+use super::registry::CommandInvocation;
 use super::request::{list_all_pages, with_wait_notice};
 use crate::command::common::{Failure, output, parse_period};
 use crate::config::quantity::Period;
@@ -71,7 +72,36 @@ pub struct WaitOptions {
 }
 
 /// Runs a subcommand that needs a running server.
-pub async fn run(server: &AdministrationClient, action: &Action) -> Result<(), Failure> {
+pub(super) async fn run(
+    server: &AdministrationClient,
+    action: &Action,
+    invocation: Option<CommandInvocation>,
+) -> Result<(), Failure> {
+    if let Some(invocation) = invocation {
+        invocation.run(server).await?;
+        // The progress of --wait must not follow the result on standard output.
+        output::divert_to_stderr();
+    } else {
+        send_and_print(server, action).await?;
+    }
+    match action {
+        Action::Decommission { router, wait } => {
+            wait.wait_until(server, |status| status.routers.iter().all(|it| it.name != *router)).await
+        }
+        Action::Size { routers, wait } => {
+            let size = routers.trim().parse::<u32>().ok();
+            let has_size = |status: &ClusterStatus| size.is_none_or(|size| status.routers.len() == size as usize);
+            wait.wait_until(server, |status| status.max_routers == size && has_size(status)).await
+        }
+        Action::Reshard { shards, wait } => {
+            let count = |status: &ClusterStatus| status.groups.iter().filter(|group| group.shard.is_some()).count();
+            wait.wait_until(server, |status| count(status) == *shards as usize).await
+        }
+        Action::Status { .. } | Action::Recover { .. } => Ok(()),
+    }
+}
+
+async fn send_and_print(server: &AdministrationClient, action: &Action) -> Result<(), Failure> {
     match action {
         Action::Status { json } => {
             let status = with_wait_notice(server.cluster_status()).await?;
@@ -82,15 +112,14 @@ pub async fn run(server: &AdministrationClient, action: &Action) -> Result<(), F
                 print_status(&status, &rebalancing)
             }
         }
-        Action::Decommission { router, wait } => {
+        Action::Decommission { router, .. } => {
             with_wait_notice(server.run_cluster_command(ClusterCommand::Decommission { router: router.clone() }))
                 .await?;
             output::print_line(format_args!(
                 "{router} is being relieved of its shards and ends then; `vesta ctl cluster status` shows how far it is."
             ));
-            wait.wait_until(server, |status| status.routers.iter().all(|it| it.name != *router)).await?;
         }
-        Action::Size { routers, wait } => {
+        Action::Size { routers, .. } => {
             let size = match routers.as_str() {
                 "any" => None,
                 number => Some(
@@ -102,16 +131,12 @@ pub async fn run(server: &AdministrationClient, action: &Action) -> Result<(), F
                 Some(size) => output::print_line(format_args!("The cluster is to have {size} routers at most.")),
                 None => output::print_line("The cluster takes as many routers as come."),
             }
-            let has_size = |status: &ClusterStatus| size.is_none_or(|size| status.routers.len() == size as usize);
-            wait.wait_until(server, |status| status.max_routers == size && has_size(status)).await?;
         }
-        Action::Reshard { shards, wait } => {
+        Action::Reshard { shards, .. } => {
             with_wait_notice(server.run_cluster_command(ClusterCommand::Reshard { shards: *shards })).await?;
             output::print_line(format_args!("The number of shards is set to {shards}."));
-            let count = |status: &ClusterStatus| status.groups.iter().filter(|group| group.shard.is_some()).count();
-            wait.wait_until(server, |status| count(status) == *shards as usize).await?;
         }
-        // `Ctl::run` handles recovery, because it needs no running server.
+        // The dispatcher handles recovery, because it needs no running server.
         Action::Recover { .. } => {}
     }
     Ok(())

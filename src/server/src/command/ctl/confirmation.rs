@@ -12,7 +12,7 @@ use crate::command::common::{Failure, output};
 const REMOVING_COMMANDS: [&str; 4] = ["cluster.size", "user.set-provider", "role.revoke", "group.remove"];
 
 /// Fails if the command is destructive and the user declines. A script is never asked.
-pub(crate) fn confirm(ctl: &ArgMatches) -> Result<(), Failure> {
+pub(super) fn confirm(ctl: &ArgMatches) -> Result<(), Failure> {
     if ctl.get_flag("yes") || !stdin().is_terminal() || !stdout().is_terminal() {
         return Ok(());
     }

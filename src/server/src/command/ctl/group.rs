@@ -8,11 +8,13 @@ use serde_json::{Value, json};
 use vesta_wire::grpc::AdministrationClient;
 use vesta_xmpp::BareJid;
 
+use super::registry::{self, CommandInvocation};
 use super::request::{call_command, list_all_pages, print_field, print_rows};
 use crate::command::common::{Failure, output, parse_account};
 
 /// The number of members sent per command, because a command's input is limited to 64 KiB.
 const BATCH_SIZE: usize = 200;
+const INPUT_BYTES_MAX: usize = 64 * 1024;
 const FILE_BYTES_MAX: u64 = 4 * 1024 * 1024;
 
 #[derive(Debug, Subcommand)]
@@ -63,7 +65,16 @@ pub struct MemberArguments {
     file: Option<PathBuf>,
 }
 
-pub async fn run(server: &AdministrationClient, action: &Action) -> Result<(), Failure> {
+pub(super) async fn run(
+    server: &AdministrationClient,
+    action: &Action,
+    invocation: Option<CommandInvocation>,
+) -> Result<(), Failure> {
+    let needs_batches = matches!(action, Action::Add(members) | Action::Remove(members) if members.needs_batches());
+    let is_json = match invocation {
+        Some(invocation) if !needs_batches => return invocation.run(server).await,
+        invocation => invocation.is_some_and(|it| it.is_json),
+    };
     match action {
         Action::List { domain } => {
             print_rows(&list_all_pages(server, "group.list", json!({ "domain": domain })).await?, ["name"])
@@ -77,8 +88,8 @@ pub async fn run(server: &AdministrationClient, action: &Action) -> Result<(), F
         Action::Delete(group) => {
             print_field(&call_command(server, "group.delete", group.to_command_input()).await?, "message")
         }
-        Action::Add(members) => members.run_in_batches(server, "group.add").await?,
-        Action::Remove(members) => members.run_in_batches(server, "group.remove").await?,
+        Action::Add(members) => members.run_in_batches(server, "group.add", is_json).await?,
+        Action::Remove(members) => members.run_in_batches(server, "group.remove", is_json).await?,
     }
     Ok(())
 }
@@ -90,6 +101,10 @@ impl GroupArguments {
 }
 
 impl MemberArguments {
+    fn needs_batches(&self) -> bool {
+        self.file.is_some() || self.accounts.join("\n").len() > INPUT_BYTES_MAX
+    }
+
     fn accounts(&self) -> Result<Vec<BareJid>, Failure> {
         let account = |text: &str| {
             if text.contains('@') {
@@ -117,12 +132,16 @@ impl MemberArguments {
         Ok(accounts)
     }
 
-    async fn run_in_batches(&self, server: &AdministrationClient, command: &str) -> Result<(), Failure> {
+    async fn run_in_batches(&self, server: &AdministrationClient, command: &str, is_json: bool) -> Result<(), Failure> {
         let accounts = self.accounts()?;
+        let call = async |command: &str, input: Value| match input {
+            Value::Object(input) if is_json => registry::call(server, command, input, true).await,
+            input => call_command(server, command, input).await,
+        };
         for (number, batch) in accounts.chunks(BATCH_SIZE).enumerate() {
             let mut input = self.group.to_command_input();
             input["accounts"] = batch.iter().map(|account| account.as_str()).collect();
-            call_command(server, command, input).await.inspect_err(|_| {
+            call(command, input).await.inspect_err(|_| {
                 if number > 0 {
                     output::print_error_line(format_args!(
                         "vesta: {} of {} accounts are done; the command can be repeated",
@@ -131,6 +150,14 @@ impl MemberArguments {
                     ));
                 }
             })?;
+        }
+        if is_json {
+            // A missing group is an error even if the file is empty.
+            call("group.show", self.group.to_command_input()).await?;
+            let (verb, preposition) = if command == "group.add" { ("Added", "to") } else { ("Removed", "from") };
+            let message = format!("{verb} {} {preposition} {:?}.", accounts.len(), self.group.name);
+            output::print_json(&json!({ "message": message }));
+            return Ok(());
         }
         let members = list_all_pages(server, "group.show", self.group.to_command_input()).await?;
         output::print_line(format_args!("Members of {:?}: {}", self.group.name, members.len()));

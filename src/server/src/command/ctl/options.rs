@@ -12,7 +12,7 @@ use crate::command::common::{DEFAULT_DATA_DIRECTORY, Failure};
 const CONNECTION_HEADING: &str = "Connection options";
 
 #[derive(Debug, Args)]
-pub(crate) struct Options {
+pub(super) struct Options {
     /// Print the result as JSON, as the REST API returns it.
     #[arg(long, global = true, help_heading = "General options")]
     pub(super) json: bool,

@@ -1,15 +1,16 @@
 //! Generates `vesta ctl` subcommands from the registry of administration commands.
 //!
-//! Some commands have a hand-written subcommand from an earlier release. It keeps its arguments and output, and this file takes
-//! over only for `--json` or for an option that the older subcommand lacks. Both run the same command at the server.
+//! Some commands have a hand-written subcommand from an earlier release. It keeps its arguments and output, and prints the
+//! registry's result only with `--json` or with an option that it lacked.
 
 use clap::parser::ValueSource;
-use clap::{Arg, ArgAction, ArgMatches, FromArgMatches};
+use clap::{Arg, ArgAction, ArgMatches};
 use serde_json::{Value, json};
 use vesta_admin::registry::{Command, FILE_BYTES_MAX, Field, Input, Kind, command, commands, text_of};
+use vesta_wire::grpc::AdministrationClient;
 
 use super::account::ask_password;
-use super::options::Options;
+use super::request::send_command;
 use crate::command::common::{Failure, output, stdio};
 
 /// The prefix of the generated arguments' ids.
@@ -20,7 +21,7 @@ const GENERATED_COMMAND_FLAG: &str = "generated-command";
 const LEGACY_ARGUMENT_NAMES: [(&str, &str); 4] =
     [("jid", "session"), ("service", "domain"), ("account", "member"), ("lasts", "duration")];
 /// The ids of the arguments that take a domain.
-pub(crate) const DOMAIN_IDS: [&str; 4] = ["domain", "input.domain", "service", "invited"];
+pub(super) const DOMAIN_IDS: [&str; 4] = ["domain", "input.domain", "service", "invited"];
 
 const COMMAND_GROUPS: [(&str, &str); 26] = [
     ("certificate", "Manage the domains' uploaded certificates"),
@@ -51,7 +52,7 @@ const COMMAND_GROUPS: [(&str, &str); 26] = [
     ("console", "Set up the web console"),
 ];
 
-pub(crate) fn field_for_argument<'a>(command: &'a Command, id: &str) -> Option<&'a Field> {
+pub(super) fn field_for_argument<'a>(command: &'a Command, id: &str) -> Option<&'a Field> {
     // `--key` is the global option for the certificate's key, not a command's `key` field.
     if id == "key" {
         return None;
@@ -61,7 +62,7 @@ pub(crate) fn field_for_argument<'a>(command: &'a Command, id: &str) -> Option<&
 }
 
 /// An argument's values as text. Short names are whole addresses here.
-pub(crate) fn values_of(matches: &ArgMatches, id: &str) -> Vec<String> {
+pub(super) fn values_of(matches: &ArgMatches, id: &str) -> Vec<String> {
     match matches.try_get_many::<String>(id) {
         Ok(values) => values.into_iter().flatten().cloned().collect(),
         Err(_) => matches.get_raw(id).into_iter().flatten().map(|it| it.to_string_lossy().into_owned()).collect(),
@@ -85,7 +86,7 @@ fn argument_for_field(field: &Field) -> Arg {
     }
 }
 
-pub(crate) fn add_commands(ctl: clap::Command) -> clap::Command {
+pub(super) fn add_commands(ctl: clap::Command) -> clap::Command {
     let group = |(name, about): (&'static str, &'static str)| {
         clap::Command::new(name).about(about).subcommand_required(true).arg_required_else_help(true)
     };
@@ -132,19 +133,18 @@ pub(crate) fn add_commands(ctl: clap::Command) -> clap::Command {
 }
 
 /// A parsed invocation of a registry command.
-pub(crate) struct CommandInvocation {
-    options: Options,
-    command: &'static Command,
-    input: Input,
+pub(super) struct CommandInvocation {
+    pub(super) command: &'static Command,
+    pub(super) input: Input,
+    pub(super) is_json: bool,
 }
 
-/// Parses the command line into a call of a registry command. `None` if a hand-written subcommand handles it.
-pub(crate) fn parse_invocation(ctl: &ArgMatches) -> Result<Option<CommandInvocation>, Failure> {
-    let options = Options::from_arg_matches(ctl).map_err(|error| Failure::Usage(error.to_string()))?;
+/// Parses the command line into a call of a registry command. `None` if a hand-written subcommand prints its own output.
+pub(super) fn parse_invocation(ctl: &ArgMatches, is_json: bool) -> Result<Option<CommandInvocation>, Failure> {
     let Some((subject, matches)) = ctl.subcommand() else { return Ok(None) };
     let (verb, matches) = matches.subcommand().unwrap_or(("", matches));
     let Ok(command) = command(&format!("{subject}.{verb}")) else {
-        let has_json = !options.json || [subject, verb].contains(&"status");
+        let has_json = !is_json || [subject, verb].contains(&"status");
         return if has_json { Ok(None) } else { Err(Failure::Usage("this command has no --json".into())) };
     };
     // An omitted domain is supplied as a default value.
@@ -152,67 +152,72 @@ pub(crate) fn parse_invocation(ctl: &ArgMatches) -> Result<Option<CommandInvocat
     let given = Vec::from_iter(matches.ids().map(|id| id.as_str()).filter(is_given));
     let is_generated = matches.ids().any(|id| id == GENERATED_COMMAND_FLAG)
         || given.iter().any(|id| id.starts_with(GENERATED_ID_PREFIX));
-    if !is_generated && !options.json {
+    if !is_generated && !is_json {
         return Ok(None);
-    }
-    if let Some(option) = given.iter().find(|id| ["file", "wait"].contains(id)) {
-        return Err(Failure::Usage(format!("--{option} cannot be combined with --json")));
     }
     let mut pairs = Vec::new();
     for (id, field) in given.iter().filter_map(|id| Some((id, field_for_argument(command, id)?))) {
-        pairs.extend(values_of(matches, id).into_iter().map(|value| (&field.name, value)));
+        pairs.extend(values_of(matches, id).into_iter().map(|value| match (command.name, *id) {
+            // The hand-written subcommands accept these spellings, and the registry does not.
+            ("cluster.size", "routers") if value == "any" => (&field.name, String::new()),
+            ("room.affiliation", "affiliation") => (&field.name, value.to_ascii_lowercase()),
+            _ => (&field.name, value),
+        }));
     }
-    Ok(Some(CommandInvocation { options, command, input: command.input_from_text(pairs) }))
+    Ok(Some(CommandInvocation { command, input: command.input_from_text(pairs), is_json }))
 }
 
 impl CommandInvocation {
-    pub(crate) async fn run(self) -> Result<(), Failure> {
-        run(&self.options, self.command, self.input).await
+    /// Runs the command and prints its result. Without a `limit`, a list is printed with all its pages.
+    pub(super) async fn run(self, server: &AdministrationClient) -> Result<(), Failure> {
+        let Self { command, mut input, is_json } = self;
+        for field in command.inputs.iter().filter(|field| field.format == "password") {
+            if field.is_required || input.contains_key(&field.name) {
+                input.insert(field.name.clone(), String::from_utf8_lossy(ask_password()?.expose()).into());
+            }
+        }
+        read_files(command, &mut input)?;
+        let wants_all = !input.contains_key("limit");
+        let limit = command.input("limit").filter(|_| wants_all).map(|field| (field.name.clone(), Value::from(1000)));
+        // Audited reads get large pages, because each page is an audit entry. For other lists, an older server may not know `limit`.
+        if command.effect == vesta_admin::registry::Effect::AuditedRead {
+            input.extend(limit.clone());
+        }
+        let mut result = call(server, command.name, input.clone(), is_json).await?;
+        while wants_all && command.is_list && !result["next"].is_null() {
+            input.insert("cursor".into(), result["next"].take());
+            input.extend(limit.clone());
+            let mut page = call(server, command.name, input.clone(), is_json).await?;
+            if let (Some(all), Some(more)) = (result["items"].as_array_mut(), page["items"].as_array_mut()) {
+                all.append(more);
+            }
+            result["next"] = page["next"].take();
+        }
+        if is_json {
+            output::print_json(&result)
+        } else {
+            print_result(command, &result)
+        }
+        let has_failed = |step: &Value| command.name.ends_with(".test") && step["outcome"] == "failed";
+        match result["items"].as_array().is_some_and(|steps| steps.iter().any(has_failed)) {
+            true => Err(Failure::Unreachable("the test has failed".into())),
+            false => Ok(()),
+        }
     }
 }
 
-/// Runs a command and prints its result. Without a `limit`, a list is printed with all its pages.
-pub(crate) async fn run(options: &Options, command: &Command, mut input: Input) -> Result<(), Failure> {
-    let server = options.connect().await?;
-    for field in command.inputs.iter().filter(|field| field.format == "password") {
-        if field.is_required || input.contains_key(&field.name) {
-            input.insert(field.name.clone(), String::from_utf8_lossy(ask_password()?.expose()).into());
-        }
+/// Sends one command. With `is_json`, a refusal is also printed as JSON.
+pub(super) async fn call(
+    server: &AdministrationClient,
+    name: &str,
+    input: Input,
+    is_json: bool,
+) -> Result<Value, Failure> {
+    let answer = send_command(server, name, input).await?;
+    if let Some(error) = answer.as_ref().err().filter(|_| is_json) {
+        output::print_json(&json!({ "error": error }));
     }
-    read_files(command, &mut input)?;
-    let wants_all = !input.contains_key("limit");
-    let limit = command.input("limit").filter(|_| wants_all).map(|field| (field.name.clone(), Value::from(1000)));
-    // Audited reads get large pages, because each page is an audit entry. For other lists, an older server may not know `limit`.
-    if command.effect == vesta_admin::registry::Effect::AuditedRead {
-        input.extend(limit.clone());
-    }
-    let call = async |input: &Input| -> Result<Value, Failure> {
-        let answer = super::request::send_command(&server, command.name, input.clone()).await?;
-        if let Some(error) = answer.as_ref().err().filter(|_| options.json) {
-            output::print_json(&json!({ "error": error }));
-        }
-        Ok(answer?)
-    };
-    let mut result = call(&input).await?;
-    while wants_all && command.is_list && !result["next"].is_null() {
-        input.insert("cursor".into(), result["next"].take());
-        input.extend(limit.clone());
-        let mut page = call(&input).await?;
-        if let (Some(all), Some(more)) = (result["items"].as_array_mut(), page["items"].as_array_mut()) {
-            all.append(more);
-        }
-        result["next"] = page["next"].take();
-    }
-    if options.json {
-        output::print_json(&result)
-    } else {
-        print_result(command, &result)
-    }
-    let has_failed = |step: &Value| command.name.ends_with(".test") && step["outcome"] == "failed";
-    match result["items"].as_array().is_some_and(|steps| steps.iter().any(has_failed)) {
-        true => Err(Failure::Unreachable("the test has failed".into())),
-        false => Ok(()),
-    }
+    Ok(answer?)
 }
 
 /// Replaces the names of files with their content.

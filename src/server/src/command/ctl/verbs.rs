@@ -17,7 +17,7 @@ const SYNONYMS: [(&[&str], &[&str]); 9] = [
 ];
 
 /// Applies to all levels below `command`.
-pub(crate) fn arrange(command: Command) -> Command {
+pub(super) fn arrange(command: Command) -> Command {
     let is_verb = |word: &&&str| command.find_subcommand(word).is_some();
     let mut aliases = Vec::new();
     for (words, verbs) in SYNONYMS {
