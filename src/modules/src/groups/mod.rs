@@ -3,33 +3,22 @@
 //! A group is an entity of the service `roster-groups.HOST`. Each router holds all groups of a host in memory. A change is stored, then
 //! applied by each router, and then announced to the rooms and online accounts that it concerns.
 //!
-//! | file | subject |
+//! | part | subject |
 //! |---|---|
-//! | `stored`, `names` | a group and its stored form; its members' names in rosters |
-//! | `index`, `cache` | a host's groups in memory, and how a router keeps them current |
-//! | `notices` | whose roster and presence a change affects |
-//! | `requests`, `service`, `publish` | the requests to a group; storing a change; telling routers, rooms and accounts |
-//! | `accounts`, `other_domains` | an account's reaction to a change; subscriptions with members on other domains |
+//! | `stored`, `requests` | a group and its stored form; the requests to a group |
 //! | [`bookmarks`] | rooms and URLs that an administrator puts into the members' clients |
-//! | `rights` | which roles may change a group that carries rights |
-//! | `rename` | gives a renamed account its place in groups |
-//! | [`commands`], `sharing_fields`, `description` | the commands of `vesta ctl`, REST and the console |
+//! | `index`, `cache` | a host's groups in memory, and how a router keeps them current |
+//! | `publish` | telling routers, rooms and accounts of a change |
+//! | `service` | storing a change; an account's reaction to it; members' names, renames and other domains |
+//! | [`commands`] | the commands of `vesta ctl`, REST and the console |
 
-mod accounts;
 pub mod bookmarks;
 mod cache;
 pub mod commands;
-mod description;
 mod index;
-mod names;
-mod notices;
-mod other_domains;
 mod publish;
-mod rename;
 mod requests;
-mod rights;
 mod service;
-mod sharing_fields;
 mod stored;
 #[cfg(test)]
 pub(crate) mod tests;

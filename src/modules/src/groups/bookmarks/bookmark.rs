@@ -106,13 +106,13 @@ impl Bookmark {
     }
 
     /// Whether a client would see no difference between the two.
-    pub(super) fn looks_like(&self, other: &Self) -> bool {
+    pub(crate) fn looks_like(&self, other: &Self) -> bool {
         let [one, other] =
             [self, other].map(|it| (it.display_name(), &it.target, it.autojoin, it.nickname, it.is_feed));
         one == other
     }
 
-    pub(super) fn check(&self) -> Result<(), &'static str> {
+    pub(crate) fn check(&self) -> Result<(), &'static str> {
         if check_name(&self.name).and(check_name(self.display_name())).is_err() {
             return Err(
                 "a bookmark's name and label must be 1 to 255 bytes, without control characters or outer spaces",
@@ -127,7 +127,7 @@ impl Bookmark {
         }
     }
 
-    pub(super) fn to_element_without_accounts(&self) -> Element {
+    pub(crate) fn to_element_without_accounts(&self) -> Element {
         Element::new(NAMESPACE, "bookmark")
             .with("name", &self.name)
             .with("address", self.target.as_str())
@@ -139,11 +139,11 @@ impl Bookmark {
             .with_children(self.groups.iter().map(|name| Element::new(NAMESPACE, "group").with("name", name)))
     }
 
-    pub(super) fn to_element(&self) -> Element {
+    pub(crate) fn to_element(&self) -> Element {
         self.to_element_without_accounts().with_child(member_list("accounts", &self.accounts))
     }
 
-    pub(super) fn parse(element: &Element) -> Option<Self> {
+    pub(crate) fn parse(element: &Element) -> Option<Self> {
         let has = |name| element.attribute(name).is_some();
         let nickname = NICKNAME_VALUES.iter().find(|it| Some(it.1) == element.attribute("nickname"));
         let groups = element.children().filter(|it| it.name() == "group");

@@ -8,14 +8,14 @@ use vesta_engine::store::Change;
 use vesta_engine::{Store, StoreError};
 use vesta_xmpp::{BareJid, Element, Jid};
 
-use super::bookmark::Bookmark;
+use super::Bookmark;
 use crate::entity::{hash_name, service_address};
 use crate::groups::requests::NAMESPACE;
 use crate::groups::stored::SUBDOMAIN;
 use crate::paging::escaped_size;
 
-pub(in crate::groups) const ENTITY_NAME: &str = "bookmarks";
-pub(in crate::groups) const VERSION_KEY: &str = "bookmarks:version";
+pub(crate) const ENTITY_NAME: &str = "bookmarks";
+pub(crate) const VERSION_KEY: &str = "bookmarks:version";
 const KEY_PREFIX: &str = "bookmarks:";
 const ENTRY_KEY_PREFIX: &str = "bookmarks:entry:";
 const ACCOUNT_KEY_PREFIX: &str = "bookmarks:account:";
@@ -30,7 +30,7 @@ pub fn bookmarks_address(host: &str) -> Option<BareJid> {
 }
 
 /// The key ends in the address, so the value is a [grant](vesta_engine::grants).
-pub(in crate::groups) fn account_key(account: &Jid) -> String {
+pub(crate) fn account_key(account: &Jid) -> String {
     [ACCOUNT_KEY_PREFIX, account.as_str()].concat()
 }
 
@@ -42,8 +42,8 @@ fn size_in_clients(bookmark: &Bookmark) -> u64 {
 #[derive(Clone, Debug, Default)]
 pub struct BookmarkList {
     /// The stored version that was read.
-    pub(in crate::groups) version: Option<Bytes>,
-    pub(super) by_name: BTreeMap<String, Arc<Bookmark>>,
+    pub(crate) version: Option<Bytes>,
+    pub(crate) by_name: BTreeMap<String, Arc<Bookmark>>,
 }
 
 impl BookmarkList {
@@ -67,7 +67,7 @@ impl BookmarkList {
     }
 
     /// The bookmarks of an account that is in `groups`, one per target. Among several, the first with autojoin wins.
-    pub(in crate::groups) fn for_account(&self, account: &Jid, groups: &[Arc<str>]) -> Vec<Arc<Bookmark>> {
+    pub(crate) fn for_account(&self, account: &Jid, groups: &[Arc<str>]) -> Vec<Arc<Bookmark>> {
         let applies = |it: &&Arc<Bookmark>| {
             it.is_for_everybody
                 || it.accounts.contains(account)
@@ -79,7 +79,7 @@ impl BookmarkList {
         found
     }
 
-    pub(in crate::groups) async fn read(store: &dyn Store, entity: &BareJid) -> Result<Self, StoreError> {
+    pub(crate) async fn read(store: &dyn Store, entity: &BareJid) -> Result<Self, StoreError> {
         let (mut values, mut list) = (store.data_with_prefix(entity, KEY_PREFIX).await?, Self::default());
         // An account's value refers to bookmarks, so those come first.
         values.sort_by_key(|(key, _)| key.starts_with(ACCOUNT_KEY_PREFIX));

@@ -3,7 +3,7 @@
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, StanzaError};
 
-use super::bookmark::Bookmark;
+use super::Bookmark;
 use crate::entity::attribute_or_empty;
 use crate::groups::requests::NAMESPACE;
 
@@ -27,7 +27,7 @@ impl BookmarkRequest {
     }
 
     /// Returns `None` for another kind of request.
-    pub(super) fn parse(element: &Element) -> Result<Option<Self>, StanzaError> {
+    pub(crate) fn parse(element: &Element) -> Result<Option<Self>, StanzaError> {
         let bookmark = || element.children().next().and_then(Bookmark::parse).ok_or(Condition::BadRequest);
         Ok(Some(match element.name() {
             "create-bookmark" => Self::Create(bookmark()?),

@@ -11,12 +11,12 @@ use vesta_management::types::{Domain, Done, Saved, done_response, mark_fields_un
 use vesta_management::{CommandContext, Database, Declarations};
 use vesta_xmpp::BareJid;
 
-use super::bookmark::{Bookmark, Nickname, Target};
-use super::list::{BookmarkList, account_key, bookmarks_address};
-use super::requests::BookmarkRequest;
-use crate::groups::commands::{Group, parse_account};
+use super::groups::{Group, parse_account};
+use crate::groups::bookmarks::list::{BookmarkList, account_key, bookmarks_address};
+use crate::groups::bookmarks::requests::BookmarkRequest;
+use crate::groups::bookmarks::{Bookmark, Nickname, Target};
 
-pub(in crate::groups) fn declare(it: &mut Declarations) {
+pub(super) fn declare(it: &mut Declarations) {
     it.add_command("bookmark.list", "GET /domains/{domain}/bookmarks", Viewer, "Shared bookmarks", list);
     let text = "Create bookmark. Puts a room or URL into the clients of groups, single accounts or everybody.";
     it.add_command("bookmark.create", "POST /domains/{domain}/bookmarks", UserManager, text, create);

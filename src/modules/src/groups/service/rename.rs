@@ -12,12 +12,12 @@ use vesta_engine::store::Change;
 use vesta_management::CommandContext;
 use vesta_xmpp::{Envelope, IqType, Jid, PresenceType, StanzaError, StanzaType};
 
-use super::Groups;
-use super::bookmarks::list::ENTITY_NAME;
 use super::other_domains::ASKED_KEY;
-use super::requests::Request;
-use super::stored::{Header, SUBDOMAIN, group_address, member_key};
 use crate::entity::stored_values;
+use crate::groups::Groups;
+use crate::groups::bookmarks::list::ENTITY_NAME;
+use crate::groups::requests::Request;
+use crate::groups::stored::{Header, SUBDOMAIN, group_address, member_key};
 
 #[async_trait]
 impl Hook<Rename> for Groups {
@@ -59,7 +59,7 @@ async fn cancel_remote_subscriptions(context: &mut Context<'_>, rename: &Rename)
 }
 
 /// Updates the properties in which the importer and Openfire's REST API keep the administrators of the account's groups.
-pub(super) async fn update_administrators(call: &CommandContext, rename: &Rename) -> vesta_management::Result<()> {
+pub(crate) async fn update_administrators(call: &CommandContext, rename: &Rename) -> vesta_management::Result<()> {
     let domain = format!("{SUBDOMAIN}.{}", rename.new.domain());
     for (group, _) in stored_values(call.database(), &domain, &member_key(&rename.new)).await? {
         let mut notes = call.properties(&group).await?;

@@ -5,9 +5,9 @@ use vesta_management::error::{ErrorKind, Result};
 use vesta_management::{CommandContext, Role};
 use vesta_xmpp::BareJid;
 
-use super::publish::reference_key;
-use super::requests::Request;
-use super::stored::DELEGATED_KEY;
+use crate::groups::publish::reference_key;
+use crate::groups::requests::Request;
+use crate::groups::stored::DELEGATED_KEY;
 
 pub(super) async fn is_delegated(call: &CommandContext, group: &BareJid) -> Result<bool> {
     Ok(call.database().data(group, DELEGATED_KEY).await?.is_some())

@@ -9,24 +9,24 @@ use bytes::Bytes;
 use vesta_engine::roster::Audience;
 use vesta_xmpp::Jid;
 
-use super::index::GroupIndex;
-use super::stored::LoadedGroup;
+use crate::groups::index::GroupIndex;
+use crate::groups::stored::LoadedGroup;
 
 /// The most addresses in each list of a notice, so that it fits a frame between routers.
 const ADDRESSES_MAX: usize = 2_000;
 
 /// What a change means for an account.
 #[derive(Debug, Default)]
-pub(super) struct Notice {
+pub(crate) struct Notice {
     /// The members whose roster items may have changed.
-    pub(super) contacts: BTreeSet<Jid>,
+    pub(crate) contacts: BTreeSet<Jid>,
     /// The users who may have begun or ceased to see the account.
-    pub(super) viewers: Audience,
+    pub(crate) viewers: Audience,
 }
 
 impl Notice {
     /// Encodes the notice in parts. Each has three lines: the viewers' domain, the contacts, and the viewers' exceptions.
-    pub(super) fn encode(&self) -> Vec<Bytes> {
+    pub(crate) fn encode(&self) -> Vec<Bytes> {
         let Self { contacts, viewers } = self;
         // The accounts that are left out of a domain cannot be split. Without them, some viewers get the same presence again.
         let exceptions =
@@ -41,7 +41,7 @@ impl Notice {
         (0..).map(part).take_while(|part| !part.trim().is_empty()).map(Bytes::from).collect()
     }
 
-    pub(super) fn decode(body: &[u8]) -> Option<Self> {
+    pub(crate) fn decode(body: &[u8]) -> Option<Self> {
         let [domain, contacts, exceptions] = Vec::from_iter(str::from_utf8(body).ok()?.split('\n')).try_into().ok()?;
         let parse =
             |list: &str| list.split_terminator(' ').map(|it| Jid::from_prepared(it).ok()).collect::<Option<_>>();
@@ -51,7 +51,7 @@ impl Notice {
 }
 
 /// The notices for a change from `before` to `after`, each with its recipients. `index` supplies the other groups.
-pub(super) fn plan(
+pub(crate) fn plan(
     index: &GroupIndex,
     before: &LoadedGroup,
     after: &LoadedGroup,

@@ -11,17 +11,17 @@ use vesta_engine::store::Change;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Jid, StanzaError};
 
-use super::bookmarks::publish::{forget_group, signal_moved_members};
-use super::cache::GroupCache;
+use super::bookmarks::{forget_group, signal_moved_members};
 use super::notices;
-use super::requests::{NAMESPACE, member_list, members_of};
-use super::stored::{Header, LoadedGroup, read_members};
 use crate::entity::{attribute_or_empty, hash_name, parse_stored_xml, values_by_account};
+use crate::groups::cache::GroupCache;
+use crate::groups::requests::{NAMESPACE, member_list, members_of};
+use crate::groups::stored::{Header, LoadedGroup, read_members};
 
-pub(super) const PENDING_CHANGE_KEY: &str = "group-change";
-pub(super) const NOTICE_SIGNAL: &str = "group-notice";
+pub(crate) const PENDING_CHANGE_KEY: &str = "group-change";
+pub(crate) const NOTICE_SIGNAL: &str = "group-notice";
 /// The signal that routers before protocol version 7 send and understand. It lists members, who all see each other.
-pub(super) const LEGACY_SIGNAL: &str = "group";
+pub(crate) const LEGACY_SIGNAL: &str = "group";
 pub(crate) const REFERENCE_KEY_PREFIX: &str = "group-reference:";
 const CONCURRENT_ROOMS_MAX: usize = 32;
 
@@ -34,7 +34,7 @@ pub(crate) fn upgrade_pending_error() -> StanzaError {
     StanzaError::new(Condition::NotAllowed).with_text("this use of groups is possible once all routers are upgraded")
 }
 
-pub(super) fn unreachable_router_error() -> StanzaError {
+pub(crate) fn unreachable_router_error() -> StanzaError {
     let text = "the change is saved, but a router does not answer; it is told again every few seconds";
     StanzaError::new(Condition::ResourceConstraint).with_text(text)
 }
@@ -58,7 +58,7 @@ impl GroupChanged {
     }
 
     /// Applies the change on this router, and answers with the shards that need not be told any more.
-    pub(super) async fn apply(&self, context: &Context<'_>, cache: &GroupCache) -> IqAnswer {
+    pub(crate) async fn apply(&self, context: &Context<'_>, cache: &GroupCache) -> IqAnswer {
         cache.current(context).await?.reload(context, &self.name).await?;
         Ok(Some(led_shards(context)))
     }
@@ -66,16 +66,16 @@ impl GroupChanged {
 
 /// The difference between a stored group and its previous version.
 #[derive(Default)]
-pub(super) struct PendingChange {
-    pub(super) before: Header,
-    pub(super) added: BTreeSet<Jid>,
-    pub(super) removed: BTreeSet<Jid>,
+pub(crate) struct PendingChange {
+    pub(crate) before: Header,
+    pub(crate) added: BTreeSet<Jid>,
+    pub(crate) removed: BTreeSet<Jid>,
     /// The members whose name in rosters has changed.
-    pub(super) renamed: BTreeSet<Jid>,
+    pub(crate) renamed: BTreeSet<Jid>,
 }
 
 impl PendingChange {
-    pub(super) fn to_store_change(&self) -> Change {
+    pub(crate) fn to_store_change(&self) -> Change {
         let record = self.before.to_element("").with_children([
             member_list("added", &self.added),
             member_list("removed", &self.removed),
@@ -84,7 +84,7 @@ impl PendingChange {
         Change::DataPut { key: PENDING_CHANGE_KEY.into(), value: record.to_bytes("") }
     }
 
-    pub(super) async fn read(context: &Context<'_>) -> Result<Option<Self>, StanzaError> {
+    pub(crate) async fn read(context: &Context<'_>) -> Result<Option<Self>, StanzaError> {
         let Some(value) = context.store().data(&context.account.jid, PENDING_CHANGE_KEY).await? else {
             return Ok(None);
         };
@@ -99,7 +99,7 @@ impl PendingChange {
     }
 
     /// Publishes the change in the group's context. An unreachable router or room does not keep the others from learning of it.
-    pub(super) async fn publish(&self, context: &mut Context<'_>, cache: &GroupCache) -> Result<(), StanzaError> {
+    pub(crate) async fn publish(&self, context: &mut Context<'_>, cache: &GroupCache) -> Result<(), StanzaError> {
         let (groups, name) = (cache.current(context).await?, self.before.name.clone());
         let after = groups.reload(context, &name).await?;
         let members = match &after {
@@ -139,13 +139,13 @@ impl PendingChange {
 }
 
 /// The answer to a request from [`tell_other_routers`].
-pub(super) fn led_shards(context: &Context<'_>) -> Element {
+pub(crate) fn led_shards(context: &Context<'_>) -> Element {
     Element::new(NAMESPACE, "shards")
         .with_text(Vec::from_iter(context.led_shards().iter().map(u32::to_string)).join(" "))
 }
 
 /// Sends a request to the groups service once on each other router that leads a shard. Returns whether all have answered.
-pub(super) async fn tell_other_routers(context: &Context<'_>, request: &Element) -> bool {
+pub(crate) async fn tell_other_routers(context: &Context<'_>, request: &Element) -> bool {
     let mut remaining: BTreeMap<u32, _> = (0..).zip(context.shard_addresses(context.account.jid.domain())).collect();
     let mut answer = led_shards(context);
     loop {

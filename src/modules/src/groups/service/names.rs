@@ -8,9 +8,9 @@ use vesta_engine::StoreError;
 use vesta_engine::hooks::Context;
 use vesta_xmpp::{Element, Jid, StanzaError, ns};
 
-use super::Groups;
-use super::requests::Request;
-use super::stored::{NAME_BYTES_MAX, group_address};
+use crate::groups::Groups;
+use crate::groups::requests::Request;
+use crate::groups::stored::{NAME_BYTES_MAX, group_address};
 use crate::xep0054_vcard::{STORAGE_KEY, VCardExtension};
 
 const CONCURRENT_READS_MAX: usize = 32;

@@ -17,14 +17,14 @@ use vesta_management::types::{
 use vesta_management::{CommandContext, Database, Declarations};
 use vesta_xmpp::{BareJid, Element, Jid};
 
-use super::publish::PENDING_CHANGE_KEY;
-use super::requests::Request;
 use super::sharing_fields::{SharedWith, SharingFields};
-use super::stored::{
+use super::{bookmarks, description, rights};
+use crate::entity::{parse_stored_xml, stored_values};
+use crate::groups::publish::PENDING_CHANGE_KEY;
+use crate::groups::requests::Request;
+use crate::groups::stored::{
     GROUP_KEY, Header, MEMBER_KEY_PREFIX, Sharing, check_name, group_address, member_key, read_members,
 };
-use super::{description, rights};
-use crate::entity::{parse_stored_xml, stored_values};
 
 /// The maximum number of members in one add or remove request.
 const BATCH_SIZE: usize = 1_000;
@@ -106,7 +106,7 @@ pub(crate) fn declare(it: &mut Declarations) {
     )
     .effect = Effect::Change;
     it.personal_data.push(Box::new(GroupPersonalData));
-    super::bookmarks::commands::declare(it);
+    bookmarks::declare(it);
     it.add_job("groups", REPUBLISH_INTERVAL, publish_interrupted_changes);
 }
 
@@ -129,7 +129,7 @@ struct GroupPersonalData;
 #[async_trait]
 impl PersonalData for GroupPersonalData {
     async fn rename(&self, call: &CommandContext, rename: &vesta_engine::rename::Rename) -> Result<()> {
-        super::rename::update_administrators(call, rename).await
+        crate::groups::service::rename::update_administrators(call, rename).await
     }
 
     async fn export(&self, database: &dyn Database, account: &BareJid, export: &mut Export) -> Result<()> {

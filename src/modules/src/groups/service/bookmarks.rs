@@ -8,16 +8,16 @@ use vesta_engine::hooks::Context;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, StanzaError};
 
-use super::bookmark::Bookmark;
-use super::list::BookmarkList;
-use super::publish::PendingChanges;
-use super::requests::BookmarkRequest;
+use crate::groups::bookmarks::Bookmark;
+use crate::groups::bookmarks::list::BookmarkList;
+use crate::groups::bookmarks::requests::BookmarkRequest;
 use crate::groups::cache::GroupCache;
+use crate::groups::publish::bookmarks::PendingChanges;
 use crate::groups::publish::upgrade_pending_error;
 use crate::groups::requests::Request;
 use crate::groups::stored::{Header, group_address};
 
-pub(in crate::groups) async fn administer(
+pub(super) async fn administer(
     context: &mut Context<'_>,
     cache: &GroupCache,
     payload: &Element,

@@ -11,7 +11,7 @@ use vesta_engine::store::Change;
 use vesta_engine::{DeliveryClass, StoreError};
 use vesta_xmpp::{Envelope, Jid, PresenceType, StanzaType};
 
-use super::Groups;
+use crate::groups::Groups;
 
 /// The account's value that lists the members whom it has asked, one per line.
 pub(super) const ASKED_KEY: &str = "group-subscriptions";

@@ -10,11 +10,15 @@ use vesta_engine::store::Change;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Envelope, Jid, StanzaError};
 
-use super::publish::{GroupChanged, PendingChange, upgrade_pending_error};
-use super::requests::{NAMESPACE, Request, member_list};
-use super::stored::{DELEGATED_KEY, GROUP_KEY, Header, LoadedGroup, Sharing, check_name, group_address, member_key};
-use super::{Groups, UNSHARED_MEMBERS_MAX, bookmarks};
+use super::{bookmarks, names};
 use crate::entity::{hash_name, parse_stored_xml, values_by_account};
+use crate::groups::bookmarks::list as bookmark_list;
+use crate::groups::publish::{GroupChanged, PendingChange, upgrade_pending_error};
+use crate::groups::requests::{NAMESPACE, Request, member_list};
+use crate::groups::stored::{
+    DELEGATED_KEY, GROUP_KEY, Header, LoadedGroup, Sharing, check_name, group_address, member_key,
+};
+use crate::groups::{Groups, UNSHARED_MEMBERS_MAX, publish};
 use crate::refusal::respond;
 
 #[async_trait]
@@ -36,12 +40,12 @@ impl Service for Groups {
         if let Some(event) = GroupChanged::parse(&payload) {
             return event.apply(context, &self.cache).await;
         }
-        if payload.name() == bookmarks::publish::RELOAD_REQUEST {
-            return bookmarks::publish::reload(context, &self.cache).await;
+        if payload.name() == publish::bookmarks::RELOAD_REQUEST {
+            return publish::bookmarks::reload(context, &self.cache).await;
         }
         context.wait_for_fence().await?;
-        if context.account.jid.local() == Some(bookmarks::list::ENTITY_NAME) {
-            return bookmarks::service::administer(context, &self.cache, &payload).await.map(|()| None);
+        if context.account.jid.local() == Some(bookmark_list::ENTITY_NAME) {
+            return bookmarks::administer(context, &self.cache, &payload).await.map(|()| None);
         }
         let request = Request::parse(&payload)?;
         let republished = match PendingChange::read(context).await? {
@@ -75,7 +79,7 @@ impl Service for Groups {
             self.cancel_subscriptions(context).await?;
         }
         let mut holders = values_by_account(context, domain, &member_key(account)).await?;
-        holders.extend(values_by_account(context, domain, &bookmarks::list::account_key(account)).await?);
+        holders.extend(values_by_account(context, domain, &bookmark_list::account_key(account)).await?);
         for (holder, _) in holders {
             context.send_admin_iq(&holder, Request::Remove([account.clone()].into()).to_element()).await?;
         }
@@ -157,7 +161,7 @@ impl Groups {
         let written = Vec::from_iter(&change.added | &change.renamed);
         let names = match roster_name {
             Some(name) => vec![name],
-            None => super::names::read_names(context, &written).await?,
+            None => names::read_names(context, &written).await?,
         };
         let added =
             written.iter().zip(names).map(|(it, name)| Change::DataPut { key: member_key(it), value: name.into() });

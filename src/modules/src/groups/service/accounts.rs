@@ -5,11 +5,11 @@ use vesta_engine::hooks::{Context, Flow, Hook, Signal};
 use vesta_xmpp::StanzaError;
 use vesta_xmpp::stanza_error::Condition;
 
-use super::Groups;
-use super::notices::Notice;
-use super::publish::NOTICE_SIGNAL;
-use super::requests::members_of;
 use crate::entity::{attribute_or_empty, parse_stored_xml};
+use crate::groups::Groups;
+use crate::groups::publish::NOTICE_SIGNAL;
+use crate::groups::publish::notices::Notice;
+use crate::groups::requests::members_of;
 use crate::xep0163_pep::group_members::request_last_items;
 
 #[async_trait]

@@ -8,38 +8,36 @@ use vesta_engine::roster::Audience;
 use vesta_engine::store::Change;
 use vesta_xmpp::{Element, StanzaError};
 
-use super::bookmark::Bookmark;
-use super::list::{BookmarkList, bookmarks_address};
-use super::requests::BookmarkRequest;
 use crate::entity::parse_stored_xml;
+use crate::groups::bookmarks::list::{BookmarkList, bookmarks_address};
+use crate::groups::bookmarks::requests::BookmarkRequest;
+use crate::groups::bookmarks::{Bookmark, CHANGE_SIGNAL};
 use crate::groups::cache::{GroupCache, HostGroups};
 use crate::groups::publish::{PENDING_CHANGE_KEY, led_shards, tell_other_routers, unreachable_router_error};
 use crate::groups::requests::NAMESPACE;
 use crate::groups::stored::LoadedGroup;
 
-/// Tells an account that it may have gained or lost bookmarks, or that they have changed. The body has one target per line.
-pub(crate) const CHANGE_SIGNAL: &str = "shared-bookmarks";
 /// The name of the request that makes a router [`reload`].
-pub(in crate::groups) const RELOAD_REQUEST: &str = "bookmarks-changed";
+pub(crate) const RELOAD_REQUEST: &str = "bookmarks-changed";
 
 /// Applies a change on this router, and answers with the shards that need not be told any more.
-pub(in crate::groups) async fn reload(context: &Context<'_>, cache: &GroupCache) -> IqAnswer {
+pub(crate) async fn reload(context: &Context<'_>, cache: &GroupCache) -> IqAnswer {
     cache.current(context).await?.reload_bookmarks(context).await?;
     Ok(Some(led_shards(context)))
 }
 
 /// The earlier versions of bookmarks that clients may still show. That of a new bookmark has no recipients.
 #[derive(Default)]
-pub(super) struct PendingChanges(Vec<Bookmark>);
+pub(crate) struct PendingChanges(Vec<Bookmark>);
 
 impl PendingChanges {
-    pub(super) async fn read(context: &Context<'_>) -> Result<Option<Self>, StoreError> {
+    pub(crate) async fn read(context: &Context<'_>) -> Result<Option<Self>, StoreError> {
         let value = context.store().data(&context.account.jid, PENDING_CHANGE_KEY).await?;
         value.map(|it| Ok(Self(parse_stored_xml(&it)?.children().filter_map(Bookmark::parse).collect()))).transpose()
     }
 
     /// Adds a change, and returns the write that stores the record.
-    pub(super) fn record(&mut self, before: &BookmarkList, after: &BookmarkList) -> Change {
+    pub(crate) fn record(&mut self, before: &BookmarkList, after: &BookmarkList) -> Change {
         let changed = before.by_name.values().filter(|it| after.by_name.get(&it.name) != Some(*it));
         self.0.extend(changed.map(|it| Bookmark::clone(it)));
         let created = after.by_name.values().filter(|it| !before.contains(&it.name));
@@ -48,7 +46,7 @@ impl PendingChanges {
         Change::DataPut { key: PENDING_CHANGE_KEY.into(), value: record.to_bytes("") }
     }
 
-    pub(super) async fn publish(&self, context: &mut Context<'_>, cache: &GroupCache) -> Result<(), StanzaError> {
+    pub(crate) async fn publish(&self, context: &mut Context<'_>, cache: &GroupCache) -> Result<(), StanzaError> {
         let groups = cache.current(context).await?;
         groups.reload_bookmarks(context).await?;
         // During a rolling upgrade, the upgraded routers compare versions every second instead.
@@ -87,7 +85,7 @@ async fn signal(context: &Context<'_>, targets: &[&str], mut to: Audience) -> Re
 }
 
 /// Tells the accounts that have joined or left a group of its bookmarks.
-pub(in crate::groups) async fn signal_moved_members(
+pub(crate) async fn signal_moved_members(
     context: &Context<'_>,
     list: &BookmarkList,
     before: &LoadedGroup,
@@ -104,7 +102,7 @@ pub(in crate::groups) async fn signal_moved_members(
 }
 
 /// Removes a deleted group from the bookmarks. The cache cannot tell whether that is needed: a bookmark may be being saved right now.
-pub(in crate::groups) async fn forget_group(context: &Context<'_>, name: &str) -> Result<(), StanzaError> {
+pub(crate) async fn forget_group(context: &Context<'_>, name: &str) -> Result<(), StanzaError> {
     let Some(entity) = bookmarks_address(&context.host.domain) else { return Ok(()) };
     let request = BookmarkRequest::ForgetGroup(name.to_owned()).to_element();
     context.send_admin_iq(&entity, request).await.map(drop).map_err(|_| unreachable_router_error())

@@ -1,0 +1,10 @@
+//! The administrators' commands for groups and shared bookmarks.
+
+mod bookmarks;
+mod description;
+mod groups;
+mod rights;
+mod sharing_fields;
+
+pub use self::groups::Group;
+pub(crate) use self::groups::{declare, is_member};

@@ -1,0 +1,8 @@
+//! Handles requests and events on the shards of groups, bookmarks and members.
+
+mod accounts;
+mod bookmarks;
+mod groups;
+mod names;
+mod other_domains;
+pub(super) mod rename;
