@@ -8,8 +8,7 @@ use vesta_engine::{SessionKey, StoreError};
 use vesta_xmpp::Envelope;
 use vesta_xmpp::stanza_error::Condition;
 
-use super::room::without_muc_user;
-use super::service::ARCHIVE_QUERY;
+use super::messages::{ARCHIVE_QUERY, without_muc_user};
 
 /// The most messages and bytes that fill one gap. After a larger gap the occupant is removed, so that its client rejoins.
 const GAP_MESSAGES_MAX: usize = 1_500;

@@ -9,8 +9,8 @@ use vesta_engine::hooks::{AccountError, Context};
 use vesta_engine::ports::OutcomeUnknown;
 use vesta_xmpp::{BareJid, Element, Envelope};
 
-use super::mucsub::subscription_key;
 use super::room::{affiliation_key, creator_key, is_ban};
+use super::subscription::subscription_key;
 
 /// The namespace of the request. Only [`Service::administer`](vesta_engine::service::Service::administer) accepts it.
 pub(super) const NAMESPACE: &str = "urn:vesta:rooms:account-removed";

@@ -5,6 +5,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::Account;
 
+pub(super) const MODULE_NAME: &str = "muc";
+
 /// Key `muc`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]

@@ -12,9 +12,9 @@ use vesta_management::types::{Done, Room, Time, done_response};
 use vesta_management::{CommandContext, Declarations};
 use vesta_xmpp::Element;
 
-use super::super::service::ARCHIVE_QUERY;
 use super::send_to_room;
 use super::senders::{Sender, Senders};
+use crate::xep0045_muc::messages::ARCHIVE_QUERY;
 
 const DELETION_BATCH_SIZE: u32 = 250;
 

@@ -35,8 +35,8 @@ pub use self::defaults::remove_defaults;
 pub use self::groups::{groups_of, set_group_affiliation};
 pub use self::list::room_count;
 pub use self::people::{affiliations_of, set_affiliations};
+use super::settings::MODULE_NAME;
 
-const MODULE_NAME: &str = "muc";
 /// The run-time setting that lists a host's further room services.
 pub const ADDITIONAL_SERVICES_SETTING: &str = "modules.muc.additional_services";
 /// The maximum number of services in [`ADDITIONAL_SERVICES_SETTING`].

@@ -14,9 +14,8 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope, Flags, Jid, MessageType, StanzaError, StanzaType};
 
 use super::super::room::{Effects, Room};
-use super::protocol::Request;
-use super::stored::subscriptions_of;
-use super::{MODULE_NAME, SubscribeOthers};
+use crate::xep0045_muc::subscription::protocol::Request;
+use crate::xep0045_muc::subscription::{MODULE_NAME, SubscribeOthers, subscriptions_of};
 
 /// The account's value that lists the rooms that it has left, one per line. It is not in the room, which its owner can create anew.
 const LEFT_ROOMS_KEY: &str = "mucsub-left";
@@ -24,7 +23,7 @@ const LEFT_ROOMS_MAX: usize = 1_000;
 /// The signal from a room to an account that has unsubscribed.
 const LEFT_SIGNAL: &str = "mucsub-left";
 /// The admin request that [`review`] handles.
-pub(in super::super) const REVIEW_REQUEST: &str = "review-consent";
+pub(crate) const REVIEW_REQUEST: &str = "review-consent";
 
 /// Whether the requester needs no consent. An admin command has checked its caller's domain and the account. A service's administrator
 /// has authority only over the accounts of its host.
@@ -133,11 +132,7 @@ pub(crate) async fn withdraw_after_block(context: &Context<'_>, blocked: &BTreeS
 }
 
 /// Ends a subscription if its account blocks the moderator who has made it, by real JID or by nickname.
-pub(in super::super) async fn review(
-    context: &Context<'_>,
-    room: &mut Room,
-    account: &BareJid,
-) -> Result<Effects, StoreError> {
+pub(crate) async fn review(context: &Context<'_>, room: &mut Room, account: &BareJid) -> Result<Effects, StoreError> {
     let mut effects = Effects::default();
     let Some(id) = room.subscribers.get(account).and_then(|it| it.added_by.as_ref()) else { return Ok(effects) };
     let Some(name) = name_of(context, id).await? else { return Ok(effects) };

@@ -7,10 +7,10 @@ use vesta_engine::hooks::Context;
 use vesta_engine::message_store::StoredId;
 use vesta_xmpp::{Envelope, Jid, StanzaError};
 
-use super::protocol::{Notification, wrap};
+use crate::xep0045_muc::subscription::{Notification, wrap};
 
 /// Sends events that are not stored, after all stanzas that the room has sent so far.
-pub(in super::super) fn notify(context: &mut Context<'_>, cause: &Arc<Envelope>, notifications: Vec<Notification>) {
+pub(crate) fn notify(context: &mut Context<'_>, cause: &Arc<Envelope>, notifications: Vec<Notification>) {
     for Notification { node, stanza, to, except } in notifications {
         let (room, id) = (context.account.jid.clone(), context.random_id());
         let wrap = &|inner: &Envelope| wrap(&room, node, &id, inner);
@@ -19,7 +19,7 @@ pub(in super::super) fn notify(context: &mut Context<'_>, cause: &Arc<Envelope>,
 }
 
 /// Like [`Context::store_and_send`], and also sends the message to the subscribers.
-pub(in super::super) async fn store_and_notify(
+pub(crate) async fn store_and_notify(
     context: &mut Context<'_>,
     cause: &Arc<Envelope>,
     message: Envelope,

@@ -2,9 +2,6 @@
 //!
 //! | part | subject |
 //! |---|---|
-//! | `settings` | the configuration |
-//! | `protocol` | the event nodes, the requests, and the wrapping of stanzas |
-//! | `stored` | a subscription in the store |
 //! | `consent` | whom a moderator may subscribe, and how the user ends that |
 //! | `requests` | the requests to a room and to the service, with the checks that need the store |
 //! | `delivery` | sends events to subscribers |
@@ -12,30 +9,22 @@
 //! | `ended` | what a room keeps for its former subscribers |
 //! | `catch_up` | delivers the messages that a subscriber has missed |
 //!
-//! The room's own rules for subscribers are in `room/subscribers`.
+//! The protocol and the stored forms are in `subscription`, and the room's own rules for subscribers in `room/subscribers`.
 
 mod catch_up;
 pub(crate) mod consent;
 pub(super) mod delivery;
 pub(super) mod ended;
-pub(super) mod protocol;
 pub(super) mod requests;
 pub(crate) mod room_store;
-mod settings;
-pub(super) mod stored;
 
 use std::sync::Arc;
 
 use vesta_engine::hooks::Hooks;
 use vesta_engine::module::{Module, Spec};
 
-pub use protocol::{NAMESPACE, Node, Nodes, Notification, unwrap, wrap};
-pub use settings::{Config, SubscribeOthers};
-pub(crate) use stored::is_in_force;
-pub use stored::{KEY_PREFIX, Subscription, subscription_key, subscriptions_of};
+pub use super::subscription::*;
 
-/// The module's name.
-pub const MODULE_NAME: &str = "mucsub";
 /// The disco feature of an account whose archive queries include its subscribed rooms.
 pub(crate) const USER_ARCHIVE_FEATURE: &str = "urn:vesta:mucsub:user-archive:0";
 /// The signal from a room to an account whose subscription has changed. Its topic is `subscribed`, with the stored value as its body, or

@@ -7,15 +7,15 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope, Jid, PresenceType, StanzaError, StanzaType};
 
 use super::super::room::{Effects, Room};
-use super::protocol::{NAMESPACE, Request, element};
-use super::stored::{KEY_PREFIX, subscription_key, subscriptions_of};
-use super::{CHANGED_SIGNAL, MODULE_NAME, consent};
+use super::{CHANGED_SIGNAL, consent};
+use crate::xep0045_muc::subscription::protocol::{Request, element};
+use crate::xep0045_muc::subscription::{KEY_PREFIX, MODULE_NAME, NAMESPACE, subscription_key, subscriptions_of};
 
 /// The most unfinished renames and removals that a review of subscriptions considers.
 const PENDING_RENAMES_MAX: u32 = 10_000;
 
 /// Handles a request to a room, and returns its effects and the payload of its result.
-pub(in super::super) async fn handle(
+pub(crate) async fn handle(
     context: &Context<'_>,
     room: &mut Room,
     from: &Jid,
@@ -99,7 +99,7 @@ fn check_rules_allow_join(context: &Context<'_>, account: &BareJid) -> Result<()
 }
 
 /// Answers a request to the service: the requester's own subscriptions to its rooms.
-pub(in super::super) async fn list_own(
+pub(crate) async fn list_own(
     context: &Context<'_>,
     from: &Jid,
     payload: &Element,
@@ -115,11 +115,7 @@ pub(in super::super) async fn list_own(
 }
 
 /// Applies the changes of affiliations that were made outside the room: in its groups, or in the service's configuration.
-pub(in super::super) async fn review(
-    context: &Context<'_>,
-    room: &mut Room,
-    effects: &mut Effects,
-) -> Result<(), StanzaError> {
+pub(crate) async fn review(context: &Context<'_>, room: &mut Room, effects: &mut Effects) -> Result<(), StanzaError> {
     if !std::mem::take(&mut room.subscribers.needs_review) {
         return Ok(());
     }
@@ -133,7 +129,7 @@ pub(in super::super) async fn review(
 }
 
 /// The changes of subscriptions among a room's store changes.
-pub(in super::super) fn changed_subscriptions(changes: &[Change]) -> Vec<(BareJid, Option<bytes::Bytes>)> {
+pub(crate) fn changed_subscriptions(changes: &[Change]) -> Vec<(BareJid, Option<bytes::Bytes>)> {
     let account = |key: &str| BareJid::from_prepared(key.strip_prefix(KEY_PREFIX)?).ok();
     let parse = |change: &Change| match change {
         Change::DataPut { key, value } => Some((account(key)?, Some(value.clone()))),
@@ -144,7 +140,7 @@ pub(in super::super) fn changed_subscriptions(changes: &[Change]) -> Vec<(BareJi
 }
 
 /// Tells accounts that their subscriptions have changed. Call it once the changes are durable.
-pub(in super::super) fn signal_changes(context: &Context<'_>, changes: Vec<(BareJid, Option<bytes::Bytes>)>) {
+pub(crate) fn signal_changes(context: &Context<'_>, changes: Vec<(BareJid, Option<bytes::Bytes>)>) {
     for (account, value) in changes {
         let topic = if value.is_some() { "subscribed" } else { "unsubscribed" };
         context.count_event(MODULE_NAME, "unsubscribed", usize::from(value.is_none()));

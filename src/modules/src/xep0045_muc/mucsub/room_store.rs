@@ -9,10 +9,11 @@ use vesta_engine::message_store::{StoredId, StoredMessage};
 use vesta_engine::store::{RETENTION_DAYS_KEY, parse_retention_days, retention_cutoff};
 use vesta_xmpp::{BareJid, Envelope};
 
-use super::super::room::without_muc_user;
-use super::ended::Period;
-use super::protocol::{Node, Nodes, wrap};
-use super::stored::{Subscription, is_in_force, subscription_key, subscriptions_of};
+use crate::xep0045_muc::messages::without_muc_user;
+use crate::xep0045_muc::subscription::period::Period;
+use crate::xep0045_muc::subscription::{
+    Node, Nodes, Subscription, is_in_force, subscription_key, subscriptions_of, wrap,
+};
 
 /// A room whose messages the context's account subscribes to.
 pub(crate) struct SubscribedRoom {

@@ -14,9 +14,9 @@ use vesta_xmpp::{BareJid, Jid, MessageType, StanzaError};
 use super::broadcast::PresenceUpdate;
 use super::privileges::{AffiliationChange, Privilege, RoleChange, has_privilege, initial_role};
 use super::records::creator_key;
-use super::subscribers::Audience;
+use super::subscriber_list::Audience;
 use super::{Affiliate, Effects, Occupant, Room};
-use crate::xep0045_muc::mucsub::Node;
+use crate::xep0045_muc::subscription::Node;
 
 /// The maximum number of affiliations per room.
 const AFFILIATIONS_MAX: usize = 50_000;
@@ -40,7 +40,7 @@ impl Room {
     ///
     /// # Errors
     /// `forbidden` if `requester` may not read the list; `bad-request` unless the query names exactly one list.
-    pub(in super::super) fn list_admin_items(&self, requester: &Jid, query: &Query) -> Result<Query, StanzaError> {
+    pub(crate) fn list_admin_items(&self, requester: &Jid, query: &Query) -> Result<Query, StanzaError> {
         let [Item { affiliation, role, .. }] = query.items.as_slice() else { return Err(Condition::BadRequest.into()) };
         let items = match (affiliation, role) {
             (Some(affiliation), None) => {
@@ -110,12 +110,12 @@ impl Room {
     /// Those of [`RoleChange::authorize`] and [`AffiliationChange::authorize`]; `item-not-found` for an unknown nick; `conflict` if the room would
     /// lose its last owner, or a user would ban themselves; `bad-request` for an item that requests no change; `policy-violation` for too
     /// many users, or too long a reason.
-    pub(in super::super) fn apply_changes(&mut self, requester: &Jid, query: &Query) -> Result<Effects, StanzaError> {
+    pub(crate) fn apply_changes(&mut self, requester: &Jid, query: &Query) -> Result<Effects, StanzaError> {
         self.apply_changes_inviting(requester, query, true)
     }
 
     /// Like [`Room::apply_changes`]. `invites` decides whether a members-only room invites its new members.
-    pub(in super::super) fn apply_changes_inviting(
+    pub(crate) fn apply_changes_inviting(
         &mut self,
         requester: &Jid,
         query: &Query,
@@ -219,7 +219,7 @@ impl Room {
     }
 
     /// Revokes a removed account's affiliation, subscription, reserved nick and hats in this room. A ban stays. The room may be left without an owner.
-    pub(in super::super) fn revoke_account(&mut self, account: &BareJid) -> Effects {
+    pub(crate) fn revoke_account(&mut self, account: &BareJid) -> Effects {
         let mut effects = Effects::default();
         self.end_subscription(account, &mut effects);
         effects.ended_subscriptions.clear();
@@ -235,7 +235,7 @@ impl Room {
     }
 
     /// Moves an account's affiliation or ban, subscription, reserved nick and hats to its new address.
-    pub(in super::super) fn rename_account(&mut self, old: &BareJid, new: &BareJid) -> Effects {
+    pub(crate) fn rename_account(&mut self, old: &BareJid, new: &BareJid) -> Effects {
         let mut effects = Effects::default();
         let subscription = self.take_subscription(old, &mut effects);
         if let Some(affiliate) = self.affiliates.get_mut(old) {

@@ -23,7 +23,7 @@ use super::{Effects, Occupant, Room};
 
 /// A change of an occupant's presence, to be broadcast.
 #[derive(Clone, Debug, Default)]
-pub(super) struct PresenceUpdate {
+pub(crate) struct PresenceUpdate {
     /// Whether the presence is of type `unavailable`.
     pub(super) is_unavailable: bool,
     /// Whether the occupant has just joined.
@@ -133,7 +133,7 @@ impl Room {
     ///
     /// # Errors
     /// `jid-malformed` for an invalid nick.
-    pub(in super::super) fn answer_probe(&self, session: &Jid, nick: &str) -> Result<Effects, StanzaError> {
+    pub(crate) fn answer_probe(&self, session: &Jid, nick: &str) -> Result<Effects, StanzaError> {
         let Some(requester) = self.occupant(session) else { return self.reply_not_in_room(session, nick) };
         let mut effects = Effects::default();
         match self.occupant_by_nick(nick) {
@@ -156,7 +156,7 @@ impl Room {
     }
 
     /// The occupants whose presence is broadcast, up to the number that a joining user receives.
-    pub(in super::super) fn visible_occupants(&self) -> impl Iterator<Item = &Occupant> {
+    pub(crate) fn visible_occupants(&self) -> impl Iterator<Item = &Occupant> {
         self.occupants().filter(|it| self.is_visible(it)).take(self.occupant_list_max)
     }
 

@@ -31,11 +31,11 @@ pub struct GroupAffiliation {
 }
 
 impl GroupAffiliation {
-    pub(in super::super) fn to_element(&self) -> Element {
+    pub(crate) fn to_element(&self) -> Element {
         Element::new(NAMESPACE, "group").with("name", &self.group).with("affiliation", self.affiliation.name())
     }
 
-    pub(in super::super) fn parse(element: &Element) -> Option<Self> {
+    pub(crate) fn parse(element: &Element) -> Option<Self> {
         let group = element.attribute("name").filter(|_| element.is(NAMESPACE, "group"))?.to_owned();
         Some(Self { group, affiliation: Affiliation::from_name(element.attribute("affiliation")?)? })
     }
@@ -51,14 +51,14 @@ impl GroupAffiliation {
 
 /// The groups that a room refers to.
 #[derive(Debug, Default)]
-pub(in super::super) struct RoomGroups {
-    pub(in super::super) affiliations: BTreeMap<String, Affiliation>,
+pub(crate) struct RoomGroups {
+    pub(crate) affiliations: BTreeMap<String, Affiliation>,
     /// The groups' members, in the order of [`PRECEDENCE`]. `None` until a room that was loaded has been given them.
     resolved: Option<Vec<(Affiliation, Arc<Group>)>>,
 }
 
 impl RoomGroups {
-    pub(in super::super) fn set(
+    pub(crate) fn set(
         &mut self,
         GroupAffiliation { group, affiliation }: &GroupAffiliation,
     ) -> Result<(), StanzaError> {
@@ -73,7 +73,7 @@ impl RoomGroups {
         Ok(())
     }
 
-    pub(in super::super) fn may_have_changed(&self) -> bool {
+    pub(crate) fn may_have_changed(&self) -> bool {
         self.resolved.is_none() || !self.affiliations.is_empty()
     }
 
@@ -132,7 +132,7 @@ impl Room {
     }
 
     /// Replaces the groups' members, and applies the consequences.
-    pub(in super::super) fn apply_groups(&mut self, mut groups: Vec<(Affiliation, Arc<Group>)>) -> Effects {
+    pub(crate) fn apply_groups(&mut self, mut groups: Vec<(Affiliation, Arc<Group>)>) -> Effects {
         groups.sort_by_key(|(affiliation, _)| PRECEDENCE.iter().position(|it| it == affiliation));
         let identity = |(affiliation, group): &(Affiliation, Arc<Group>)| (*affiliation, Arc::as_ptr(group));
         let mut effects = Effects::default();

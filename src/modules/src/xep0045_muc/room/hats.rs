@@ -49,7 +49,7 @@ const COMMANDS: [(&str, &str); 6] = [
 
 impl Room {
     /// The commands as disco items (XEP-0050 §3.1). Empty unless `requester` is an owner.
-    pub(in super::super) fn hat_command_items(&self, requester: &Jid) -> Vec<Item> {
+    pub(crate) fn hat_command_items(&self, requester: &Jid) -> Vec<Item> {
         let item = |(node, name): &(&str, &str)| Item {
             jid: self.jid.clone().into(),
             node: Some([ns::HATS_COMMANDS, ":", node].concat()),
@@ -63,7 +63,7 @@ impl Room {
     ///
     /// # Errors
     /// `forbidden` if `requester` is not an owner, `item-not-found` for an unknown command or hat, `bad-request` for an incomplete form.
-    pub(in super::super) fn execute_command(
+    pub(crate) fn execute_command(
         &mut self,
         requester: &Jid,
         command: &Command,

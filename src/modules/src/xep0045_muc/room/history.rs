@@ -16,10 +16,10 @@ use vesta_xmpp::payload::muc::join::HistoryRequest;
 use vesta_xmpp::{BareJid, Element, Envelope, Flags, ns};
 
 use super::Room;
-use super::messages::sets_subject;
+use crate::xep0045_muc::messages::sets_subject;
 
 /// The maximum number of messages that a room keeps in memory (P7). Older messages are available from the archive.
-pub(in super::super) const HISTORY_MESSAGES_MAX: usize = 100;
+pub(crate) const HISTORY_MESSAGES_MAX: usize = 100;
 /// How long a message may be in flight to the occupants, in milliseconds. It is much longer than the sender waits for delivery.
 const IN_FLIGHT_WINDOW_MS: u64 = 30_000;
 /// A message's age is the sum of the time gaps between the messages since. This caps each gap, in milliseconds, so that a clock jump does
@@ -135,7 +135,7 @@ impl History {
 
 impl Room {
     /// Messages before this time have expired by the room's or the domain's retention.
-    pub(in super::super) fn expired_before(&self, now: Timestamp) -> Timestamp {
+    pub(crate) fn expired_before(&self, now: Timestamp) -> Timestamp {
         retention_cutoff(self.config.retention_days, now).max(retention_cutoff(self.domain_retention_days, now))
     }
 
@@ -145,12 +145,12 @@ impl Room {
     }
 
     /// Drops the history, except for the messages that were archived after `newest`.
-    pub(in super::super) fn clear_history(&mut self, newest: StoredId) {
+    pub(crate) fn clear_history(&mut self, newest: StoredId) {
         self.history.erase(|message| message.stored_id() <= newest.0);
     }
 
     /// Answers the admin request `join-history`: the messages with a body that a joining user can get, newest first.
-    pub(in super::super) fn join_history(&self, now: Timestamp) -> Element {
+    pub(crate) fn join_history(&self, now: Timestamp) -> Element {
         let cutoff = self.expired_before(now);
         let messages = self.history.0.iter().rev().filter(|(at, message, _)| *at >= cutoff && !sets_subject(message));
         let items = messages.take(self.config.history_messages_max as usize).filter_map(|(at, message, author)| {

@@ -21,11 +21,7 @@ impl Room {
     /// # Errors
     /// Those of §7.8.2 and §7.13; `bad-request` for a message without a payload that a room understands; `policy-violation` if the sender
     /// exceeds a limit.
-    pub(in super::super) fn handle_message(
-        &mut self,
-        stanza: &Envelope,
-        now: Timestamp,
-    ) -> Result<Effects, StanzaError> {
+    pub(crate) fn handle_message(&mut self, stanza: &Envelope, now: Timestamp) -> Result<Effects, StanzaError> {
         let from = stanza.from.as_ref().ok_or(Condition::BadRequest)?;
         self.rate_limiter.check_request(&from.to_bare(), now)?;
         let element = stanza.to_element().map_err(|_| Condition::BadRequest)?;
@@ -94,7 +90,7 @@ impl Room {
     }
 
     /// Handles an administrator's request to invite users in the room's own name. Also returns the banned users, who get no invitation.
-    pub(in super::super) fn invite_for_service(&self, request: &Element) -> Result<(Effects, Element), StanzaError> {
+    pub(crate) fn invite_for_service(&self, request: &Element) -> Result<(Effects, Element), StanzaError> {
         let (mut to, mut banned) = (Vec::new(), Element::new(vesta_engine::admin_requests::NAMESPACE, "banned"));
         for item in request.children() {
             let user = Jid::parse(&item.text()).map_err(|_| Condition::JidMalformed)?;

@@ -16,23 +16,24 @@ use super::broadcast::occupant_id;
 use super::history::{with_delay, with_imported_delay};
 use super::privileges::{Privilege, has_privilege, initial_role};
 use super::{Effects, Occupant, Room};
+use crate::xep0045_muc::messages::{sets_subject, without_muc_user};
 
 /// The maximum size in bytes of a message that sets the subject. Every joining user receives that message.
 const SUBJECT_BYTES_MAX: usize = 8 * 1024;
 
 /// An accepted groupchat message, ready to be broadcast.
 #[derive(Debug)]
-pub(in super::super) struct AcceptedMessage {
+pub(crate) struct AcceptedMessage {
     /// The message as the room broadcasts it.
-    pub(in super::super) message: Envelope,
+    pub(crate) message: Envelope,
     /// The message as the archive stores it.
-    pub(in super::super) archive_copy: Envelope,
+    pub(crate) archive_copy: Envelope,
     /// `None` for a message from the room itself.
-    pub(in super::super) author: Option<AccountId>,
+    pub(crate) author: Option<AccountId>,
     /// The recipients: all sessions in the room.
-    pub(in super::super) recipients: Vec<Jid>,
+    pub(crate) recipients: Vec<Jid>,
     /// Whether the message is added to the history, and to the archive if the room has one.
-    pub(in super::super) is_stored: bool,
+    pub(crate) is_stored: bool,
 }
 
 impl Room {
@@ -41,7 +42,7 @@ impl Room {
     /// # Errors
     /// `not-acceptable` for a non-occupant, `forbidden` if the sender has no voice or may not change the subject, `policy-violation` if a
     /// rate limit is exceeded.
-    pub(in super::super) fn handle_groupchat(
+    pub(crate) fn handle_groupchat(
         &mut self,
         stanza: &Envelope,
         now: Timestamp,
@@ -54,7 +55,7 @@ impl Room {
     ///
     /// # Errors
     /// Those of [`Room::handle_groupchat`]; `forbidden` for a user who could not join, `conflict` if the user's nick is taken.
-    pub(in super::super) fn handle_post(
+    pub(crate) fn handle_post(
         &mut self,
         stanza: &Envelope,
         sender_id: AccountId,
@@ -142,7 +143,7 @@ impl Room {
 
     /// Whether a message is only a read marker from a subscriber without voice. The subscriber's account has a use for it, so it is dropped
     /// without an error.
-    pub(in super::super) fn is_silent_marker(&self, stanza: &Envelope) -> bool {
+    pub(crate) fn is_silent_marker(&self, stanza: &Envelope) -> bool {
         let subscriber = || self.subscriber(stanza.from.as_ref()?);
         stanza.flags.has(Flags::MARKER)
             && !stanza.flags.has(Flags::BODY)
@@ -151,7 +152,7 @@ impl Room {
     }
 
     /// Sets the subject for an administrator. The subject message comes from the room's own JID.
-    pub(in super::super) fn set_subject(&mut self, text: &str, now: Timestamp) -> Result<Effects, StanzaError> {
+    pub(crate) fn set_subject(&mut self, text: &str, now: Timestamp) -> Result<Effects, StanzaError> {
         if text.len() > SUBJECT_BYTES_MAX {
             return Err(StanzaError::new(Condition::PolicyViolation).with_text("The subject is longer than 8 KiB."));
         }
@@ -179,7 +180,7 @@ impl Room {
     }
 
     /// An archived message as `reader` may see it: without the sender's real JID unless `reader` may see real JIDs.
-    pub(in super::super) fn redact_for(&self, reader: &Jid, message: Envelope) -> Option<Envelope> {
+    pub(crate) fn redact_for(&self, reader: &Jid, message: Envelope) -> Option<Envelope> {
         let may_see = self.config.is_non_anonymous
             || self.participant(reader).is_some_and(|it| self.sees_real_jids(&it))
             || self.affiliation(reader) >= Affiliation::Admin;
@@ -216,7 +217,7 @@ impl Room {
     /// # Errors
     /// `not-acceptable` for a non-occupant, `item-not-found` for an unknown nick, `forbidden` if the room does not allow the private
     /// message, `bad-request` for type `groupchat`, `policy-violation` if a rate limit is exceeded.
-    pub(in super::super) fn handle_private_message(
+    pub(crate) fn handle_private_message(
         &mut self,
         stanza: &Envelope,
         nick: &str,
@@ -260,11 +261,7 @@ impl Room {
 
     /// Drops an account's messages from the history in memory, and the subject if the account has set it. An earlier release's rename has left the
     /// subject with the old occupant id, so it is also compared with the account's last `archived_subject`.
-    pub(in super::super) fn erase_messages(
-        &mut self,
-        accounts: &[AccountId],
-        archived_subject: Option<&Element>,
-    ) -> Effects {
+    pub(crate) fn erase_messages(&mut self, accounts: &[AccountId], archived_subject: Option<&Element>) -> Effects {
         let (ids, mut effects) = (Vec::from_iter(accounts.iter().map(|it| self.occupant_id(it))), Effects::default());
         let is_from_account = |message: &Envelope| {
             message.to_element().is_ok_and(|it| ids.iter().any(|id| super::stored::is_from_occupant(&it, id)))
@@ -284,7 +281,7 @@ impl Room {
     }
 
     /// The text of the subject, if there is one.
-    pub(in super::super) fn subject(&self) -> Option<String> {
+    pub(crate) fn subject(&self) -> Option<String> {
         let subject = self.subject.as_ref()?.to_element().ok()?;
         subject.child(ns::CLIENT, "subject").map(Element::text)
     }
@@ -304,12 +301,6 @@ fn is_stored(message: &Envelope) -> bool {
         && !has(Flags::NO_PERMANENT_STORE)
 }
 
-/// Whether a message changes the room's subject. §8.1: one that also has a body or a thread does not.
-pub(in super::super) fn sets_subject(message: &Envelope) -> bool {
-    let has = |flag| message.flags.has(flag);
-    has(Flags::SUBJECT) && !has(Flags::BODY) && !has(Flags::THREAD)
-}
-
 /// A message as the room relays it: from the occupant JID, with the occupant id, and without the elements that only the room may add.
 fn relayed_message(sender: &Occupant, stanza: &Envelope) -> Result<Envelope, StanzaError> {
     let mut message = without_room_elements(stanza, sender.address.clone().into())?;
@@ -322,12 +313,4 @@ fn without_room_elements(stanza: &Envelope, from: Jid) -> Result<Envelope, Stanz
     let mut message = Envelope { to: None, ..stanza.clone() };
     message.strip_server_asserted(|by| by.bare_str() == from.bare_str()).map_err(|_| Condition::BadRequest)?;
     without_muc_user(message.with_from(from)).ok_or_else(|| Condition::BadRequest.into())
-}
-
-/// Removes the `muc#user` element from a message. Returns `None` if the message is malformed.
-pub(crate) fn without_muc_user(mut message: Envelope) -> Option<Envelope> {
-    if message.flags.has(Flags::MUC_USER) {
-        message.remove_children(|namespace, name| (namespace, name) == (ns::MUC_USER, "x")).ok()?;
-    }
-    Some(message)
 }

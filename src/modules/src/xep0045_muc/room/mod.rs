@@ -15,7 +15,7 @@
 //! | `groups` | affiliations through groups |
 //! | `versions` | versioning of the affiliation list |
 //! | `registration` | registration, which grants membership and reserves a nick (§7.10, §9.9) |
-//! | `subscribers` | users who take part without joining (MUC/Sub) |
+//! | `subscriber_list`, `subscribers` | users who take part without joining (MUC/Sub), and the rules for them |
 //! | `hats` | labels displayed for users |
 //! | `owner` | configuring and destroying the room (§10.1, §10.2, §10.9) |
 //! | `history` | the discussion history for joining users |
@@ -37,6 +37,7 @@ mod rate_limits;
 mod records;
 mod registration;
 pub(super) mod stored;
+mod subscriber_list;
 mod subscribers;
 mod versions;
 
@@ -53,16 +54,16 @@ use vesta_xmpp::hash::HashMap;
 use vesta_xmpp::payload::muc::{Affiliation, Role};
 use vesta_xmpp::{BareJid, Envelope, FullJid, Jid};
 
-use super::Limits;
-use super::mucsub::ended::Period;
-use super::mucsub::{self, Notification};
+use super::settings::Limits;
+use super::subscription;
+use super::subscription::Notification;
+use super::subscription::period::Period;
 
 pub(crate) use config::RoomConfig;
 use hats::Hat;
 pub(super) use history::HISTORY_MESSAGES_MAX;
 use history::History;
-pub(crate) use messages::without_muc_user;
-pub(super) use messages::{AcceptedMessage, sets_subject};
+pub(super) use messages::AcceptedMessage;
 pub(super) use moderation::{LEGACY_MODERATION_NAMESPACE, Retraction, TOMBSTONE_FEATURE};
 pub(super) use owner::OWNERS_FIELD;
 pub(super) use presence::{JoinRequest, broadcast_payload, leave_confirmation, not_in_room_presence};
@@ -71,12 +72,12 @@ pub(super) use records::{
     AFFILIATION_KEY_PREFIX, DIRECTORY_KEY, DirectoryEntry, ROOM_KEY, VCARD_KEY, affiliation_key, avatar_hashes,
     creator_key, is_ban,
 };
-use subscribers::Subscribers;
+use subscriber_list::Subscribers;
 use versions::AffiliationsVersion;
 
 /// The state of one room.
 #[derive(Debug)]
-pub(super) struct Room {
+pub(crate) struct Room {
     pub(super) jid: BareJid,
     pub(super) config: RoomConfig,
     /// Whether the room is created but not yet configured. Only its owner may join a locked room (§10.1.3).
@@ -116,7 +117,7 @@ pub(super) struct Room {
 
 /// The settings that a room receives from its service.
 #[derive(Clone, Debug)]
-pub(super) struct RoomEnvironment {
+pub(crate) struct RoomEnvironment {
     /// The cluster generation. A temporary room that was stored in another generation is discarded.
     pub(super) cluster_generation: u64,
     /// The service administrators, who own every room.
@@ -130,7 +131,7 @@ pub(super) struct RoomEnvironment {
     /// The domain's retention. 0 keeps messages forever.
     pub(super) retention_days: u32,
     /// The settings for subscriptions.
-    pub(super) subscriptions: mucsub::Config,
+    pub(super) subscriptions: subscription::Config,
 }
 
 /// The persistent data that a room has about a user.
@@ -146,7 +147,7 @@ struct Affiliate {
 
 /// An occupant: one nick, and the sessions of one account that share it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Occupant {
+pub(crate) struct Occupant {
     /// The occupant JID: the room's JID with the nick as its resource.
     pub(super) address: FullJid,
     /// The account's real JID.
@@ -173,7 +174,7 @@ struct OccupantSession {
 
 /// The writes and stanzas that result from a room operation. They are applied in the order of the fields.
 #[derive(Debug, Default)]
-pub(super) struct Effects {
+pub(crate) struct Effects {
     /// First, these changes are written durably.
     pub(super) store_changes: Vec<Change>,
     /// These are written with them.
@@ -289,7 +290,7 @@ impl Room {
         administrators: &Arc<[BareJid]>,
         limits: Limits,
         retention_days: u32,
-        subscriptions: mucsub::Config,
+        subscriptions: subscription::Config,
     ) {
         if !Arc::ptr_eq(&self.administrators, administrators) {
             self.administrators = administrators.clone();

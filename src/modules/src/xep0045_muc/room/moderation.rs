@@ -20,20 +20,20 @@ use super::privileges::{Privilege, has_privilege};
 use crate::retraction::{Corrections, Tombstone, first_version};
 
 /// The namespace of XEP-0425 version 0.2.
-pub(in super::super) const LEGACY_MODERATION_NAMESPACE: &str = "urn:xmpp:message-moderate:0";
+pub(crate) const LEGACY_MODERATION_NAMESPACE: &str = "urn:xmpp:message-moderate:0";
 
 /// The disco feature for tombstones in the archive (XEP-0424 §5).
-pub(in super::super) const TOMBSTONE_FEATURE: &str = "urn:xmpp:message-retract:1#tombstone";
+pub(crate) const TOMBSTONE_FEATURE: &str = "urn:xmpp:message-retract:1#tombstone";
 
 /// A request to retract a message.
 #[derive(Debug)]
-pub(in super::super) struct Retraction {
+pub(crate) struct Retraction {
     /// The message's stanza id, or an id that its sender gave it.
     target: String,
     /// The message in the history, if it is known by other means than its stanza id.
     recent: Option<Arc<Envelope>>,
     /// Earlier messages are those of a former owner of the sender's name.
-    pub(in super::super) since: Timestamp,
+    pub(crate) since: Timestamp,
     /// The id of the message that announces the retraction.
     id: String,
     /// The occupant id that the message's author must have. `None` allows any author.
@@ -49,7 +49,7 @@ impl Room {
     ///
     /// # Errors
     /// `forbidden` for a non-moderator,  `bad-request` for a malformed request.
-    pub(in super::super) fn moderate(
+    pub(crate) fn moderate(
         &self,
         moderator: &Jid,
         request: &Element,
@@ -82,7 +82,7 @@ impl Room {
     }
 
     /// An administrator's removal of the message with this `id` in the history.
-    pub(in super::super) fn removal(&self, id: &str, reason: Option<&str>, announcement_id: String) -> Retraction {
+    pub(crate) fn removal(&self, id: &str, reason: Option<&str>, announcement_id: String) -> Retraction {
         let recent = self.history.find_by_removal_id(id).filter(|it| it.stored_id() == 0);
         let target = match &recent {
             Some(message) => {
@@ -103,7 +103,7 @@ impl Room {
     }
 
     /// Parses an accepted message as a retraction, if it is one (XEP-0424 §3). A message from the room itself may retract any author's.
-    pub(in super::super) fn parse_retraction(&self, stanza: &Envelope) -> Option<Retraction> {
+    pub(crate) fn parse_retraction(&self, stanza: &Envelope) -> Option<Retraction> {
         let (element, target) = stanza.flags.has(Flags::VISIBLE_CONTENT).then(|| retraction::parse(stanza))??;
         // Up to version 0.3, XEP-0424 names the message by its origin id. That is also the only id that a back end gets on sending.
         let is_target =
@@ -116,11 +116,7 @@ impl Room {
     }
 
     /// Removes a retracted message from the history and the subject. `tombstones` are its archive entry and those of its corrections.
-    pub(in super::super) fn apply_retraction(
-        &mut self,
-        original: &Element,
-        tombstones: &[StoredMessage],
-    ) -> Vec<Change> {
+    pub(crate) fn apply_retraction(&mut self, original: &Element, tombstones: &[StoredMessage]) -> Vec<Change> {
         for tombstone in tombstones {
             tombstone.read(&self.jid, self.archive_ids).into_iter().for_each(|it| self.history.replace(it));
         }
@@ -140,7 +136,7 @@ impl Room {
 
 impl Retraction {
     /// The archive entry that the retraction names.
-    pub(in super::super) fn archive_id(&self, room: &Room) -> Option<StoredId> {
+    pub(crate) fn archive_id(&self, room: &Room) -> Option<StoredId> {
         match &self.recent {
             Some(message) => (message.stored_id() > 0).then(|| StoredId(message.stored_id())),
             None => room.archive_ids.parse(&room.jid, &self.target),
@@ -148,7 +144,7 @@ impl Retraction {
     }
 
     /// The retracted message, which is `stored` if it is archived. `None` if there is none, or it is another author's.
-    pub(in super::super) fn original(&self, stored: Option<&StoredMessage>) -> Option<Element> {
+    pub(crate) fn original(&self, stored: Option<&StoredMessage>) -> Option<Element> {
         let original =
             stored.map_or_else(|| self.recent.as_ref()?.to_element().ok(), |it| Element::parse(&it.stanza).ok())?;
         let occupant_id = original.child(ns::OCCUPANT_ID, "occupant-id").and_then(|it| it.attribute("id"));
@@ -159,7 +155,7 @@ impl Retraction {
     }
 
     /// The announcement for all occupants. It comes from the room's JID, the only sender allowed to announce it (XEP-0425 §6).
-    pub(in super::super) fn announcement(&self, room: &Room) -> Envelope {
+    pub(crate) fn announcement(&self, room: &Room) -> Envelope {
         let target = &self.target;
         let mut retract = Element::new(ns::RETRACTION, "retract").with("id", target);
         self.add_moderation_details(&mut retract);
@@ -173,7 +169,7 @@ impl Retraction {
     }
 
     /// Builds the tombstone of a message (XEP-0424 §5, XEP-0425 §4).
-    pub(in super::super) fn tombstone(&self, keeps_original: bool, now: Timestamp) -> Tombstone {
+    pub(crate) fn tombstone(&self, keeps_original: bool, now: Timestamp) -> Tombstone {
         let stamp = DateTime::from_unix_ms(now.0).to_string();
         let mut retracted = Element::new(ns::RETRACTION, "retracted").with("id", &self.id).with("stamp", &stamp);
         self.add_moderation_details(&mut retracted);

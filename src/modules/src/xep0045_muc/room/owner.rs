@@ -15,12 +15,12 @@ use vesta_xmpp::{BareJid, Jid, MessageType, StanzaError};
 use super::broadcast::PresenceUpdate;
 use super::config::{RoomConfig, SUBSCRIPTION_FIELD};
 use super::privileges::initial_role;
-use super::subscribers::Audience;
+use super::subscriber_list::Audience;
 use super::{Effects, Room};
-use crate::xep0045_muc::mucsub::Node;
+use crate::xep0045_muc::subscription::Node;
 
 /// The configuration form's field that lists the owners.
-pub(in super::super) const OWNERS_FIELD: &str = "muc#roomconfig_roomowners";
+pub(crate) const OWNERS_FIELD: &str = "muc#roomconfig_roomowners";
 
 /// The form fields that list users, each with the affiliation that it grants. Owners come last, so a user in both lists becomes an owner.
 const AFFILIATION_FIELDS: [(&str, &str, Affiliation); 2] =
@@ -31,7 +31,7 @@ impl Room {
     ///
     /// # Errors
     /// `forbidden` (§10.2, §10.9).
-    pub(in super::super) fn check_owner(&self, requester: &Jid) -> Result<(), StanzaError> {
+    pub(crate) fn check_owner(&self, requester: &Jid) -> Result<(), StanzaError> {
         if self.affiliation(requester) < Affiliation::Owner {
             return Err(Condition::Forbidden.into());
         }
@@ -39,7 +39,7 @@ impl Room {
     }
 
     /// The configuration form for an owner (§10.2).
-    pub(in super::super) fn configuration_form(&self) -> Form {
+    pub(crate) fn configuration_form(&self) -> Form {
         let mut form = self.config.to_form(FormKind::Form);
         form.fields.retain(|it| self.subscribers.settings.enabled || it.name.as_deref() != Some(SUBSCRIPTION_FIELD));
         for (name, label, affiliation) in AFFILIATION_FIELDS {
@@ -56,7 +56,7 @@ impl Room {
     ///
     /// # Errors
     /// Those of [`RoomConfig::with_form`] and [`Room::apply_changes`]; `bad-request` for a form that is neither submitted nor cancelled.
-    pub(in super::super) fn configure(&mut self, requester: &Jid, form: &Form) -> Result<Effects, StanzaError> {
+    pub(crate) fn configure(&mut self, requester: &Jid, form: &Form) -> Result<Effects, StanzaError> {
         match form.kind {
             FormKind::Cancel if self.is_locked => return Ok(self.destroy(&Destroy::default())),
             FormKind::Cancel => return Ok(Effects::default()),
@@ -102,7 +102,7 @@ impl Room {
     }
 
     /// Notifies occupants and subscribers of changes to the room itself.
-    pub(in super::super) fn broadcast_statuses(&self, statuses: Vec<Status>, effects: &mut Effects) {
+    pub(crate) fn broadcast_statuses(&self, statuses: Vec<Status>, effects: &mut Effects) {
         let stanza = self.message_from_room(MessageType::Groupchat, &User { statuses, ..User::default() });
         effects.notifications.extend(self.notification(Node::Config, Audience::Everyone, || stanza.clone()));
         effects.outgoing_stanzas.push(Outgoing { stanza: stanza.into(), to: self.all_sessions() });
@@ -166,7 +166,7 @@ impl Room {
     }
 
     /// Destroys the room (§10.9) and tells every occupant the alternate venue, if any.
-    pub(in super::super) fn destroy(&mut self, destroy: &Destroy) -> Effects {
+    pub(crate) fn destroy(&mut self, destroy: &Destroy) -> Effects {
         let mut effects = Effects::default();
         let update = PresenceUpdate { destroy: Some(destroy.clone()), ..PresenceUpdate::unavailable(&[]) };
         self.end_all_subscriptions(&update, &mut effects);

@@ -18,7 +18,7 @@ use super::privileges::initial_role;
 use super::{Effects, Occupant, OccupantSession, Room};
 
 /// The occupant limit of a room whose configuration sets none.
-pub(in super::super) const OCCUPANTS_MAX: usize = 20_000;
+pub(crate) const OCCUPANTS_MAX: usize = 20_000;
 /// How many sessions may share a nick.
 const SESSIONS_PER_NICK_MAX: usize = 16;
 
@@ -27,25 +27,25 @@ const PRESENCE_BYTES_MAX: usize = 16 * 1024;
 
 /// A request to join the room.
 #[derive(Clone, Debug)]
-pub(in super::super) struct JoinRequest<'a> {
-    pub(in super::super) account_id: AccountId,
+pub(crate) struct JoinRequest<'a> {
+    pub(crate) account_id: AccountId,
     /// The real JID of the joining session.
-    pub(in super::super) session: &'a Jid,
+    pub(crate) session: &'a Jid,
     /// The requested nick.
-    pub(in super::super) nick: &'a str,
+    pub(crate) nick: &'a str,
     /// The join options, such as the password and the history request.
-    pub(in super::super) options: Join,
+    pub(crate) options: Join,
     /// The children of the presence that are broadcast to other occupants.
-    pub(in super::super) presence: Bytes,
+    pub(crate) presence: Bytes,
     /// The current time.
-    pub(in super::super) now: Timestamp,
+    pub(crate) now: Timestamp,
 }
 
 /// Serializes the children of a presence that are broadcast to the other occupants. Each child declares its own namespaces.
 ///
 /// # Errors
 /// `policy-violation` if the serialized children are too large.
-pub(in super::super) fn broadcast_payload(presence: &Element) -> Result<Bytes, StanzaError> {
+pub(crate) fn broadcast_payload(presence: &Element) -> Result<Bytes, StanzaError> {
     let room_only = [ns::MUC, ns::MUC_USER, ns::OCCUPANT_ID, ns::HATS];
     let mut payload = Vec::new();
     for child in presence.children().filter(|child| !room_only.contains(&child.namespace())) {
@@ -59,14 +59,14 @@ pub(in super::super) fn broadcast_payload(presence: &Element) -> Result<Bytes, S
 }
 
 /// The presence for a client that believes it is an occupant but is not (§7.2.18).
-pub(in super::super) fn not_in_room_presence(address: Jid, affiliation: Affiliation) -> Envelope {
+pub(crate) fn not_in_room_presence(address: Jid, affiliation: Affiliation) -> Envelope {
     let reason = Some("You are not in the room.".into());
     let item = Item { affiliation: Some(affiliation), role: Some(Role::None), reason, ..Item::default() };
     unavailable_presence(address, item, vec![Status::OwnPresence, Status::Kicked, Status::Unreachable])
 }
 
 /// The presence that confirms a client's exit (§7.14) when the room has no record of the occupant any more.
-pub(in super::super) fn leave_confirmation(address: Jid, affiliation: Affiliation) -> Envelope {
+pub(crate) fn leave_confirmation(address: Jid, affiliation: Affiliation) -> Envelope {
     let item = Item { affiliation: Some(affiliation), role: Some(Role::None), ..Item::default() };
     unavailable_presence(address, item, vec![Status::OwnPresence])
 }
@@ -83,7 +83,7 @@ impl Room {
     ///
     /// # Errors
     /// Those of §7.2.5 to §7.2.10, in the order of [`Room::check_join`].
-    pub(in super::super) fn join(&mut self, request: &JoinRequest<'_>) -> Result<Effects, StanzaError> {
+    pub(crate) fn join(&mut self, request: &JoinRequest<'_>) -> Result<Effects, StanzaError> {
         let JoinRequest { session, nick, presence, now, .. } = request;
         self.rate_limiter.check_presence(&session.to_bare(), *now)?;
         if self.occupant(session).is_none_or(|occupant| occupant.nick() == *nick) {
@@ -246,7 +246,7 @@ impl Room {
     ///
     /// # Errors
     /// Those of a nick change (§7.6); `policy-violation` if a rate limit is exceeded.
-    pub(in super::super) fn change_presence(
+    pub(crate) fn change_presence(
         &mut self,
         session: &Jid,
         nick: &str,
@@ -274,7 +274,7 @@ impl Room {
     }
 
     /// Removes the occupants and subscribers whom the room's host no longer admits.
-    pub(in super::super) fn remove_unless(&mut self, is_admitted: impl Fn(&Jid) -> bool) -> Effects {
+    pub(crate) fn remove_unless(&mut self, is_admitted: impl Fn(&Jid) -> bool) -> Effects {
         let mut effects = Effects::default();
         for session in self.all_sessions().iter().filter(|it| !is_admitted(it)) {
             effects = effects.merge(self.leave(session, Bytes::new(), &[Status::Kicked]));
@@ -286,7 +286,7 @@ impl Room {
     }
 
     /// Removes a session (§7.14) that has sent unavailable presence or has become unreachable.
-    pub(in super::super) fn leave(&mut self, session: &Jid, presence: Bytes, statuses: &[Status]) -> Effects {
+    pub(crate) fn leave(&mut self, session: &Jid, presence: Bytes, statuses: &[Status]) -> Effects {
         let mut effects = Effects::default();
         let Some(nick) = self.nicks_by_session.get(session).cloned() else { return effects };
         let Some(mut occupant) = self.take_occupant(&nick) else { return effects };
@@ -317,11 +317,7 @@ impl Room {
     ///
     /// # Errors
     /// `jid-malformed` for an invalid nick.
-    pub(in super::super) fn handle_retransmitted_leave(
-        &self,
-        session: &Jid,
-        nick: &str,
-    ) -> Result<Effects, StanzaError> {
+    pub(crate) fn handle_retransmitted_leave(&self, session: &Jid, nick: &str) -> Result<Effects, StanzaError> {
         let (address, affiliation) = (Jid::from(self.occupant_jid(nick)?), self.affiliation(session));
         let mut effects = Effects::default();
         let required = if self.config.is_members_only { Affiliation::Member } else { Affiliation::None };

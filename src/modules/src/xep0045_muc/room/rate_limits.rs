@@ -9,7 +9,7 @@ use vesta_xmpp::hash::HashMap;
 use vesta_xmpp::stanza_error::{Condition, ErrorType};
 use vesta_xmpp::{BareJid, StanzaError};
 
-use crate::xep0045_muc::Limits;
+use crate::xep0045_muc::settings::Limits;
 
 /// The maximum number of accounts whose rates a room tracks (P7). Beyond it, the buckets of all accounts are reset.
 const TRACKED_SENDERS_MAX: usize = 32 * 1024;

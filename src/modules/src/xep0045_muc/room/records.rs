@@ -32,38 +32,39 @@ use vesta_xmpp::{BareJid, Element, Envelope, Jid, ns};
 use super::config::RoomConfig;
 use super::groups::GroupAffiliation;
 use super::hats::Hat;
-use super::messages::without_muc_user;
 use super::{Affiliate, Effects, Occupant, OccupantSession, Room, RoomEnvironment};
 use crate::groups::REFERENCE_KEY_PREFIX;
-use crate::xep0045_muc::mucsub::{self, Subscription};
+use crate::xep0045_muc::messages::without_muc_user;
+use crate::xep0045_muc::subscription;
+use crate::xep0045_muc::subscription::Subscription;
 
 /// The key of a room's configuration and metadata.
-pub(in super::super) const ROOM_KEY: &str = "room";
+pub(crate) const ROOM_KEY: &str = "room";
 pub(super) const SUBJECT_KEY: &str = "subject";
-pub(in super::super) const AFFILIATION_KEY_PREFIX: &str = "person:";
+pub(crate) const AFFILIATION_KEY_PREFIX: &str = "person:";
 /// The key of a public room's disco listing.
-pub(in super::super) const DIRECTORY_KEY: &str = "directory";
+pub(crate) const DIRECTORY_KEY: &str = "directory";
 
 /// The key that marks a room as created by `account`.
-pub(in super::super) fn creator_key(account: &BareJid) -> String {
+pub(crate) fn creator_key(account: &BareJid) -> String {
     format!("made-by:{account}")
 }
 
 /// The key of an account's affiliation.
-pub(in super::super) fn affiliation_key(account: &BareJid) -> String {
+pub(crate) fn affiliation_key(account: &BareJid) -> String {
     [AFFILIATION_KEY_PREFIX, account.as_str()].concat()
 }
 
 /// Whether a stored value is the affiliation `outcast`.
-pub(in super::super) fn is_ban(value: &[u8]) -> bool {
+pub(crate) fn is_ban(value: &[u8]) -> bool {
     Affiliate::parse(value).is_some_and(|affiliate| affiliate.affiliation == Affiliation::Outcast)
 }
 
 /// The key of a room's vCard.
-pub(in super::super) const VCARD_KEY: &str = "vcard";
+pub(crate) const VCARD_KEY: &str = "vcard";
 
 /// The hashes of the avatars in a vCard (XEP-0153 §3.1).
-pub(in super::super) fn avatar_hashes(card: &Element) -> Vec<String> {
+pub(crate) fn avatar_hashes(card: &Element) -> Vec<String> {
     let photos = card.children().filter(|child| child.is(ns::VCARD, "PHOTO"));
     let data = photos.filter_map(|photo| photo.child(ns::VCARD, "BINVAL"));
     let bytes = data.filter_map(|data| decode_base64(&data.text().split_whitespace().collect::<String>()).ok());
@@ -73,11 +74,11 @@ pub(in super::super) fn avatar_hashes(card: &Element) -> Vec<String> {
 
 /// A room's entry in the directory.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(in super::super) struct DirectoryEntry {
+pub(crate) struct DirectoryEntry {
     /// The room's human-readable name.
-    pub(in super::super) name: String,
+    pub(crate) name: String,
     /// For a temporary room, the cluster generation in which it exists. `None` for a persistent room.
-    pub(in super::super) temporary_room_generation: Option<u64>,
+    pub(crate) temporary_room_generation: Option<u64>,
 }
 
 impl DirectoryEntry {
@@ -87,21 +88,21 @@ impl DirectoryEntry {
     }
 
     /// Parses the value stored under [`DIRECTORY_KEY`] or [`ROOM_KEY`]. Returns `None` if it is malformed.
-    pub(in super::super) fn parse(value: &[u8]) -> Option<Self> {
+    pub(crate) fn parse(value: &[u8]) -> Option<Self> {
         let listing = Element::parse(value).ok()?;
         let generation = listing.attribute("generation").and_then(|value| value.parse().ok());
         Some(Self { name: listing.attribute("name")?.to_owned(), temporary_room_generation: generation })
     }
 
     /// Whether the room exists in this cluster generation.
-    pub(in super::super) fn exists_in_generation(&self, generation: u64) -> bool {
+    pub(crate) fn exists_in_generation(&self, generation: u64) -> bool {
         self.temporary_room_generation.is_none_or(|it| it == generation)
     }
 }
 
 impl Room {
     /// Restores a room from its stored state. Returns `None` if the store has no room with this JID.
-    pub(in super::super) fn load(
+    pub(crate) fn load(
         jid: &BareJid,
         data: &[(String, Bytes)],
         records: &[(String, Bytes)],
@@ -129,7 +130,7 @@ impl Room {
                 name.strip_prefix(AFFILIATION_KEY_PREFIX).and_then(|jid| BareJid::from_prepared(jid).ok())
             {
                 room.affiliates.insert(person, Affiliate::parse(value)?);
-            } else if name.starts_with(mucsub::KEY_PREFIX) {
+            } else if name.starts_with(subscription::KEY_PREFIX) {
                 match Subscription::parse_entry(name, value) {
                     Some((account, subscription)) => room.subscribers.insert(account, subscription),
                     None => {
@@ -196,7 +197,7 @@ impl Room {
     }
 
     /// Stores all persistent state of a newly created room.
-    pub(in super::super) fn store_all(&self) -> Effects {
+    pub(crate) fn store_all(&self) -> Effects {
         let mut effects = Effects::default();
         self.store_config(&mut effects);
         self.affiliates.keys().for_each(|person| self.store_affiliate(person, &mut effects));

@@ -29,7 +29,7 @@ impl Room {
     ///
     /// # Errors
     /// `not-allowed` for a banned user, or if registration is off.
-    pub(in super::super) fn registration_form(&self, requester: &Jid) -> Result<Register, StanzaError> {
+    pub(crate) fn registration_form(&self, requester: &Jid) -> Result<Register, StanzaError> {
         let affiliation = self.affiliation(requester);
         if affiliation == Affiliation::Outcast || !self.config.allows_registration {
             return Err(Condition::NotAllowed.into());
@@ -52,7 +52,7 @@ impl Room {
     /// `not-allowed` for a banned user or if registration is off, `bad-request` without a nick,
     /// `conflict` for another user's nick, `registration-required` if a
     /// non-member cancels, `policy-violation` if the rate limit is exceeded.
-    pub(in super::super) fn register(
+    pub(crate) fn register(
         &mut self,
         requester: &Jid,
         request: &Register,

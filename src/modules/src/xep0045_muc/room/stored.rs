@@ -12,11 +12,11 @@ use vesta_xmpp::{BareJid, Element, Envelope, Jid, ns};
 
 use super::broadcast::occupant_id;
 use super::history::with_delay;
-use super::messages::without_muc_user;
 use super::records::{SUBJECT_KEY, retention_record, room_record};
 use super::{Affiliate, DIRECTORY_KEY, DirectoryEntry, ROOM_KEY, RoomConfig, affiliation_key};
+use crate::xep0045_muc::messages::without_muc_user;
 
-pub(in super::super) fn occupant_id_of(secret: &str, account: &AccountId) -> String {
+pub(crate) fn occupant_id_of(secret: &str, account: &AccountId) -> String {
     format!("{:032x}", digest128(&[secret.as_bytes(), account.as_str().as_bytes()]))
 }
 

@@ -4,25 +4,22 @@ use std::sync::Arc;
 
 use vesta_engine::audit;
 use vesta_engine::hooks::Context;
-use vesta_engine::message_store::{StoredQuery, View};
+use vesta_engine::message_store::StoredQuery;
 use vesta_engine::service::Outgoing;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Envelope, StanzaError};
 
-use crate::xep0045_muc::inbox;
+use super::inbox;
+use crate::xep0045_muc::messages::ARCHIVE_QUERY;
 use crate::xep0045_muc::mucsub::{self, delivery, ended};
 use crate::xep0045_muc::room::{AcceptedMessage, Effects, Retraction, Room};
 
-/// The base query for a room's archived messages.
-pub(in super::super) const ARCHIVE_QUERY: StoredQuery =
-    StoredQuery { view: View::Archived, peer: None, after: None, before: None, ids: None, limit: 1, backwards: false };
-
 /// The result of handling a stanza. An error is returned to the sender.
-pub(in super::super) type Outcome = Result<(), StanzaError>;
+pub(super) type Outcome = Result<(), StanzaError>;
 
 /// Sends a message to the occupants and subscribers, and caches the room. An archived message is stored first. Returns the message as sent,
 /// or `None` if `stanza` is a duplicate or the shard has a new leader.
-pub(in super::super) async fn broadcast_message(
+pub(super) async fn broadcast_message(
     context: &mut Context<'_>,
     mut room: Room,
     stanza: &Arc<Envelope>,
@@ -80,7 +77,7 @@ pub(in super::super) async fn broadcast_message(
 }
 
 /// Removes a message from the archive, the history and the subject. Returns `false` if there is none that this retraction may retract.
-pub(in super::super) async fn retract(
+pub(super) async fn retract(
     context: &Context<'_>,
     room: &mut Room,
     retraction: &Retraction,
@@ -133,7 +130,7 @@ async fn commit_and_send(
 }
 
 /// Applies `effects` and caches the room. After a failure the room is not cached, so the next stanza reloads it.
-pub(in super::super) async fn apply_effects(
+pub(super) async fn apply_effects(
     context: &mut Context<'_>,
     room: Room,
     request: &Arc<Envelope>,
@@ -154,7 +151,7 @@ pub(in super::super) async fn apply_effects(
 }
 
 /// Caches the room. A room with subscribers is active without occupants, so it states its size, and stays within `storage.cache_size`.
-pub(in super::super) fn cache_room(context: &mut Context<'_>, room: Room) {
+pub(super) fn cache_room(context: &mut Context<'_>, room: Room) {
     if room.subscribers.is_empty() {
         return context.account.cache(room);
     }
@@ -163,7 +160,7 @@ pub(in super::super) fn cache_room(context: &mut Context<'_>, room: Room) {
 }
 
 /// Sends the answer, if any, to its `to` address.
-pub(in super::super) fn send_answer(context: &mut Context<'_>, request: &Arc<Envelope>, answer: Option<Envelope>) {
+pub(super) fn send_answer(context: &mut Context<'_>, request: &Arc<Envelope>, answer: Option<Envelope>) {
     if let Some(mut answer) = answer
         && let Some(to) = answer.to.take()
     {

@@ -8,13 +8,17 @@ use vesta_engine::message_store::StoredQuery;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Envelope, IqType, Jid, PresenceType, StanzaError, StanzaType, ns};
 
-use super::effects::{ARCHIVE_QUERY, Outcome, apply_effects};
-use crate::xep0045_muc::mucsub::protocol::is_subscribe_request;
+use super::effects::{Outcome, apply_effects};
+use super::module::MucService;
+use super::requests;
+use crate::xep0045_muc::defaults;
+use crate::xep0045_muc::messages::ARCHIVE_QUERY;
 use crate::xep0045_muc::mucsub::{self, ended};
 use crate::xep0045_muc::room::{
     DirectoryEntry, HISTORY_MESSAGES_MAX, Room, RoomEnvironment, creator_key, owns_every_room,
 };
-use crate::xep0045_muc::{Creation, MucService, defaults, requests};
+use crate::xep0045_muc::settings::Creation;
+use crate::xep0045_muc::subscription::protocol::is_subscribe_request;
 
 /// The page size of the store query that counts an account's rooms.
 const ROOMS_PAGE_SIZE: u32 = 256;
@@ -167,7 +171,7 @@ impl MucService {
     }
 
     /// Loads the context's room with the current members of its groups. Returns `None` if it does not exist.
-    pub(in super::super) async fn load(
+    pub(super) async fn load(
         &self,
         context: &mut Context<'_>,
         request: &Arc<Envelope>,

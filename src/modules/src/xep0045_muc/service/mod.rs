@@ -1,7 +1,27 @@
 //! Connects rooms to the engine: `loading` loads or creates a room, `stanzas` passes a stanza to it, and `effects` applies the result.
+//!
+//! | file | subject |
+//! |---|---|
+//! | `requests` | requests to a room itself |
+//! | `relay` | requests between occupants, who know only each other's nicks (§17.4) |
+//! | `discovery` | service discovery for the service and its rooms (§6) |
+//! | `commands` | administrators' ad-hoc commands to the service (XEP-0050) |
+//! | `groups` | keeps a room's groups current |
+//! | `guests` | keeps guests from reaching other servers |
+//! | `inbox` | the room's readers, for their inboxes |
+//! | `rename` | moves a renamed account's affiliations |
 
+mod commands;
+mod discovery;
 mod effects;
+mod groups;
+mod guests;
+mod inbox;
 mod loading;
+pub(super) mod module;
+mod relay;
+mod rename;
+mod requests;
 mod stanzas;
 
 use std::sync::Arc;
@@ -13,10 +33,11 @@ use vesta_engine::service::{Service, is_service_itself};
 use vesta_engine::{SessionKey, StoreError, admin_requests};
 use vesta_xmpp::{Element, Envelope, IqType, Jid, StanzaType};
 
-pub(super) use self::effects::{ARCHIVE_QUERY, Outcome, apply_effects, retract, send_answer};
+use self::effects::{apply_effects, send_answer};
 use crate::xep0045_muc::mucsub::ended;
 use crate::xep0045_muc::room::Effects;
-use crate::xep0045_muc::{MucService, defaults, discovery, removal};
+use crate::xep0045_muc::{defaults, removal};
+use module::MucService;
 
 #[async_trait]
 impl Service for MucService {
@@ -70,7 +91,7 @@ impl Service for MucService {
         }
         if let Some(query) = payload("real-addresses") {
             let targets = query.children().filter_map(|it| Jid::parse(it.attribute("jid")?).ok());
-            let real = targets.filter_map(|it| crate::xep0045_muc::relay::real_address(context, &room, it));
+            let real = targets.filter_map(|it| relay::real_address(context, &room, it));
             let item = |jid: Jid| Element::new(admin_requests::NAMESPACE, "item").with("jid", jid.as_str());
             let result = Element::new(admin_requests::NAMESPACE, "real-addresses").with_children(real.map(item));
             return apply_effects(context, room, request, Effects::default()).await.map(|()| Some(result));

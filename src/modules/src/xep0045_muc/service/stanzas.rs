@@ -13,10 +13,11 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Envelope, Flags, IqType, Jid, MessageType, PresenceType, StanzaError, StanzaType, ns};
 
 use super::effects::{Outcome, apply_effects, broadcast_message, cache_room, send_answer};
+use super::module::MucService;
+use super::{inbox, relay};
 use crate::xep0045_muc::room::{
     Effects, JoinRequest, Room, broadcast_payload, leave_confirmation, not_in_room_presence,
 };
-use crate::xep0045_muc::{MucService, inbox, relay};
 
 /// The maximum size of an IQ result in bytes (P7). A room's lists may have 50,000 entries, which is more than a session or a link between
 /// routers accepts.
@@ -31,7 +32,7 @@ impl MucService {
         stanza: &Arc<Envelope>,
     ) -> Outcome {
         let nick = stanza.to.as_ref().and_then(|to| to.resource()).map(str::to_owned);
-        crate::xep0045_muc::guests::check_recipients(context, from, stanza)?;
+        super::guests::check_recipients(context, from, stanza)?;
         let loaded = self.load_or_create(context, from, stanza).await;
         if loaded.as_ref().is_err_and(|error| error.condition == Condition::ItemNotFound)
             && let StanzaType::Presence(kind @ (PresenceType::Unavailable | PresenceType::Probe)) = stanza.kind

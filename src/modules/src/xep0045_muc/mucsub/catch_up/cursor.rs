@@ -5,10 +5,11 @@ use vesta_engine::message_store::{StoredId, StoredMessage, StoredQuery};
 use vesta_engine::{Session, StoreError};
 use vesta_xmpp::{BareJid, Envelope};
 
-use super::super::super::service::ARCHIVE_QUERY;
-use super::super::ended::{Period, retained};
+use super::super::ended::retained;
 use super::super::room_store::{SubscribedRoom, WrappedMessage};
-use super::super::{MODULE_NAME, wrap};
+use crate::xep0045_muc::messages::ARCHIVE_QUERY;
+use crate::xep0045_muc::subscription::period::Period;
+use crate::xep0045_muc::subscription::{MODULE_NAME, wrap};
 
 const PAGE_MESSAGES: u32 = 64;
 

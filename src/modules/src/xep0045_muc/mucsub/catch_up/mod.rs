@@ -140,7 +140,7 @@ async fn update_positions(
         });
         Some((jid.clone(), confirmed.chain(stored.get(jid).copied()).max().filter(|id| id > since)?))
     }));
-    let suspended = stored.iter().filter(|(room, _)| !super::stored::is_in_force(context, room));
+    let suspended = stored.iter().filter(|(room, _)| !crate::xep0045_muc::subscription::is_in_force(context, room));
     positions.extend(suspended.map(|(room, id)| (room.clone(), *id)));
     if positions != stored {
         positions::save(context, &positions).await?;

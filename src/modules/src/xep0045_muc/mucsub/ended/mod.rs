@@ -5,12 +5,10 @@
 //!
 //! | file | subject |
 //! |---|---|
-//! | `period` | the stored form |
 //! | `mod` | adding and removing periods, in the room's events |
 //! | `retained` | the messages that outlast a destroyed room |
 
-mod period;
-pub(in super::super) mod retained;
+pub(crate) mod retained;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -24,16 +22,16 @@ use vesta_engine::{StoreError, Timestamp};
 use vesta_management::{CommandContext, Declarations};
 use vesta_xmpp::{BareJid, Element};
 
-pub(in super::super) use self::period::Period;
-use super::super::administration::services;
 use super::super::room::{Effects, ROOM_KEY};
+use super::super::settings::MODULE_NAME;
+use crate::xep0045_muc::subscription::period::{self, Period};
 
 /// The key of a [`Summary`]. Only a room with periods has it.
 const SUMMARY_KEY: &str = "ended-subscriptions";
 /// The signal from an account to a room. Its topic is the id up to which the account needs nothing more.
 const RECEIVED_SIGNAL: &str = "mucsub-received";
 /// The namespace of the admin requests that [`administer`] handles.
-pub(in super::super) const ADMIN_NAMESPACE: &str = "urn:vesta:rooms:ended-subscriptions";
+pub(crate) const ADMIN_NAMESPACE: &str = "urn:vesta:rooms:ended-subscriptions";
 /// The most periods per account and room. A further one replaces the oldest.
 const PERIODS_MAX: usize = 16;
 
@@ -58,16 +56,16 @@ impl Summary {
     }
 }
 
-pub(in super::super) fn register(hooks: &mut Hooks) {
+pub(crate) fn register(hooks: &mut Hooks) {
     hooks.signal(RECEIVED_SIGNAL, Arc::new(Release));
 }
 
-pub(in super::super) fn declare(declarations: &mut Declarations) {
+pub(crate) fn declare(declarations: &mut Declarations) {
     declarations.add_job("muc", Duration::from_secs(3_600), prune_expired);
 }
 
 /// Adds the ended subscriptions of local accounts to the store changes, and gives their notices an id behind the room's messages.
-pub(in super::super) async fn record(context: &Context<'_>, effects: &mut Effects) -> Result<(), StoreError> {
+pub(crate) async fn record(context: &Context<'_>, effects: &mut Effects) -> Result<(), StoreError> {
     let (room, stored) = (&context.account.jid, Summary::load(context).await?);
     let has_earlier = stored.is_some();
     let mut summary = stored.unwrap_or(Summary { count: 0, first_expiry: Timestamp(u64::MAX) });
@@ -94,13 +92,13 @@ pub(in super::super) async fn record(context: &Context<'_>, effects: &mut Effect
 }
 
 /// Whether this is the data of a room that exists only for its former subscribers.
-pub(in super::super) fn is_destroyed_room(data: &[(String, bytes::Bytes)]) -> bool {
+pub(crate) fn is_destroyed_room(data: &[(String, bytes::Bytes)]) -> bool {
     let has = |wanted| data.iter().any(|(key, _)| key == wanted);
     has(SUMMARY_KEY) && !has(ROOM_KEY)
 }
 
 /// Removes the context's room, except for its periods and their newest `messages_max` messages.
-pub(in super::super) async fn remove_room(context: &mut Context<'_>, messages_max: u32) -> Result<(), StoreError> {
+pub(crate) async fn remove_room(context: &mut Context<'_>, messages_max: u32) -> Result<(), StoreError> {
     let Some(summary) = Summary::load(context).await? else { return context.remove_entity().await };
     let mut data = context.store().all_data(&context.account.jid).await?;
     data.retain(|(key, _)| key.starts_with(period::KEY_PREFIX));
@@ -138,7 +136,7 @@ async fn release(context: &mut Context<'_>, account: &BareJid, up_to: StoredId) 
 }
 
 /// Handles an admin request, whether or not the room still exists.
-pub(in super::super) async fn administer(context: &mut Context<'_>, request: &Element) -> Result<(), StoreError> {
+pub(crate) async fn administer(context: &mut Context<'_>, request: &Element) -> Result<(), StoreError> {
     match request.name() {
         "erase" => retained::erase(context, &crate::xep0045_muc::removal::erased_ids(request)).await,
         _ => prune(context).await,
@@ -166,7 +164,7 @@ async fn prune(context: &mut Context<'_>) -> Result<(), StoreError> {
 }
 
 async fn prune_expired(call: CommandContext, host: BareJid) -> vesta_management::Result<()> {
-    for service in services(&call, host.as_str())? {
+    for service in call.services(MODULE_NAME, host.as_str())? {
         for (room, value) in crate::entity::stored_values(call.database(), service.as_str(), SUMMARY_KEY).await? {
             if Summary::parse(&value).is_none_or(|it| it.first_expiry <= call.now()) {
                 call.send_iq(&room, true, Element::new(ADMIN_NAMESPACE, "prune")).await?;

@@ -13,10 +13,11 @@ use vesta_engine::{Store, StoreError};
 use vesta_management::CommandContext;
 use vesta_xmpp::{BareJid, Element};
 
-use super::{ADMIN_NAMESPACE, Period};
+use super::ADMIN_NAMESPACE;
+use crate::xep0045_muc::messages::ARCHIVE_QUERY;
 use crate::xep0045_muc::room::ROOM_KEY;
 use crate::xep0045_muc::room::stored::{is_from_any, secret_of};
-use crate::xep0045_muc::service::ARCHIVE_QUERY;
+use crate::xep0045_muc::subscription::period::Period;
 
 const COLLECTION: &str = "undelivered";
 /// The value has the secrets of the destroyed rooms of this name, one per line.
@@ -43,7 +44,7 @@ async fn read_range(
 }
 
 /// The newest `limit` messages of a period between two ids.
-pub(in super::super) async fn read(
+pub(crate) async fn read(
     context: &Context<'_>,
     room: &BareJid,
     period: &Period,
@@ -82,7 +83,7 @@ pub(super) async fn copy(context: &Context<'_>, periods: &[Period], count: u32) 
 }
 
 /// The secrets of the occupant ids in a room, and in the destroyed rooms of its name that have left messages.
-pub(in crate::xep0045_muc) async fn load_secrets(store: &dyn Store, room: &BareJid) -> Result<Vec<String>, StoreError> {
+pub(crate) async fn load_secrets(store: &dyn Store, room: &BareJid) -> Result<Vec<String>, StoreError> {
     let earlier = store.data(room, SECRETS_KEY).await?.unwrap_or_default();
     let current = store.data(room, ROOM_KEY).await?.and_then(|it| secret_of(&it));
     Ok(String::from_utf8_lossy(&earlier).lines().map(str::to_owned).chain(current).collect())
@@ -105,10 +106,7 @@ pub(super) fn drop_unneeded(periods: &[Period]) -> Vec<Change> {
 }
 
 /// Has every room delete the retained messages that an erase request covers.
-pub(in crate::xep0045_muc) async fn erase_everywhere(
-    call: &CommandContext,
-    request: Element,
-) -> vesta_management::Result<()> {
+pub(crate) async fn erase_everywhere(call: &CommandContext, request: Element) -> vesta_management::Result<()> {
     let request = request.with_namespace(ADMIN_NAMESPACE);
     let mut last = String::new();
     while let Some((name, _)) = call.database().next_owner_with_value(SECRETS_KEY, &last).await? {

@@ -11,8 +11,8 @@ use vesta_xmpp::{BareJid, Envelope};
 use super::super::broadcast::PresenceUpdate;
 use super::super::privileges::initial_role;
 use super::super::{Effects, Room, RoomConfig};
-use crate::xep0045_muc::mucsub::ended::Period;
-use crate::xep0045_muc::mucsub::{Node, Subscription, subscription_key};
+use crate::xep0045_muc::subscription::period::Period;
+use crate::xep0045_muc::subscription::{Node, Subscription, subscription_key};
 
 /// The most ended subscriptions that one operation announces. The cost of announcing grows with the square of their number.
 const ANNOUNCEMENTS_MAX: usize = 100;
@@ -30,11 +30,7 @@ impl Room {
     }
 
     /// Removes a subscription without announcing it.
-    pub(in super::super) fn take_subscription(
-        &mut self,
-        account: &BareJid,
-        effects: &mut Effects,
-    ) -> Option<Subscription> {
+    pub(crate) fn take_subscription(&mut self, account: &BareJid, effects: &mut Effects) -> Option<Subscription> {
         self.subscribers.get(account)?;
         let subscription = self.subscribers.remove(account);
         effects.store_changes.push(Change::DataRemove { key: subscription_key(account) });
@@ -66,7 +62,7 @@ impl Room {
     }
 
     /// Ends an account's subscription, if it has one, and announces that.
-    pub(in crate::xep0045_muc) fn end_subscription(&mut self, account: &BareJid, effects: &mut Effects) {
+    pub(crate) fn end_subscription(&mut self, account: &BareJid, effects: &mut Effects) {
         self.end_subscription_with(account, None, effects);
     }
 
@@ -83,7 +79,7 @@ impl Room {
     }
 
     /// Ends all subscriptions, because the room is destroyed or no longer allows them.
-    pub(in super::super) fn end_all_subscriptions(&mut self, update: &PresenceUpdate, effects: &mut Effects) {
+    pub(crate) fn end_all_subscriptions(&mut self, update: &PresenceUpdate, effects: &mut Effects) {
         for account in Vec::from_iter(self.subscribers.by_account.keys().cloned()) {
             let notice = self.notify_of_removal(&account, Node::Config, update, effects);
             self.close_subscription(&account, notice, effects);
@@ -91,7 +87,7 @@ impl Room {
     }
 
     /// Applies a moderator's decision to the account's subscription, if it has one. A kick ends the subscription.
-    pub(in super::super) fn set_subscriber_role(
+    pub(crate) fn set_subscriber_role(
         &mut self,
         account: &BareJid,
         role: Role,
@@ -110,7 +106,7 @@ impl Room {
     }
 
     /// Stores a renamed account's subscription under its new address.
-    pub(in super::super) fn adopt_subscription(
+    pub(crate) fn adopt_subscription(
         &mut self,
         old: &BareJid,
         new: &BareJid,
@@ -125,7 +121,7 @@ impl Room {
     }
 
     /// Applies a new configuration to the subscriptions.
-    pub(in super::super) fn reconfigure_subscribers(&mut self, before: &RoomConfig, effects: &mut Effects) {
+    pub(crate) fn reconfigure_subscribers(&mut self, before: &RoomConfig, effects: &mut Effects) {
         self.subscribers.recipients.take();
         if !self.config.allows_subscription {
             let reason = Some("The room no longer allows subscriptions.".into());
@@ -146,7 +142,7 @@ impl Room {
     }
 
     /// Applies the new affiliation of a user, or of a whole domain, to the subscriptions.
-    pub(in super::super) fn apply_affiliation_to_subscribers(
+    pub(crate) fn apply_affiliation_to_subscribers(
         &mut self,
         person: &BareJid,
         update: &PresenceUpdate,
@@ -160,14 +156,14 @@ impl Room {
     }
 
     /// The accounts whose subscriptions must change or end.
-    pub(in crate::xep0045_muc) fn outdated_subscribers(&self) -> Vec<BareJid> {
+    pub(crate) fn outdated_subscribers(&self) -> Vec<BareJid> {
         let all = self.subscribers.by_account.iter();
         let outdated = all.filter(|(account, it)| self.reviewed(account, it).as_ref() != Ok(*it));
         outdated.map(|(account, _)| account.clone()).collect()
     }
 
     /// Updates or ends these accounts' subscriptions. Those of accounts that are being renamed from an address in `renamed` wait.
-    pub(in crate::xep0045_muc) fn review_subscribers_except(
+    pub(crate) fn review_subscribers_except(
         &mut self,
         accounts: Vec<BareJid>,
         renamed: &[BareJid],

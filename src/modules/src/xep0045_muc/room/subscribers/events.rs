@@ -1,6 +1,6 @@
 //! Selects the subscribers who receive each of a room's events.
 
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 use vesta_engine::feed::Subscribers;
 use vesta_engine::service::Outgoing;
@@ -10,25 +10,14 @@ use vesta_xmpp::{BareJid, Envelope, Jid, MessageType, StanzaError, StanzaType};
 
 use super::super::broadcast::PresenceUpdate;
 use super::super::privileges::{Privilege, has_privilege};
+use super::super::subscriber_list::Audience;
 use super::super::{Effects, Occupant, Room};
-use crate::xep0045_muc::mucsub::protocol::element;
-use crate::xep0045_muc::mucsub::{Node, Nodes, Notification, Subscription};
-
-/// A part of a node's subscribers.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in super::super) enum Audience {
-    Everyone,
-    /// Those who may see real JIDs.
-    WithRealJids,
-    WithoutRealJids,
-}
-
-/// The recipients by node and audience.
-pub(super) type RecipientLists = [[OnceLock<Subscribers>; 3]; Node::ALL.len()];
+use crate::xep0045_muc::subscription::protocol::element;
+use crate::xep0045_muc::subscription::{Node, Nodes, Notification, Subscription};
 
 impl Room {
     /// The event for a node's subscribers. `stanza` is called only if there are any.
-    pub(in super::super) fn notification(
+    pub(crate) fn notification(
         &self,
         node: Node,
         audience: Audience,
@@ -58,12 +47,12 @@ impl Room {
     }
 
     /// The event for a groupchat message.
-    pub(in crate::xep0045_muc) fn message_notification(&self, message: &Envelope) -> Option<Notification> {
+    pub(crate) fn message_notification(&self, message: &Envelope) -> Option<Notification> {
         self.notification(Node::of_message(message), Audience::Everyone, || message.clone())
     }
 
     /// The subscribers of the room's messages.
-    pub(in crate::xep0045_muc) fn message_subscribers(&self) -> Subscribers {
+    pub(crate) fn message_subscribers(&self) -> Subscribers {
         let message = Envelope::new(StanzaType::Message(MessageType::Groupchat));
         self.message_notification(&message).map(|it| it.to).unwrap_or_default()
     }
@@ -75,12 +64,7 @@ impl Room {
     }
 
     /// Sends a change of an occupant's presence to the subscribers.
-    pub(in super::super) fn notify_of_presence(
-        &self,
-        occupant: &Occupant,
-        update: &PresenceUpdate,
-        effects: &mut Effects,
-    ) {
+    pub(crate) fn notify_of_presence(&self, occupant: &Occupant, update: &PresenceUpdate, effects: &mut Effects) {
         let is_removal =
             |it: &Status| matches!(it, Status::Kicked | Status::Banned | Status::AffiliationLost | Status::MembersOnly);
         let changes_affiliation = update.affiliation_versions.is_some() || update.statuses.iter().any(is_removal);
@@ -123,11 +107,7 @@ impl Room {
     }
 
     /// Addresses a private message to a subscriber who is not in the room. As in ejabberd, it is not wrapped.
-    pub(in super::super) fn private_message_for(
-        &self,
-        account: &BareJid,
-        message: Envelope,
-    ) -> Result<Outgoing, StanzaError> {
+    pub(crate) fn private_message_for(&self, account: &BareJid, message: Envelope) -> Result<Outgoing, StanzaError> {
         if self.subscribers.get(account).is_none_or(|it| !it.nodes.contains(Node::Messages)) {
             return Err(StanzaError::new(Condition::RecipientUnavailable)
                 .with_text("This user is not in the room, and does not subscribe to its messages."));

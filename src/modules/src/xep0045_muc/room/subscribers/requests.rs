@@ -10,8 +10,8 @@ use vesta_xmpp::{BareJid, Element, Jid, StanzaError};
 use super::super::broadcast::PresenceUpdate;
 use super::super::privileges::{RoleChange, initial_role};
 use super::super::{Effects, Room};
-use crate::xep0045_muc::mucsub::protocol::{Request, element, subscriber_address};
-use crate::xep0045_muc::mucsub::{NAMESPACE, Node, Nodes, Subscription};
+use crate::xep0045_muc::subscription::protocol::{Request, element, subscriber_address};
+use crate::xep0045_muc::subscription::{NAMESPACE, Node, Nodes, Subscription};
 
 fn refusal(condition: Condition, text: &str) -> StanzaError {
     StanzaError::new(condition).with_text(text)
@@ -19,7 +19,7 @@ fn refusal(condition: Condition, text: &str) -> StanzaError {
 
 impl Room {
     /// Checks a request to subscribe, or to change a subscription, and returns the subscription that it asks for.
-    pub(in crate::xep0045_muc) fn authorize_subscription(
+    pub(crate) fn authorize_subscription(
         &mut self,
         request: &Request<'_>,
         account_id: AccountId,
@@ -95,11 +95,7 @@ impl Room {
     }
 
     /// Checks that the room has space for a new subscriber. A remote server can invent accounts, so its domain gets half of the space.
-    pub(in crate::xep0045_muc) fn check_subscriber_limit(
-        &self,
-        account: &BareJid,
-        is_remote: bool,
-    ) -> Result<(), StanzaError> {
+    pub(crate) fn check_subscriber_limit(&self, account: &BareJid, is_remote: bool) -> Result<(), StanzaError> {
         let (limit, accounts) =
             (self.subscribers.settings.subscribers_per_room as usize, self.subscribers.by_account.keys());
         let text = if limit == 0 {
@@ -115,7 +111,7 @@ impl Room {
     }
 
     /// Stores a subscription that [`Room::authorize_subscription`] has returned.
-    pub(in crate::xep0045_muc) fn subscribe(&mut self, account: BareJid, subscription: Subscription) -> Effects {
+    pub(crate) fn subscribe(&mut self, account: BareJid, subscription: Subscription) -> Effects {
         let (mut effects, nick) = (Effects::default(), subscription.nick.clone());
         let is_new = self.subscribers.get(&account).is_none();
         self.put_subscription(account.clone(), subscription, &mut effects);
@@ -126,7 +122,7 @@ impl Room {
     }
 
     /// Ends a subscription. The request also succeeds if there is none.
-    pub(in crate::xep0045_muc) fn unsubscribe(&mut self, request: &Request<'_>) -> Result<Effects, StanzaError> {
+    pub(crate) fn unsubscribe(&mut self, request: &Request<'_>) -> Result<Effects, StanzaError> {
         let (mut effects, mut notice) = (Effects::default(), None);
         if !request.is_own() {
             self.check_moderates(request)?;
@@ -138,7 +134,7 @@ impl Room {
     }
 
     /// Lists the subscribers for a moderator or a subscriber, with their real JIDs if the requester may see those.
-    pub(in crate::xep0045_muc) fn list_subscribers(&self, requester: &Jid) -> Result<Element, StanzaError> {
+    pub(crate) fn list_subscribers(&self, requester: &Jid) -> Result<Element, StanzaError> {
         let is_moderator = self.is_moderator(requester);
         if !is_moderator && self.subscribers.get(requester).is_none() {
             return Err(refusal(Condition::Forbidden, "Only moderators and subscribers can list the subscribers."));

@@ -9,12 +9,12 @@ use vesta_engine::{Store, StoreError, Timestamp};
 use vesta_xmpp::payload::muc::{Affiliation, Role};
 use vesta_xmpp::{BareJid, Element};
 
-use super::protocol::{NAMESPACE, Node, Nodes};
+use super::{NAMESPACE, Node, Nodes};
 
 /// The prefix of the keys of a room's subscriptions.
 pub const KEY_PREFIX: &str = "subscriber:";
 /// The most subscriptions that are read for one account, whatever the configured limit.
-pub(super) const LISTED_MAX: u32 = 100_000;
+pub(crate) const LISTED_MAX: u32 = 100_000;
 
 /// The key of an account's subscription.
 pub fn subscription_key(account: &BareJid) -> String {
@@ -35,15 +35,15 @@ pub struct Subscription {
     /// The occupant id on the subscriber's messages (XEP-0421).
     pub occupant_id: String,
     /// `None` if an earlier release has stored the subscription. The id is then the account's name.
-    pub(in super::super) account_id: Option<AccountId>,
+    pub(crate) account_id: Option<AccountId>,
     /// The moderator who has subscribed the account, until the account subscribes by itself.
-    pub(in super::super) added_by: Option<AccountId>,
+    pub(crate) added_by: Option<AccountId>,
     /// The affiliation when the room last checked it, by which a new leader finds the changes that it has missed.
-    pub(in super::super) affiliation: Affiliation,
+    pub(crate) affiliation: Affiliation,
     /// The role that a moderator has given the subscriber, in place of the affiliation's.
-    pub(in super::super) assigned_role: Option<Role>,
+    pub(crate) assigned_role: Option<Role>,
     /// The account's address before a rename, while the room's groups may still list that one.
-    pub(in super::super) former_address: Option<BareJid>,
+    pub(crate) former_address: Option<BareJid>,
 }
 
 impl Subscription {
@@ -64,16 +64,16 @@ impl Subscription {
         })
     }
 
-    pub(in super::super) fn account_id_or(&self, name: &BareJid) -> AccountId {
+    pub(crate) fn account_id_or(&self, name: &BareJid) -> AccountId {
         self.account_id.clone().unwrap_or_else(|| AccountId::from_name(name))
     }
 
     /// Parses a key and a value of a room's data. Returns `None` unless they are a subscription.
-    pub(in super::super) fn parse_entry(key: &str, value: &[u8]) -> Option<(BareJid, Self)> {
+    pub(crate) fn parse_entry(key: &str, value: &[u8]) -> Option<(BareJid, Self)> {
         Some((BareJid::from_prepared(key.strip_prefix(KEY_PREFIX)?).ok()?, Self::parse(value)?))
     }
 
-    pub(in super::super) fn to_bytes(&self) -> Bytes {
+    pub(crate) fn to_bytes(&self) -> Bytes {
         Element::new(NAMESPACE, "subscription")
             .with("nick", &self.nick)
             .with("events", Vec::from_iter(self.nodes.iter().map(Node::name)).join(" "))

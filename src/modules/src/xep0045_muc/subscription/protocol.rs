@@ -7,7 +7,7 @@ use vesta_xmpp::envelope::Name;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope, Flags, FullJid, IqType, Jid, MessageType, StanzaError, StanzaType};
 
-use super::super::room::sets_subject;
+use crate::xep0045_muc::messages::sets_subject;
 
 /// The namespace of the requests, and the disco feature.
 pub const NAMESPACE: &str = "urn:xmpp:mucsub:0";
@@ -102,7 +102,7 @@ impl FromIterator<Node> for Nodes {
 }
 
 /// Builds a `<subscribe/>`, `<unsubscribe/>` or `<subscription/>` element.
-pub(in super::super) fn element(name: &str, jid: Option<&BareJid>, nick: Option<&str>, nodes: Nodes) -> Element {
+pub(crate) fn element(name: &str, jid: Option<&BareJid>, nick: Option<&str>, nodes: Nodes) -> Element {
     Element::new(NAMESPACE, name)
         .with_optional("jid", jid.map(|jid| jid.as_str()))
         .with_optional("nick", nick)
@@ -110,13 +110,13 @@ pub(in super::super) fn element(name: &str, jid: Option<&BareJid>, nick: Option<
 }
 
 /// Whether a stanza is a request to subscribe.
-pub(in super::super) fn is_subscribe_request(stanza: &Envelope) -> bool {
+pub(crate) fn is_subscribe_request(stanza: &Envelope) -> bool {
     stanza.kind == StanzaType::Iq(IqType::Set)
         && stanza.payload.as_ref().is_some_and(|it| it.is(NAMESPACE, "subscribe"))
 }
 
 /// The occupant JID for the nick in a request to subscribe.
-pub(in super::super) fn subscriber_address(room: &BareJid, nick: Option<&str>) -> Result<FullJid, StanzaError> {
+pub(crate) fn subscriber_address(room: &BareJid, nick: Option<&str>) -> Result<FullJid, StanzaError> {
     let nick =
         nick.ok_or_else(|| StanzaError::new(Condition::BadRequest).with_text("The attribute nick is missing."))?;
     let address = room.with_resource(nick).ok().filter(|_| !nick.trim().is_empty());
@@ -124,18 +124,18 @@ pub(in super::super) fn subscriber_address(room: &BareJid, nick: Option<&str>) -
 }
 
 /// A request to subscribe or unsubscribe.
-pub(in super::super) struct Request<'a> {
-    pub(in super::super) requester: &'a Jid,
+pub(crate) struct Request<'a> {
+    pub(crate) requester: &'a Jid,
     /// The account whose subscription changes.
-    pub(in super::super) account: BareJid,
-    pub(in super::super) nick: Option<&'a str>,
-    pub(in super::super) password: Option<&'a str>,
-    pub(in super::super) nodes: Nodes,
+    pub(crate) account: BareJid,
+    pub(crate) nick: Option<&'a str>,
+    pub(crate) password: Option<&'a str>,
+    pub(crate) nodes: Nodes,
 }
 
 impl<'a> Request<'a> {
     /// Like ejabberd, this skips unknown nodes. A request that has only unknown ones is refused, because it would deliver nothing.
-    pub(in super::super) fn parse(requester: &'a Jid, payload: &'a Element) -> Result<Self, StanzaError> {
+    pub(crate) fn parse(requester: &'a Jid, payload: &'a Element) -> Result<Self, StanzaError> {
         let account = payload.attribute("jid").map_or_else(|| Some(requester.clone()), |jid| Jid::parse(jid).ok());
         let account = account.filter(|jid| jid.local().is_some()).ok_or_else(|| {
             StanzaError::new(Condition::JidMalformed).with_text("A subscriber's address has the form user@domain.")
@@ -151,7 +151,7 @@ impl<'a> Request<'a> {
     }
 
     /// Whether the request is about the requester's own subscription.
-    pub(in super::super) fn is_own(&self) -> bool {
+    pub(crate) fn is_own(&self) -> bool {
         self.account.as_str() == self.requester.bare_str()
     }
 }

@@ -14,7 +14,7 @@ use vesta_xmpp::hash::digest128;
 use vesta_xmpp::stanza_error::{Condition, ErrorType};
 use vesta_xmpp::{Envelope, IqType, Jid, StanzaError, StanzaType, ns};
 
-use super::room::{Effects, Occupant, Room};
+use crate::xep0045_muc::room::{Effects, Occupant, Room};
 
 const NOT_JOINED_TEXT: &str = "You are not in this room.";
 

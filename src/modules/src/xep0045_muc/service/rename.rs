@@ -8,11 +8,11 @@ use vesta_engine::module::Module;
 use vesta_engine::rename::{Rename, StoredValues};
 use vesta_xmpp::{BareJid, Envelope, IqType};
 
-use super::MucService;
-use super::mucsub::{Subscription, subscription_key};
-use super::room::ROOM_KEY;
-use super::service::apply_effects;
+use super::effects::apply_effects;
+use super::module::MucService;
 use crate::rename::rewrite_xml;
+use crate::xep0045_muc::room::ROOM_KEY;
+use crate::xep0045_muc::subscription::{Subscription, subscription_key};
 
 pub(super) fn register(service: Arc<MucService>, hooks: &mut Hooks) {
     hooks.account_renamed(Order::Changes, service);

@@ -10,9 +10,12 @@ use vesta_xmpp::payload::rsm;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope, IqType, Jid, StanzaError, StanzaType, ns};
 
-use super::room::{DIRECTORY_KEY, DirectoryEntry, LEGACY_MODERATION_NAMESPACE, ROOM_KEY, Room, TOMBSTONE_FEATURE};
-use super::service::{Outcome, send_answer};
-use super::{commands, mucsub};
+use super::commands;
+use super::effects::{Outcome, send_answer};
+use crate::xep0045_muc::mucsub;
+use crate::xep0045_muc::room::{
+    DIRECTORY_KEY, DirectoryEntry, LEGACY_MODERATION_NAMESPACE, ROOM_KEY, Room, TOMBSTONE_FEATURE,
+};
 
 /// The maximum number of rooms in one response. Clients page through the rest (XEP-0059).
 const ROOMS_PER_PAGE_MAX: u32 = 200;

@@ -17,10 +17,12 @@ use vesta_xmpp::payload::register::Register;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Envelope, IqType, Jid, StanzaError, StanzaType, ns};
 
-use super::mucsub::consent;
-use super::room::{Effects, OWNERS_FIELD, Retraction, Room, VCARD_KEY, avatar_hashes};
-use super::service::retract;
-use super::{MucService, discovery, inbox, mucsub};
+use super::effects::retract;
+use super::module::MucService;
+use super::{discovery, inbox};
+use crate::xep0045_muc::mucsub;
+use crate::xep0045_muc::mucsub::consent;
+use crate::xep0045_muc::room::{Effects, OWNERS_FIELD, Retraction, Room, VCARD_KEY, avatar_hashes};
 use crate::xep0313_archive::pages;
 
 /// The maximum size of a room's vCard in bytes, including its avatars.

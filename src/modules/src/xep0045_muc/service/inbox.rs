@@ -6,9 +6,9 @@ use vesta_engine::store::Change;
 use vesta_xmpp::payload::muc::Affiliation;
 use vesta_xmpp::{BareJid, Element, Envelope, Jid, StanzaError, ns};
 
-use super::mucsub::{KEY_PREFIX, Subscription};
-use super::room::{Effects, Room};
 use crate::entity::jid_attribute;
+use crate::xep0045_muc::room::{Effects, Room};
+use crate::xep0045_muc::subscription::{KEY_PREFIX, Subscription};
 use crate::xep0430_inbox::NAME;
 pub(super) use crate::xep0430_inbox::room::ACCESS_REQUEST;
 use crate::xep0430_inbox::room::{clear, evict_visitors, reader_key, start_reading};

@@ -8,48 +8,48 @@ use vesta_engine::store::Change;
 use vesta_engine::{StoreError, Timestamp};
 use vesta_xmpp::{BareJid, Element, Envelope};
 
-use super::super::stored::LISTED_MAX;
-use super::super::{NAMESPACE, Node, Nodes};
+use super::stored::LISTED_MAX;
+use super::{NAMESPACE, Node, Nodes};
 
-pub(super) const KEY_PREFIX: &str = "former-subscriber:";
+pub(crate) const KEY_PREFIX: &str = "former-subscriber:";
 /// How long a period waits for its account, unless the room's retention is shorter.
 const KEPT_DAYS: u32 = 30;
 
 /// An ended subscription.
 #[derive(Debug)]
-pub(in crate::xep0045_muc) struct Period {
+pub(crate) struct Period {
     /// The subscription covers the messages after `since`, up to and including `until`.
-    pub(in crate::xep0045_muc) since: StoredId,
-    pub(in crate::xep0045_muc) until: StoredId,
-    pub(in crate::xep0045_muc) nodes: Nodes,
-    pub(in crate::xep0045_muc) subscribed_at: Timestamp,
-    pub(in crate::xep0045_muc) ended_at: Timestamp,
-    pub(in crate::xep0045_muc) retention_days: Option<u32>,
+    pub(crate) since: StoredId,
+    pub(crate) until: StoredId,
+    pub(crate) nodes: Nodes,
+    pub(crate) subscribed_at: Timestamp,
+    pub(crate) ended_at: Timestamp,
+    pub(crate) retention_days: Option<u32>,
     /// The event that tells the subscriber why it has ended.
-    pub(in crate::xep0045_muc) notice: Option<(Node, Arc<Envelope>)>,
+    pub(crate) notice: Option<(Node, Arc<Envelope>)>,
 }
 
-pub(super) fn key(account: &BareJid) -> String {
+pub(crate) fn key(account: &BareJid) -> String {
     [KEY_PREFIX, account.as_str()].concat()
 }
 
-pub(super) fn save(key: String, periods: &[Period]) -> Change {
+pub(crate) fn save(key: String, periods: &[Period]) -> Change {
     let value = Element::new(NAMESPACE, "periods").with_children(periods.iter().map(Period::to_element)).to_bytes("");
     if periods.is_empty() { Change::DataRemove { key } } else { Change::DataPut { key, value } }
 }
 
 impl Period {
     /// The id of the notice, or else of the last message.
-    pub(in super::super) fn last_id(&self) -> StoredId {
+    pub(crate) fn last_id(&self) -> StoredId {
         if self.notice.is_some() { StoredId::next(self.until, self.ended_at) } else { self.until }
     }
 
-    pub(super) fn expiry(&self) -> Timestamp {
+    pub(crate) fn expiry(&self) -> Timestamp {
         Timestamp(self.ended_at.0 + u64::from(self.retention_days.unwrap_or(KEPT_DAYS).min(KEPT_DAYS)) * 86_400_000)
     }
 
     /// An account's periods in one room, oldest first.
-    pub(in super::super) async fn load(
+    pub(crate) async fn load(
         context: &Context<'_>,
         room: &BareJid,
         account: &BareJid,
@@ -58,12 +58,12 @@ impl Period {
     }
 
     /// The periods of the context's account in all rooms.
-    pub(in super::super) async fn load_all(context: &Context<'_>) -> Result<Vec<(BareJid, Vec<Self>)>, StoreError> {
+    pub(crate) async fn load_all(context: &Context<'_>) -> Result<Vec<(BareJid, Vec<Self>)>, StoreError> {
         let values = context.store().values_granted_to(&context.account.jid, KEY_PREFIX, LISTED_MAX).await?;
         Ok(values.into_iter().map(|(room, value)| (room, Self::parse_all(&value))).collect())
     }
 
-    pub(super) fn parse_all(value: &[u8]) -> Vec<Self> {
+    pub(crate) fn parse_all(value: &[u8]) -> Vec<Self> {
         Element::parse(value).iter().flat_map(Element::children).filter_map(Self::parse).collect()
     }
 

@@ -5,9 +5,11 @@ use vesta_xmpp::payload::muc::Affiliation;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, StanzaError};
 
-use super::room::{Effects, Room};
-use super::{GroupAffiliation, MucService, mucsub};
+use super::module::MucService;
 use crate::groups::{GroupChanged, upgrade_pending_error};
+use crate::xep0045_muc::mucsub;
+use crate::xep0045_muc::room::groups::GroupAffiliation;
+use crate::xep0045_muc::room::{Effects, Room};
 
 impl MucService {
     /// Applies the changes that the room's groups have had since its last event.

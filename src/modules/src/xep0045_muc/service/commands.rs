@@ -19,8 +19,8 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope, IqType, Jid, StanzaError, StanzaType, ns};
 
 use super::discovery;
-use super::room::{DirectoryEntry, OWNERS_FIELD, ROOM_KEY};
-use super::service::send_answer;
+use super::effects::send_answer;
+use crate::xep0045_muc::room::{DirectoryEntry, OWNERS_FIELD, ROOM_KEY};
 
 /// The prefix of the commands' node names.
 const NODE_PREFIX: &str = "rooms:";
