@@ -71,6 +71,7 @@ pub mod probe_name;
 mod refusal;
 mod rename;
 pub mod retraction;
+mod senders;
 pub mod shared_state;
 pub mod stored;
 pub mod strangers;

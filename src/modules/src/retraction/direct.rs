@@ -19,7 +19,7 @@ use vesta_xmpp::{BareJid, Element, Envelope, Flags, Jid, MessageType, StanzaType
 
 use super::{RetractedMessages, Tombstone};
 use crate::entity::parse_stored_xml;
-use crate::xep0045_muc::administration::senders::{Senders, is_local_occupant};
+use crate::senders::{Senders, is_local_occupant};
 
 /// How far back in its conversation a message can be retracted.
 const SEARCH_MESSAGES_MAX: u32 = 10_000;
