@@ -240,6 +240,7 @@ pub fn disabled_modules(config: &Config) -> Arc<dyn Module> {
 /// Declares the modules' admin commands, jobs and personal data.
 pub fn declare(declarations: &mut vesta_management::Declarations) {
     xep0054_vcard::commands::declare_commands(declarations);
+    xep0357_push::user_devices::declare(declarations);
     xep0163_pep::commands::declare_commands(declarations);
     xep0363_upload::commands::declare_commands(declarations);
     groups::commands::declare(declarations);

@@ -1,28 +1,17 @@
-//! The administrators' commands for an account's personal nodes, and for the devices that it has published or registered for push.
+//! The administrators' commands for an account's personal nodes.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use vesta_management::Role::{UserManager, Viewer};
-use vesta_management::error::{ErrorKind, Result, invalid_input, not_found_error};
+use vesta_management::Role::UserManager;
+use vesta_management::error::{ErrorKind, Result, not_found_error};
 use vesta_management::list::Page;
 use vesta_management::types::{Account, Done, OneAccount, done_response};
 use vesta_management::{CommandContext, Declarations};
 use vesta_xmpp::{Element, ns};
 
-use crate::entity::attribute_or_empty;
 use crate::xep0060_pubsub::item_collection;
 
-/// The nodes with OMEMO's device lists.
-const DEVICE_LIST_NODES: [&str; 2] = ["eu.siacs.conversations.axolotl.devicelist", "urn:xmpp:omemo:2:devices"];
-
 pub(crate) fn declare_commands(declarations: &mut Declarations) {
-    declarations.add_command(
-        "user.devices",
-        "GET /users/{account}/devices",
-        Viewer,
-        "Devices. Lists the account's OMEMO devices and registrations at third-party push services.",
-        list_omemo_devices,
-    );
     declarations.add_command("user.nodes", "GET /users/{account}/nodes", UserManager, "Personal nodes", list_nodes);
     declarations.add_command(
         "user.remove-node",
@@ -31,51 +20,6 @@ pub(crate) fn declare_commands(declarations: &mut Declarations) {
         "Remove node. Deletes the personal node with its items.",
         remove_node,
     );
-}
-
-#[derive(Serialize, JsonSchema)]
-struct Device {
-    /// `OMEMO` for a published key, or `push` for a push registration.
-    kind: &'static str,
-    /// The OMEMO device id, or the push service.
-    id: String,
-    label: String,
-}
-
-fn collect_descendants<'a>(element: &'a Element, found: &mut Vec<&'a Element>) {
-    found.push(element);
-    element.children().for_each(|child| collect_descendants(child, found));
-}
-
-async fn list_omemo_devices(call: CommandContext, OneAccount { account }: OneAccount) -> Result<Page<Device>> {
-    call.check_account_exists(&account).await?;
-    let mut values = Vec::from_iter(
-        call.database().data(&account, crate::xep0357_push::STORAGE_KEY).await?.map(|value| ("push", "jid", value)),
-    );
-    for list in DEVICE_LIST_NODES {
-        values.extend(
-            call.database()
-                .items(&account, &item_collection(list), 0..=u64::MAX, 1)
-                .await?
-                .into_iter()
-                .map(|(_, value)| ("OMEMO", "id", value)),
-        );
-    }
-    let mut devices = Vec::new();
-    for (kind, name, value) in values {
-        let (root, mut elements) =
-            (Element::parse(&value).map_err(|error| invalid_input(error.to_string()))?, Vec::new());
-        collect_descendants(&root, &mut elements);
-        elements.retain(|element| element.attribute(name).is_some() && (kind == "push" || element.name() == "device"));
-        // `push.devices` lists those of the built-in app server.
-        elements.retain(|element| element.children().all(|child| child.name() != "native"));
-        devices.extend(elements.iter().map(|it| Device {
-            kind,
-            id: attribute_or_empty(it, name),
-            label: attribute_or_empty(it, "label"),
-        }));
-    }
-    Ok(devices.into_iter().collect())
 }
 
 #[derive(Serialize, JsonSchema)]

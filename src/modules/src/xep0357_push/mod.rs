@@ -23,7 +23,7 @@
 //! | `cancellation` | dropping the queued notifications of a removed device or a retracted message |
 //! | `requests` | `<enable/>`, `<disable/>` and revocation |
 //! | `ad_hoc`, `service` | the registration commands; the address `push.DOMAIN` |
-//! | `commands` | the administrators' commands |
+//! | `commands`, `user_devices` | the administrators' commands |
 
 mod ad_hoc;
 mod app_server;
@@ -40,6 +40,7 @@ mod summary;
 #[cfg(test)]
 mod tests;
 mod third_party;
+pub(crate) mod user_devices;
 
 use std::sync::Arc;
 

@@ -1,0 +1,71 @@
+//! The command that lists an account's third-party push registrations together with its OMEMO devices.
+
+use schemars::JsonSchema;
+use serde::Serialize;
+use vesta_management::Role::Viewer;
+use vesta_management::error::{Result, invalid_input};
+use vesta_management::list::Page;
+use vesta_management::types::OneAccount;
+use vesta_management::{CommandContext, Declarations};
+use vesta_xmpp::Element;
+
+use super::stored::STORAGE_KEY;
+use crate::entity::attribute_or_empty;
+use crate::xep0060_pubsub::item_collection;
+
+/// The nodes with OMEMO's device lists.
+const DEVICE_LIST_NODES: [&str; 2] = ["eu.siacs.conversations.axolotl.devicelist", "urn:xmpp:omemo:2:devices"];
+
+pub(crate) fn declare(declarations: &mut Declarations) {
+    declarations.add_command(
+        "user.devices",
+        "GET /users/{account}/devices",
+        Viewer,
+        "Devices. Lists the account's OMEMO devices and registrations at third-party push services.",
+        list_omemo_devices,
+    );
+}
+
+#[derive(Serialize, JsonSchema)]
+struct Device {
+    /// `OMEMO` for a published key, or `push` for a push registration.
+    kind: &'static str,
+    /// The OMEMO device id, or the push service.
+    id: String,
+    label: String,
+}
+
+fn collect_descendants<'a>(element: &'a Element, found: &mut Vec<&'a Element>) {
+    found.push(element);
+    element.children().for_each(|child| collect_descendants(child, found));
+}
+
+async fn list_omemo_devices(call: CommandContext, OneAccount { account }: OneAccount) -> Result<Page<Device>> {
+    call.check_account_exists(&account).await?;
+    let mut values =
+        Vec::from_iter(call.database().data(&account, STORAGE_KEY).await?.map(|value| ("push", "jid", value)));
+    for list in DEVICE_LIST_NODES {
+        values.extend(
+            call.database()
+                .items(&account, &item_collection(list), 0..=u64::MAX, 1)
+                .await?
+                .into_iter()
+                .map(|(_, value)| ("OMEMO", "id", value)),
+        );
+    }
+    let mut devices = Vec::new();
+    for (kind, name, value) in values {
+        let (root, mut elements) =
+            (Element::parse(&value).map_err(|error| invalid_input(error.to_string()))?, Vec::new());
+        collect_descendants(&root, &mut elements);
+        elements.retain(|element| element.attribute(name).is_some() && (kind == "push" || element.name() == "device"));
+        // `push.devices` lists those of the built-in app server.
+        elements.retain(|element| element.children().all(|child| child.name() != "native"));
+        devices.extend(elements.iter().map(|it| Device {
+            kind,
+            id: attribute_or_empty(it, name),
+            label: attribute_or_empty(it, "label"),
+        }));
+    }
+    Ok(devices.into_iter().collect())
+}
