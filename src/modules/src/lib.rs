@@ -249,7 +249,11 @@ pub fn declare(declarations: &mut vesta_management::Declarations) {
     xep0313_archive::declare(declarations);
     retraction::declare(declarations);
     xep0430_inbox::commands::declare(declarations);
-    xep0060_pubsub::declare_commands(declarations);
+    xep0060_pubsub::commands::declare_commands(declarations);
+    declarations.personal_data.push(Box::new(xep0060_pubsub::personal_data::PubsubPersonalData {
+        markers_node: xep0490_displayed::NODE,
+        is_setting_for: xep0492_notification_settings::is_setting_for,
+    }));
     xep0045_muc::administration::declare(declarations);
     xep0357_push::commands::declare(declarations);
     xep0175_anonymous::declare(declarations);

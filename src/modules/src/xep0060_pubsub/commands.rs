@@ -22,7 +22,7 @@ use crate::forms::{self, Setting};
 
 const FIELD_PREFIX: &str = "pubsub#";
 
-pub(super) fn declare_commands(declarations: &mut Declarations) {
+pub(crate) fn declare_commands(declarations: &mut Declarations) {
     declarations.add_command("pubsub.list", "GET /domains/{domain}/nodes", Viewer, "Pubsub nodes", list_nodes);
     declarations.add_command("pubsub.create", "POST /domains/{domain}/nodes", Operator, "Create node", create_node);
     declarations.add_command(

@@ -20,7 +20,7 @@
 //! There are no collection nodes, and a JID has at most one subscription per node.
 
 mod access;
-mod commands;
+pub(crate) mod commands;
 mod configuration;
 mod discovery;
 mod errors;
@@ -32,7 +32,7 @@ mod node;
 mod notifications;
 mod options;
 mod owner_view;
-mod personal_data;
+pub(crate) mod personal_data;
 mod quota;
 mod service;
 mod settings;
@@ -130,9 +130,4 @@ impl Module for Pubsub {
             .for_each(|account| hooks.grant_privilege(account.clone(), Privilege::Operator));
         hooks.service(address.domain().to_owned(), self);
     }
-}
-
-pub(crate) fn declare_commands(declarations: &mut vesta_management::Declarations) {
-    commands::declare_commands(declarations);
-    declarations.personal_data.push(Box::new(personal_data::PubsubPersonalData));
 }

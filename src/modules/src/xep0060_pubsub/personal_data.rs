@@ -14,10 +14,14 @@ use super::node::{NODES_KEY, item_collection, member_key};
 use super::service::INTERNAL_NAMESPACE;
 use super::transaction::Transaction;
 use crate::erasure::{erase_from_values, refers_to};
-use crate::xep0490_displayed;
-use crate::xep0492_notification_settings::is_setting_for;
 
-pub(super) struct PubsubPersonalData;
+/// The fields find the items that other users keep about an account.
+pub(crate) struct PubsubPersonalData {
+    /// The node of read markers, whose item ids are addresses.
+    pub(crate) markers_node: &'static str,
+    /// Whether the item with this node and id is a notification setting for the account.
+    pub(crate) is_setting_for: fn(&str, &str, &BareJid) -> bool,
+}
 
 #[async_trait]
 impl PersonalData for PubsubPersonalData {
@@ -36,7 +40,8 @@ impl PersonalData for PubsubPersonalData {
                     call.database().rewrite_item_prefix(rename, item, &new).await?;
                     owners.extend(BareJid::parse(&item.owner));
                 }
-                if node_of_collection(&item.collection).is_some_and(|node| is_setting_for(node, &item.key, &rename.old))
+                if node_of_collection(&item.collection)
+                    .is_some_and(|node| (self.is_setting_for)(node, &item.key, &rename.old))
                     && let Ok(owner) = BareJid::parse(&item.owner)
                 {
                     call.update_renamed_address(&owner, rename).await?;
@@ -52,12 +57,12 @@ impl PersonalData for PubsubPersonalData {
 
     async fn erase(&self, call: &CommandContext, erasure: &mut Erasure) -> Result<()> {
         erase_from_values(call, erasure, DomainKind::Service, NODES_KEY, erase_request).await?;
-        if erasure.keep_conversations { Ok(()) } else { retract_items(call, erasure).await }
+        if erasure.keep_conversations { Ok(()) } else { retract_items(self, call, erasure).await }
     }
 }
 
 /// Retracts the account's items from all nodes, and others' read markers (XEP-0490) and notification settings (XEP-0492) for it.
-async fn retract_items(call: &CommandContext, erasure: &mut Erasure) -> Result<()> {
+async fn retract_items(data: &PubsubPersonalData, call: &CommandContext, erasure: &mut Erasure) -> Result<()> {
     let (head, mut after) = (stored_item_prefix(&erasure.account), database::Item::default());
     loop {
         let mut items = call.database().items_after(&after, head.len()).await?;
@@ -66,8 +71,8 @@ async fn retract_items(call: &CommandContext, erasure: &mut Erasure) -> Result<(
                 continue;
             };
             if item.value_prefix != head
-                && (node, item.key.as_str()) != (xep0490_displayed::NODE, erasure.account.as_str())
-                && !is_setting_for(node, &item.key, &erasure.account)
+                && (node, item.key.as_str()) != (data.markers_node, erasure.account.as_str())
+                && !(data.is_setting_for)(node, &item.key, &erasure.account)
             {
                 continue;
             }
