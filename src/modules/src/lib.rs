@@ -325,6 +325,8 @@ fn all_with_enabled_flag(config: &Config, started_at: Timestamp) -> Vec<(bool, A
         xep0430_inbox::Inbox { config: config.inbox.clone(), pep: with_pep(&config.displayed).then(|| pep.clone()) };
     let has_muting = config.notification_settings.enabled || config.inbox.enabled || config.push.gateway.is_some();
     let channel_search = xep0433_channel_search::ChannelSearch { subdomains: config.muc.subdomains() };
+    let archive = xep0313_archive::Archive::new(&config.archive)
+        .with_extension(&xep0045_muc::mucsub::user_archive::SubscribedRooms);
     let rooms = xep0045_muc::MucService::new(&config.muc, &config.archive)
         .with_groups(groups.cache.clone())
         .with_subscriptions(config.mucsub);
@@ -347,7 +349,7 @@ fn all_with_enabled_flag(config: &Config, started_at: Timestamp) -> Vec<(bool, A
             Arc::new(xep0077_registration::Registration::new(&config.registration)),
         ),
         (config.blocking.enabled, Arc::new(blocking)),
-        (config.archive.enabled, Arc::new(xep0313_archive::Archive::new(&config.archive))),
+        (config.archive.enabled, Arc::new(archive)),
         (config.offline.enabled, Arc::new(xep0160_offline::OfflineMessages::new(&config.offline))),
         (config.carbons.enabled, Arc::new(xep0280_carbons::Carbons)),
         (config.pubsub.enabled, Arc::new(xep0060_pubsub::Pubsub::new(&config.pubsub))),

@@ -9,12 +9,11 @@
 //! nothing about the account (T14).
 //!
 //! Room messages are not stored in users' archives (§5.1.1 leaves this open). Rooms archive them, and use the same paging code.
-//! `subscribed_rooms` can merge them into the results of a user's query.
+//! `xep0045_muc/mucsub/user_archive` can merge them into the results of a user's query.
 
 pub(crate) mod pages;
 pub(crate) mod preferences;
 mod rules;
-mod subscribed_rooms;
 #[cfg(test)]
 mod tests;
 
@@ -146,12 +145,17 @@ pub(crate) fn set_retention(days: u32, hooks: &mut Hooks) {
 /// The message archive (MAM) module.
 pub struct Archive {
     config: Config,
+    extension: Option<&'static dyn pages::QueryExtension>,
 }
 
 impl Archive {
     /// Creates the module from its configuration.
     pub fn new(config: &Config) -> Self {
-        Self { config: config.clone() }
+        Self { config: config.clone(), extension: None }
+    }
+
+    pub(crate) fn with_extension(self, extension: &'static dyn pages::QueryExtension) -> Self {
+        Self { extension: Some(extension), ..self }
     }
 
     /// Whether a message belongs in the account's archive. `peer` is the other party.
@@ -198,7 +202,7 @@ impl Module for Archive {
         hooks.outbound_message(Order::Records, self.clone());
         hooks.inbound_message(Order::Records, self.clone());
         crate::retraction::register(hooks, self.config.retracted_messages);
-        pages::register(&self.config, hooks);
+        pages::register(&self.config, self.extension, hooks);
         preferences::register(self.default_policy(), self.config.preferences_max, hooks);
     }
 }

@@ -22,11 +22,10 @@ use vesta_xmpp::payload::rsm::{self, Position};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Envelope, Flags, MessageType, StanzaError, StanzaType, ns};
 
-use super::subscribed_rooms::MergedArchive;
 use super::{Config, PAGE_MESSAGES_MAX};
 
 /// The maximum total size of a page's messages in bytes. A session's outbox holds several such pages. A larger page is truncated.
-pub(super) const PAGE_BYTES_MAX: usize = 512 * 1024;
+pub(crate) const PAGE_BYTES_MAX: usize = 512 * 1024;
 
 /// The maximum number of message ids in one query.
 const QUERY_IDS_MAX: usize = 500;
@@ -35,19 +34,30 @@ const QUERY_IDS_MAX: usize = 500;
 pub(super) const FULL_TEXT_FEATURE: &str = "urn:xmpp:fulltext:0";
 const FULL_TEXT_FIELD: &str = "{urn:xmpp:fulltext:0}fulltext";
 
+/// A query's result messages and its `<fin/>`.
+pub(crate) type Results = (Vec<Envelope>, Fin);
+
+/// Lets another module answer a user's query from further stores.
+#[async_trait]
+pub(crate) trait QueryExtension: Sync {
+    /// Returns `None` if the user's own store answers the query.
+    async fn run_query(&self, context: &Context<'_>, query: &Query, limit: u32)
+    -> Result<Option<Results>, StanzaError>;
+}
+
 /// Answers `<query/>`. Rooms use it too.
-#[derive(Clone, Copy, Debug)]
 pub(crate) struct QueryHandler {
     page_size_default: u32,
     page_size_max: u32,
     is_searchable: bool,
+    extension: Option<&'static dyn QueryExtension>,
 }
 
 /// Answers `<metadata/>`.
 struct MetadataHandler;
 
-pub(super) fn register(config: &Config, hooks: &mut Hooks) {
-    let pages = Arc::new(QueryHandler::new(config));
+pub(super) fn register(config: &Config, extension: Option<&'static dyn QueryExtension>, hooks: &mut Hooks) {
+    let pages = Arc::new(QueryHandler { extension, ..QueryHandler::new(config) });
     hooks.iq_get(ns::ARCHIVE, "query", Scope::OwnAccount, pages.clone());
     hooks.iq_set(ns::ARCHIVE, "query", Scope::OwnAccount, pages);
     hooks.iq_get(ns::ARCHIVE, "metadata", Scope::OwnAccount, Arc::new(MetadataHandler));
@@ -72,11 +82,10 @@ impl IqHandler for QueryHandler {
         let text = form.as_ref().and_then(|form| form.value(FULL_TEXT_FIELD));
         query.unknown_fields.retain(|name| text.is_none() || name != FULL_TEXT_FIELD);
         context.load_former_names().await?;
-        if text.is_none()
-            && let Some(merged) = MergedArchive::open(context, &query).await?
+        let limit = query.page.as_ref().and_then(|page| page.max).unwrap_or(self.page_size_default);
+        if let Some(extension) = self.extension.filter(|_| text.is_none())
+            && let Some((results, fin)) = extension.run_query(context, &query, limit.min(self.page_size_max)).await?
         {
-            let limit = query.page.as_ref().and_then(|page| page.max).unwrap_or(self.page_size_default);
-            let (results, fin) = merged.run_query(context, &query, limit.min(self.page_size_max)).await?;
             results.into_iter().for_each(|result| context.deliver(session.key, result));
             return Ok(Some(fin.to_element()));
         }
@@ -129,6 +138,7 @@ impl QueryHandler {
             page_size_default: config.page_default.clamp(1, page_size_max),
             page_size_max,
             is_searchable: config.is_searchable,
+            extension: None,
         }
     }
 
@@ -142,7 +152,7 @@ impl QueryHandler {
         context: &Context<'_>,
         query: &Query,
         redact: impl Fn(Envelope) -> Option<Envelope>,
-    ) -> Result<(Vec<Envelope>, Fin), StanzaError> {
+    ) -> Result<Results, StanzaError> {
         self.search(context, query, None, redact).await
     }
 
@@ -153,7 +163,7 @@ impl QueryHandler {
         query: &Query,
         text: Option<&str>,
         redact: impl Fn(Envelope) -> Option<Envelope>,
-    ) -> Result<(Vec<Envelope>, Fin), StanzaError> {
+    ) -> Result<Results, StanzaError> {
         if !query.unknown_fields.is_empty() {
             let text = format!("unknown fields: {}", query.unknown_fields.join(", "));
             return Err(StanzaError::new(Condition::FeatureNotImplemented).with_text(text));
@@ -354,7 +364,7 @@ async fn read_page(context: &Context<'_>, store_query: StoredQuery) -> Result<(V
     Ok((messages, complete))
 }
 
-pub(super) fn parse_stored(context: &Context<'_>, message: &StoredMessage, ids: ArchiveIds) -> Option<Envelope> {
+pub(crate) fn parse_stored(context: &Context<'_>, message: &StoredMessage, ids: ArchiveIds) -> Option<Envelope> {
     let owner = &context.account.jid;
     let stanza = context.parse_stored_message(ids, message);
     if stanza.is_none() {
@@ -364,7 +374,7 @@ pub(super) fn parse_stored(context: &Context<'_>, message: &StoredMessage, ids: 
 }
 
 /// Wraps an archived message in a result message for the client.
-pub(super) fn result_message(
+pub(crate) fn result_message(
     context: &Context<'_>,
     message: &StoredMessage,
     query: &Query,
@@ -386,18 +396,18 @@ fn archived_at(message: &StoredMessage) -> DateTime {
     DateTime::from_unix_ms(message.id.arrival_time().0)
 }
 
-pub(super) fn unfiltered_query() -> StoredQuery {
+pub(crate) fn unfiltered_query() -> StoredQuery {
     StoredQuery { view: View::Archived, peer: None, after: None, before: None, ids: None, limit: 0, backwards: false }
 }
 
 /// The greatest id whose time is before `instant`, or `None` if there can be no such id.
-pub(super) fn last_id_before(instant: DateTime) -> Option<StoredId> {
+pub(crate) fn last_id_before(instant: DateTime) -> Option<StoredId> {
     let first = StoredId::first_at_or_after(to_timestamp(instant)?);
     first.0.checked_sub(1).map(StoredId)
 }
 
 /// The least id whose time is after `instant`. No id is older than 1970.
-pub(super) fn first_id_after(instant: DateTime) -> Option<StoredId> {
+pub(crate) fn first_id_after(instant: DateTime) -> Option<StoredId> {
     Some(to_timestamp(DateTime(instant.0.saturating_add(1))).map_or(StoredId(0), StoredId::first_at_or_after))
 }
 

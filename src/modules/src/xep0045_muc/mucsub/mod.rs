@@ -8,6 +8,7 @@
 //! | `room_store` | reads a room's messages on a subscriber's shard |
 //! | `ended` | what a room keeps for its former subscribers |
 //! | `catch_up` | delivers the messages that a subscriber has missed |
+//! | `user_archive` | merges subscribed rooms into a user's archive queries |
 //!
 //! The protocol and the stored forms are in `subscription`, and the room's own rules for subscribers in `room/subscribers`.
 
@@ -16,7 +17,8 @@ pub(crate) mod consent;
 pub(super) mod delivery;
 pub(super) mod ended;
 pub(super) mod requests;
-pub(crate) mod room_store;
+mod room_store;
+pub(crate) mod user_archive;
 
 use std::sync::Arc;
 
@@ -26,7 +28,7 @@ use vesta_engine::module::{Module, Spec};
 pub use super::subscription::*;
 
 /// The disco feature of an account whose archive queries include its subscribed rooms.
-pub(crate) const USER_ARCHIVE_FEATURE: &str = "urn:vesta:mucsub:user-archive:0";
+const USER_ARCHIVE_FEATURE: &str = "urn:vesta:mucsub:user-archive:0";
 /// The signal from a room to an account whose subscription has changed. Its topic is `subscribed`, with the stored value as its body, or
 /// `unsubscribed`.
 pub const CHANGED_SIGNAL: &str = "mucsub-changed";

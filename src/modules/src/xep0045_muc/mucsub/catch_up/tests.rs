@@ -20,7 +20,7 @@ const NONE: [&str; 0] = [];
 fn world_with(config: Config) -> World {
     let config = Config { enabled: true, ..config };
     let rooms = MucService::new(&Default::default(), &Default::default()).with_subscriptions(config);
-    let archive = Archive::new(&Default::default());
+    let archive = Archive::new(&Default::default()).with_extension(&super::super::user_archive::SubscribedRooms);
     let world = World::new(vec![
         Arc::new(rooms),
         Arc::new(MucSub(config)),

@@ -2,45 +2,55 @@
 //!
 //! A room's message keeps the room's archive id. Results are ordered by time, and then by store, because two stores can assign the same id.
 
+use async_trait::async_trait;
 use vesta_engine::archive_ids::ArchiveIds;
 use vesta_engine::hooks::Context;
 use vesta_engine::message_store::{StoredId, StoredMessage, StoredQuery};
 use vesta_xmpp::payload::archive::{Fin, Query};
 use vesta_xmpp::payload::rsm::{self, Position};
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{BareJid, Envelope, Jid, StanzaError};
+use vesta_xmpp::{BareJid, Jid, StanzaError};
 
-use super::pages::{PAGE_BYTES_MAX, first_id_after, last_id_before, parse_stored, result_message, unfiltered_query};
-use crate::xep0045_muc::mucsub::USER_ARCHIVE_FEATURE;
-use crate::xep0045_muc::mucsub::room_store::SubscribedRoom;
+use super::USER_ARCHIVE_FEATURE;
+use super::room_store::SubscribedRoom;
+use crate::xep0313_archive::pages::{
+    PAGE_BYTES_MAX, QueryExtension, Results, first_id_after, last_id_before, parse_stored, result_message,
+    unfiltered_query,
+};
 
 /// A message's place in the merged archive: its id, and the index of its store. The user's own store comes after the rooms.
 type Place = (StoredId, usize);
 
 /// A user's archive together with the subscribed rooms.
-pub(super) struct MergedArchive {
+struct MergedArchive {
     rooms: Vec<SubscribedRoom>,
     ids: ArchiveIds,
 }
 
-impl MergedArchive {
-    /// Returns `None` if the user's own store answers the query.
-    pub(super) async fn open(context: &Context<'_>, query: &Query) -> Result<Option<Self>, StanzaError> {
+pub(crate) struct SubscribedRooms;
+
+#[async_trait]
+impl QueryExtension for SubscribedRooms {
+    async fn run_query(
+        &self,
+        context: &Context<'_>,
+        query: &Query,
+        limit: u32,
+    ) -> Result<Option<Results>, StanzaError> {
         let is_range = query.ids.is_empty() && query.node.is_none() && query.unknown_fields.is_empty();
         if !is_range || !context.hooks.account.features().any(|it| it == USER_ARCHIVE_FEATURE) {
             return Ok(None);
         }
         let (rooms, ids) = (SubscribedRoom::load_all(context).await?, context.load_archive_ids().await?);
-        Ok((!rooms.is_empty()).then_some(Self { rooms, ids }))
+        if rooms.is_empty() {
+            return Ok(None);
+        }
+        MergedArchive { rooms, ids }.run_query(context, query, limit).await.map(Some)
     }
+}
 
-    /// Returns the result messages and the `<fin/>`.
-    pub(super) async fn run_query(
-        mut self,
-        context: &Context<'_>,
-        query: &Query,
-        limit: u32,
-    ) -> Result<(Vec<Envelope>, Fin), StanzaError> {
+impl MergedArchive {
+    async fn run_query(mut self, context: &Context<'_>, query: &Query, limit: u32) -> Result<Results, StanzaError> {
         let queries = self.store_queries(context, query, limit)?;
         if limit == 0 {
             let mut count = 0;
