@@ -287,11 +287,12 @@ pub fn supported_specs() -> Vec<Spec> {
 
 /// Every module, paired with whether it is enabled.
 fn all_with_enabled_flag(config: &Config, started_at: Timestamp) -> Vec<(bool, Arc<dyn Module>)> {
+    const UPDATE_BADGES: xep0430_inbox::TotalObserver = |context| Box::pin(xep0357_push::unread_total_changed(context));
     let last_activity = xep0012_last_activity::LastActivity::new(&config.last_activity, started_at);
     let caps = Arc::new(xep0115_caps::Capabilities::default());
     let mut conversions = xep0163_pep::Conversions::default();
     let extensions: [(bool, fn(&mut _)); 6] = [
-        (config.inbox.enabled, xep0430_inbox::add_conversions),
+        (config.inbox.enabled, |it| xep0430_inbox::add_conversions(it, UPDATE_BADGES)),
         (config.avatars.enabled, xep0398_avatars::add_conversions),
         (config.bookmarks.enabled, xep0402_bookmarks::add_conversions),
         (config.displayed.enabled, xep0490_displayed::add_conversions),
@@ -321,8 +322,11 @@ fn all_with_enabled_flag(config: &Config, started_at: Timestamp) -> Vec<(bool, A
     let reports = Arc::new(xep0377_spam_reports::SpamReports(config.spam_reports.clone()));
     let blocking =
         xep0191_blocking::Blocking(config.blocking.clone(), config.spam_reports.enabled.then(|| reports.clone()));
-    let inbox =
-        xep0430_inbox::Inbox { config: config.inbox.clone(), pep: with_pep(&config.displayed).then(|| pep.clone()) };
+    let inbox = xep0430_inbox::Inbox {
+        config: config.inbox.clone(),
+        pep: with_pep(&config.displayed).then(|| pep.clone()),
+        total_observer: UPDATE_BADGES,
+    };
     let has_muting = config.notification_settings.enabled || config.inbox.enabled || config.push.gateway.is_some();
     let channel_search = xep0433_channel_search::ChannelSearch { subdomains: config.muc.subdomains() };
     let archive = xep0313_archive::Archive::new(&config.archive)

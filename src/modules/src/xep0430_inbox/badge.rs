@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use async_trait::async_trait;
+use futures_util::future::BoxFuture;
 use vesta_engine::hooks::{Context, Flow, Hook, OutboundMessage, Signal, Watcher};
 use vesta_engine::message_store::StoredId;
 use vesta_engine::{StoreError, Timestamp};
@@ -18,6 +19,9 @@ use crate::xep0045_muc::mucsub;
 const LIFETIME_MS: u64 = 10 * 60 * 1_000;
 /// The approximate memory use of one cached count.
 const COUNT_BYTES: usize = 128;
+
+/// Called when the user's unread total has fallen.
+pub(crate) type TotalObserver = for<'a> fn(&'a mut Context<'_>) -> BoxFuture<'a, ()>;
 
 struct GroupCounts {
     read_at: Timestamp,
@@ -87,7 +91,7 @@ pub(super) fn refresh(context: &mut Context<'_>, group: &Group) {
 }
 
 /// Keeps the cached counts current.
-pub(super) struct Badge;
+pub(super) struct Badge(pub(super) TotalObserver);
 
 #[async_trait]
 impl Watcher for Badge {
@@ -123,7 +127,7 @@ impl Watcher for Badge {
                 // The next total reads all counts again, and reports a failure.
                 _ => context.account.forget_cached::<GroupCounts>(),
             }
-            crate::xep0357_push::unread_total_changed(context).await;
+            self.0(context).await;
         }
     }
 }
@@ -144,7 +148,7 @@ impl Hook<OutboundMessage> for Badge {
             }
         });
         if has_changed {
-            crate::xep0357_push::unread_total_changed(context).await;
+            self.0(context).await;
         }
         Flow::Continue
     }

@@ -12,7 +12,7 @@ use vesta_xmpp::{Envelope, Flags, Jid, MessageType, StanzaType};
 
 use super::message::{Kind, Summary};
 use super::timeline::{Position, Timeline, decode, encode};
-use super::{Config, NAME};
+use super::{Config, Inbox, NAME};
 
 const KEY_PREFIX: &str = "inbox:chat:";
 /// Stands before a guest's JID in a key. No JID begins with it.
@@ -131,7 +131,7 @@ pub(super) fn is_own(context: &Context<'_>, stanza: &Envelope) -> bool {
 /// Updates the conversation of a message in the account's archive, and returns the changes to write with it.
 pub(super) async fn record(
     context: &mut Context<'_>,
-    config: &Config,
+    Inbox { config, total_observer, .. }: &Inbox,
     message: &ArchivedMessage<'_>,
     summary: &Summary,
 ) -> Result<Vec<Change>, StoreError> {
@@ -151,12 +151,12 @@ pub(super) async fn record(
             if is_own && summary.kind == Kind::Instant {
                 (chat.read, chat.is_accepted) = (chat.timeline.end(), true);
                 if had_unread {
-                    crate::xep0357_push::unread_total_changed(context).await;
+                    total_observer(context).await;
                 }
             } else if is_new {
                 chat.is_accepted = context.presence_is_visible_to(&peer).await?;
             } else if lowers_count {
-                crate::xep0357_push::unread_total_changed(context).await;
+                total_observer(context).await;
             }
             let may_exceed_limit = is_new || chat.is_accepted != was_accepted;
             changes.push(chats.put(peer, chat));

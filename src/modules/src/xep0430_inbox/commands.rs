@@ -202,7 +202,7 @@ async fn mark_read(call: CommandContext, input: MarkRead) -> Result<Saved<Remain
 impl Respond<MarkRead> for Markers {
     async fn respond(&self, context: &mut Context<'_>, request: MarkRead) -> Result<(bool, u64)> {
         let MarkRead { account, jid, id } = request;
-        let marked = mark(context, &jid, id.as_deref()).await?;
+        let marked = mark(context, &jid, id.as_deref(), self.1).await?;
         let marked =
             marked.ok_or_else(|| not_found_error(format!("conversation with {jid} in the inbox of {account}")))?;
         self.synchronize(context, &marked).await;

@@ -13,7 +13,7 @@ use super::archive::Conversation;
 use super::chats::Chats;
 use super::groups::Group;
 use super::timeline::{Position, Timeline};
-use super::{NAME, badge};
+use super::{NAME, TotalObserver, badge};
 use crate::xep0163_pep::{Pep, Publication, PublishObserver};
 use crate::xep0490_displayed::NODE;
 
@@ -30,10 +30,11 @@ pub(super) async fn mark(
     context: &mut Context<'_>,
     peer: &Jid,
     id: Option<&str>,
+    observer: TotalObserver,
 ) -> Result<Option<Marked>, StoreError> {
     let marked = store_marker(context, peer, id).await?;
     if marked.as_ref().is_some_and(|it| it.advanced_to.is_some()) {
-        crate::xep0357_push::unread_total_changed(context).await;
+        observer(context).await;
     }
     Ok(marked)
 }
@@ -84,7 +85,7 @@ async fn advance(
 }
 
 /// Applies the markers that the account sends. It has the personal nodes if XEP-0490 is enabled.
-pub(super) struct Markers(pub(super) Option<Arc<Pep>>);
+pub(super) struct Markers(pub(super) Option<Arc<Pep>>, pub(super) TotalObserver);
 
 impl Markers {
     /// Tells the account's devices of a new position. The count is already stored, so a failure is only logged.
@@ -126,7 +127,7 @@ impl Hook<OutboundMessage> for Markers {
         let marker = message.child(ns::MARKERS, "displayed").or_else(|| message.child(ns::MARKERS, "acknowledged"));
         let synchronized = synchronized_id(&message);
         let Some(id) = synchronized.or_else(|| marker?.attribute("id")) else { return Flow::Continue };
-        match mark(context, to, Some(id)).await {
+        match mark(context, to, Some(id), self.1).await {
             // A device that connects later asks for the inbox.
             Ok(Some(marked)) if synchronized.is_none() && context.session_count() > context.session.iter().len() => {
                 self.synchronize(context, &marked).await;
@@ -142,13 +143,13 @@ impl Hook<OutboundMessage> for Markers {
 }
 
 /// Applies the items that clients publish to the node of XEP-0490.
-pub(super) struct PublishedMarkers;
+pub(super) struct PublishedMarkers(pub(super) TotalObserver);
 
 #[async_trait]
 impl PublishObserver for PublishedMarkers {
     async fn published(&self, context: &mut Context<'_>, item: &Element) -> Result<(), StoreError> {
         if let (Some(Ok(peer)), Some(id)) = (item.attribute("id").map(Jid::parse), synchronized_id(item)) {
-            mark(context, &peer, Some(id)).await?;
+            mark(context, &peer, Some(id), self.0).await?;
         }
         Ok(())
     }

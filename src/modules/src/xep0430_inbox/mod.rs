@@ -40,7 +40,7 @@ use vesta_engine::store::Change;
 use vesta_xmpp::{MessageType, StanzaType};
 
 use crate::xep0163_pep::{Conversions, Pep};
-pub(crate) use badge::unread_total;
+pub(crate) use badge::{TotalObserver, unread_total};
 pub use commands::forget_conversation;
 
 /// The XEP that this module implements.
@@ -79,10 +79,11 @@ pub struct Inbox {
     pub(crate) config: Config,
     /// The personal nodes, if XEP-0490 is enabled.
     pub(crate) pep: Option<Arc<Pep>>,
+    pub(crate) total_observer: TotalObserver,
 }
 
-pub(crate) fn add_conversions(conversions: &mut Conversions) {
-    conversions.publish_observers.push((crate::xep0490_displayed::NODE, Arc::new(markers::PublishedMarkers)));
+pub(crate) fn add_conversions(conversions: &mut Conversions, observer: TotalObserver) {
+    conversions.publish_observers.push((crate::xep0490_displayed::NODE, Arc::new(markers::PublishedMarkers(observer))));
 }
 
 impl Module for Inbox {
@@ -98,12 +99,12 @@ impl Module for Inbox {
         hooks.account.feature(NAMESPACE);
         hooks.server.feature(NAMESPACE);
         hooks.iq_get(NAMESPACE, "inbox", Scope::OwnAccount, Arc::new(query::QueryHandler));
-        let markers = Arc::new(markers::Markers(self.pep.clone()));
+        let markers = Arc::new(markers::Markers(self.pep.clone(), self.total_observer));
         hooks.outbound_message(Order::Changes, markers.clone());
         commands::register(hooks, markers);
-        hooks.outbound_message(Order::Copies, Arc::new(badge::Badge));
-        hooks.watcher(Arc::new(badge::Badge));
-        hooks.signal(crate::xep0045_muc::mucsub::CHANGED_SIGNAL, Arc::new(badge::Badge));
+        hooks.outbound_message(Order::Copies, Arc::new(badge::Badge(self.total_observer)));
+        hooks.watcher(Arc::new(badge::Badge(self.total_observer)));
+        hooks.signal(crate::xep0045_muc::mucsub::CHANGED_SIGNAL, Arc::new(badge::Badge(self.total_observer)));
         hooks.account_renamed(Order::Filters, Arc::new(WaitForWrites));
         hooks.grantee_removed(Order::Filters, Arc::new(WaitForWrites));
         hooks.add_indexer(self);
@@ -119,7 +120,7 @@ impl Indexer for Inbox {
             return Ok(Vec::new());
         };
         let changes = if context.routes.is_host(context.account.jid.domain()) {
-            chats::record(context, &self.config, message, &summary).await?
+            chats::record(context, self, message, &summary).await?
         } else if message.stanza.kind == StanzaType::Message(MessageType::Groupchat) {
             room::record(context, message, &summary).await?
         } else {
