@@ -331,9 +331,10 @@ fn all_with_enabled_flag(config: &Config, started_at: Timestamp) -> Vec<(bool, A
     let channel_search = xep0433_channel_search::ChannelSearch { subdomains: config.muc.subdomains() };
     let archive = xep0313_archive::Archive::new(&config.archive)
         .with_extension(&xep0045_muc::mucsub::user_archive::SubscribedRooms);
-    let rooms = xep0045_muc::MucService::new(&config.muc, &config.archive)
+    let mut rooms = xep0045_muc::MucService::new(&config.muc, &config.archive)
         .with_groups(groups.cache.clone())
         .with_subscriptions(config.mucsub);
+    rooms.read_positions = config.inbox.enabled.then_some(&xep0430_inbox::room::RoomTimelines);
     vec![
         (config.disco.enabled, Arc::new(xep0030_disco::ServiceDiscovery)),
         (

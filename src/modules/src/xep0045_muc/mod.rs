@@ -39,5 +39,6 @@ pub use defaults::put_room_defaults;
 pub(crate) use directory::{Channel, find_public_channels};
 pub use room::groups::GroupAffiliation;
 pub use room::stored::{ImportedAffiliation, StoredRoom};
+pub(crate) use service::inbox;
 pub use service::module::{MucService, SPEC};
 pub use settings::{Config, Creation, Limits};

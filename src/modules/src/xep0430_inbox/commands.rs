@@ -22,7 +22,7 @@ use super::archive::Conversation;
 use super::listing::{Cursor, Entry, PageRequest, Place, read_page};
 use super::markers::{Markers, mark};
 use super::message::{Kind, Summary};
-use super::room::reader_key;
+use crate::xep0045_muc::inbox::reader_key;
 use crate::xep0492_notification_settings;
 
 pub(crate) fn declare(it: &mut Declarations) {

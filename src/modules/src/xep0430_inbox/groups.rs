@@ -14,8 +14,9 @@ use vesta_engine::{DomainKind, StoreError, admin_requests};
 use vesta_xmpp::{BareJid, Element, Envelope, MessageType, StanzaType};
 
 use super::NAME;
-use super::room::{ACCESS_REQUEST, READER_KEY_PREFIX, TIMELINE_KEY, reader_key};
+use super::room::TIMELINE_KEY;
 use super::timeline::{Position, Timeline, decode, encode};
+use crate::xep0045_muc::inbox::{ACCESS_REQUEST, READER_KEY_PREFIX, reader_key};
 use crate::xep0045_muc::mucsub::{Node, Subscription, is_in_force, subscription_key, subscriptions_of};
 use crate::xep0060_pubsub::item_collection;
 use crate::xep0402_bookmarks::NATIVE_NODE;

@@ -2,6 +2,7 @@
 //!
 //! A message writes the timeline and its sender's position, however many readers the room has.
 
+use async_trait::async_trait;
 use vesta_engine::StoreError;
 use vesta_engine::hooks::{ArchivedMessage, Context};
 use vesta_engine::store::Change;
@@ -9,11 +10,9 @@ use vesta_xmpp::Jid;
 
 use super::message::{Kind, Summary, hash};
 use super::timeline::{Position, Timeline, decode, encode};
+use crate::xep0045_muc::inbox::{READER_KEY_PREFIX, ReadPositions, reader_key};
 
 pub(super) const TIMELINE_KEY: &str = "inbox-timeline";
-pub(super) const READER_KEY_PREFIX: &str = "inbox-reader:";
-/// The name of the admin request that asks a room whether it belongs in the inbox of a user who has no subscription.
-pub(crate) const ACCESS_REQUEST: &str = "inbox-access";
 /// The approximate memory use of a cached timeline.
 const TIMELINE_BYTES: usize = 448;
 /// The most positions that a room keeps for users who are neither occupants, members nor subscribers.
@@ -23,10 +22,6 @@ const JOINS_PER_CHECK: u32 = 256;
 
 /// The number of first joins since the last check.
 struct UncheckedJoins(u32);
-
-pub(crate) fn reader_key(account: &str) -> String {
-    [READER_KEY_PREFIX, account].concat()
-}
 
 async fn take_timeline(context: &mut Context<'_>) -> Result<Timeline, StoreError> {
     if let Some(timeline) = context.account.take_cached() {
@@ -58,44 +53,47 @@ pub(super) async fn record(
     context.account.cache_sized(timeline, TIMELINE_BYTES);
     let sender = message.sender.filter(|it| it.local().is_some() && context.routes.is_host(it.domain()));
     if let (Some(sender), Kind::Instant) = (sender, summary.kind) {
-        changes.push(start_reading(context, sender.bare_str()).await?);
+        changes.push(RoomTimelines.start_reading(context, sender.bare_str()).await?);
     }
     Ok(changes)
 }
 
-/// The change after which only the room's later messages are unread for an account.
-pub(crate) async fn start_reading(context: &mut Context<'_>, account: &str) -> Result<Change, StoreError> {
-    let timeline = take_timeline(context).await?;
-    let value = encode(timeline.end().numbers());
-    context.account.cache_sized(timeline, TIMELINE_BYTES);
-    Ok(Change::DataPut { key: reader_key(account), value })
-}
+pub(crate) struct RoomTimelines;
 
-/// The changes that delete the oldest positions of past visitors beyond the limit. Call it at each user's first join.
-pub(crate) async fn evict_visitors(
-    context: &mut Context<'_>,
-    is_visitor: impl Fn(&Jid) -> bool,
-) -> Result<Vec<Change>, StoreError> {
-    let joins = context.account.cached::<UncheckedJoins>().map_or(0, |it| (it.0 + 1) % JOINS_PER_CHECK);
-    context.account.cache_sized(UncheckedJoins(joins), size_of::<UncheckedJoins>());
-    if joins > 0 {
-        return Ok(Vec::new());
+#[async_trait]
+impl ReadPositions for RoomTimelines {
+    async fn start_reading(&self, context: &mut Context<'_>, account: &str) -> Result<Change, StoreError> {
+        let timeline = take_timeline(context).await?;
+        let value = encode(timeline.end().numbers());
+        context.account.cache_sized(timeline, TIMELINE_BYTES);
+        Ok(Change::DataPut { key: reader_key(account), value })
     }
-    let mut values = context.store().data_with_prefix(&context.account.jid, READER_KEY_PREFIX).await?;
-    if values.len() <= VISITORS_MAX {
-        return Ok(Vec::new());
-    }
-    values.retain(|(key, _)| {
-        Jid::from_prepared(key.trim_start_matches(READER_KEY_PREFIX)).is_ok_and(|it| is_visitor(&it))
-    });
-    values.sort_by_cached_key(|(_, value)| decode(Some(value), Position::from_numbers));
-    values.truncate(values.len().saturating_sub(VISITORS_MAX));
-    context.count_event(super::NAME, "evicted", values.len());
-    Ok(values.into_iter().map(|(key, _)| Change::DataRemove { key }).collect())
-}
 
-/// The change that resets all readers' counts, because the room's archive is being deleted.
-pub(crate) fn clear(context: &mut Context<'_>) -> Change {
-    context.account.forget_cached::<Timeline>();
-    Change::DataRemove { key: TIMELINE_KEY.into() }
+    async fn evict_visitors(
+        &self,
+        context: &mut Context<'_>,
+        is_visitor: &(dyn for<'a> Fn(&'a Jid) -> bool + Sync),
+    ) -> Result<Vec<Change>, StoreError> {
+        let joins = context.account.cached::<UncheckedJoins>().map_or(0, |it| (it.0 + 1) % JOINS_PER_CHECK);
+        context.account.cache_sized(UncheckedJoins(joins), size_of::<UncheckedJoins>());
+        if joins > 0 {
+            return Ok(Vec::new());
+        }
+        let mut values = context.store().data_with_prefix(&context.account.jid, READER_KEY_PREFIX).await?;
+        if values.len() <= VISITORS_MAX {
+            return Ok(Vec::new());
+        }
+        values.retain(|(key, _)| {
+            Jid::from_prepared(key.trim_start_matches(READER_KEY_PREFIX)).is_ok_and(|it| is_visitor(&it))
+        });
+        values.sort_by_cached_key(|(_, value)| decode(Some(value), Position::from_numbers));
+        values.truncate(values.len().saturating_sub(VISITORS_MAX));
+        context.count_event(super::NAME, "evicted", values.len());
+        Ok(values.into_iter().map(|(key, _)| Change::DataRemove { key }).collect())
+    }
+
+    fn clear(&self, context: &mut Context<'_>) -> Change {
+        context.account.forget_cached::<Timeline>();
+        Change::DataRemove { key: TIMELINE_KEY.into() }
+    }
 }

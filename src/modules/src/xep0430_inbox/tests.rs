@@ -16,11 +16,12 @@ use vesta_xmpp::{BareJid, Envelope, ns};
 
 use super::archive::SEARCH_MESSAGES_MAX;
 use super::groups::JOINED_ROOMS_MAX;
-use super::room::{VISITORS_MAX, reader_key};
+use super::room::VISITORS_MAX;
 use super::{NAMESPACE, unread_total};
 use crate::transcript::{
     assert_iq_response, assert_receives, form_xml, online_users, send_iq, take_received_xml, text_between,
 };
+use crate::xep0045_muc::inbox::reader_key;
 use crate::xep0163_pep::tests::{advertise_caps, publish_xml};
 use crate::xep0490_displayed::NODE;
 

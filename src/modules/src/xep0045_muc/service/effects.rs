@@ -10,6 +10,7 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Envelope, StanzaError};
 
 use super::inbox;
+use super::module::MucService;
 use crate::xep0045_muc::messages::ARCHIVE_QUERY;
 use crate::xep0045_muc::mucsub::{self, delivery, ended};
 use crate::xep0045_muc::room::{AcceptedMessage, Effects, Retraction, Room};
@@ -20,12 +21,12 @@ pub(super) type Outcome = Result<(), StanzaError>;
 /// Sends a message to the occupants and subscribers, and caches the room. An archived message is stored first. Returns the message as sent,
 /// or `None` if `stanza` is a duplicate or the shard has a new leader.
 pub(super) async fn broadcast_message(
+    service: &MucService,
     context: &mut Context<'_>,
     mut room: Room,
     stanza: &Arc<Envelope>,
     accepted: AcceptedMessage,
     effects: Effects,
-    keeps_retracted: bool,
 ) -> Result<Option<Arc<Envelope>>, StanzaError> {
     let now = context.now();
     // First, so that a failure reaches the sender, and a retransmission repeats it.
@@ -37,9 +38,9 @@ pub(super) async fn broadcast_message(
         {
             retraction.since = owner.since;
         }
-        Box::pin(retract(context, &mut room, &retraction, keeps_retracted)).await?;
+        Box::pin(retract(context, &mut room, &retraction, service.keeps_retracted)).await?;
     }
-    if !commit_and_send(context, stanza, effects).await? {
+    if !commit_and_send(service, context, stanza, effects).await? {
         return Ok(None);
     }
     let AcceptedMessage { message, mut archive_copy, author, recipients, is_stored } = accepted;
@@ -106,6 +107,7 @@ pub(super) async fn retract(
 /// Writes the store changes in `effects`, replicates its new occupant records and sends its stanzas. Returns `false` if the shard has a new
 /// leader, which takes over the rest.
 async fn commit_and_send(
+    service: &MucService,
     context: &mut Context<'_>,
     request: &Arc<Envelope>,
     mut effects: Effects,
@@ -114,8 +116,8 @@ async fn commit_and_send(
         Box::pin(ended::record(context, &mut effects)).await?;
     }
     if !effects.store_changes.is_empty() {
-        if inbox::is_enabled(context) {
-            Box::pin(inbox::follow_subscriptions(context, &mut effects.store_changes)).await?;
+        if let Some(positions) = service.read_positions {
+            Box::pin(inbox::follow_subscriptions(positions, context, &mut effects.store_changes)).await?;
         }
         let subscriptions = mucsub::requests::changed_subscriptions(&effects.store_changes);
         context.write(effects.store_changes).await?;
@@ -131,13 +133,14 @@ async fn commit_and_send(
 
 /// Applies `effects` and caches the room. After a failure the room is not cached, so the next stanza reloads it.
 pub(super) async fn apply_effects(
+    service: &MucService,
     context: &mut Context<'_>,
     room: Room,
     request: &Arc<Envelope>,
     mut effects: Effects,
 ) -> Outcome {
     let (removals, ends) = (std::mem::take(&mut effects.records_to_remove), effects.destroys_room);
-    if !commit_and_send(context, request, effects).await? {
+    if !commit_and_send(service, context, request, effects).await? {
         return Ok(());
     }
     if !removals.is_empty() && context.change_records(removals).await.is_err() {

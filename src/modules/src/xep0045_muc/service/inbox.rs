@@ -1,5 +1,6 @@
 //! Tells the [inbox](crate::xep0430_inbox) when a user begins and ceases to read a room.
 
+use async_trait::async_trait;
 use vesta_engine::StoreError;
 use vesta_engine::hooks::Context;
 use vesta_engine::store::Change;
@@ -9,16 +10,33 @@ use vesta_xmpp::{BareJid, Element, Envelope, Jid, StanzaError, ns};
 use crate::entity::jid_attribute;
 use crate::xep0045_muc::room::{Effects, Room};
 use crate::xep0045_muc::subscription::{KEY_PREFIX, Subscription};
-use crate::xep0430_inbox::NAME;
-pub(super) use crate::xep0430_inbox::room::ACCESS_REQUEST;
-use crate::xep0430_inbox::room::{clear, evict_visitors, reader_key, start_reading};
 
-pub(super) fn is_enabled(context: &Context<'_>) -> bool {
-    context.hooks.has_module(NAME)
+pub(crate) const READER_KEY_PREFIX: &str = "inbox-reader:";
+/// The name of the admin request that asks a room whether it belongs in the inbox of a user who has no subscription.
+pub(crate) const ACCESS_REQUEST: &str = "inbox-access";
+
+pub(crate) fn reader_key(account: &str) -> String {
+    [READER_KEY_PREFIX, account].concat()
+}
+
+/// The inbox's part in a room's writes.
+#[async_trait]
+pub(crate) trait ReadPositions: Sync {
+    /// The change after which only the room's later messages are unread for an account.
+    async fn start_reading(&self, context: &mut Context<'_>, account: &str) -> Result<Change, StoreError>;
+    /// The changes that delete the oldest positions of past visitors beyond the limit. Call it at each user's first join.
+    async fn evict_visitors(
+        &self,
+        context: &mut Context<'_>,
+        is_visitor: &(dyn for<'a> Fn(&'a Jid) -> bool + Sync),
+    ) -> Result<Vec<Change>, StoreError>;
+    /// The change that resets all readers' counts, because the room's archive is being deleted.
+    fn clear(&self, context: &mut Context<'_>) -> Change;
 }
 
 /// Adds a position for each subscription that `changes` begin, and removes that of each one that they end.
 pub(super) async fn follow_subscriptions(
+    positions: &dyn ReadPositions,
     context: &mut Context<'_>,
     changes: &mut Vec<Change>,
 ) -> Result<(), StoreError> {
@@ -33,7 +51,7 @@ pub(super) async fn follow_subscriptions(
                 if let Some(account) = local_subscriber(key)
                     && context.read_value(key).await?.as_deref().and_then(since) != since(value)
                 {
-                    begun.push(start_reading(context, account.as_str()).await?);
+                    begun.push(positions.start_reading(context, account.as_str()).await?);
                 }
             }
             Change::DataRemove { key } => {
@@ -50,7 +68,13 @@ pub(super) async fn follow_subscriptions(
 }
 
 /// Stores a position at a user's first join. The join succeeds even if that fails, because it otherwise needs no database.
-pub(super) async fn record_join(context: &mut Context<'_>, room: &Room, from: &Jid, presence: &Envelope) {
+pub(super) async fn record_join(
+    positions: &dyn ReadPositions,
+    context: &mut Context<'_>,
+    room: &Room,
+    from: &Jid,
+    presence: &Envelope,
+) {
     let is_reader = room.config.is_archived
         && context.routes.is_host(from.domain())
         && room.occupant(from).is_some()
@@ -70,12 +94,12 @@ pub(super) async fn record_join(context: &mut Context<'_>, room: &Room, from: &J
                 && room.affiliation(user) < Affiliation::Member
                 && room.occupant_by_account(user.bare_str()).is_none()
         };
-        let mut changes = evict_visitors(context, is_visitor).await?;
-        changes.push(start_reading(context, from.bare_str()).await?);
+        let mut changes = positions.evict_visitors(context, &is_visitor).await?;
+        changes.push(positions.start_reading(context, from.bare_str()).await?);
         context.write(changes).await
     };
     if let Err(error) = record.await {
-        context.count_event(NAME, "failed", 1);
+        context.count_event("inbox", "failed", 1);
         tracing::debug!(room = %room.jid, %error, "cannot add a room to a joining user's inbox");
     }
 }
@@ -92,9 +116,4 @@ pub(super) fn answer_access(room: &Room, request: &Element) -> Result<(Effects, 
         effects.store_changes.push(Change::DataRemove { key: reader_key(account.bare_str()) });
     }
     Ok((effects, is_listed.then(|| request.clone())))
-}
-
-/// Resets the unread counts, because the room's history is being deleted.
-pub(super) fn clear_counts(context: &mut Context<'_>) -> Effects {
-    Effects { store_changes: Vec::from_iter(is_enabled(context).then(|| clear(context))), ..Effects::default() }
 }

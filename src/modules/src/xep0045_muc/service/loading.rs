@@ -186,7 +186,7 @@ impl MucService {
             context.announce_newest_message(request, room.message_subscribers());
         }
         let is_destroyed = effects.destroys_room;
-        Box::pin(apply_effects(context, room, request, effects)).await?;
+        Box::pin(apply_effects(self, context, room, request, effects)).await?;
         match context.account.take_cached() {
             None if !is_destroyed => Err(vesta_engine::ports::OutcomeUnknown.into()),
             room => Ok(room),

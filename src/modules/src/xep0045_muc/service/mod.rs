@@ -16,7 +16,7 @@ mod discovery;
 mod effects;
 mod groups;
 mod guests;
-mod inbox;
+pub(crate) mod inbox;
 mod loading;
 pub(super) mod module;
 mod relay;
@@ -77,24 +77,24 @@ impl Service for MucService {
         let (mut room, is_new) = self.load_or_create(context, &from, request).await?;
         if let Some(erase) = iq.as_ref().and_then(|iq| iq.child(removal::NAMESPACE, "erase")) {
             let effects = room.erase_messages(&removal::erased_ids(erase), erase.children().next());
-            return apply_effects(context, room, request, effects).await.map(|()| None);
+            return apply_effects(self, context, room, request, effects).await.map(|()| None);
         }
         if let Some(account) = removal::requested_account(request, "forget") {
             let is_removal_pending = removal::is_removal_pending(context, &account).await?;
             let effects = if is_removal_pending { room.revoke_account(&account) } else { Effects::default() };
-            return apply_effects(context, room, request, effects).await.map(|()| None);
+            return apply_effects(self, context, room, request, effects).await.map(|()| None);
         }
         if let Some(payload) = iq.as_ref().and_then(|iq| iq.children().next())
             && let Some(effects) = self.handle_group_request(context, &mut room, payload).await?
         {
-            return apply_effects(context, room, request, effects).await.map(|()| None);
+            return apply_effects(self, context, room, request, effects).await.map(|()| None);
         }
         if let Some(query) = payload("real-addresses") {
             let targets = query.children().filter_map(|it| Jid::parse(it.attribute("jid")?).ok());
             let real = targets.filter_map(|it| relay::real_address(context, &room, it));
             let item = |jid: Jid| Element::new(admin_requests::NAMESPACE, "item").with("jid", jid.as_str());
             let result = Element::new(admin_requests::NAMESPACE, "real-addresses").with_children(real.map(item));
-            return apply_effects(context, room, request, Effects::default()).await.map(|()| Some(result));
+            return apply_effects(self, context, room, request, Effects::default()).await.map(|()| Some(result));
         }
         let subject = payload("subject").map(Element::text);
         let handled = match subject {
@@ -108,9 +108,10 @@ impl Service for MucService {
             None => self.handle_iq(context, &mut room, &from, request).await,
         };
         match handled {
-            Ok((effects, result)) => apply_effects(context, room, request, effects).await.map(|()| result),
+            Ok((effects, result)) => apply_effects(self, context, room, request, effects).await.map(|()| result),
             Err(error) => {
-                apply_effects(context, room, request, Effects { destroys_room: is_new, ..Effects::default() }).await?;
+                apply_effects(self, context, room, request, Effects { destroys_room: is_new, ..Effects::default() })
+                    .await?;
                 Err(error)
             }
         }

@@ -6,6 +6,7 @@ use vesta_engine::hooks::{DiscoItem, Hooks, Privilege};
 use vesta_engine::module::{Module, Spec, Status};
 use vesta_xmpp::BareJid;
 
+use super::inbox::ReadPositions;
 use super::rename;
 use crate::groups::GroupCache;
 use crate::xep0045_muc::settings::{Config, MODULE_NAME};
@@ -122,6 +123,8 @@ pub struct MucService {
     pub(super) keeps_retracted: bool,
     pub(super) groups: Arc<GroupCache>,
     pub(super) subscriptions: mucsub::Config,
+    /// `None` if the inbox is disabled.
+    pub(crate) read_positions: Option<&'static dyn ReadPositions>,
 }
 
 impl MucService {
@@ -137,6 +140,7 @@ impl MucService {
             keeps_retracted: archive.retracted_messages == crate::retraction::RetractedMessages::Keep,
             groups: Arc::default(),
             subscriptions: mucsub::Config::default(),
+            read_positions: None,
         }
     }
 

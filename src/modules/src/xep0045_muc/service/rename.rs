@@ -40,7 +40,7 @@ impl Hook<Rename> for MucService {
         let update = async {
             let Some(mut room) = self.load(context, &request).await? else { return Ok(()) };
             let effects = room.rename_account(&rename.old, &rename.new);
-            apply_effects(context, room, &request, effects).await
+            apply_effects(self, context, room, &request, effects).await
         };
         update.await.map_or_else(Flow::Reject, |()| Flow::Continue)
     }

@@ -82,7 +82,8 @@ impl MucService {
             }
             (admin_requests::NAMESPACE, true) if is_from_service && payload.name() == "clear-history" => {
                 room.clear_history(StoredId(payload.text().parse().map_err(|_| Condition::BadRequest)?));
-                done(inbox::clear_counts(context))
+                let store_changes = Vec::from_iter(self.read_positions.map(|it| it.clear(context)));
+                done(Effects { store_changes, ..Effects::default() })
             }
             (admin_requests::NAMESPACE, true) if is_from_service && payload.name() == inbox::ACCESS_REQUEST => {
                 inbox::answer_access(room, &payload)

@@ -65,7 +65,7 @@ impl MucService {
                 .map(|effects| with_request_id(effects, stanza)),
             (StanzaType::Message(MessageType::Error), _) => Ok(remove_if_unreachable(&mut room, from, stanza)),
             (StanzaType::Message(MessageType::Groupchat), None) => {
-                return handle_groupchat(context, room, stanza, self.keeps_retracted).await;
+                return handle_groupchat(self, context, room, stanza).await;
             }
             (StanzaType::Message(_), None) => room.handle_message(stanza, context.now()),
             (StanzaType::Message(_), Some(nick)) => {
@@ -96,15 +96,18 @@ impl MucService {
                 blocked => handled = blocked.map(|_| Effects::default()).map_err(Into::into),
             }
         }
-        if is_presence && handled.is_ok() && inbox::is_enabled(context) {
-            Box::pin(inbox::record_join(context, &room, from, stanza)).await;
+        if is_presence
+            && handled.is_ok()
+            && let Some(positions) = self.read_positions
+        {
+            Box::pin(inbox::record_join(positions, context, &room, from, stanza)).await;
         }
         match handled {
-            Ok(effects) => apply_effects(context, room, stanza, effects).await,
+            Ok(effects) => apply_effects(self, context, room, stanza, effects).await,
             Err(error) => {
                 // The state is unchanged, but a room that was created for the failed stanza must be removed.
                 let effects = Effects { destroys_room: is_new, ..Effects::default() };
-                apply_effects(context, room, stanza, effects).await?;
+                apply_effects(self, context, room, stanza, effects).await?;
                 Err(error)
             }
         }
@@ -218,10 +221,10 @@ fn remove_if_unreachable(room: &mut Room, from: &Jid, stanza: &Envelope) -> Effe
 
 /// Handles a groupchat message.
 async fn handle_groupchat(
+    service: &MucService,
     context: &mut Context<'_>,
     mut room: Room,
     stanza: &Arc<Envelope>,
-    keeps_retracted: bool,
 ) -> Outcome {
     let handled = match stanza.from.as_ref().filter(|_| is_submitted(context.routes, stanza)) {
         Some(from) => match context.account_id(&from.to_bare()).await {
@@ -231,9 +234,7 @@ async fn handle_groupchat(
         None => room.handle_groupchat(stanza, context.now()),
     };
     match handled {
-        Ok((accepted, effects)) => {
-            broadcast_message(context, room, stanza, accepted, effects, keeps_retracted).await.map(drop)
-        }
+        Ok((accepted, effects)) => broadcast_message(service, context, room, stanza, accepted, effects).await.map(drop),
         Err(error) => {
             let outcome = if room.is_silent_marker(stanza) { Ok(()) } else { Err(error) };
             cache_room(context, room);
