@@ -59,6 +59,7 @@ pub mod announcements;
 pub mod back_end;
 #[cfg(test)]
 mod client_xeps;
+mod compat;
 mod core_specs;
 #[cfg(test)]
 mod cost;

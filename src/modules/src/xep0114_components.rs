@@ -9,6 +9,7 @@ use vesta_engine::hooks::{DiscoItem, Hooks};
 use vesta_engine::module::{Module, Spec, Status};
 use vesta_xmpp::{Element, Envelope, Jid, MessageType, StanzaType};
 
+pub use crate::compat::greeting;
 use crate::xep0356_privilege::Privileges;
 
 /// The XEP that this module implements.
@@ -97,7 +98,3 @@ pub(crate) fn inner_stanza(parent: &Element) -> Option<Envelope> {
     let stanza = parent.children().find(|child| [CLIENT, COMPONENT].contains(&child.namespace()))?;
     Envelope::read_standalone(&stanza.to_bytes("")).ok()
 }
-
-/// The former name of [`permission_announcements`].
-#[deprecated(note = "renamed to `permission_announcements`")]
-pub use permission_announcements as greeting;
