@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::Account;
+use crate::account::Account;
 
 pub(super) const MODULE_NAME: &str = "muc";
 

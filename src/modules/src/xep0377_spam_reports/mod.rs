@@ -17,7 +17,7 @@ use vesta_engine::{DeliveryClass, StoreError};
 use vesta_xmpp::payload::date_time::DateTime;
 use vesta_xmpp::{BareJid, Element, Envelope, Flags, Jid, MessageType, StanzaType, ns};
 
-use crate::Account;
+use crate::account::Account;
 use crate::entity::{jid_attribute, parse_stored_xml};
 use crate::erasure::refers_to;
 

@@ -24,7 +24,7 @@ use vesta_xmpp::payload::disco::{Identity, Info, Item, Items};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Jid, PresenceType, StanzaError, StanzaType, jid, ns};
 
-use crate::Account;
+use crate::account::Account;
 use crate::entity::{hash_name, parse_boolean};
 use crate::xep0077_registration::{self, NewAccountHandler};
 
