@@ -3,7 +3,6 @@
 //!
 //! The account's removal handler finds the rooms in the store and sends each a request, because only a room may write its own data.
 
-use vesta_engine::StoreError;
 use vesta_engine::account_id::AccountId;
 use vesta_engine::hooks::{AccountError, Context};
 use vesta_engine::ports::OutcomeUnknown;
@@ -70,9 +69,4 @@ pub(super) fn erased_ids(request: &Element) -> Vec<AccountId> {
 pub(super) fn requested_account(request: &Envelope, verb: &str) -> Option<BareJid> {
     request.payload.as_ref().filter(|payload| payload.is(NAMESPACE, verb))?;
     BareJid::parse(request.payload_element().ok()??.attribute("jid")?).ok()
-}
-
-/// Whether the account's removal is still in progress. A delayed request may arrive after the name has a new owner.
-pub(super) async fn is_removal_pending(context: &Context<'_>, account: &BareJid) -> Result<bool, StoreError> {
-    context.store().is_removal_pending(account).await
 }

@@ -12,12 +12,12 @@ use vesta_management::{CommandContext, Declarations};
 use vesta_xmpp::BareJid;
 use vesta_xmpp::payload::muc::Affiliation;
 
-use super::super::room::ROOM_KEY;
 use super::list::stored_configuration;
 use super::{affiliations_of, check_room, send_to_room, services};
 use crate::entity::{parse_stored_xml, stored_values};
 use crate::groups::commands::Group;
 use crate::groups::{REFERENCE_KEY_PREFIX, reference_key};
+use crate::xep0045_muc::room::ROOM_KEY;
 use crate::xep0045_muc::room::groups::GroupAffiliation;
 
 pub(super) fn declare(it: &mut Declarations) {

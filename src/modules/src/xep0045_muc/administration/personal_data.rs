@@ -10,12 +10,12 @@ use vesta_management::personal_data::{Erasure, Export, ExportPart, PersonalData}
 use vesta_management::{CommandContext, Database};
 use vesta_xmpp::{BareJid, Element, Envelope, Jid, ns};
 
-use super::super::mucsub::ended::retained::{erase_everywhere, load_secrets};
-use super::super::removal::erase_request;
-use super::super::room::stored::{is_from_any, is_from_occupant, occupant_id_of, secret_of};
-use super::super::room::{ROOM_KEY, affiliation_key};
 use crate::entity::take_child;
 use crate::erasure::refers_to;
+use crate::xep0045_muc::mucsub::ended::retained::{erase_everywhere, load_secrets};
+use crate::xep0045_muc::removal::erase_request;
+use crate::xep0045_muc::room::stored::{is_from_any, is_from_occupant, occupant_id_of, secret_of};
+use crate::xep0045_muc::room::{ROOM_KEY, affiliation_key};
 use crate::xep0045_muc::subscription::subscription_key;
 
 pub(super) struct RoomPersonalData;

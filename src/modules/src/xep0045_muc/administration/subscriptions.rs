@@ -9,9 +9,9 @@ use vesta_management::people::{Named, Person, page_of_people};
 use vesta_management::types::{Account, Address, Done, Room, Time, done_response};
 use vesta_management::{CommandContext, Declarations};
 
-use super::super::room::RoomConfig;
 use super::rooms::read_configuration;
 use super::{check_room, send_to_room};
+use crate::xep0045_muc::room::RoomConfig;
 use crate::xep0045_muc::subscription::protocol::element;
 use crate::xep0045_muc::subscription::{KEY_PREFIX, MODULE_NAME, Node, Nodes, Subscription, subscriptions_of};
 

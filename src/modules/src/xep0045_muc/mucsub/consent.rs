@@ -13,7 +13,7 @@ use vesta_xmpp::payload::muc::user::{Invitation, User};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope, Flags, Jid, MessageType, StanzaError, StanzaType};
 
-use super::super::room::{Effects, Room};
+use crate::xep0045_muc::room::{Effects, Room};
 use crate::xep0045_muc::subscription::protocol::Request;
 use crate::xep0045_muc::subscription::{MODULE_NAME, SubscribeOthers, subscriptions_of};
 

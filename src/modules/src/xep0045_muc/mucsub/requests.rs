@@ -6,8 +6,8 @@ use vesta_engine::store::Change;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope, Jid, PresenceType, StanzaError, StanzaType};
 
-use super::super::room::{Effects, Room};
 use super::{CHANGED_SIGNAL, consent};
+use crate::xep0045_muc::room::{Effects, Room};
 use crate::xep0045_muc::subscription::protocol::{Request, element};
 use crate::xep0045_muc::subscription::{KEY_PREFIX, MODULE_NAME, NAMESPACE, subscription_key, subscriptions_of};
 

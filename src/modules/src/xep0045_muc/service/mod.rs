@@ -80,7 +80,8 @@ impl Service for MucService {
             return apply_effects(self, context, room, request, effects).await.map(|()| None);
         }
         if let Some(account) = removal::requested_account(request, "forget") {
-            let is_removal_pending = removal::is_removal_pending(context, &account).await?;
+            // A delayed request may arrive after the name has a new owner.
+            let is_removal_pending = context.store().is_removal_pending(&account).await?;
             let effects = if is_removal_pending { room.revoke_account(&account) } else { Effects::default() };
             return apply_effects(self, context, room, request, effects).await.map(|()| None);
         }

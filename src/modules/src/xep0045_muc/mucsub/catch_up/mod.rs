@@ -28,6 +28,7 @@ use vesta_xmpp::Envelope;
 use self::positions::Positions;
 use self::progress::{Progress, Scan};
 use super::room_store::SubscribedRoom;
+use crate::xep0045_muc::subscription::is_in_force;
 
 /// The pause between two steps of a catch-up.
 const STEP_DELAY: Duration = Duration::from_millis(100);
@@ -140,7 +141,7 @@ async fn update_positions(
         });
         Some((jid.clone(), confirmed.chain(stored.get(jid).copied()).max().filter(|id| id > since)?))
     }));
-    let suspended = stored.iter().filter(|(room, _)| !crate::xep0045_muc::subscription::is_in_force(context, room));
+    let suspended = stored.iter().filter(|(room, _)| !is_in_force(context, room));
     positions.extend(suspended.map(|(room, id)| (room.clone(), *id)));
     if positions != stored {
         positions::save(context, &positions).await?;
