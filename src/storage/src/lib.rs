@@ -46,53 +46,15 @@
 //! [`PostgresOptions::patience`] they fail with `Unavailable`, and further ones fail immediately. Connections are re-established
 //! automatically.
 
-mod access;
-mod account_ids;
-mod account_reads;
-pub mod administration;
-pub mod audit;
-pub mod backup;
-mod batched;
-mod batches;
-mod cache_epoch;
-mod checkpoint;
-pub mod citus;
-mod collections;
+mod compat;
 mod connector;
-mod copy;
 mod database;
-mod deprecated;
-mod distributed;
-mod durability;
-mod erasure;
 mod fault;
-mod fence;
-mod grants;
-mod hosts;
-pub mod import;
-mod message_store;
 pub mod metrics;
-mod operation;
-mod partitions;
-mod purge;
-mod queue;
-mod random_step;
-mod reader;
-mod rename;
-mod replicas;
-mod retry;
-pub mod roles;
-pub mod rollback;
-pub mod search;
-pub mod secrets;
-mod sql;
-pub mod status;
+mod statements;
 mod store;
-pub mod tokens;
-pub mod traces;
-mod verifiers;
-mod write_failures;
-mod writer;
+mod tools;
+mod writes;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -106,25 +68,38 @@ use tokio_util::task::TaskTracker;
 use tracing::{Instrument, info, info_span, warn};
 use vesta_engine::StoreError;
 
-use account_reads::AccountReads;
-use batched::BatchedRead;
 pub use connector::PostgresConnector;
-pub use copy::{CopyError, SqliteCopy, snapshot};
 use database::Database;
+use database::archive_layout as layout;
+pub use database::durability::Durability;
+use database::reads::coalescing::BatchedRead;
+use database::reads::reader::Reader;
+use database::retry::RetryPolicy;
 pub use database::session::PoolMode;
-use distributed::dispatcher::{self, LaneContext};
-use distributed::layout;
-pub use durability::Durability;
 use fault::DatabaseFault;
 pub use fault::OpenError;
-use message_store::prune::Pruner;
-pub use partitions::MaintenanceReport;
-pub use partitions::sample::ArchiveSample;
-use queue::{ByteBudget, WriteQueue};
-use reader::Reader;
-use retry::RetryPolicy;
-use verifiers::VerifierReader;
-use writer::Writer;
+use statements::account_reads::AccountReads;
+use statements::message_store::prune::Pruner;
+use statements::verifiers::VerifierReader;
+pub use store::accounts::roles;
+pub use store::accounts::tokens;
+pub use store::administration;
+pub use store::audit;
+pub use store::erasure::mentions as traces;
+pub use store::partitions::MaintenanceReport;
+pub use store::partitions::sample::ArchiveSample;
+pub use store::rollback;
+pub use store::search;
+pub use store::secrets;
+pub use tools::backup;
+pub use tools::citus_setup as citus;
+pub use tools::copy::{CopyError, SqliteCopy, snapshot};
+pub use tools::import;
+pub use tools::status;
+use writes::citus_lanes::dispatcher;
+use writes::citus_lanes::dispatcher::LaneContext;
+use writes::queue::{ByteBudget, WriteQueue};
+use writes::writer::Writer;
 
 #[cfg(doc)]
 use vesta_engine::Store;
@@ -180,7 +155,7 @@ pub struct SqlStore {
     pruner: Pruner,
     /// The file with the key of the stored [`secrets`].
     key_file: PathBuf,
-    cutoffs: partitions::Cutoffs,
+    cutoffs: store::partitions::Cutoffs,
     /// Whether new archive entries are added to the full-text search index. The writer tasks share this flag.
     has_search_index: Arc<AtomicBool>,
     writers: Vec<WriteQueue>,
@@ -286,7 +261,7 @@ impl SqlStore {
         tasks.spawn(migrate_until_ready(database.clone(), readiness_sender, stop.clone()));
         let checkpoint_due = Arc::new(Notify::new());
         if let Database::Sqlite { .. } = *database {
-            tasks.spawn(checkpoint::run(database.clone(), checkpoint_due.clone(), stop.clone()));
+            tasks.spawn(writes::checkpoint::run(database.clone(), checkpoint_due.clone(), stop.clone()));
         } else {
             tasks.spawn(stop.clone().run_until_cancelled_owned(layout::watch(database.clone(), readiness.clone())));
         }
@@ -311,7 +286,8 @@ impl SqlStore {
             .collect();
         let reader = Reader::new(database.clone(), retry, readiness.clone());
         let start = |statement| BatchedRead::start(statement, reader.clone(), &tasks, stop.clone());
-        let (verifiers, account_reads) = (VerifierReader(start(&verifiers::SELECT_VERIFIER)), AccountReads::new(start));
+        let (verifiers, account_reads) =
+            (VerifierReader(start(&statements::verifiers::SELECT_VERIFIER)), AccountReads::new(start));
         let opened_at = tokio::time::Instant::now();
         Self {
             database,
@@ -320,7 +296,7 @@ impl SqlStore {
             account_reads,
             pruner: Pruner::default(),
             key_file: PathBuf::new(),
-            cutoffs: partitions::Cutoffs::default(),
+            cutoffs: store::partitions::Cutoffs::default(),
             has_search_index,
             writers,
             changed,
@@ -395,7 +371,7 @@ impl SqlStore {
     /// # Errors
     /// The database is unavailable.
     pub async fn check_durability(&self) -> Result<Durability, StoreError> {
-        durability::query_durability(self.reader.ready_database()?).await
+        database::durability::query_durability(self.reader.ready_database()?).await
     }
 
     /// Stops accepting writes, finishes the queued ones, and closes all connections.

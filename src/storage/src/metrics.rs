@@ -94,7 +94,7 @@ impl Metrics {
 pub fn register(registry: &mut Registry) {
     let metrics = &*METRICS;
     let registry = registry.sub_registry_with_prefix("vesta_database");
-    crate::partitions::register_metrics(registry);
+    crate::store::partitions::register_metrics(registry);
     registry.register(
         "up",
         "1 if the database answered the last health check and accepts writes, 0 if not",

@@ -10,7 +10,7 @@ use super::session::PoolMode;
 use super::{Database, Value};
 use crate::fault::DatabaseFault;
 
-/// A router raises its progress at least once per second (see [`crate::rollback`]). The rows are watched for five seconds.
+/// A router raises its progress at least once per second (see [`crate::store::rollback`]). The rows are watched for five seconds.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 const POLL_COUNT: usize = 20;
 

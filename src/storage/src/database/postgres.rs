@@ -6,15 +6,15 @@ use sqlx::pool::PoolConnection;
 use sqlx::postgres::Postgres;
 use sqlx::{Executor, PgConnection};
 
+use super::archive_layout::ArchiveLayout;
 use super::catch_up::{self, Unusable};
 use super::pool::Pool;
 use super::session::{DedicatedConnection, Session};
 use super::{migrations, with_timeout};
 use crate::PostgresOptions;
 use crate::connector::HostList;
-use crate::distributed::layout::ArchiveLayout;
 use crate::fault::{DatabaseFault, OpenError};
-use crate::rollback::{INCOMPLETE, SELECT_IF_BEING_RESTORED};
+use crate::store::rollback::{INCOMPLETE, SELECT_IF_BEING_RESTORED};
 
 /// A PostgreSQL server: whichever host of a URL is the primary, or one replica.
 pub(crate) struct Server {

@@ -19,12 +19,12 @@ pub const SMALL_TABLES: &[(&str, &str)] = &[
 /// Files whose SQL is not planned, and why.
 pub const UNPLANNED_FILES: &[(&str, &str)] = &[
     ("migration/src/openfire/", "reads all of another server's database"),
-    ("storage/src/backup/", "copies whole tables"),
-    ("storage/src/citus/", "distributes whole tables"),
-    ("storage/src/copy.rs", "copies whole tables"),
+    ("storage/src/tools/backup/", "copies whole tables"),
+    ("storage/src/tools/citus_setup/", "distributes whole tables"),
+    ("storage/src/tools/copy.rs", "copies whole tables"),
     ("storage/src/database/migrations/", "changes the schema"),
-    ("storage/src/distributed/location.rs", "needs the catalog of Citus"),
-    ("storage/src/partitions/sample.rs", "reads a fixed number of random pages"),
+    ("storage/src/statements/citus/location.rs", "needs the catalog of Citus"),
+    ("storage/src/store/partitions/sample.rs", "reads a fixed number of random pages"),
 ];
 
 /// Assembled statements that the workload cannot make a store send, written out.

@@ -1,0 +1,125 @@
+//! The [batched](crate::database::reads::coalescing) reads that fill an account's caches. A login causes them for each contact that is not cached.
+
+use std::sync::LazyLock;
+
+use bytes::Bytes;
+use vesta_engine::StoreError;
+use vesta_engine::account_id::AccountId;
+use vesta_engine::roster::{RosterItem, Subscription};
+use vesta_engine::store::{ItemEntry, StoredRoster};
+use vesta_telemetry::QueueLevel;
+use vesta_xmpp::{BareJid, Jid};
+
+use crate::database::reads::coalescing::{BatchedRead, batched_read_statement};
+use crate::database::{BulkStatement, Row};
+use crate::fault::DatabaseFault;
+use crate::writes::operation::subscription_name;
+
+/// Reads a roster in one SQL statement, so that its version and its items come from the same snapshot.
+pub(crate) static SELECT_ROSTER: LazyLock<BulkStatement> = LazyLock::new(|| {
+    batched_read_statement(
+        "COALESCE(a.roster_version, 0) AS roster_version, i.contact, i.name, i.item_groups, i.subscription, \
+         i.pending_out, i.pending_in, i.approved, i.listed",
+        "LEFT JOIN accounts a ON a.account = rows.account LEFT JOIN roster_items i ON i.account = rows.account",
+    )
+});
+pub(crate) static SELECT_DATA_KEYS: LazyLock<BulkStatement> = LazyLock::new(|| {
+    batched_read_statement(
+        "d.key, i.id",
+        "LEFT JOIN account_ids i ON i.account = rows.account LEFT JOIN account_data d ON d.account = rows.account",
+    )
+});
+pub(crate) static SELECT_DATA_VALUE: LazyLock<BulkStatement> = LazyLock::new(|| {
+    batched_read_statement(
+        "(SELECT value FROM account_data d WHERE d.account = rows.account AND d.key = rows.argument) AS value",
+        "",
+    )
+});
+pub(crate) static SELECT_LAST_ITEM: LazyLock<BulkStatement> = LazyLock::new(|| {
+    let of_last_item = |column| {
+        format!(
+            "(SELECT {column} FROM collection_items i WHERE i.account = rows.account AND i.collection = rows.argument \
+             ORDER BY place DESC LIMIT 1) AS {column}"
+        )
+    };
+    batched_read_statement(&["key", "place", "value"].map(of_last_item).join(", "), "")
+});
+
+/// One queue for each kind of read.
+pub(crate) struct AccountReads {
+    rosters: BatchedRead,
+    keys: BatchedRead,
+    values: BatchedRead,
+    last_items: BatchedRead,
+}
+
+impl AccountReads {
+    pub(crate) fn new(start: impl Fn(&'static LazyLock<BulkStatement>) -> BatchedRead) -> Self {
+        Self {
+            rosters: start(&SELECT_ROSTER),
+            keys: start(&SELECT_DATA_KEYS),
+            values: start(&SELECT_DATA_VALUE),
+            last_items: start(&SELECT_LAST_ITEM),
+        }
+    }
+
+    pub(crate) fn queue_level(&self) -> QueueLevel {
+        [&self.rosters, &self.keys, &self.values, &self.last_items].into_iter().map(BatchedRead::queue_level).collect()
+    }
+
+    pub(crate) async fn roster(&self, account: &BareJid) -> Result<StoredRoster, StoreError> {
+        let rows = self.rosters.fetch_rows(account, "").await?;
+        let version = rows.first().map_or(Ok(0), |row| row.get_u64("roster_version"))?;
+        let items =
+            rows.iter().filter_map(|row| read_roster_item(row).transpose()).collect::<Result<_, DatabaseFault>>()?;
+        Ok(StoredRoster { version, items })
+    }
+
+    pub(crate) async fn keys_and_id(&self, account: &BareJid) -> Result<(Vec<String>, Option<AccountId>), StoreError> {
+        let rows = self.keys.fetch_rows(account, "").await?;
+        let id = rows.first().map_or(Ok(None), |row| row.get::<Option<String>>("id"))?;
+        let keys = rows.iter().filter_map(|row| row.get::<Option<String>>("key").transpose());
+        Ok((keys.collect::<Result<_, DatabaseFault>>()?, id.as_deref().map(AccountId::new)))
+    }
+
+    pub(crate) async fn value(&self, account: &BareJid, key: &str) -> Result<Option<Bytes>, StoreError> {
+        let Some(row) = self.values.fetch_rows(account, key).await?.pop() else { return Ok(None) };
+        Ok(row.get::<Option<Vec<u8>>>("value")?.map(Bytes::from))
+    }
+
+    /// The item with the highest sort position in one of an account's ordered collections.
+    pub(crate) async fn last_item(
+        &self,
+        account: &BareJid,
+        collection: &str,
+    ) -> Result<Option<(ItemEntry, Bytes)>, StoreError> {
+        let Some(row) = self.last_items.fetch_rows(account, collection).await?.pop() else { return Ok(None) };
+        let Some(key) = row.get::<Option<String>>("key")? else { return Ok(None) };
+        let value: Vec<u8> = row.get("value")?;
+        Ok(Some((ItemEntry { key, position: row.get_u64("place")?, bytes: value.len() as u64 }, value.into())))
+    }
+}
+
+/// Reads a roster item. Returns `None` for the single row without a contact that an empty roster yields.
+fn read_roster_item(row: &Row) -> Result<Option<RosterItem>, DatabaseFault> {
+    let Some(contact) = row.get::<Option<String>>("contact")? else { return Ok(None) };
+    let groups: String = row.get("item_groups")?;
+    Ok(Some(RosterItem {
+        contact: Jid::parse(&contact).map_err(|error| DatabaseFault::Broken(format!("contact {contact}: {error}")))?,
+        name: row.get("name")?,
+        groups: serde_json::from_str(&groups)
+            .map_err(|error| DatabaseFault::Broken(format!("groups of a contact: {error}")))?,
+        subscription: read_subscription(&row.get::<String>("subscription")?)?,
+        pending_out: row.get("pending_out")?,
+        pending_in: row.get::<Option<Vec<u8>>>("pending_in")?.map(Bytes::from),
+        approved: row.get("approved")?,
+        listed: row.get("listed")?,
+    }))
+}
+
+fn read_subscription(name: &str) -> Result<Subscription, DatabaseFault> {
+    let all = [Subscription::None, Subscription::To, Subscription::From, Subscription::Both];
+    all.into_iter()
+        .find(|subscription| subscription_name(*subscription) == name)
+        .ok_or_else(|| DatabaseFault::Broken(format!("a contact has the subscription {name}")))
+}

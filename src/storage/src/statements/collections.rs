@@ -1,0 +1,86 @@
+//! The SQL for ordered collections: an account's keyed items, sorted by position.
+
+use std::ops::RangeInclusive;
+
+use bytes::Bytes;
+use vesta_engine::StoreError;
+use vesta_engine::store::ItemEntry;
+use vesta_xmpp::BareJid;
+
+use crate::database::reads::reader::Reader;
+use crate::database::{Connection, Row, Value};
+use crate::fault::DatabaseFault;
+
+pub(crate) async fn put_item(
+    connection: &mut Connection,
+    account: &BareJid,
+    collection: &str,
+    key: &str,
+    position: u64,
+    value: &[u8],
+) -> Result<(), DatabaseFault> {
+    let sql = "INSERT INTO collection_items (account, collection, key, place, value) VALUES ($1, $2, $3, $4, $5) \
+               ON CONFLICT (account, collection, key) DO UPDATE SET place = excluded.place, value = excluded.value";
+    let values = [
+        Value::Text(account.as_str()),
+        Value::Text(collection),
+        Value::Text(key),
+        Value::from_u64(position),
+        Value::Bytes(value),
+    ];
+    connection.execute(sql, &values).await.map(drop)
+}
+
+pub(crate) async fn remove_items(
+    connection: &mut Connection,
+    account: &BareJid,
+    collection: &str,
+    positions: &RangeInclusive<u64>,
+) -> Result<(), DatabaseFault> {
+    let sql = "DELETE FROM collection_items WHERE account = $1 AND collection = $2 AND place BETWEEN $3 AND $4";
+    let values = [
+        Value::Text(account.as_str()),
+        Value::Text(collection),
+        Value::from_u64(*positions.start()),
+        Value::from_u64(*positions.end()),
+    ];
+    connection.execute(sql, &values).await.map(drop)
+}
+
+pub(crate) async fn list_item_entries(
+    reader: &Reader,
+    account: &BareJid,
+    collection: &str,
+) -> Result<Vec<ItemEntry>, StoreError> {
+    let sql = "SELECT key, place, CAST(length(value) AS BIGINT) AS bytes FROM collection_items \
+               WHERE account = $1 AND collection = $2 ORDER BY place";
+    let rows = reader.fetch_rows(sql, &[Value::Text(account.as_str()), Value::Text(collection)]).await?;
+    Ok(rows.iter().map(read_entry).collect::<Result<_, DatabaseFault>>()?)
+}
+
+pub(crate) async fn read_items(
+    reader: &Reader,
+    account: &BareJid,
+    collection: &str,
+    positions: RangeInclusive<u64>,
+    limit: u32,
+) -> Result<Vec<(ItemEntry, Bytes)>, StoreError> {
+    let sql = "SELECT key, place, CAST(length(value) AS BIGINT) AS bytes, value FROM collection_items \
+               WHERE account = $1 AND collection = $2 AND place BETWEEN $3 AND $4 ORDER BY place DESC LIMIT $5 + 0";
+    let (first, last) = (Value::from_u64(*positions.start()), Value::from_u64(*positions.end()));
+    let values = [Value::Text(account.as_str()), Value::Text(collection), first, last, Value::Integer(limit.into())];
+    let rows = reader.fetch_rows(sql, &values).await?;
+    let item = |row: &Row| Ok((read_entry(row)?, row.get::<Vec<u8>>("value")?.into()));
+    Ok(rows.iter().rev().map(item).collect::<Result<_, DatabaseFault>>()?)
+}
+
+pub(crate) async fn total_bytes(reader: &Reader, account: &BareJid) -> Result<u64, StoreError> {
+    let sql = "SELECT CAST(COALESCE(SUM(octet_length(collection) + octet_length(key) + length(value)), 0) AS BIGINT) AS bytes \
+               FROM collection_items WHERE account = $1";
+    let row = reader.fetch_optional_row(sql, &[Value::Text(account.as_str())]).await?;
+    Ok(row.map_or(Ok(0), |row| row.get_u64("bytes"))?)
+}
+
+fn read_entry(row: &Row) -> Result<ItemEntry, DatabaseFault> {
+    Ok(ItemEntry { key: row.get("key")?, position: row.get_u64("place")?, bytes: row.get_u64("bytes")? })
+}

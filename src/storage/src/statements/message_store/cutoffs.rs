@@ -1,0 +1,98 @@
+//! Shares what has expired in each domain.
+//!
+//! The router that prunes a domain stores its cutoff in `archive_cutoffs`. Maintenance reads only that table, so it drops no message that
+//! this router would have kept, whatever the settings of the node on which it runs.
+
+use std::collections::HashMap;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::SystemTime;
+
+use parking_lot::RwLock;
+use vesta_engine::StoreError;
+use vesta_engine::message_store::StoredId;
+
+use super::partition_plan as plan;
+use crate::SqlStore;
+use crate::database::reads::reader::Reader;
+use crate::database::{Database, Row, Value};
+use crate::fault::DatabaseFault;
+
+const UPSERT_CUTOFF: &str = "INSERT INTO archive_cutoffs AS c (domain, before_id, retention_hours) VALUES ($1, $2, $3) \
+    ON CONFLICT (domain) DO UPDATE SET before_id = $2, retention_hours = $3, reported_at = now(), \
+    changed_at = CASE c.retention_hours WHEN $3 THEN c.changed_at ELSE now() END";
+
+/// Returns a row if the partition at a domain's cutoff will soon be dropped. After a change of the retention, maintenance gets three
+/// minutes to adopt it.
+const SELECT_IF_DROPPED_SOON: &str = "SELECT m.expired_until \
+    FROM archive_cutoffs c, archive_maintenance m, archive_partitions('log_entries') p \
+    WHERE c.domain = $1 AND p.lower_id <= c.before_id AND c.before_id < p.upper_id AND p.upper_id - $2 <= p.lower_id \
+    AND (c.retention_hours = m.retention_hours OR c.changed_at > now() - interval '3 minutes')";
+
+/// This node's copy of the domains' cutoffs. Empty on SQLite.
+#[derive(Default)]
+pub(crate) struct Cutoffs {
+    by_domain: RwLock<HashMap<String, StoredId>>,
+    /// Whether expired rows are deleted without waiting for their partition.
+    is_exact: AtomicBool,
+}
+
+impl Cutoffs {
+    /// Records that a domain's messages before `cutoff` have expired. Returns the id before which the caller must delete them by row.
+    pub(crate) async fn publish(
+        &self,
+        reader: &Reader,
+        domain: &str,
+        cutoff: StoredId,
+    ) -> Result<StoredId, StoreError> {
+        if !matches!(reader.ready_database()?, Database::Postgres(_)) {
+            return Ok(cutoff);
+        }
+        if cutoff == StoredId(0) {
+            reader.fetch_rows("DELETE FROM archive_cutoffs WHERE domain = $1", &[Value::Text(domain)]).await?;
+            self.by_domain.write().remove(domain);
+            return Ok(cutoff);
+        }
+        let hours = age_in_hours(cutoff);
+        reader
+            .fetch_rows(UPSERT_CUTOFF, &[Value::Text(domain), Value::from_u64(cutoff.0), Value::Integer(hours)])
+            .await?;
+        if self.is_exact.load(Ordering::Relaxed) {
+            return Ok(cutoff);
+        }
+        let grace = plan::grace(hours);
+        let values = [Value::Text(domain), Value::Integer(grace)];
+        let Some(row) = reader.fetch_optional_row(SELECT_IF_DROPPED_SOON, &values).await? else { return Ok(cutoff) };
+        self.by_domain.write().insert(domain.to_owned(), cutoff);
+        // Former survivors are deleted by row, and so is all that maintenance has failed to drop in time.
+        let overdue = cutoff.0.saturating_sub(grace.unsigned_abs());
+        Ok(cutoff.min(StoredId(overdue.max(row.get_u64("expired_until")?))))
+    }
+
+    /// Loads the cutoffs that all routers have published.
+    pub(crate) async fn refresh(&self, database: &Database) -> Result<(), DatabaseFault> {
+        let sql = "SELECT domain, before_id FROM archive_current_cutoffs() WHERE before_id > 0";
+        let read = |row: &Row| Ok((row.get("domain")?, StoredId(row.get_u64("before_id")?)));
+        let cutoffs = database.fetch_rows(sql, &[]).await?.iter().map(read).collect::<Result<_, DatabaseFault>>()?;
+        *self.by_domain.write() = cutoffs;
+        Ok(())
+    }
+}
+
+/// Recovers the retention from a cutoff that was just computed with this node's clock.
+fn age_in_hours(cutoff: StoredId) -> i64 {
+    let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
+    let seconds = now.saturating_sub(cutoff.arrival_time().0 / 1000);
+    ((seconds + 1800) / 3600) as i64
+}
+
+impl SqlStore {
+    /// Deletes expired messages by row, without waiting until their partition is dropped.
+    pub fn enable_exact_retention(&self) {
+        self.cutoffs.is_exact.store(true, Ordering::Relaxed);
+    }
+
+    /// The domain's messages before this id have expired, but may still be stored.
+    pub(crate) fn first_unexpired_id(&self, domain: &str) -> StoredId {
+        self.cutoffs.by_domain.read().get(domain).copied().unwrap_or(StoredId(0))
+    }
+}

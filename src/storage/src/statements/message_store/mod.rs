@@ -1,0 +1,13 @@
+//! The SQL of the message store. `append` writes entries, `page` reads them, `offline` finds accounts with offline messages, and `prune`
+//! deletes expired entries. `state` loads the last id for a new leader. `owners` adapts statements to a distributed archive.
+
+pub(crate) mod append;
+pub(crate) mod cutoffs;
+pub(crate) mod fenced_append;
+pub(crate) mod offline;
+pub(crate) mod owners;
+pub(crate) mod page;
+pub(crate) mod partition_plan;
+pub(crate) mod peer;
+pub(crate) mod prune;
+pub(crate) mod state;

@@ -1,0 +1,205 @@
+//! Paged queries on an account's message store. Every query scans an index from the start of the page, so a page costs the same at any
+//! position.
+
+use std::sync::LazyLock;
+
+use vesta_engine::StoreError;
+use vesta_engine::message_store::{StoredId, StoredMessage, StoredQuery, View};
+use vesta_xmpp::BareJid;
+
+use super::peer;
+use crate::database::reads::reader::Reader;
+use crate::database::{Row, Value};
+use crate::fault::DatabaseFault;
+
+/// The supported batch sizes, in ids per statement. Unused parameters are padded with [`NO_ID`], so that few statements are prepared.
+const ID_BATCH_SIZES: [usize; 3] = [1, 8, 32];
+/// An id that matches no entry.
+const NO_ID: Value<'static> = Value::Integer(-1);
+
+/// The combination of filters and ordering that a query uses. Each combination has its own prepared statement.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct QueryShape {
+    view: View,
+    peer: Option<PeerKind>,
+    /// An index into [`ID_BATCH_SIZES`].
+    id_batch_size_index: Option<usize>,
+    selection: Selection,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum PeerKind {
+    Bare,
+    Full,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Selection {
+    FirstPage,
+    LastPage,
+    Count,
+}
+
+static STATEMENTS: LazyLock<Vec<(QueryShape, String)>> = LazyLock::new(|| {
+    let mut statements = Vec::new();
+    for view in [View::Archived, View::Waiting] {
+        for peer in [None, Some(PeerKind::Bare), Some(PeerKind::Full)] {
+            for ids in [None, Some(0), Some(1), Some(2)] {
+                for selection in [Selection::FirstPage, Selection::LastPage, Selection::Count] {
+                    let shape = QueryShape { view, peer, id_batch_size_index: ids, selection };
+                    statements.push((shape, shape.statement()));
+                }
+            }
+        }
+    }
+    statements
+});
+
+impl QueryShape {
+    /// Builds the SQL. The parameters are, in order: the account; `after`, `before` and (except for a count) the limit, unless the query
+    /// lists ids; the peer's hash and JID; the ids. Each id is looked up separately, because both databases scan all of the account's
+    /// messages when given a list.
+    fn statement(self) -> String {
+        let mut sql = match self.selection {
+            Selection::Count => "SELECT COUNT(*) AS count FROM log_entries".to_owned(),
+            Selection::FirstPage | Selection::LastPage => "SELECT id, archived, stanza FROM log_entries".to_owned(),
+        };
+        sql += " WHERE owner = (SELECT number FROM logs WHERE account = $1)";
+        sql += match self.view {
+            View::Archived => " AND archived",
+            View::Waiting => " AND waiting",
+        };
+        let mut parameter = 2;
+        if self.id_batch_size_index.is_none() {
+            sql += " AND id > $2 AND id < $3";
+            parameter = if self.selection == Selection::Count { 4 } else { 5 };
+        }
+        if let Some(kind) = self.peer {
+            let (hash, jid) = (parameter, parameter + 1);
+            parameter += 2;
+            // Queries for offline messages or for given ids match few rows, so they should not use the index on `peer_hash`. A unary plus
+            // disables that index.
+            let sign = if self.view == View::Waiting || self.id_batch_size_index.is_some() { "+" } else { "" };
+            sql += &format!(" AND {sign}peer_hash = ${hash}");
+            sql += &match kind {
+                PeerKind::Full => format!(" AND peer = ${jid}"),
+                PeerKind::Bare => {
+                    format!(" AND (peer = ${jid} OR substr(peer, 1, length(${jid}) + 1) = ${jid} || '/')")
+                }
+            };
+        }
+        match (self.id_batch_size_index, self.selection) {
+            (Some(size), _) => {
+                let per_id_statements =
+                    (parameter..).take(ID_BATCH_SIZES[size]).map(|parameter| format!("{sql} AND id = ${parameter}"));
+                sql = per_id_statements.collect::<Vec<_>>().join(" UNION ALL ");
+            }
+            (None, Selection::FirstPage) => sql += " ORDER BY id LIMIT $4 + 0",
+            (None, Selection::LastPage) => sql += " ORDER BY id DESC LIMIT $4 + 0",
+            (None, Selection::Count) => {}
+        }
+        sql
+    }
+
+    fn cached_statement(self) -> Result<&'static str, DatabaseFault> {
+        let found = STATEMENTS.iter().find(|(shape, _)| *shape == self);
+        found.map(|(_, sql)| sql.as_str()).ok_or_else(|| DatabaseFault::Broken(format!("no statement for {self:?}")))
+    }
+}
+
+/// A query on one account's message store.
+pub(crate) struct MessageQuery<'a> {
+    reader: &'a Reader,
+    account: &'a BareJid,
+    query: &'a StoredQuery,
+}
+
+impl<'a> MessageQuery<'a> {
+    pub(crate) fn new(reader: &'a Reader, account: &'a BareJid, query: &'a StoredQuery) -> Self {
+        Self { reader, account, query }
+    }
+
+    /// The matching entries, in id order.
+    pub(crate) async fn fetch_page(&self) -> Result<Vec<StoredMessage>, StoreError> {
+        let limit = self.query.limit as usize;
+        let selection = if self.query.backwards { Selection::LastPage } else { Selection::FirstPage };
+        let mut found = Vec::new();
+        for ids in self.id_chunks() {
+            if found.len() >= limit {
+                break;
+            }
+            let rows = self.fetch_rows(selection, ids.as_deref()).await?;
+            let mut messages = rows.iter().map(read_message).collect::<Result<Vec<_>, _>>()?;
+            messages.sort_unstable_by_key(|message| message.id);
+            if self.query.backwards {
+                messages.reverse();
+            }
+            found.extend(messages);
+        }
+        found.truncate(limit);
+        if self.query.backwards {
+            found.reverse();
+        }
+        Ok(found)
+    }
+
+    /// The number of matching entries.
+    pub(crate) async fn count(&self) -> Result<u64, StoreError> {
+        let mut count = 0;
+        for ids in self.id_chunks() {
+            for row in self.fetch_rows(Selection::Count, ids.as_deref()).await? {
+                count += row.get_u64("count")?;
+            }
+        }
+        Ok(count)
+    }
+
+    /// The requested ids that are within the query's range, in result order, in chunks that fit one statement. Returns a single `None` if
+    /// the query does not filter by id.
+    fn id_chunks(&self) -> Vec<Option<Vec<StoredId>>> {
+        let StoredQuery { ids: Some(ids), after, before, backwards, .. } = self.query else { return vec![None] };
+        let is_in_range =
+            |id: &StoredId| after.is_none_or(|after| *id > after) && before.is_none_or(|before| *id < before);
+        let mut ids: Vec<_> = ids.iter().copied().filter(is_in_range).collect();
+        ids.sort_unstable();
+        ids.dedup();
+        if *backwards {
+            ids.reverse();
+        }
+        ids.chunks(ID_BATCH_SIZES[ID_BATCH_SIZES.len() - 1]).map(|chunk| Some(chunk.to_vec())).collect()
+    }
+
+    async fn fetch_rows(&self, selection: Selection, ids: Option<&[StoredId]>) -> Result<Vec<Row>, StoreError> {
+        let StoredQuery { view, peer, after, before, limit, .. } = self.query;
+        let size = ids
+            .map(|ids| ID_BATCH_SIZES.iter().position(|size| *size >= ids.len()).unwrap_or(ID_BATCH_SIZES.len() - 1));
+        let peer_kind = peer.as_ref().map(|peer| if peer.is_full() { PeerKind::Full } else { PeerKind::Bare });
+        let shape = QueryShape { view: *view, peer: peer_kind, id_batch_size_index: size, selection };
+        let mut values = vec![Value::Text(self.account.as_str())];
+        if ids.is_none() {
+            values.extend([
+                after.map_or(NO_ID, |StoredId(id)| Value::from_u64(id)),
+                before.map_or(Value::Integer(i64::MAX), |StoredId(id)| Value::from_u64(id)),
+            ]);
+            if selection != Selection::Count {
+                values.push(Value::Integer((*limit).into()));
+            }
+        }
+        if let Some(peer) = peer {
+            values.extend([Value::Integer(peer::hash(peer)), Value::Text(peer.as_str())]);
+        }
+        if let (Some(ids), Some(size)) = (ids, size) {
+            let ids = ids.iter().map(|StoredId(id)| Value::from_u64(*id));
+            values.extend(ids.chain(std::iter::repeat(NO_ID)).take(ID_BATCH_SIZES[size]));
+        }
+        self.reader.fetch_owner_rows(shape.cached_statement()?, &values).await
+    }
+}
+
+fn read_message(row: &Row) -> Result<StoredMessage, DatabaseFault> {
+    Ok(StoredMessage {
+        id: StoredId(row.get_u64("id")?),
+        archived: row.get("archived")?,
+        stanza: row.get::<Vec<u8>>("stanza")?.into(),
+    })
+}

@@ -1,0 +1,95 @@
+//! Reads accounts' password verifiers, in [batches](crate::database::reads::coalescing).
+
+use std::sync::LazyLock;
+
+use vesta_engine::StoreError;
+use vesta_engine::login::CredentialGeneration;
+use vesta_engine::store::Verifier;
+use vesta_xmpp::sasl::Hash;
+use vesta_xmpp::sasl::scram::Keys;
+use vesta_xmpp::{BareJid, Secret};
+
+use crate::SqlStore;
+use crate::database::reads::coalescing::{BatchedRead, batched_read_statement};
+use crate::database::{BulkStatement, Row, Value};
+use crate::fault::DatabaseFault;
+use crate::writes::operation::hash_name;
+
+/// Selects an account's SCRAM verifier. Skips locked accounts. Also skips accounts that an external identity provider has taken over, whose
+/// verifiers release 0.1.1 did not delete: see [`AccountAccess::owning_provider`](vesta_engine::login::AccountAccess::owning_provider). The account's `identity:` keys are
+/// read as one index range: `|| ''` prevents a lookup per key.
+pub(crate) static SELECT_VERIFIER: LazyLock<BulkStatement> = LazyLock::new(|| {
+    batched_read_statement(
+        "salt, iterations, stored_key, server_key, alternative_keys, \
+         (SELECT generation FROM accounts a WHERE a.account = rows.account) AS generation",
+        "LEFT JOIN credentials c ON c.account = rows.account AND c.hash = rows.argument \
+         AND (SELECT 1 FROM account_locks l WHERE l.account = rows.account) IS NULL \
+         AND (SELECT 1 FROM pending_renames n WHERE n.account = rows.account AND n.blocks_login) IS NULL \
+         AND COALESCE((SELECT d.key FROM account_data d WHERE d.account = rows.account \
+             AND d.key BETWEEN 'identity:internal' AND 'identity:plugin' \
+             AND d.key || '' IN ('identity:internal', 'identity:ldap', 'identity:oidc', 'identity:plugin') \
+             ORDER BY d.key LIMIT 1), 'identity:internal') = 'identity:internal'",
+    )
+});
+
+/// The queue of verifier reads.
+pub(crate) struct VerifierReader(pub(crate) BatchedRead);
+
+impl VerifierReader {
+    /// The verifier of an account for a hash function, if it has one. Fails if the queue is full, because anybody can attempt logins (P7).
+    pub(crate) async fn get(
+        &self,
+        account: &BareJid,
+        hash: Hash,
+    ) -> Result<Option<(Verifier, CredentialGeneration)>, StoreError> {
+        if self.0.is_full() {
+            crate::metrics::LOGIN_READ_QUEUE.record_overflow();
+            return Err(StoreError::Unavailable("too many reads are waiting".into()));
+        }
+        match self.0.fetch_rows(account, hash_name(hash)).await?.pop() {
+            Some(row) if row.get::<Option<i64>>("iterations")?.is_some() => {
+                Ok(Some((read_verifier(&row, hash)?, CredentialGeneration(row.get_u64("generation")?))))
+            }
+            _ => Ok(None),
+        }
+    }
+}
+
+impl SqlStore {
+    /// An account's verifier, even if the account is locked or belongs to another provider. For exports, never for logins.
+    pub async fn stored_verifier(&self, account: &BareJid, hash: Hash) -> Result<Option<Verifier>, StoreError> {
+        let sql = "SELECT salt, iterations, stored_key, server_key, alternative_keys FROM credentials \
+                   WHERE account = $1 AND hash = $2";
+        let rows = self.reader.fetch_rows(sql, &[Value::Jid(account), Value::Text(hash_name(hash))]).await?;
+        Ok(rows.first().map(|row| read_verifier(row, hash)).transpose()?)
+    }
+}
+
+fn read_verifier(row: &Row, hash: Hash) -> Result<Verifier, DatabaseFault> {
+    let iterations = row.get_u64("iterations")?;
+    Ok(Verifier {
+        salt: row.get("salt")?,
+        iterations: u32::try_from(iterations)
+            .map_err(|_| DatabaseFault::Broken(format!("a verifier has {iterations} iterations")))?,
+        stored_key: Secret::new(row.get::<Vec<u8>>("stored_key")?),
+        server_key: Secret::new(row.get::<Vec<u8>>("server_key")?),
+        alternatives: decode_keys(&row.get::<Option<Vec<u8>>>("alternative_keys")?.unwrap_or_default(), hash)?,
+    })
+}
+
+/// Encodes the column `alternative_keys`: the SCRAM StoredKey and ServerKey of each pair in `alternatives`, concatenated. `None` if there
+/// are none.
+pub(crate) fn encode_keys(alternatives: &[Keys]) -> Option<Vec<u8>> {
+    let keys = alternatives.iter().flat_map(|keys| [keys.stored_key.expose(), keys.server_key.expose()]);
+    (!alternatives.is_empty()).then(|| keys.flatten().copied().collect())
+}
+
+fn decode_keys(bytes: &[u8], hash: Hash) -> Result<Vec<Keys>, DatabaseFault> {
+    let pairs = bytes.chunks_exact(2 * hash.output_len());
+    if !pairs.remainder().is_empty() {
+        return Err(DatabaseFault::Broken(format!("the column alternative_keys holds {} bytes", bytes.len())));
+    }
+    let keys =
+        |(stored, server): (&[u8], &[u8])| Keys { stored_key: Secret::new(stored), server_key: Secret::new(server) };
+    Ok(pairs.map(|pair| keys(pair.split_at(hash.output_len()))).collect())
+}

@@ -1,0 +1,143 @@
+//! The SQL for an account's access rights: its credential generation (a counter that rises to end earlier logins), its lock, its links to
+//! identity providers and its roles.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::LazyLock;
+
+use vesta_engine::StoreError;
+use vesta_engine::login::{AccountAccess, CredentialGeneration};
+use vesta_engine::store::AccessChange;
+use vesta_xmpp::BareJid;
+
+use crate::SqlStore;
+use crate::database::reads::reader::Reader;
+use crate::database::{BulkStatement, ColumnType, Connection, Row, Value};
+use crate::fault::DatabaseFault;
+use crate::statements::random_step::{VERSION_STEP_MAX, random_step};
+use crate::store::audit;
+use crate::store::port::read_account_jid;
+
+/// SQL that selects one row for each identity provider that an account in `$accounts` is linked to, and one row for each account without a
+/// provider.
+macro_rules! select_access {
+    ($accounts:literal, $end:literal) => {
+        concat!(
+            "SELECT a.account, a.generation, d.key, d.value, ",
+            // With EXISTS, PostgreSQL may read a whole table into a hash for each page of accounts.
+            "((SELECT 1 FROM account_locks l WHERE l.account = a.account) IS NOT NULL ",
+            "OR EXISTS (SELECT 1 FROM pending_renames n WHERE n.account = a.account AND n.blocks_login)) AS is_locked, ",
+            "(SELECT 1 FROM credentials c WHERE c.account = a.account LIMIT 1) IS NOT NULL AS has_password, ",
+            "(EXISTS (SELECT 1 FROM admin_roles r WHERE r.account = a.account) ",
+            "OR EXISTS (SELECT 1 FROM sso_roles r WHERE r.account = a.account)) AS has_role FROM ",
+            $accounts,
+            " a LEFT JOIN account_data d ON d.account = a.account AND d.key >= 'identity:' AND d.key < 'identity;' ",
+            $end
+        )
+    };
+}
+
+static SELECT_ACCESS_OF_ACCOUNTS: LazyLock<BulkStatement> = LazyLock::new(|| {
+    BulkStatement::per_dialect(
+        &[("name", ColumnType::Text)],
+        select_access!("rows, LATERAL (SELECT account, generation FROM accounts WHERE account = name LIMIT 1)", ""),
+        select_access!("rows CROSS JOIN accounts", "WHERE a.account = name"),
+    )
+});
+
+const INCREMENT_GENERATION: &str = "UPDATE accounts SET generation = generation + $2 WHERE account = $1";
+const DELETE_TOKENS: &str = "DELETE FROM admin_tokens WHERE account = $1";
+
+fn read_access_rows(rows: &[Row]) -> Result<Vec<(BareJid, AccountAccess)>, DatabaseFault> {
+    let mut all: Vec<(BareJid, AccountAccess)> = Vec::new();
+    for row in rows {
+        let account = read_account_jid(row)?;
+        let access = match all.last_mut().filter(|(last, _)| *last == account) {
+            Some((_, access)) => access,
+            None => &mut all.push_mut((account, AccountAccess::default())).1,
+        };
+        access.generation = CredentialGeneration(row.get_u64("generation")?);
+        (access.is_locked, access.has_password) = (row.get("is_locked")?, row.get("has_password")?);
+        access.has_role = row.get("has_role")?;
+        if let Some(key) = row.get::<Option<String>>("key")? {
+            access.provider_links.push((key, row.get::<Vec<u8>>("value")?.into()));
+        }
+    }
+    Ok(all)
+}
+
+pub(crate) async fn load(reader: &Reader, account: &BareJid) -> Result<Option<AccountAccess>, StoreError> {
+    let rows = reader.fetch_rows(select_access!("accounts", "WHERE a.account = $1"), &[Value::Jid(account)]).await?;
+    Ok(read_access_rows(&rows)?.pop().map(|(_, access)| access))
+}
+
+/// Increments the account's credential generation, which invalidates earlier logins. Also deletes its tokens and writes the audit entry of
+/// `change`, if any. The caller stores the change's password verifiers and key-value data. Returns `false` if the account does not exist.
+pub(crate) async fn increment_generation(
+    connection: &mut Connection,
+    account: &BareJid,
+    change: &AccessChange,
+) -> Result<bool, DatabaseFault> {
+    let key = [Value::Text(account.as_str())];
+    if connection.execute(INCREMENT_GENERATION, &[key[0], random_step(VERSION_STEP_MAX)?]).await? == 0 {
+        return Ok(false);
+    }
+    connection.execute(DELETE_TOKENS, &key).await?;
+    if let Some((provider, now)) = &change.takeover_audit_entry {
+        let entry = audit::Entry {
+            actor: format!("provider {provider}"),
+            command: "user.set-provider".into(),
+            domain: account.domain().into(),
+            input: serde_json::json!({ "account": account.as_str(), "provider": provider }).to_string(),
+            outcome: "done".into(),
+            mentioned_accounts: None,
+        };
+        audit::append_in_transaction(connection, now.0, "server", &entry).await?;
+    }
+    Ok(true)
+}
+
+impl SqlStore {
+    /// The [`AccountAccess`] records of those accounts that exist.
+    pub async fn access_of_accounts(
+        &self,
+        accounts: &BTreeSet<&str>,
+    ) -> Result<BTreeMap<String, AccountAccess>, StoreError> {
+        if accounts.is_empty() {
+            return Ok(BTreeMap::new());
+        }
+        let values = Vec::from_iter(accounts.iter().copied().map(Value::Text));
+        let rows = self.reader.ready_database()?.fetch_bulk_rows(&SELECT_ACCESS_OF_ACCOUNTS, &values).await?;
+        Ok(read_access_rows(&rows)?.into_iter().map(|(account, access)| (account.to_string(), access)).collect())
+    }
+
+    /// Lists the [`AccountAccess`] records of at most `limit` accounts of a host, in JID order, starting after `after`.
+    pub async fn access_by_account(
+        &self,
+        host: &str,
+        after: Option<&BareJid>,
+        limit: u32,
+    ) -> Result<Vec<(BareJid, AccountAccess)>, StoreError> {
+        let sql = select_access!(
+            "(SELECT account, generation FROM accounts WHERE domain = $1 AND account > $2 ORDER BY account LIMIT $3)",
+            "ORDER BY a.account"
+        );
+        let values = [Value::Text(host), Value::Text(after.map_or("", |it| it.as_str())), Value::Integer(limit.into())];
+        Ok(read_access_rows(&self.reader.fetch_rows(sql, &values).await?)?)
+    }
+
+    /// Increments an account's credential generation, which invalidates earlier logins, and deletes its console sessions and API tokens.
+    /// Any router may call this, and must then notify the leader of the account's shard.
+    pub async fn revoke_derived_credentials(&self, account: &BareJid) -> Result<(), StoreError> {
+        self.reader.fetch_rows(INCREMENT_GENERATION, &[Value::Jid(account), random_step(VERSION_STEP_MAX)?]).await?;
+        self.reader.fetch_rows(DELETE_TOKENS, &[Value::Jid(account)]).await.map(drop)
+    }
+
+    /// Locks or unlocks an account.
+    pub async fn set_locked(&self, account: &BareJid, is_locked: bool) -> Result<(), StoreError> {
+        let sql = match is_locked {
+            true => "INSERT INTO account_locks (account) VALUES ($1) ON CONFLICT DO NOTHING",
+            false => "DELETE FROM account_locks WHERE account = $1",
+        };
+        self.reader.fetch_rows(sql, &[Value::Jid(account)]).await.map(drop)
+    }
+}

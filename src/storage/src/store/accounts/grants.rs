@@ -1,0 +1,77 @@
+//! Finds the [grants](vesta_engine::grants) to an account: other accounts' roster items for it, and their key-value entries whose keys end
+//! in its JID.
+
+use vesta_engine::StoreError;
+use vesta_engine::grants::is_granted_to;
+use vesta_engine::store::Grant;
+use vesta_xmpp::BareJid;
+
+use crate::SqlStore;
+use crate::database::Value;
+use crate::database::reads::reader::Reader;
+use crate::store::port::read_account_jid;
+
+/// SQL that selects the key-value entries whose keys end in the JID `$1`, using the index `account_data_by_grantee`.
+macro_rules! granted_values_sql {
+    () => {
+        "FROM account_data WHERE key LIKE '%:%@%' AND substr(key, length(rtrim(key, replace(key, ':', ''))) + 1) = $1"
+    };
+}
+
+const SELECT_GRANTING_ACCOUNTS: &str =
+    concat!("SELECT account ", granted_values_sql!(), " AND account > $2 ORDER BY account LIMIT $3");
+const SELECT_GRANTED_VALUES: &str =
+    concat!("SELECT account, key, value ", granted_values_sql!(), " AND account > $2 AND account <= $3");
+const SELECT_ACCOUNTS_WITH_CONTACT: &str = "SELECT account FROM roster_items WHERE contact = $1 AND account > $2 \
+    AND (subscription <> 'none' OR pending_out OR pending_in IS NOT NULL OR approved OR item_groups <> '[]') \
+    ORDER BY account LIMIT $3";
+
+pub(crate) async fn find_for_grantee(
+    reader: &Reader,
+    account: &BareJid,
+    after: Option<&BareJid>,
+    limit: u32,
+) -> Result<Vec<Grant>, StoreError> {
+    // The index `account_data_by_grantee` holds the text after a key's last colon, so cut the JID likewise. A bare JID contains colons only
+    // if its domain is an IPv6 address.
+    let suffix = Value::Text(account.as_str().rsplit(':').next().unwrap_or_default());
+    let (mut after, limit) = (after.map_or_else(String::new, BareJid::to_string), limit as usize);
+    loop {
+        let (from, count) = (Value::Text(&after), Value::from_u64(limit as u64));
+        let rosters =
+            query_accounts(reader, SELECT_ACCOUNTS_WITH_CONTACT, &[Value::Text(account.as_str()), from, count]).await?;
+        let values = query_accounts(reader, SELECT_GRANTING_ACCOUNTS, &[suffix, from, count]).await?;
+        // If `rosters` or `values` reached `limit`, the page ends at that list's last account. If both did, it ends at the smaller of the
+        // two JIDs.
+        let ends = [&rosters, &values].into_iter().filter(|list| list.len() == limit).filter_map(|list| list.last());
+        let last = || rosters.iter().chain(&values).map(|holder| holder.as_str()).max();
+        let Some(end) = ends.map(|holder| holder.as_str()).min().or_else(last) else { return Ok(Vec::new()) };
+        let in_page = rosters.iter().filter(|holder| holder.as_str() <= end);
+        let mut grants = Vec::from_iter(in_page.map(|holder| Grant { grantor: holder.clone(), value: None }));
+        for row in reader.fetch_rows(SELECT_GRANTED_VALUES, &[suffix, from, Value::Text(end)]).await? {
+            let (key, value) = (row.get::<String>("key")?, row.get::<Vec<u8>>("value")?.into());
+            if is_granted_to(&key, account) {
+                grants.push(Grant { grantor: read_account_jid(&row)?, value: Some((key, value)) });
+            }
+        }
+        if !grants.is_empty() {
+            grants.sort_by(|one, other| one.grantor.as_str().cmp(other.grantor.as_str()));
+            return Ok(grants);
+        }
+        after = end.to_owned();
+    }
+}
+
+async fn query_accounts(reader: &Reader, sql: &'static str, values: &[Value<'_>]) -> Result<Vec<BareJid>, StoreError> {
+    Ok(reader.fetch_rows(sql, values).await?.iter().map(read_account_jid).collect::<Result<_, _>>()?)
+}
+
+impl SqlStore {
+    /// Records a pending removal for a JID that has no account, so that the rights that others have granted to that JID, such as presence
+    /// subscriptions, are revoked.
+    pub async fn mark_removal_pending(&self, account: &BareJid) -> Result<(), StoreError> {
+        let sql = "INSERT INTO pending_removals (account) SELECT $1 \
+                   WHERE NOT EXISTS (SELECT 1 FROM accounts WHERE account = $1) ON CONFLICT DO NOTHING";
+        self.reader.fetch_rows(sql, &[Value::Jid(account)]).await.map(drop)
+    }
+}

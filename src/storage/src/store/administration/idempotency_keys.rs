@@ -1,0 +1,77 @@
+//! The SQL of idempotency keys. Any router may begin or end an attempt, so each change is a single statement.
+
+use vesta_engine::StoreError;
+use vesta_management::database::KeyedRequest;
+
+use crate::SqlStore;
+use crate::store::query::Record;
+
+/// The number of keys that one statement deletes.
+const PRUNE_BATCH_SIZE: u64 = 1_000;
+
+pub(super) async fn begin_attempt(
+    store: &SqlStore,
+    request: &KeyedRequest,
+    expired_before: u64,
+) -> Result<Option<KeyedRequest>, StoreError> {
+    let sql = "INSERT INTO idempotency_keys AS k (key_digest, domain, fingerprint, message_id, created_at, attempts, successes) \
+               VALUES ($1, $2, $3, $4, $5, 1, 0) ON CONFLICT (key_digest) DO UPDATE SET fingerprint = $3, \
+               message_id = CASE WHEN k.attempts = 0 OR k.created_at < $6 THEN $4 ELSE k.message_id END, \
+               created_at = CASE WHEN k.attempts = 0 OR k.created_at < $6 THEN $5 ELSE k.created_at END, \
+               attempts = CASE WHEN k.created_at < $6 THEN 1 ELSE k.attempts + 1 END, \
+               successes = CASE WHEN k.created_at < $6 THEN 0 ELSE k.successes END \
+               WHERE k.fingerprint = $3 OR k.attempts = 0 OR k.created_at < $6 RETURNING message_id, created_at, successes";
+    let params = [
+        request.key_digest.as_str().into(),
+        request.domain.as_str().into(),
+        request.fingerprint.as_str().into(),
+        request.message_id.as_str().into(),
+        request.created_at.into(),
+        expired_before.into(),
+    ];
+    let holder = |row: &Record| {
+        Ok(KeyedRequest {
+            message_id: row.text("message_id")?,
+            created_at: row.number("created_at")?,
+            is_complete: row.number("successes")? > 0,
+            ..request.clone()
+        })
+    };
+    store.query(sql, &params).await?.first().map(holder).transpose()
+}
+
+pub(super) async fn end_attempt(
+    store: &SqlStore,
+    request: &KeyedRequest,
+    has_succeeded: bool,
+) -> Result<(), StoreError> {
+    let sql = match has_succeeded {
+        true => "UPDATE idempotency_keys SET successes = successes + 1 WHERE key_digest = $1 AND message_id = $2",
+        false => "UPDATE idempotency_keys SET attempts = attempts - 1 WHERE key_digest = $1 AND message_id = $2",
+    };
+    store.query(sql, &[request.key_digest.as_str().into(), request.message_id.as_str().into()]).await.map(drop)
+}
+
+pub(super) async fn prune(
+    store: &SqlStore,
+    domain: &str,
+    expired_before: u64,
+    keys_max: u64,
+) -> Result<(), StoreError> {
+    let sql = "SELECT created_at FROM idempotency_keys WHERE domain = $1 ORDER BY created_at DESC LIMIT 1 OFFSET $2";
+    let before = match store.query(sql, &[domain.into(), keys_max.into()]).await?.first() {
+        Some(newest_surplus) => expired_before.max(newest_surplus.number("created_at")? + 1),
+        None => expired_before,
+    };
+    // The outer condition spares a key that a new request takes meanwhile. `+ 0` keeps the planner from scanning for it.
+    let sql = store.for_dialect(
+        "DELETE FROM idempotency_keys WHERE created_at + 0 < $2 AND key_digest = ANY (ARRAY (SELECT key_digest FROM idempotency_keys \
+         WHERE domain = $1 AND created_at < $2 ORDER BY created_at LIMIT $3)) RETURNING attempts",
+        "DELETE FROM idempotency_keys WHERE rowid IN (SELECT rowid FROM idempotency_keys \
+         WHERE domain = $1 AND created_at BETWEEN 0 AND $2 - 1 ORDER BY created_at LIMIT $3) RETURNING attempts",
+    );
+    while store.query(sql, &[domain.into(), before.into(), PRUNE_BATCH_SIZE.into()]).await?.len() as u64
+        == PRUNE_BATCH_SIZE
+    {}
+    Ok(())
+}

@@ -1,0 +1,129 @@
+//! The login history. Times are milliseconds since 1970.
+
+use std::collections::BTreeSet;
+use std::sync::LazyLock;
+
+use vesta_engine::StoreError;
+use vesta_xmpp::BareJid;
+
+use crate::SqlStore;
+use crate::database::ColumnType::{Boolean, Integer, Text};
+use crate::database::{BulkStatement, Value};
+use crate::store::query::Record;
+
+/// An account keeps this many rows of successes and as many of failures, so that a flood of failures cannot hide a success.
+const ROWS_PER_KIND_MAX: usize = 25;
+const SUCCESS: &str = "success";
+const HOUR_MS: u64 = 3_600_000;
+
+/// Login attempts with the same account, address, method and outcome.
+#[derive(Clone, Debug)]
+pub struct StoredLogin {
+    /// The account's bare JID.
+    pub account: String,
+    /// The client's IP address.
+    pub address: String,
+    /// The SASL mechanism or the web front end.
+    pub method: String,
+    /// `success`, or the cause of the failure.
+    pub outcome: String,
+    /// The number of attempts.
+    pub attempts: u64,
+    /// The time of the last attempt.
+    pub last_at: u64,
+    /// Whether earlier failures delayed the last attempt.
+    pub was_delayed: bool,
+    /// The account's credential generation at the last attempt, if that failed.
+    pub generation: u64,
+}
+
+/// Skips accounts that are being removed or renamed, which rules out deadlocks and violations of the foreign key.
+const LOCK_ACCOUNT: &str =
+    "LATERAL (SELECT account, created_at FROM accounts WHERE account = rows.name FOR KEY SHARE SKIP LOCKED) a";
+
+static ADD_ROWS: LazyLock<BulkStatement> = LazyLock::new(|| {
+    let texts = ["name", "address", "method", "outcome"].map(|it| (it, Text));
+    let numbers = ["attempts", "last_at", "was_delayed", "generation"].map(|it| (it, Integer));
+    let keep_later = ["last_at", "was_delayed", "generation"]
+        .map(|it| format!("{it} = CASE WHEN excluded.last_at < h.last_at THEN h.{it} ELSE excluded.{it} END"))
+        .join(", ");
+    let statement = |accounts: &str| {
+        format!(
+            "INSERT INTO login_history AS h (account, hour, address, method, outcome, attempts, last_at, was_delayed, generation) \
+             SELECT name, last_at / {HOUR_MS}, address, method, outcome, SUM(attempts), MAX(last_at), MAX(was_delayed), MAX(rows.generation) \
+             FROM rows CROSS JOIN {accounts} WHERE a.account = name AND a.created_at <= last_at \
+             GROUP BY 1, 2, 3, 4, 5 ORDER BY 1, 2, 3, 4, 5 \
+             ON CONFLICT (account, hour, address, method, outcome) DO UPDATE SET attempts = h.attempts + excluded.attempts, {keep_later}"
+        )
+    };
+    BulkStatement::per_dialect(&[texts, numbers].concat(), &statement(LOCK_ACCOUNT), &statement("accounts a"))
+});
+
+static DELETE_SURPLUS_ROWS: LazyLock<BulkStatement> = LazyLock::new(|| {
+    let newest_first = format!(
+        "FROM login_history WHERE account = name AND (outcome = '{SUCCESS}') = is_success ORDER BY hour DESC, last_at DESC"
+    );
+    let postgres = format!(
+        "DELETE FROM login_history WHERE ctid = ANY (ARRAY(SELECT ctid FROM login_history WHERE ctid = ANY (ARRAY(\
+         SELECT id FROM rows, LATERAL (SELECT ctid AS id {newest_first} OFFSET {ROWS_PER_KIND_MAX}) surplus)) FOR UPDATE SKIP LOCKED))"
+    );
+    let sqlite = format!(
+        "DELETE FROM login_history WHERE rowid IN (SELECT h.rowid FROM rows CROSS JOIN login_history h \
+         WHERE h.rowid IN (SELECT rowid {newest_first} LIMIT -1 OFFSET {ROWS_PER_KIND_MAX}))"
+    );
+    BulkStatement::per_dialect(&[("name", Text), ("is_success", Boolean)], &postgres, &sqlite)
+});
+
+impl SqlStore {
+    /// Adds attempts, and deletes their accounts' surplus rows. An attempt is ignored unless its account existed at the time.
+    pub async fn add_logins(&self, logins: &[StoredLogin]) -> Result<(), StoreError> {
+        if logins.is_empty() {
+            return Ok(());
+        }
+        let (database, mut values) = (self.reader.ready_database()?, Vec::new());
+        for it in logins {
+            values.extend([&it.account, &it.address, &it.method, &it.outcome].map(|text| Value::Text(text)));
+            values.extend([it.attempts, it.last_at, it.was_delayed.into(), it.generation].map(Value::from_u64));
+        }
+        database.fetch_bulk_rows(&ADD_ROWS, &values).await?;
+        values.clear();
+        for (account, is_success) in BTreeSet::from_iter(logins.iter().map(|it| (&it.account, it.outcome == SUCCESS))) {
+            values.extend([Value::Text(account), Value::Boolean(is_success)]);
+        }
+        database.fetch_bulk_rows(&DELETE_SURPLUS_ROWS, &values).await?;
+        Ok(())
+    }
+
+    /// An account's login history, newest first.
+    pub async fn logins(&self, account: &BareJid) -> Result<Vec<StoredLogin>, StoreError> {
+        let sql = "SELECT address, method, outcome, attempts, last_at, was_delayed, generation FROM login_history \
+                   WHERE account = $1";
+        let read = |row: &Record| {
+            Ok(StoredLogin {
+                account: account.to_string(),
+                address: row.text("address")?,
+                method: row.text("method")?,
+                outcome: row.text("outcome")?,
+                attempts: row.number("attempts")?,
+                last_at: row.number("last_at")?,
+                was_delayed: row.number("was_delayed")? != 0,
+                generation: row.number("generation")?,
+            })
+        };
+        let rows = self.query(sql, &[account.as_str().into()]).await?;
+        let mut logins = rows.iter().map(read).collect::<Result<Vec<_>, StoreError>>()?;
+        logins.sort_by_key(|it| std::cmp::Reverse(it.last_at));
+        Ok(logins)
+    }
+
+    /// Deletes one batch of the rows that are older than `time`. Returns whether there were any.
+    pub async fn delete_logins_before(&self, time: u64) -> Result<bool, StoreError> {
+        let sql = self.for_dialect(
+            "DELETE FROM login_history WHERE ctid = ANY (ARRAY(SELECT ctid FROM login_history WHERE hour <= $1 AND last_at < $2 \
+             ORDER BY hour LIMIT 500 FOR UPDATE SKIP LOCKED)) RETURNING hour",
+            "DELETE FROM login_history WHERE rowid IN (SELECT rowid FROM login_history WHERE hour <= $1 AND last_at < $2 \
+             ORDER BY hour LIMIT 500) RETURNING hour",
+        );
+        Ok(!self.query(sql, &[(time / HOUR_MS).into(), time.into()]).await?.is_empty())
+    }
+}

@@ -1,0 +1,29 @@
+//! SQL statements for administration, imports and exports. They are not fenced, because no shard owns their tables, and they are not
+//! retried while the database is unavailable.
+//!
+//! | file | subject |
+//! |---|---|
+//! | [`users`], [`values`] | single accounts and their counts; queries of modules' values across accounts |
+//! | [`user_index`], [`user_search`] | the index of names and email addresses; the account lists that use it |
+//! | [`logins`] | the login history |
+//! | [`recovery_emails`] | the addresses for password reset links |
+//! | `idempotency_keys` | the keys of requests that must take effect once |
+//! | `port` | the statements available to modules' commands |
+//! | [`settings`] | run-time settings, domains and bans |
+//! | [`webhooks`] | the webhooks' queue |
+//! | `statistics`, `counters`, `reports` | daily statistics; shared counters; the states of bridges and directories |
+
+mod counters;
+pub(crate) mod hosts;
+mod idempotency_keys;
+pub mod logins;
+mod port;
+pub mod recovery_emails;
+mod reports;
+pub mod settings;
+mod statistics;
+pub mod user_index;
+pub mod user_search;
+pub mod users;
+pub mod values;
+pub mod webhooks;

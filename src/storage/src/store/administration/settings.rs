@@ -1,0 +1,112 @@
+//! The SQL for run-time settings, domains and bans.
+
+use vesta_engine::StoreError;
+
+use crate::SqlStore;
+use crate::database::{OPERATION_TIMEOUT, Value};
+use crate::fault::DatabaseFault;
+use crate::store::query::Record;
+
+const DELETE_SETTING: &str = "DELETE FROM runtime_settings WHERE scope = $1 AND key = $2";
+const UPSERT_SETTING: &str = "INSERT INTO runtime_settings (scope, key, value, changed_at) VALUES ($1, $2, $3, $4) \
+    ON CONFLICT (scope, key) DO UPDATE SET value = excluded.value, changed_at = excluded.changed_at";
+
+/// A row of the run-time settings table.
+#[derive(Clone, Debug)]
+pub struct StoredSetting {
+    /// The domain that the setting applies to, or empty for all domains.
+    pub scope: String,
+    /// The setting's key.
+    pub key: String,
+    /// The setting's value, as text.
+    pub value: String,
+    /// The time of the last change, in milliseconds since the Unix epoch.
+    pub changed_at: u64,
+}
+
+impl SqlStore {
+    /// All run-time settings, sorted by scope and key. A random value stands in for a secret that cannot be decrypted.
+    pub async fn settings(&self) -> Result<Vec<StoredSetting>, StoreError> {
+        let mut settings = self.stored_settings().await?;
+        self.decrypt_settings(&mut settings).await?;
+        Ok(settings)
+    }
+
+    pub(crate) async fn stored_settings(&self) -> Result<Vec<StoredSetting>, StoreError> {
+        let setting = |row: &Record| {
+            Ok(StoredSetting {
+                scope: row.text("scope")?,
+                key: row.text("key")?,
+                value: row.text("value")?,
+                changed_at: row.number("changed_at")?,
+            })
+        };
+        let sql = "SELECT scope, key, value, changed_at FROM runtime_settings ORDER BY scope, key";
+        self.query(sql, &[]).await?.iter().map(setting).collect()
+    }
+
+    /// The number of settings and the sum of their change times. Callers compare the pair to detect changes.
+    pub async fn settings_fingerprint(&self) -> Result<(u64, u64), StoreError> {
+        let sql = "SELECT COUNT(*) AS count, CAST(COALESCE(SUM(changed_at), 0) AS BIGINT) AS sum FROM runtime_settings";
+        self.query(sql, &[]).await?.first().map_or(Ok((0, 0)), |row| Ok((row.number("count")?, row.number("sum")?)))
+    }
+
+    /// Writes a setting, or deletes it if `value` is `None`.
+    pub async fn put_setting(&self, scope: &str, key: &str, value: Option<&str>, now: u64) -> Result<(), StoreError> {
+        let Some(value) = value else {
+            return self.query(DELETE_SETTING, &[scope.into(), key.into()]).await.map(drop);
+        };
+        let value = self.encrypt_setting(scope, key, value).await?;
+        self.query(UPSERT_SETTING, &[scope.into(), key.into(), value.as_str().into(), now.into()]).await.map(drop)
+    }
+
+    /// Like [`SqlStore::put_setting`], for several keys in one transaction.
+    pub async fn put_settings(
+        &self,
+        scope: &str,
+        changes: &[(&str, Option<&str>)],
+        now: u64,
+    ) -> Result<(), StoreError> {
+        if let &[(key, value)] = changes {
+            return self.put_setting(scope, key, value, now).await;
+        }
+        let mut rows = Vec::new();
+        for &(key, value) in changes {
+            let stored = match value {
+                Some(text) => Some(self.encrypt_setting(scope, key, text).await?),
+                None => None,
+            };
+            rows.push((key, stored));
+        }
+        // Concurrent transactions lock their rows in the same order, so they cannot deadlock.
+        rows.sort_by_key(|(key, _)| *key);
+        let database = self.reader.ready_database()?;
+        let transaction = async {
+            let mut connection = database.connect().await?;
+            connection.begin().await?;
+            for (key, value) in &rows {
+                let (scope, key) = (Value::Text(scope), Value::Text(key));
+                match value {
+                    Some(text) => {
+                        connection
+                            .execute(UPSERT_SETTING, &[scope, key, Value::Text(text), Value::from_u64(now)])
+                            .await?
+                    }
+                    None => connection.execute(DELETE_SETTING, &[scope, key]).await?,
+                };
+            }
+            connection.commit().await?;
+            connection.close().await;
+            Ok::<_, StoreError>(())
+        };
+        tokio::time::timeout(OPERATION_TIMEOUT, transaction)
+            .await
+            .map_err(|_| DatabaseFault::timed_out("a transaction"))?
+    }
+
+    /// Deletes the bans that ended before this time.
+    pub async fn delete_bans_before(&self, time: u64) -> Result<(), StoreError> {
+        let sql = "DELETE FROM runtime_settings WHERE key = 'ban' AND CAST(CASE key WHEN 'ban' THEN value END AS BIGINT) < $1";
+        self.query(sql, &[time.into()]).await.map(drop)
+    }
+}

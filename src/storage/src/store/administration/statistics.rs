@@ -1,0 +1,174 @@
+//! The SQL for daily statistics per virtual host. A day is identified by the number of days since 1970.
+
+use std::collections::BTreeMap;
+
+use serde_json::json;
+use vesta_engine::StoreError;
+
+use crate::database::{Row, Value};
+use crate::fault::DatabaseFault;
+use crate::store::query::number_list;
+use crate::{ArchiveSample, SqlStore};
+
+const DAY_MS: u64 = 86_400_000;
+/// The maximum number of rows that one statement writes.
+const ROWS_PER_STATEMENT: usize = 500;
+/// The maximum number of messages that one statement measures. A long statement would time out, and postpone partition maintenance.
+const MESSAGES_PER_STATEMENT: u64 = 2_000;
+
+impl SqlStore {
+    /// Adds to a day's statistics. Each tuple is a host, a metric, the metric's subject (such as a room) and the amount to add.
+    pub async fn add_daily_counts(&self, day: u64, counts: &[(String, &str, String, u64)]) -> Result<(), StoreError> {
+        let sql = self.for_dialect(
+        "INSERT INTO statistics AS s (domain, metric, day, subject, value) SELECT e ->> 0, e ->> 1, $2, e ->> 2, (e ->> 3)::bigint \
+         FROM json_array_elements($1::json) e ON CONFLICT (domain, metric, day, subject) DO UPDATE SET value = s.value + excluded.value",
+        "INSERT INTO statistics AS s (domain, metric, day, subject, value) SELECT e.value ->> 0, e.value ->> 1, $2, e.value ->> 2, e.value ->> 3 \
+         FROM json_each($1) e WHERE true ON CONFLICT (domain, metric, day, subject) DO UPDATE SET value = s.value + excluded.value",
+    );
+        for rows in counts.chunks(ROWS_PER_STATEMENT) {
+            self.query(sql, &[json!(rows).to_string().as_str().into(), day.into()]).await?;
+        }
+        Ok(())
+    }
+
+    /// Records that accounts were active at `now`. Each pair in `clients` is an account's JID and the name of its client.
+    pub async fn mark_active(&self, clients: &[(String, String)], now: u64) -> Result<(), StoreError> {
+        let sql = self.for_dialect(
+        "INSERT INTO account_activity (account, domain, seen_at, client) SELECT a.account, a.domain, $2, e ->> 1 \
+         FROM json_array_elements($1::json) e JOIN accounts a ON a.account = e ->> 0 \
+         ON CONFLICT (account) DO UPDATE SET seen_at = excluded.seen_at, client = excluded.client",
+        "INSERT INTO account_activity (account, domain, seen_at, client) SELECT a.account, a.domain, $2, e.value ->> 1 \
+         FROM json_each($1) e CROSS JOIN accounts a WHERE a.account = e.value ->> 0 \
+         ON CONFLICT (account) DO UPDATE SET seen_at = excluded.seen_at, client = excluded.client",
+    );
+        for rows in clients.chunks(ROWS_PER_STATEMENT) {
+            self.query(sql, &[json!(rows).to_string().as_str().into(), now.into()]).await?;
+        }
+        Ok(())
+    }
+
+    /// Computes and stores a host's account and client statistics for the day `today`.
+    pub async fn roll_up_statistics(&self, host: &str, today: u64) -> Result<(), StoreError> {
+        // Recount yesterday's new accounts too, because some may have been created after yesterday's last roll-up.
+        let sql = "INSERT INTO statistics (domain, metric, day, subject, value) SELECT * FROM ( \
+        SELECT $1, 'accounts', $2, '', COUNT(*) FROM accounts WHERE domain = $1 \
+        UNION ALL SELECT $1, 'new_accounts', $2, '', COUNT(*) FROM accounts WHERE domain = $1 AND created_at >= $3 \
+        UNION ALL SELECT $1, 'new_accounts', $2 - 1, '', COUNT(*) FROM accounts \
+            WHERE domain = $1 AND created_at >= $3 - 86400000 AND created_at < $3 \
+        UNION ALL SELECT $1, 'daily_active', $2, '', COUNT(*) FROM account_activity WHERE domain = $1 AND seen_at >= $3 \
+        UNION ALL SELECT $1, 'monthly_active', $2, '', COUNT(*) FROM account_activity WHERE domain = $1 AND seen_at >= $4 \
+        ) AS totals WHERE true ON CONFLICT (domain, metric, day, subject) DO UPDATE SET value = excluded.value";
+        let month_start = (today - 29) * DAY_MS;
+        self.query(sql, &[host.into(), today.into(), (today * DAY_MS).into(), month_start.into()]).await?;
+        let sql = "DELETE FROM statistics WHERE domain = $1 AND metric = 'client' AND day = $2";
+        self.query(sql, &[host.into(), today.into()]).await?;
+        let sql = "INSERT INTO statistics (domain, metric, day, subject, value) SELECT * FROM ( \
+        SELECT $1, 'client', $2, client, COUNT(*) AS users FROM account_activity WHERE domain = $1 AND seen_at >= $3 \
+        GROUP BY client ORDER BY users DESC LIMIT 100) AS clients WHERE true ON CONFLICT DO NOTHING";
+        self.query(sql, &[host.into(), today.into(), month_start.into()]).await?;
+        // Keep only the 100 busiest rooms of the previous day.
+        let sql = "DELETE FROM statistics WHERE domain = $1 AND metric = 'room' AND day = $2 AND subject NOT IN \
+        (SELECT subject FROM statistics WHERE domain = $1 AND metric = 'room' AND day = $2 ORDER BY value DESC LIMIT 100)";
+        self.query(sql, &[host.into(), (today - 1).into()]).await?;
+        Ok(())
+    }
+
+    /// Sums the sizes of the messages, key-value data and collection items of a domain's next 100 accounts after `after`. Returns the last
+    /// account's JID and the total bytes, or `None` if no account follows.
+    pub async fn stored_bytes_after(&self, domain: &str, after: &str) -> Result<Option<(String, u64)>, StoreError> {
+        self.estimated_bytes_after(domain, after, None).await
+    }
+
+    /// Like [`SqlStore::stored_bytes_after`], but takes the messages' size from the sample, if there is one.
+    pub async fn estimated_bytes_after(
+        &self,
+        domain: &str,
+        after: &str,
+        sample: Option<&ArchiveSample>,
+    ) -> Result<Option<(String, u64)>, StoreError> {
+        let sql = "SELECT a.account, CAST(COALESCE((SELECT number FROM logs WHERE account = a.account), 0) AS BIGINT) AS owner, CAST( \
+        COALESCE((SELECT SUM(length(value)) FROM account_data WHERE account = a.account), 0) \
+        + COALESCE((SELECT SUM(length(value)) FROM collection_items WHERE account = a.account), 0) AS BIGINT) AS bytes \
+        FROM accounts a WHERE a.domain = $1 AND a.account > $2 ORDER BY a.account LIMIT 100";
+        let rows = self.query_replica(sql, &[domain.into(), after.into()]).await?;
+        let bytes = rows.iter().map(|row| row.number("bytes")).sum::<Result<u64, _>>()?;
+        let Some(last) = rows.last() else { return Ok(None) };
+        let owners = rows.iter().map(|row| row.number("owner")).collect::<Result<Vec<_>, _>>()?;
+        let message_bytes = match sample {
+            Some(sample) => sample.bytes_of(&owners),
+            None => self.message_bytes(owners).await?,
+        };
+        Ok(Some((last.text("account")?, bytes + message_bytes)))
+    }
+
+    /// Measures small archives together, and large ones separately.
+    async fn message_bytes(&self, owners: Vec<u64>) -> Result<u64, StoreError> {
+        let sql = self.for_dialect(
+            "SELECT COUNT(*) AS messages, CAST(COALESCE(SUM(size), 0) AS BIGINT) AS bytes FROM (SELECT length(stanza) AS size \
+             FROM log_entries WHERE owner = ANY (translate($1, '[]', '{}')::int[]) LIMIT $2) AS batch",
+            "SELECT COUNT(*) AS messages, COALESCE(SUM(size), 0) AS bytes FROM (SELECT length(stanza) AS size \
+             FROM log_entries WHERE owner IN (SELECT value FROM json_each($1)) LIMIT $2) AS batch",
+        );
+        let list = number_list(owners.iter().copied());
+        let batch = self.measure_batch(sql, &[Value::Text(&list), Value::from_u64(MESSAGES_PER_STATEMENT)]).await?;
+        if batch.get_u64("messages")? < MESSAGES_PER_STATEMENT {
+            return Ok(batch.get_u64("bytes")?);
+        }
+        let mut bytes = 0;
+        for owner in owners {
+            bytes += self.archive_bytes(owner).await?;
+        }
+        Ok(bytes)
+    }
+
+    async fn archive_bytes(&self, owner: u64) -> Result<u64, StoreError> {
+        let sql = "SELECT COUNT(*) AS messages, CAST(COALESCE(SUM(size), 0) AS BIGINT) AS bytes, MAX(id) AS last_id FROM \
+                   (SELECT id, length(stanza) AS size FROM log_entries WHERE owner = $1 AND id > $2 ORDER BY id LIMIT $3 + 0) AS batch";
+        let mut bytes = 0;
+        let mut after = 0;
+        loop {
+            let batch = self.measure_batch(sql, &[owner, after, MESSAGES_PER_STATEMENT].map(Value::from_u64)).await?;
+            bytes += batch.get_u64("bytes")?;
+            if batch.get_u64("messages")? < MESSAGES_PER_STATEMENT {
+                return Ok(bytes);
+            }
+            after = batch.get_u64("last_id")?;
+        }
+    }
+
+    async fn measure_batch(&self, sql: &'static str, values: &[Value<'_>]) -> Result<Row, StoreError> {
+        let mut rows = self.reader.prefer_replica().fetch_archive_rows(sql, values).await?;
+        Ok(rows.pop().ok_or_else(|| DatabaseFault::from(sqlx::Error::RowNotFound))?)
+    }
+
+    /// Records the size in bytes of a host's stored data for one day.
+    pub async fn set_daily_storage_bytes(&self, host: &str, day: u64, bytes: u64) -> Result<(), StoreError> {
+        let sql = "INSERT INTO statistics (domain, metric, day, subject, value) VALUES ($1, 'storage', $2, '', $3) \
+               ON CONFLICT (domain, metric, day, subject) DO UPDATE SET value = excluded.value";
+        self.query(sql, &[host.into(), day.into(), bytes.into()]).await.map(drop)
+    }
+
+    /// A host's totals since a day, by day and metric.
+    pub async fn daily_totals(&self, host: &str, since: u64) -> Result<BTreeMap<(u64, String), u64>, StoreError> {
+        let sql = "SELECT day, metric, value FROM statistics WHERE domain = $1 AND day >= $2 AND metric IN \
+               ('daily_active', 'monthly_active', 'messages', 'logins', 'new_accounts', 'accounts', 'storage')";
+        let rows = self.query_replica(sql, &[host.into(), since.into()]).await?;
+        rows.iter().map(|row| Ok(((row.number("day")?, row.text("metric")?), row.number("value")?))).collect()
+    }
+
+    /// The 20 rooms with the most messages since a day.
+    pub async fn busiest_rooms(&self, host: &str, since: u64) -> Result<Vec<(String, u64)>, StoreError> {
+        let sql = "SELECT subject, CAST(SUM(value) AS BIGINT) AS total FROM statistics WHERE domain = $1 AND metric = 'room' AND day >= $2 \
+               GROUP BY subject ORDER BY total DESC, subject LIMIT 20";
+        let rows = self.query_replica(sql, &[host.into(), since.into()]).await?;
+        rows.iter().map(|row| Ok((row.text("subject")?, row.number("total")?))).collect()
+    }
+
+    /// The number of users of each client application when the statistics were last computed, largest first.
+    pub async fn client_counts(&self, host: &str) -> Result<Vec<(String, u64)>, StoreError> {
+        let sql = "SELECT subject, value FROM statistics WHERE domain = $1 AND metric = 'client' \
+               AND day = (SELECT MAX(day) FROM statistics WHERE domain = $1 AND metric = 'client') ORDER BY value DESC, subject";
+        let rows = self.query_replica(sql, &[host.into()]).await?;
+        rows.iter().map(|row| Ok((row.text("subject")?, row.number("value")?))).collect()
+    }
+}

@@ -1,0 +1,338 @@
+//! The SQL of the audit log. Each statement that writes does a bounded amount of work.
+
+use vesta_engine::StoreError;
+use vesta_xmpp::BareJid;
+
+use super::query::{Param, Record};
+use crate::SqlStore;
+use crate::database::{Connection, Row, Value};
+use crate::fault::DatabaseFault;
+use crate::statements::random_step::random_step;
+
+/// The number of audit log entries that a search scans per SQL statement.
+const SCAN_BATCH_SIZE: u64 = 500;
+
+/// An entry of the audit log, without its id, its time and the interface through which the command was run.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Entry {
+    /// Who ran the command.
+    pub actor: String,
+    /// The command's name.
+    pub command: String,
+    /// The virtual host that the command concerned, or empty for the whole deployment.
+    pub domain: String,
+    /// The command's input, as a JSON object.
+    pub input: String,
+    /// The outcome of the audited action.
+    pub outcome: String,
+    /// The accounts that the entry mentions, as JSON. `None` if they were not recorded when the entry was written.
+    pub mentioned_accounts: Option<String>,
+}
+
+/// An audit log entry as [`SqlStore::audit_page`] returns it.
+#[derive(Clone, Debug)]
+pub struct ListedEntry {
+    /// The entry's id. Later entries have higher ids.
+    pub id: u64,
+    /// The entry's time, in milliseconds since the Unix epoch.
+    pub recorded_at: u64,
+    /// As [`Entry::actor`].
+    pub actor: String,
+    /// The interface through which the command was run.
+    pub interface: String,
+    /// As [`Entry::command`].
+    pub command: String,
+    /// As [`Entry::input`].
+    pub input: String,
+    /// As [`Entry::outcome`].
+    pub outcome: String,
+}
+
+/// The most terms in a [`Filter`].
+pub const SEARCH_TERMS_MAX: usize = 12;
+
+/// One part of a search.
+#[derive(Debug)]
+pub struct SearchTerm<'a> {
+    /// Alternatives, one of which must be in the actor, the command or the input. The first four count. SQLite ignores the case of ASCII
+    /// letters only.
+    pub texts: Vec<String>,
+    /// The commands whose entries match even without those texts.
+    pub commands: Vec<&'a str>,
+}
+
+/// The conditions that listed entries meet. An empty text matches every entry.
+#[derive(Debug)]
+pub struct Filter<'a> {
+    /// As [`Entry::domain`].
+    pub domain: &'a str,
+    /// The terms that must all match.
+    pub terms: [Option<SearchTerm<'a>>; SEARCH_TERMS_MAX],
+    /// The start of the command's name.
+    pub command: &'a str,
+    /// The start of the outcome.
+    pub outcome: &'a str,
+    /// The entry's time, in milliseconds since the Unix epoch.
+    pub time: std::ops::Range<u64>,
+}
+
+/// A statement with the conditions of a [`Filter`], which take the parameters 1 to 65.
+macro_rules! filtered {
+    ($filter:expr, $columns:literal, $end:literal) => {
+        match $filter.domain {
+            "" => filtered!(@sql $columns, "$1 = ''", $end),
+            _ => filtered!(@sql $columns, "domain = $1", $end),
+        }
+    };
+    (@sql $columns:literal, $domain:literal, $end:literal) => {
+        concat!(
+            "SELECT ", $columns, " FROM audit_log WHERE ", $domain,
+            " AND substr(command, 1, length($2)) = $2 AND substr(outcome, 1, length($3)) = $3 AND at + 0 >= $4 AND at + 0 < $5 ",
+            filtered!(@terms 6 7 8 9 10, 11 12 13 14 15, 16 17 18 19 20, 21 22 23 24 25, 26 27 28 29 30, 31 32 33 34 35,
+                36 37 38 39 40, 41 42 43 44 45, 46 47 48 49 50, 51 52 53 54 55, 56 57 58 59 60, 61 62 63 64 65), $end
+        )
+    };
+    (@terms $($commands:literal $($pattern:literal)*),*) => {
+        concat!($(
+            "AND ($", $commands, " = '' OR replace($", $commands, ", ' ' || command || ' ', '') <> $", $commands,
+            $(" OR $", $pattern, " <> '' AND lower(actor || ' ' || command || ' ' || input) LIKE lower($", $pattern, ") ESCAPE '!'",)*
+            ") "
+        ),*)
+    };
+}
+
+fn read_entry(row: &Row) -> Result<(u64, Entry), DatabaseFault> {
+    let entry = Entry {
+        actor: row.get("actor")?,
+        command: row.get("command")?,
+        domain: row.get("domain")?,
+        input: row.get("input")?,
+        outcome: row.get("outcome")?,
+        mentioned_accounts: row.get("subjects")?,
+    };
+    Ok((row.get_u64("id")?, entry))
+}
+
+/// The largest step between an entry's id and its lower bound.
+const ID_STEP_MAX: u32 = 1_000;
+/// How often an append is tried. It fails if a concurrent one has chosen the same id.
+const APPEND_ATTEMPTS_MAX: u32 = 4;
+
+/// Appends an entry. Its id exceeds all earlier ids and the time in microseconds, so that a restored database repeats none.
+macro_rules! append {
+    ($overriding:literal, $greatest:literal, $also_returning:literal) => {
+        concat!(
+            "INSERT INTO audit_log (id, at, actor, via, command, domain, input, outcome, subjects) ",
+            $overriding,
+            " VALUES (",
+            $greatest,
+            "((SELECT COALESCE(MAX(id), 0) FROM audit_log), $1 * 1000) + $9, $1, $2, $3, $4, $5, $6, $7, $8) \
+             RETURNING id",
+            $also_returning
+        )
+    };
+}
+
+const APPEND_ON_SQLITE: &str = append!("", "MAX", "");
+/// Also advances the sequence, from which routers of earlier releases take their ids.
+const APPEND_ON_POSTGRES: &str = append!(
+    "OVERRIDING SYSTEM VALUE",
+    "GREATEST",
+    ", CASE WHEN has_sequence_privilege('audit_log_id_seq', 'UPDATE') THEN setval('audit_log_id_seq', id) END"
+);
+
+fn append_values<'a>(at: u64, via: &'a str, entry: &'a Entry) -> Result<[Value<'a>; 9], DatabaseFault> {
+    Ok([
+        Value::from_u64(at),
+        Value::Text(&entry.actor),
+        Value::Text(via),
+        Value::Text(&entry.command),
+        Value::Text(&entry.domain),
+        Value::Text(&entry.input),
+        Value::Text(&entry.outcome),
+        Value::OptionalText(entry.mentioned_accounts.as_deref()),
+        random_step(ID_STEP_MAX)?,
+    ])
+}
+
+/// Appends an entry in a writer's transaction, which the writer retries if the id is taken.
+pub(crate) async fn append_in_transaction(
+    connection: &mut Connection,
+    at: u64,
+    via: &str,
+    entry: &Entry,
+) -> Result<(), DatabaseFault> {
+    let sql = if matches!(connection, Connection::Postgres(_)) { APPEND_ON_POSTGRES } else { APPEND_ON_SQLITE };
+    connection.fetch_rows(sql, &append_values(at, via, entry)?).await.map(drop)
+}
+
+impl SqlStore {
+    async fn query_audit_log(
+        &self,
+        sql: &'static str,
+        filter: &Filter<'_>,
+        more: &[u64],
+    ) -> Result<Vec<Record>, StoreError> {
+        let pattern = |text: &String| format!("%{}%", text.replace('!', "!!").replace('%', "!%").replace('_', "!_"));
+        let texts = |term: &SearchTerm| -> [String; 5] {
+            let mut texts =
+                std::iter::once(format!(" {} ", term.commands.join(" "))).chain(term.texts.iter().map(pattern));
+            std::array::from_fn(|_| texts.next().unwrap_or_default())
+        };
+        let terms = Vec::from_iter(filter.terms.iter().flat_map(|term| term.as_ref().map(texts).unwrap_or_default()));
+        let mut params = Vec::from([filter.domain, filter.command, filter.outcome].map(Param::from));
+        params.extend([filter.time.start, filter.time.end].map(Param::from));
+        params.extend(terms.iter().map(|text| Param::from(text.as_str())));
+        params.extend(more.iter().copied().map(Param::from));
+        self.query(sql, &params).await
+    }
+
+    /// The number of matching entries. It scans the log.
+    pub async fn count_audit_entries(&self, filter: &Filter<'_>) -> Result<u64, StoreError> {
+        let rows = self.query_audit_log(filtered!(filter, "COUNT(*) AS count", ""), filter, &[]).await?;
+        rows.first().map_or(Ok(0), |row| row.number("count"))
+    }
+
+    /// The matching entries, beginning at the id `start`.
+    pub async fn audit_page(
+        &self,
+        filter: &Filter<'_>,
+        start: u64,
+        is_oldest_first: bool,
+        limit: u64,
+    ) -> Result<Vec<ListedEntry>, StoreError> {
+        let sql = match is_oldest_first {
+            true => {
+                filtered!(filter, "id, at, actor, via, command, input, outcome", "AND id >= $66 ORDER BY id LIMIT $67")
+            }
+            false => filtered!(
+                filter,
+                "id, at, actor, via, command, input, outcome",
+                "AND id <= $66 ORDER BY id DESC LIMIT $67"
+            ),
+        };
+        let entry = |row: &Record| {
+            let [actor, via, command, input, outcome] =
+                ["actor", "via", "command", "input", "outcome"].map(|it| row.text(it));
+            Ok(ListedEntry {
+                id: row.number("id")?,
+                recorded_at: row.number("at")?,
+                actor: actor?,
+                interface: via?,
+                command: command?,
+                input: input?,
+                outcome: outcome?,
+            })
+        };
+        self.query_audit_log(sql, filter, &[start, limit]).await?.iter().map(entry).collect()
+    }
+
+    /// Appends an entry and returns its id. It is not retried while the database is unavailable.
+    pub async fn append_audit_entry(&self, at: u64, via: &str, entry: &Entry) -> Result<u64, StoreError> {
+        let sql = self.for_dialect(APPEND_ON_POSTGRES, APPEND_ON_SQLITE);
+        let mut attempts = 1;
+        let row = loop {
+            match self.reader.ready_database()?.fetch_optional_row(sql, &append_values(at, via, entry)?).await {
+                Err(DatabaseFault::Broken(_)) if attempts < APPEND_ATTEMPTS_MAX => attempts += 1,
+                outcome => break outcome?,
+            }
+        };
+        Ok(row
+            .ok_or_else(|| StoreError::Broken("the database returned no id for the audit entry".into()))?
+            .get_u64("id")?)
+    }
+
+    /// Sets an audit entry's outcome to `outcome`. `subjects` lists the accounts that the entry mentioned when it was appended. If erasing
+    /// an account has changed that list since, `if_erased` is written instead.
+    pub async fn set_audit_outcome(
+        &self,
+        id: u64,
+        subjects: &str,
+        outcome: &str,
+        if_erased: &str,
+    ) -> Result<(), StoreError> {
+        let sql = "UPDATE audit_log SET outcome = CASE WHEN subjects = $2 THEN $3 ELSE $4 END WHERE id = $1";
+        let values = [Value::from_u64(id), Value::Text(subjects), Value::Text(outcome), Value::Text(if_erased)];
+        self.reader.ready_database()?.fetch_rows(sql, &values).await?;
+        self.changed.notify_one();
+        Ok(())
+    }
+
+    /// Scans one batch of the audit log after the id `after`. Returns the entries that mention `account` or have no list of mentioned
+    /// accounts, and the `after` of the next batch if there is one.
+    pub async fn audit_entries_about(
+        &self,
+        account: &BareJid,
+        after: u64,
+    ) -> Result<(Vec<(u64, Entry)>, Option<u64>), StoreError> {
+        let sql = "SELECT id FROM audit_log WHERE id > $1 ORDER BY id LIMIT 1 OFFSET $2";
+        let end =
+            self.reader.fetch_optional_row(sql, &[Value::from_u64(after), Value::from_u64(SCAN_BATCH_SIZE)]).await?;
+        let end = end.map(|row| row.get_u64("id")).transpose()?;
+        let sql = "SELECT id, actor, command, domain, input, outcome, subjects FROM audit_log WHERE id > $1 AND id <= $2 \
+                   AND (subjects IS NULL OR replace(subjects, $3, '') <> subjects) ORDER BY id";
+        let quoted = serde_json::json!(account.as_str()).to_string();
+        let values = [Value::from_u64(after), Value::from_u64(end.unwrap_or(u64::MAX)), Value::Text(&quoted)];
+        let rows = self.reader.fetch_rows(sql, &values).await?;
+        Ok((rows.iter().map(read_entry).collect::<Result<_, _>>()?, end))
+    }
+
+    /// Rewrites an entry unless it has changed since it was read as `old`. Returns whether it did.
+    pub async fn replace_audit_entry(&self, id: u64, old: &Entry, new: &Entry) -> Result<bool, StoreError> {
+        let sql = "UPDATE audit_log SET actor = $2, input = $3, outcome = $4, subjects = $5 \
+                   WHERE id = $1 AND actor = $6 AND input = $7 AND outcome = $8 RETURNING id";
+        let values = [
+            Value::from_u64(id),
+            Value::Text(&new.actor),
+            Value::Text(&new.input),
+            Value::Text(&new.outcome),
+            Value::OptionalText(new.mentioned_accounts.as_deref()),
+            Value::Text(&old.actor),
+            Value::Text(&old.input),
+            Value::Text(&old.outcome),
+        ];
+        Ok(self.reader.fetch_optional_row(sql, &values).await?.is_some())
+    }
+
+    /// Replaces a text in the input of the commands whose names start with `prefix`. It scans the log.
+    pub async fn replace_in_audit_inputs(&self, prefix: &str, old: &str, new: &str) -> Result<(), StoreError> {
+        let sql = "UPDATE audit_log SET input = replace(input, $2, $3) WHERE substr(command, 1, length($1)) = $1";
+        self.reader.fetch_rows(sql, &[prefix, old, new].map(Value::Text)).await.map(drop)
+    }
+
+    /// Deletes at most `limit` entries from before a time, oldest first. Returns how many it deleted.
+    pub async fn expire_audit_entries(&self, before: u64, limit: u64) -> Result<u64, StoreError> {
+        let sql = "DELETE FROM audit_log WHERE id IN (SELECT id FROM audit_log WHERE at < $1 ORDER BY at LIMIT $2) RETURNING id";
+        let values = [Value::from_u64(before), Value::from_u64(limit)];
+        let deleted = self.reader.fetch_rows(sql, &values).await?.len() as u64;
+        if deleted < limit {
+            // Also forget the unfinished account erasures that were last tried before the cutoff: the audit entries that they could not
+            // rewrite have now expired.
+            let sql = "DELETE FROM pending_erasures WHERE account IN (SELECT account FROM pending_erasures WHERE tried_at < $1 LIMIT $2)";
+            self.reader.fetch_rows(sql, &values).await?;
+        }
+        Ok(deleted)
+    }
+
+    /// Records that the erasure of an account's data has begun. Returns the account's pseudonym: that of an incomplete earlier attempt, or
+    /// else `new_pseudonym`.
+    pub async fn begin_erasure(&self, account: &BareJid, new_pseudonym: &str, now: u64) -> Result<String, StoreError> {
+        let sql = "INSERT INTO pending_erasures (account, pseudonym, tried_at) VALUES ($1, $2, $3) \
+                   ON CONFLICT (account) DO UPDATE SET tried_at = excluded.tried_at RETURNING pseudonym";
+        let row = self
+            .reader
+            .fetch_optional_row(sql, &[Value::Jid(account), Value::Text(new_pseudonym), Value::from_u64(now)])
+            .await?;
+        Ok(row
+            .ok_or_else(|| StoreError::Broken("the database returned no pseudonym for the erasure".into()))?
+            .get("pseudonym")?)
+    }
+
+    /// Completes an erasure by deleting its pending record, which is the only link between the account and its pseudonym.
+    pub async fn finish_erasure(&self, account: &BareJid) -> Result<(), StoreError> {
+        self.reader
+            .fetch_rows("DELETE FROM pending_erasures WHERE account = $1", &[Value::Jid(account)])
+            .await
+            .map(drop)
+    }
+}

@@ -1,0 +1,5 @@
+//! Erases what others have stored about an account: `conversations`, then `mentions`. `purge` removes the deleted text from SQLite's files.
+
+pub(crate) mod conversations;
+pub mod mentions;
+pub(crate) mod purge;

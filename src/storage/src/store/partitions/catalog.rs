@@ -1,0 +1,62 @@
+//! Reads the state of the archive's partitions.
+
+use std::time::Duration;
+
+use crate::database::session::Profile;
+use crate::database::{Database, Row, Value};
+use crate::fault::DatabaseFault;
+use crate::statements::message_store::partition_plan as plan;
+use crate::statements::message_store::partition_plan::{Archive, Partition, Retention, Share};
+
+/// For statements that block no message. They scan and sort small tables.
+pub(super) const BACKGROUND: Profile = Profile {
+    settings: &[
+        ("transaction_isolation", "read committed"),
+        ("enable_seqscan", "on"),
+        ("enable_sort", "on"),
+        ("statement_timeout", "10min"),
+    ],
+    timeout: Duration::from_secs(610),
+};
+
+/// Runs a statement that returns one row.
+pub(super) async fn fetch_one(database: &Database, profile: &Profile, sql: &'static str) -> Result<Row, DatabaseFault> {
+    let row = database.fetch_rows_with(profile, sql, &[]).await?.pop();
+    row.ok_or_else(|| {
+        DatabaseFault::Broken("archive_maintenance is empty. Restore its row from a dump of this database".into())
+    })
+}
+
+pub(super) async fn partitions(database: &Database) -> Result<Vec<Partition>, DatabaseFault> {
+    let sql = "SELECT lower_id, upper_id, archive_size(relation) AS bytes FROM archive_partitions('log_entries')";
+    let read = |row: &Row| {
+        Ok(Partition { lower: row.get("lower_id")?, upper: row.get("upper_id")?, bytes: row.get_u64("bytes")? })
+    };
+    database.fetch_rows_with(&BACKGROUND, sql, &[]).await?.iter().map(read).collect()
+}
+
+pub(super) async fn archive(database: &Database) -> Result<Archive, DatabaseFault> {
+    let sql = "SELECT expired_until, (extract(epoch FROM now()) * 1000)::bigint << 20 AS now FROM archive_maintenance";
+    let state = fetch_one(database, &BACKGROUND, sql).await?;
+    let expired_until = state.get("expired_until")?;
+    let partitions = partitions(database).await?;
+    let bytes = partitions.iter().filter(|it| it.upper > expired_until).map(|it| it.bytes).sum();
+    let retentions = retentions(database).await?;
+    let sample = if retentions.is_empty() { Vec::new() } else { sample(database, bytes).await? };
+    let retention = plan::prevailing_retention(&retentions, &sample);
+    Ok(Archive { partitions, now: state.get("now")?, retention, expired_until })
+}
+
+/// The retentions in use, in ascending order. Each has the cutoff that all its domains have reached, except those that lag by an hour.
+async fn retentions(database: &Database) -> Result<Vec<Retention>, DatabaseFault> {
+    let sql = "SELECT retention_hours, MIN(before_id) AS cutoff FROM (SELECT *, MAX(before_id) OVER (PARTITION BY retention_hours) \
+               AS newest FROM archive_current_cutoffs()) c WHERE before_id > newest - $1 GROUP BY 1 ORDER BY 1";
+    let read = |row: &Row| Ok(Retention { hours: row.get("retention_hours")?, cutoff: row.get("cutoff")? });
+    database.fetch_rows_with(&BACKGROUND, sql, &[Value::Integer(plan::HOUR)]).await?.iter().map(read).collect()
+}
+
+async fn sample(database: &Database, total_bytes: u64) -> Result<Vec<Share>, DatabaseFault> {
+    let sql = "SELECT retention_hours, messages FROM archive_sample($1)";
+    let read = |row: &Row| Ok(Share { hours: row.get("retention_hours")?, messages: row.get_u64("messages")? });
+    database.fetch_rows_with(&BACKGROUND, sql, &[Value::from_u64(total_bytes)]).await?.iter().map(read).collect()
+}

@@ -1,0 +1,240 @@
+//! Creates and drops partitions.
+//!
+//! A lease keeps nodes from repeating each other's work. Safety does not depend on it: each step is one transaction that locks and checks
+//! the state in `archive_maintenance`, so any node can continue after any step.
+
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep};
+use tracing::{debug, info, warn};
+use vesta_engine::StoreError;
+use vesta_engine::message_store::StoredId;
+
+use super::catalog::{self, BACKGROUND, fetch_one};
+use super::report;
+use crate::SqlStore;
+use crate::database::session::Profile;
+use crate::database::{Database, OPERATION_TIMEOUT, Row, Value};
+use crate::fault::DatabaseFault;
+use crate::statements::message_store::partition_plan::Rewrite;
+use crate::statements::random_step::random_step;
+
+/// The time between two runs, on whichever router.
+const RUN_INTERVAL: Duration = Duration::from_secs(60);
+/// How often a router loads the cutoffs and looks for gaps. Writes to a gap are retried for longer than this.
+const REFRESH_INTERVAL: Duration = Duration::from_secs(5);
+/// How often one run tries a step whose lock is not available.
+const LOCK_ATTEMPTS: u32 = 5;
+const RETRY_PAUSE: Duration = Duration::from_millis(500);
+/// A rewrite pauses for as long as each step has taken, up to this time.
+const STEP_PAUSE_MAX: Duration = Duration::from_millis(100);
+
+/// For statements that lock the archive. A router that freezes before its commit loses the lock after a second.
+const LOCKING: Profile = Profile {
+    settings: &[
+        ("transaction_isolation", "read committed"),
+        ("enable_seqscan", "on"),
+        ("enable_sort", "on"),
+        ("idle_in_transaction_session_timeout", "1s"),
+    ],
+    timeout: OPERATION_TIMEOUT,
+};
+
+/// What a maintenance run has done.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct MaintenanceReport {
+    /// Partitions created for messages that have not expired.
+    pub created: u64,
+    /// Expired partitions dropped.
+    pub dropped: u64,
+}
+
+impl SqlStore {
+    /// Maintains the archive's partitions until it is cancelled. Every router runs this. Returns immediately on SQLite.
+    pub async fn run_archive_maintenance(&self) {
+        let Database::Postgres(_) = *self.database else { return };
+        let refresh = async {
+            loop {
+                if let Err(error) = self.refresh_partitions().await {
+                    debug!(%error, "cannot check the archive's partitions; will retry");
+                }
+                sleep(REFRESH_INTERVAL).await;
+            }
+        };
+        let maintain = async {
+            // Routers publish the cutoffs of their current settings within a minute of starting. The first run comes after that.
+            sleep(RUN_INTERVAL / 2).await;
+            loop {
+                sleep(RUN_INTERVAL).await;
+                if let Err(error) = self.maintain_if_due().await {
+                    warn!(%error, "cannot maintain the archive's partitions; retrying in a minute");
+                }
+            }
+        };
+        tokio::join!(refresh, maintain);
+    }
+
+    async fn refresh_partitions(&self) -> Result<(), StoreError> {
+        let database = self.reader.ready_database()?;
+        self.cutoffs.refresh(database).await?;
+        report::update_metrics(database).await?;
+        Ok(fill_gaps(database).await?)
+    }
+
+    async fn maintain_if_due(&self) -> Result<(), StoreError> {
+        if let Some(mut run) = Run::try_start(self.reader.ready_database()?, RUN_INTERVAL - REFRESH_INTERVAL).await? {
+            let outcome = run.maintain().await;
+            run.end(outcome).await?;
+        }
+        Ok(())
+    }
+
+    /// Creates the next partitions and drops the expired ones, after waiting for another node's run. Does nothing on SQLite.
+    pub async fn maintain_archive(&self) -> Result<MaintenanceReport, StoreError> {
+        let Some(mut run) = self.start_run().await? else { return Ok(MaintenanceReport::default()) };
+        let outcome = run.maintain().await;
+        Ok(run.end(outcome).await?)
+    }
+
+    /// Splits the partitions at these ids, which copies their rows. Tests and benchmarks use it to create past partitions.
+    pub async fn split_archive(&self, ids: &[StoredId]) -> Result<(), StoreError> {
+        let Some(mut run) = self.start_run().await? else { return Ok(()) };
+        let outcome = run.split(ids).await;
+        Ok(run.end(outcome).await.map(drop)?)
+    }
+
+    async fn start_run(&self) -> Result<Option<Run<'_>>, StoreError> {
+        let database @ Database::Postgres(_) = self.reader.ready_database()? else { return Ok(None) };
+        loop {
+            if let Some(run) = Run::try_start(database, Duration::ZERO).await? {
+                return Ok(Some(run));
+            }
+            fetch_one(database, &Profile::DEFAULT, "SELECT runner FROM archive_maintenance").await?;
+            sleep(RETRY_PAUSE).await;
+        }
+    }
+}
+
+async fn fill_gaps(database: &Database) -> Result<(), DatabaseFault> {
+    if database.fetch_optional_row("SELECT parent FROM archive_gaps()", &[]).await?.is_some() {
+        warn!("a partition of the archive has been dropped or detached by hand; creating an empty one");
+        fetch_one(database, &BACKGROUND, "SELECT archive_fill_gaps()").await?;
+    }
+    Ok(())
+}
+
+/// One maintenance run, which holds the lease.
+struct Run<'a> {
+    database: &'a Database,
+    id: Value<'static>,
+    report: MaintenanceReport,
+}
+
+impl<'a> Run<'a> {
+    /// Takes the lease if it has been free for `pause`.
+    async fn try_start(database: &'a Database, pause: Duration) -> Result<Option<Self>, DatabaseFault> {
+        let id = random_step(u32::MAX)?;
+        let sql = "UPDATE archive_maintenance SET runner = $1, leased_until = now() + interval '1 minute' \
+                   WHERE leased_until IS NULL OR leased_until + $2 * interval '1 second' <= now() RETURNING runner";
+        let lease = database.fetch_optional_row(sql, &[id, Value::from_u64(pause.as_secs())]).await?;
+        Ok(lease.map(|_| Self { database, id, report: MaintenanceReport::default() }))
+    }
+
+    async fn renew_lease(&self) -> Result<(), DatabaseFault> {
+        let sql = "UPDATE archive_maintenance SET leased_until = now() + interval '1 minute' WHERE runner = $1 RETURNING runner";
+        let lease = self.database.fetch_optional_row(sql, &[self.id]).await?;
+        lease.map(drop).ok_or_else(|| DatabaseFault::Contended("another node has taken over the maintenance".into()))
+    }
+
+    /// Records the outcome, and releases the lease.
+    async fn end(self, outcome: Result<(), DatabaseFault>) -> Result<MaintenanceReport, DatabaseFault> {
+        let failure = outcome.as_ref().err().map(ToString::to_string);
+        let sql = "UPDATE archive_maintenance SET leased_until = now(), failure = $2, \
+                   succeeded_at = CASE WHEN $2::text IS NULL THEN now() ELSE succeeded_at END WHERE runner = $1";
+        let recorded = self.database.fetch_rows(sql, &[self.id, Value::OptionalText(failure.as_deref())]).await;
+        if self.report != MaintenanceReport::default() {
+            info!(created = self.report.created, dropped = self.report.dropped, "maintained the archive's partitions");
+        }
+        outcome.and(recorded).map(|_| self.report)
+    }
+
+    async fn maintain(&mut self) -> Result<(), DatabaseFault> {
+        fill_gaps(self.database).await?;
+        self.resume().await?;
+        let mut archive = catalog::archive(self.database).await?;
+        let hours = Value::Integer(archive.retention.map_or(-1, |it| it.hours));
+        self.database.fetch_rows("UPDATE archive_maintenance SET retention_hours = NULLIF($1, -1)", &[hours]).await?;
+        if let Some(extension) = archive.extension() {
+            self.rewrite(&extension).await?;
+            self.report.created += extension.bounds.len() as u64 - 2;
+            archive.partitions = catalog::partitions(self.database).await?;
+        }
+        match archive.expiry() {
+            Some(expiry) => self.rewrite(&expiry).await,
+            None => Ok(()),
+        }
+    }
+
+    async fn split(&mut self, ids: &[StoredId]) -> Result<(), DatabaseFault> {
+        self.resume().await?;
+        for partition in catalog::partitions(self.database).await? {
+            let mut bounds = vec![partition.lower, partition.upper];
+            let ids = ids.iter().filter_map(|id| i64::try_from(id.0).ok());
+            bounds.extend(ids.filter(|id| (partition.lower..partition.upper).contains(id)));
+            bounds.sort_unstable();
+            bounds.dedup();
+            if bounds.len() > 2 {
+                self.rewrite(&Rewrite { bounds, expires: false }).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Completes the rewrite of an interrupted run.
+    async fn resume(&mut self) -> Result<(), DatabaseFault> {
+        let sql =
+            "SELECT 1 FROM archive_maintenance WHERE bounds IS NOT NULL OR EXISTS (SELECT FROM archive_work_tables())";
+        match self.database.fetch_optional_row(sql, &[]).await? {
+            Some(_) => self.complete_rewrite().await,
+            None => Ok(()),
+        }
+    }
+
+    async fn rewrite(&mut self, Rewrite { bounds, expires }: &Rewrite) -> Result<(), DatabaseFault> {
+        let bounds = Vec::from_iter(bounds.iter().map(i64::to_string)).join(",");
+        let sql = "SELECT archive_begin_rewrite(string_to_array($1, ',')::bigint[], $2)";
+        self.step(&BACKGROUND, sql, &[Value::Text(&bounds), Value::Boolean(*expires)]).await?;
+        self.complete_rewrite().await
+    }
+
+    async fn complete_rewrite(&mut self) -> Result<(), DatabaseFault> {
+        loop {
+            let started = Instant::now();
+            let row = self.step(&BACKGROUND, "SELECT archive_copy_step() AS has_more", &[]).await?;
+            if !row.get::<bool>("has_more")? {
+                break;
+            }
+            sleep(started.elapsed().min(STEP_PAUSE_MAX)).await;
+        }
+        let sql = "SELECT COALESCE(archive_finish_rewrite(), 0) AS dropped";
+        let dropped = self.step(&LOCKING, sql, &[]).await?.get_u64("dropped")?;
+        self.report.dropped += dropped;
+        report::count_dropped_partitions(dropped);
+        self.step(&BACKGROUND, "SELECT archive_discard_rewrite()", &[]).await.map(drop)
+    }
+
+    /// Calls one of the maintenance functions, and retries if it gets no lock.
+    async fn step(&self, profile: &Profile, sql: &'static str, values: &[Value<'_>]) -> Result<Row, DatabaseFault> {
+        let mut attempt = 1;
+        loop {
+            self.renew_lease().await?;
+            match self.database.fetch_rows_with(profile, sql, values).await {
+                Err(DatabaseFault::Contended(reason)) if attempt < LOCK_ATTEMPTS => debug!(sql, reason, "retrying"),
+                rows => return Ok(rows?.pop().ok_or(sqlx::Error::RowNotFound)?),
+            }
+            attempt += 1;
+            sleep(RETRY_PAUSE).await;
+        }
+    }
+}

@@ -1,0 +1,453 @@
+//! Implements [`Store`]. Reads run here, and writes go through [`crate::writes::writer`].
+
+use std::ops::RangeInclusive;
+
+use super::accounts::{access, grants};
+use crate::statements::collections;
+use async_trait::async_trait;
+use bytes::Bytes;
+use vesta_engine::account_id::{AccountId, IdOwner, NameOwner};
+use vesta_engine::login::{AccountAccess, CredentialGeneration};
+use vesta_engine::message_store::{MessageStoreState, StoredId, StoredMessage, StoredQuery};
+use vesta_engine::rename::{PendingRename, Rename};
+use vesta_engine::store::{
+    ALL_POSITIONS, AccessChange, AccountRecord, Change, Credentials, Grant, ItemEntry, StoredRoster, Verifier,
+};
+use vesta_engine::{Fence, Store, StoreError, Timestamp};
+use vesta_xmpp::sasl::Hash;
+use vesta_xmpp::{BareJid, Secret};
+
+use crate::SqlStore;
+use crate::database::{Row, Value};
+use crate::fault::DatabaseFault;
+use crate::statements::message_store::prune::Expiry;
+use crate::statements::message_store::{offline, state};
+use crate::writes::operation::{Operation, OperationOutput};
+use crate::writes::queue::Callback;
+
+#[async_trait]
+impl Store for SqlStore {
+    async fn verifier(&self, account: &BareJid, hash: Hash) -> Result<Option<Verifier>, StoreError> {
+        Ok(self.verifiers.get(account, hash).await?.map(|(verifier, _)| verifier))
+    }
+
+    async fn login_verifier(
+        &self,
+        account: &BareJid,
+        hash: Hash,
+    ) -> Result<Option<(Verifier, CredentialGeneration)>, StoreError> {
+        self.verifiers.get(account, hash).await
+    }
+
+    async fn access(&self, account: &BareJid) -> Result<Option<AccountAccess>, StoreError> {
+        access::load(&self.reader, account).await
+    }
+
+    async fn increment_credential_generation(
+        &self,
+        fence: Fence,
+        account: &BareJid,
+        change: AccessChange,
+    ) -> Result<bool, StoreError> {
+        self.change_account(fence, account, Operation::IncrementGeneration(Box::new(change))).await
+    }
+
+    async fn grants_to(
+        &self,
+        account: &BareJid,
+        after: Option<&BareJid>,
+        limit: u32,
+    ) -> Result<Vec<Grant>, StoreError> {
+        grants::find_for_grantee(&self.reader, account, after, limit).await
+    }
+
+    async fn values_granted_to(
+        &self,
+        account: &BareJid,
+        key_prefix: &str,
+        limit: u32,
+    ) -> Result<Vec<(BareJid, Bytes)>, StoreError> {
+        let sql = "SELECT account, value FROM account_data WHERE key = $1 ORDER BY account LIMIT $2 + 0";
+        let key = [key_prefix, account.as_str()].concat();
+        let rows = self.reader.fetch_rows(sql, &[Value::Text(&key), Value::Integer(limit.into())]).await?;
+        let read = |row: &Row| Ok((read_account_jid(row)?, row.get::<Vec<u8>>("value")?.into()));
+        Ok(rows.iter().map(read).collect::<Result<_, DatabaseFault>>()?)
+    }
+
+    async fn account_exists(&self, account: &BareJid) -> Result<bool, StoreError> {
+        let sql = "SELECT account FROM accounts WHERE account = $1";
+        Ok(self.reader.fetch_optional_row(sql, &[Value::Text(account.as_str())]).await?.is_some())
+    }
+
+    async fn has_api_token(&self, hash: &str) -> Result<bool, StoreError> {
+        let mut next = Some(hash.to_owned());
+        while let Some(hash) = next {
+            let Some(token) = self.token(&hash).await? else { return Ok(false) };
+            next = token.parent;
+        }
+        Ok(true)
+    }
+
+    async fn is_locked(&self, account: &BareJid) -> Result<bool, StoreError> {
+        let sql = "SELECT account FROM account_locks WHERE account = $1";
+        Ok(self.reader.fetch_optional_row(sql, &[Value::Text(account.as_str())]).await?.is_some())
+    }
+
+    async fn create_account(
+        &self,
+        fence: Fence,
+        account: &BareJid,
+        credentials: &Credentials,
+        now: Timestamp,
+    ) -> Result<bool, StoreError> {
+        self.change_account(fence, account, Operation::Create { credentials: credentials.clone(), id: None, now }).await
+    }
+
+    async fn create_account_with_id(
+        &self,
+        fence: Fence,
+        account: &BareJid,
+        id: AccountId,
+        credentials: &Credentials,
+        now: Timestamp,
+    ) -> Result<bool, StoreError> {
+        self.change_account(fence, account, Operation::Create { credentials: credentials.clone(), id: Some(id), now })
+            .await
+    }
+
+    async fn name_owner(&self, name: &BareJid) -> Result<Option<NameOwner>, StoreError> {
+        super::accounts::ids::name_owner(&self.reader, name).await
+    }
+
+    async fn id_owner(&self, id: &AccountId) -> Result<Option<IdOwner>, StoreError> {
+        super::accounts::ids::id_owner(&self.reader, id).await
+    }
+
+    async fn set_credentials(
+        &self,
+        fence: Fence,
+        account: &BareJid,
+        credentials: &Credentials,
+    ) -> Result<bool, StoreError> {
+        self.change_account(fence, account, Operation::SetCredentials(credentials.clone())).await
+    }
+
+    async fn replace_entity(
+        &self,
+        fence: Fence,
+        entity: &BareJid,
+        changes: Vec<Change>,
+        now: Timestamp,
+    ) -> Result<(), StoreError> {
+        self.change_account(fence, entity, Operation::Replace { changes, now }).await.map(drop)
+    }
+
+    async fn has_kept_retracted_messages(&self) -> Result<bool, StoreError> {
+        let sql = "SELECT 1 FROM deployment_secrets WHERE name = 'keeps-retracted'";
+        Ok(self.reader.fetch_optional_row(sql, &[]).await?.is_some())
+    }
+
+    async fn log_delete(&self, account: &BareJid, ids: &[StoredId]) -> Result<(), StoreError> {
+        self.delete_messages(account, ids).await.map(drop)
+    }
+
+    async fn remove_account(&self, fence: Fence, account: &BareJid) -> Result<bool, StoreError> {
+        self.change_account(fence, account, Operation::Remove).await
+    }
+
+    async fn begin_removal(&self, fence: Fence, account: &BareJid) -> Result<bool, StoreError> {
+        self.change_account(fence, account, Operation::BeginRemoval).await
+    }
+
+    async fn finish_removal(&self, fence: Fence, account: &BareJid) -> Result<(), StoreError> {
+        self.change_account(fence, account, Operation::FinishRemoval).await.map(drop)
+    }
+
+    async fn is_removal_pending(&self, account: &BareJid) -> Result<bool, StoreError> {
+        let sql = "SELECT account FROM pending_removals WHERE account = $1";
+        Ok(self.reader.fetch_optional_row(sql, &[Value::Text(account.as_str())]).await?.is_some())
+    }
+
+    async fn pending_removals(&self, after: Option<&BareJid>, limit: u32) -> Result<Vec<BareJid>, StoreError> {
+        let sql = "SELECT account FROM pending_removals WHERE account > $1 ORDER BY account LIMIT $2";
+        let after = after.map_or("", |account| account.as_str());
+        let rows = self.reader.fetch_rows(sql, &[Value::Text(after), Value::Integer(limit.into())]).await?;
+        Ok(rows.iter().map(read_account_jid).collect::<Result<_, DatabaseFault>>()?)
+    }
+
+    async fn begin_rename(
+        &self,
+        fence: Fence,
+        rename: &Rename,
+        changes: Vec<Change>,
+        now: Timestamp,
+    ) -> Result<bool, StoreError> {
+        let operation = Operation::BeginRename { new: Box::new(rename.new.clone()), changes, now };
+        self.change_account(fence, &rename.old, operation).await
+    }
+
+    async fn pending_rename(&self, old: &BareJid) -> Result<Option<PendingRename>, StoreError> {
+        let sql = "SELECT account, old_name, blocks_login FROM pending_renames WHERE old_name = $1";
+        let row = self.reader.fetch_optional_row(sql, &[Value::Jid(old)]).await?;
+        row.as_ref().map(super::rename::read_pending).transpose()
+    }
+
+    async fn accounts(
+        &self,
+        host: &str,
+        after: Option<&BareJid>,
+        limit: u32,
+    ) -> Result<Vec<AccountRecord>, StoreError> {
+        let sql = "SELECT account, created_at FROM accounts \
+                   WHERE domain = $1 AND account > $2 ORDER BY account LIMIT $3";
+        let after = after.map_or("", |account| account.as_str());
+        let values = [Value::Text(host), Value::Text(after), Value::Integer(limit.into())];
+        let rows = self.reader.fetch_rows(sql, &values).await?;
+        Ok(rows.iter().map(read_account).collect::<Result<_, DatabaseFault>>()?)
+    }
+
+    async fn roster(&self, account: &BareJid) -> Result<StoredRoster, StoreError> {
+        self.account_reads.roster(account).await
+    }
+
+    async fn log_state(&self, fence: Fence, account: &BareJid, recent: u32) -> Result<MessageStoreState, StoreError> {
+        match self.execute_operation(fence, account, Operation::ReadMessageStoreState(recent)).await? {
+            OperationOutput::MessageStoreState(state) => Ok(state),
+            OperationOutput::Done(_) => Err(StoreError::Broken("the message store's state was not loaded".into())),
+        }
+    }
+
+    async fn dedup_keys_since(
+        &self,
+        _: Fence,
+        account: &BareJid,
+        since: StoredId,
+        limit: u32,
+    ) -> Result<Vec<state::EntryDedupKeys>, StoreError> {
+        state::dedup_keys_since(&self.reader, account, since, limit).await
+    }
+
+    async fn log_page(&self, account: &BareJid, query: &StoredQuery) -> Result<Vec<StoredMessage>, StoreError> {
+        self.unexpired_page(&self.reader, account, query).await
+    }
+
+    async fn log_count(&self, account: &BareJid, query: &StoredQuery) -> Result<u64, StoreError> {
+        self.unexpired_count(account, query).await
+    }
+
+    async fn log_search(
+        &self,
+        account: &BareJid,
+        text: &str,
+        query: &StoredQuery,
+    ) -> Result<Option<Vec<StoredId>>, StoreError> {
+        let split = self.split_at_cutoff(account, query);
+        self.search_archive(account, text, split.as_ref().map_or(query, |it| &it.unexpired)).await
+    }
+
+    async fn log_waits(&self, accounts: &[BareJid]) -> Result<Vec<BareJid>, StoreError> {
+        offline::accounts_with_messages(&self.reader, accounts).await
+    }
+
+    async fn log_prune(&self, host: &str, before: StoredId, limit: u32) -> Result<u64, StoreError> {
+        let before = self.cutoffs.publish(&self.reader, host, before).await?;
+        self.pruner.prune_batch(&self.reader, host, before, limit).await
+    }
+
+    async fn prune_entities(&self, service: &str, now: Timestamp, limit: u32) -> Result<u64, StoreError> {
+        self.pruner.prune_expired(&self.reader, service, Expiry::PerEntity(now), limit.into()).await
+    }
+
+    async fn data(&self, account: &BareJid, key: &str) -> Result<Option<Bytes>, StoreError> {
+        self.decrypt_shared_state(account, key, self.account_reads.value(account, key).await?).await
+    }
+
+    async fn all_data(&self, account: &BareJid) -> Result<Vec<(String, Bytes)>, StoreError> {
+        let sql = "SELECT key, value FROM account_data WHERE account = $1 ORDER BY key";
+        let rows = self.reader.fetch_rows(sql, &[Value::Text(account.as_str())]).await?;
+        let read = |row: &Row| Ok((row.get::<String>("key")?, row.get::<Vec<u8>>("value")?.into()));
+        Ok(rows.iter().map(read).collect::<Result<_, DatabaseFault>>()?)
+    }
+
+    async fn data_keys(&self, account: &BareJid) -> Result<Vec<String>, StoreError> {
+        Ok(self.account_reads.keys_and_id(account).await?.0)
+    }
+
+    async fn data_keys_and_id(&self, account: &BareJid) -> Result<(Vec<String>, Option<AccountId>), StoreError> {
+        self.account_reads.keys_and_id(account).await
+    }
+
+    async fn data_with_prefix(&self, account: &BareJid, prefix: &str) -> Result<Vec<(String, Bytes)>, StoreError> {
+        let sql = "SELECT key, value FROM account_data WHERE account = $1 AND key >= $2 AND key < $3 ORDER BY key";
+        // `;` follows `:` in ASCII, so `end` is the exclusive upper bound of all keys with the prefix.
+        let end = [prefix.trim_end_matches(':'), ";"].concat();
+        let rows = self
+            .reader
+            .fetch_rows(sql, &[Value::Text(account.as_str()), Value::Text(prefix), Value::Text(&end)])
+            .await?;
+        let read = |row: &Row| Ok((row.get::<String>("key")?, row.get::<Vec<u8>>("value")?.into()));
+        Ok(rows.iter().map(read).collect::<Result<_, DatabaseFault>>()?)
+    }
+
+    async fn data_count(&self, host: &str, key: &str) -> Result<u64, StoreError> {
+        let sql = "SELECT COUNT(*) AS found FROM account_data d CROSS JOIN accounts a \
+                   WHERE d.key = $2 AND a.account = d.account AND a.domain = $1";
+        let row = self.reader.fetch_optional_row(sql, &[Value::Text(host), Value::Text(key)]).await?;
+        Ok(row.map_or(Ok(0), |row| row.get_u64("found"))?)
+    }
+
+    async fn item_index(&self, account: &BareJid, collection: &str) -> Result<Vec<ItemEntry>, StoreError> {
+        collections::list_item_entries(&self.reader, account, collection).await
+    }
+
+    async fn items(
+        &self,
+        account: &BareJid,
+        collection: &str,
+        positions: RangeInclusive<u64>,
+        limit: u32,
+    ) -> Result<Vec<(ItemEntry, Bytes)>, StoreError> {
+        if limit == 1 && positions.end() >= ALL_POSITIONS.end() {
+            let last = self.account_reads.last_item(account, collection).await?;
+            return Ok(Vec::from_iter(last.filter(|(entry, _)| positions.contains(&entry.position))));
+        }
+        collections::read_items(&self.reader, account, collection, positions, limit).await
+    }
+
+    async fn item_bytes(&self, account: &BareJid) -> Result<u64, StoreError> {
+        collections::total_bytes(&self.reader, account).await
+    }
+
+    async fn data_by_account(
+        &self,
+        host: &str,
+        key: &str,
+        after: Option<&BareJid>,
+        limit: u32,
+    ) -> Result<Vec<(BareJid, Bytes)>, StoreError> {
+        // Few accounts have the key, so CROSS JOIN forces SQLite to start from `account_data`.
+        let sql = "SELECT d.account, d.value FROM account_data d CROSS JOIN accounts a \
+                   WHERE d.key = $2 AND d.account > $3 AND a.account = d.account AND a.domain = $1 \
+                   ORDER BY d.account LIMIT $4 + 0";
+        let after = after.map_or("", |account| account.as_str());
+        let values = [Value::Text(host), Value::Text(key), Value::Text(after), Value::Integer(limit.into())];
+        let rows = self.reader.fetch_rows(sql, &values).await?;
+        let read = |row: &Row| Ok((read_account_jid(row)?, row.get::<Vec<u8>>("value")?.into()));
+        Ok(rows.iter().map(read).collect::<Result<_, DatabaseFault>>()?)
+    }
+
+    async fn write(&self, fence: Fence, account: &BareJid, mut changes: Vec<Change>) -> Result<(), StoreError> {
+        self.encrypt_shared_state(account, &mut changes).await?;
+        self.execute_operation(fence, account, Operation::Change(changes)).await.map(drop)
+    }
+
+    fn submit(
+        &self,
+        fence: Fence,
+        account: &BareJid,
+        changes: Vec<Change>,
+        done: Box<dyn FnOnce(Result<(), StoreError>) + Send>,
+    ) {
+        match self.reader.ready_database() {
+            Ok(_) => self.write_queue_for(fence.shard).submit(fence, account, Operation::Change(changes), done),
+            Err(error) => done(Err(error)),
+        }
+    }
+
+    fn submit_deferrable(&self, fence: Fence, account: &BareJid, changes: Vec<Change>, done: Callback) {
+        match self.reader.ready_database() {
+            Ok(_) => {
+                self.write_queue_for(fence.shard).submit_deferrable(fence, account, Operation::Change(changes), done)
+            }
+            Err(error) => done(Err(error)),
+        }
+    }
+
+    async fn ping(&self) -> Result<(), StoreError> {
+        self.reader.ping().await
+    }
+
+    fn is_away(&self) -> bool {
+        self.reader.is_unavailable()
+    }
+
+    async fn next_generation(&self) -> Result<u64, StoreError> {
+        let sql = "INSERT INTO deployment_counters (name, value) VALUES ('generation', 1) \
+                   ON CONFLICT (name) DO UPDATE SET value = deployment_counters.value + 1 RETURNING value";
+        let row = self.reader.fetch_optional_row(sql, &[]).await?;
+        let row = row.ok_or_else(|| StoreError::Broken("the generation counter returned no value".into()))?;
+        Ok(row.get_u64("value")?)
+    }
+
+    async fn deployment_secret(&self, name: &str, fresh: [u8; 32]) -> Result<Secret, StoreError> {
+        Ok(Secret::new(self.load_or_create_secret(name, &fresh).await?))
+    }
+}
+
+impl SqlStore {
+    /// Deletes a secret that all nodes share, so that the next request for it creates a new one. Meant for operators' commands.
+    ///
+    /// # Errors
+    /// The database is unavailable.
+    pub async fn delete_deployment_secret(&self, name: &str) -> Result<(), StoreError> {
+        let sql = "DELETE FROM deployment_secrets WHERE name = $1";
+        self.reader.fetch_rows(sql, &[Value::Text(name)]).await.map(drop)
+    }
+
+    /// Reads a secret that all nodes share, without creating it if it is missing.
+    ///
+    /// # Errors
+    /// The database is unavailable.
+    pub async fn find_deployment_secret(&self, name: &str) -> Result<Option<Vec<u8>>, StoreError> {
+        let row = self
+            .reader
+            .fetch_optional_row("SELECT value FROM deployment_secrets WHERE name = $1", &[Value::Text(name)])
+            .await?;
+        Ok(row.map(|row| row.get("value")).transpose()?)
+    }
+
+    /// Creates or overwrites a deployment secret.
+    ///
+    /// # Errors
+    /// The database is unavailable.
+    pub async fn set_deployment_secret(&self, name: &str, value: &[u8]) -> Result<(), StoreError> {
+        let sql =
+            "INSERT INTO deployment_secrets (name, value) VALUES ($1, $2) ON CONFLICT (name) DO UPDATE SET value = $2";
+        self.reader.fetch_rows(sql, &[Value::Text(name), Value::Bytes(value)]).await.map(drop)
+    }
+
+    /// Deletes a deployment secret if it still has this value.
+    ///
+    /// # Errors
+    /// The database is unavailable.
+    pub async fn delete_deployment_secret_if_equal(&self, name: &str, value: &[u8]) -> Result<(), StoreError> {
+        let sql = "DELETE FROM deployment_secrets WHERE name = $1 AND value = $2";
+        self.reader.fetch_rows(sql, &[Value::Text(name), Value::Bytes(value)]).await.map(drop)
+    }
+
+    async fn execute_operation(
+        &self,
+        fence: Fence,
+        account: &BareJid,
+        operation: Operation,
+    ) -> Result<OperationOutput, StoreError> {
+        self.reader.ready_database()?;
+        self.write_queue_for(fence.shard).write(fence, account, operation).await
+    }
+
+    async fn change_account(&self, fence: Fence, account: &BareJid, operation: Operation) -> Result<bool, StoreError> {
+        match self.execute_operation(fence, account, operation).await? {
+            OperationOutput::Done(done) => Ok(done),
+            OperationOutput::MessageStoreState(_) => Err(StoreError::Broken("the account was not changed".into())),
+        }
+    }
+}
+
+fn read_account(row: &Row) -> Result<AccountRecord, DatabaseFault> {
+    Ok(AccountRecord { account: read_account_jid(row)?, created_at: Timestamp(row.get_u64("created_at")?) })
+}
+
+pub(crate) fn read_account_jid(row: &Row) -> Result<BareJid, DatabaseFault> {
+    let account = row.get::<String>("account")?;
+    BareJid::parse(&account).map_err(|error| DatabaseFault::Broken(format!("account {account}: {error}")))
+}

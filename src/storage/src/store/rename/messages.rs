@@ -1,0 +1,162 @@
+//! Rewrites a renamed account's address in stored messages, in small batches and without their owners' leaders.
+//!
+//! An update applies only if the stanza is unchanged, so it cannot undo a retraction. It is sent only if the rename is still pending after
+//! the stanza was read, so a delayed one cannot reach the messages of the old name's next owner.
+
+use std::collections::BTreeSet;
+use std::sync::LazyLock;
+
+use vesta_engine::StoreError;
+use vesta_engine::message_store::StoredMessage;
+use vesta_engine::rename::Rename;
+use vesta_xmpp::{BareJid, Jid};
+
+use crate::SqlStore;
+use crate::database::{BulkStatement, ColumnType, Value};
+use crate::statements::message_store::peer;
+use crate::store::erasure::conversations::STORES_PER_STATEMENT;
+use crate::store::query::number_list;
+
+/// The number of messages per statement.
+const BATCH_SIZE: u64 = 256;
+
+static UPDATE_MESSAGES: LazyLock<BulkStatement> = LazyLock::new(|| {
+    let columns = [
+        ("store", ColumnType::Integer),
+        ("entry", ColumnType::Integer),
+        ("old_stanza", ColumnType::OptionalBytes),
+        ("new_stanza", ColumnType::OptionalBytes),
+        ("new_peer", ColumnType::OptionalText),
+        ("new_hash", ColumnType::Integer),
+    ];
+    let sql = "UPDATE log_entries SET stanza = new_stanza, peer = COALESCE(new_peer, peer), \
+               peer_hash = CASE WHEN new_peer IS NULL THEN peer_hash ELSE new_hash END \
+               FROM rows WHERE owner = store AND id = entry AND stanza IN (old_stanza, new_stanza) RETURNING id";
+    // All rows have the same owner. As a constant, it lets Citus send the statement to one shard.
+    BulkStatement::per_dialect(&columns, &sql.replace("owner = store", "owner = ($1::bigint[])[1]"), sql)
+});
+
+struct Update {
+    id: u64,
+    old_stanza: Vec<u8>,
+    new_stanza: Vec<u8>,
+    new_peer: Option<Jid>,
+}
+
+impl SqlStore {
+    /// Replaces the old address as sender, recipient and peer in the renamed account's messages, and in the copies of the accounts at `hosts`.
+    pub async fn readdress_conversations(&self, rename: &Rename, hosts: &[String]) -> Result<(), StoreError> {
+        if let Some(store) = self.message_store_number(&rename.new).await? {
+            self.readdress_store(rename, store, None, 0).await?;
+        }
+        let mut first = 0;
+        loop {
+            let stores = self.message_stores_from(first, STORES_PER_STATEMENT).await?;
+            let Some(last) = stores.last() else { return Ok(()) };
+            first = last.number + 1;
+            let local = stores.iter().filter(|store| store.account_at(hosts).is_some());
+            self.readdress_peers(rename, local.map(|store| store.number).collect()).await?;
+        }
+    }
+
+    /// Readdresses those of `stores` that have a conversation with the old address.
+    async fn readdress_peers(&self, rename: &Rename, mut stores: BTreeSet<u64>) -> Result<(), StoreError> {
+        let sql = self.for_dialect(
+            "SELECT CAST(owner AS BIGINT) AS number FROM log_entries WHERE owner = ANY (translate($1, '[]', '{}')::int[]) \
+             AND peer_hash = $2 LIMIT $3",
+            "SELECT owner AS number FROM log_entries WHERE owner IN (SELECT value FROM json_each($1)) AND peer_hash = $2 LIMIT $3",
+        );
+        let hash = peer::hash(&rename.old);
+        let after = self.end_of_predecessors(&rename.old, &rename.new).await?.0;
+        loop {
+            let owners = number_list(stores.iter().copied());
+            let values = [Value::Text(&owners), Value::Integer(hash), Value::from_u64(BATCH_SIZE)];
+            let rows = self.reader.fetch_archive_rows(sql, &values).await?;
+            for row in &rows {
+                if let Some(store) = stores.take(&row.get_u64("number")?) {
+                    self.readdress_store(rename, store, Some(hash), after).await?;
+                }
+            }
+            if (rows.len() as u64) < BATCH_SIZE {
+                return Ok(());
+            }
+        }
+    }
+
+    async fn readdress_store(
+        &self,
+        rename: &Rename,
+        store: u64,
+        peer_hash: Option<i64>,
+        mut after: u64,
+    ) -> Result<(), StoreError> {
+        let sql = match peer_hash {
+            Some(_) => {
+                "SELECT id, peer, stanza FROM log_entries WHERE owner = $1 AND id > $2 AND peer_hash = $4 ORDER BY id LIMIT $3"
+            }
+            None => "SELECT id, peer, stanza FROM log_entries WHERE owner = $1 AND id > $2 ORDER BY id LIMIT $3",
+        };
+        loop {
+            let mut values = [store, after, BATCH_SIZE].map(Value::from_u64).to_vec();
+            values.extend(peer_hash.map(Value::Integer));
+            let (rows, mut updates) = (self.reader.fetch_archive_rows(sql, &values).await?, Vec::new());
+            let Some(last) = rows.last() else { return Ok(()) };
+            after = last.get_u64("id")?;
+            for row in &rows {
+                let (old_stanza, new_peer) = (row.get::<Vec<u8>>("stanza")?, rename.apply(&row.get::<String>("peer")?));
+                let new_stanza = rename.apply_to_stanza(&old_stanza);
+                if new_stanza.is_some() || new_peer.is_some() {
+                    let new_stanza = new_stanza.map_or_else(|| old_stanza.clone(), Vec::from);
+                    updates.push(Update { id: row.get_u64("id")?, old_stanza, new_stanza, new_peer });
+                }
+            }
+            self.update_messages(rename, store, &updates).await?;
+        }
+    }
+
+    pub(crate) async fn replace_stanzas(
+        &self,
+        rename: &Rename,
+        owner: &BareJid,
+        messages: &[(StoredMessage, Vec<u8>)],
+    ) -> Result<(), StoreError> {
+        let Some(store) = self.message_store_number(owner).await? else { return Ok(()) };
+        let updates = Vec::from_iter(messages.iter().map(|(old, new)| Update {
+            id: old.id.0,
+            old_stanza: old.stanza.to_vec(),
+            new_stanza: new.clone(),
+            new_peer: None,
+        }));
+        self.update_messages(rename, store, &updates).await
+    }
+
+    async fn message_store_number(&self, owner: &BareJid) -> Result<Option<u64>, StoreError> {
+        let sql = "SELECT CAST(number AS BIGINT) AS number FROM logs WHERE account = $1";
+        let row = self.reader.fetch_optional_row(sql, &[Value::Jid(owner)]).await?;
+        Ok(row.map(|row| row.get_u64("number")).transpose()?)
+    }
+
+    async fn update_messages(&self, rename: &Rename, store: u64, updates: &[Update]) -> Result<(), StoreError> {
+        for batch in updates.chunks(BATCH_SIZE as usize) {
+            let sql = "SELECT 1 FROM pending_renames WHERE old_name = $1";
+            if self.reader.fetch_optional_row(sql, &[Value::Jid(&rename.old)]).await?.is_none() {
+                return Err(StoreError::Unavailable("the rename is no longer pending".into()));
+            }
+            let mut values = Vec::new();
+            for update in batch {
+                values.extend([
+                    Value::from_u64(store),
+                    Value::from_u64(update.id),
+                    Value::Bytes(&update.old_stanza),
+                    Value::Bytes(&update.new_stanza),
+                    Value::OptionalText(update.new_peer.as_ref().map(Jid::as_str)),
+                    Value::Integer(peer::hash(&rename.new)),
+                ]);
+            }
+            if self.reader.fetch_archive_bulk_rows(&UPDATE_MESSAGES, &values).await?.len() < batch.len() {
+                return Err(StoreError::Unavailable("a message has changed during the rename".into()));
+            }
+        }
+        Ok(())
+    }
+}

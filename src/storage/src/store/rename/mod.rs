@@ -1,0 +1,163 @@
+//! Moves an account to a new name, tracks the rename until it is complete, and finds the data that still has the old address. `messages`
+//! rewrites stored messages.
+
+mod messages;
+
+use std::collections::BTreeSet;
+
+use vesta_engine::login::CredentialGeneration;
+use vesta_engine::rename::{PendingRename, Rename};
+use vesta_engine::{Store, StoreError, Timestamp};
+use vesta_management::database::Item;
+use vesta_xmpp::BareJid;
+
+use super::port::read_account_jid;
+use crate::SqlStore;
+use crate::database::{Connection, Row, Value};
+use crate::fault::DatabaseFault;
+use crate::statements::random_step::{VERSION_STEP_MAX, random_step};
+
+/// The number of accounts per query.
+const PAGE_SIZE: u32 = 500;
+
+/// Moves the rows of the account `$1` to `$2`. Its API tokens, console sessions and roles from providers stay, and are deleted with `$1`.
+const MOVE_STATEMENTS: [&str; 13] = [
+    "UPDATE account_ids SET account = $2, name = $2 WHERE account = $1",
+    "UPDATE credentials SET account = $2 WHERE account = $1",
+    "UPDATE roster_items SET account = $2 WHERE account = $1",
+    "UPDATE account_data SET account = $2 WHERE account = $1",
+    "UPDATE collection_items SET account = $2 WHERE account = $1",
+    "UPDATE logs SET account = $2 WHERE account = $1",
+    "UPDATE account_locks SET account = $2 WHERE account = $1",
+    "UPDATE account_properties SET account = $2 WHERE account = $1",
+    "UPDATE account_activity SET account = $2 WHERE account = $1",
+    "UPDATE login_history SET account = $2 WHERE account = $1",
+    "UPDATE recovery_emails SET account = $2 WHERE account = $1",
+    "UPDATE admin_roles SET account = $2 WHERE account = $1 AND source = ''",
+    "INSERT INTO pending_renames (old_name, account, blocks_login) VALUES ($1, $2, TRUE)",
+];
+
+/// Implements [`Store::begin_rename`] within the connection's transaction.
+pub(crate) async fn move_account(
+    connection: &mut Connection,
+    old: &BareJid,
+    new: &BareJid,
+    now: Timestamp,
+) -> Result<bool, DatabaseFault> {
+    let names = [Value::Text(old.as_str()), Value::Text(new.as_str())];
+    // Any router may add a lock or a role. Such a write must precede the move or fail, instead of being deleted with the old row.
+    if matches!(connection, Connection::Postgres(_)) {
+        connection.fetch_rows("SELECT 1 FROM accounts WHERE account = $1 FOR UPDATE", &names[..1]).await?;
+    }
+    let sql = "INSERT INTO accounts (account, domain, created_at, roster_version, generation) \
+               SELECT $2, domain, created_at, roster_version + $4, CASE WHEN generation < $3 THEN $3 ELSE generation + $4 END \
+               FROM accounts WHERE account = $1 AND NOT EXISTS (SELECT 1 FROM pending_removals r WHERE r.account = $2) \
+               AND NOT EXISTS (SELECT 1 FROM pending_renames n WHERE n.account = $1) ON CONFLICT DO NOTHING";
+    let generation = Value::from_u64(CredentialGeneration::for_new_account(now).0);
+    if connection.execute(sql, &[names[0], names[1], generation, random_step(VERSION_STEP_MAX)?]).await? == 0 {
+        return Ok(false);
+    }
+    for sql in MOVE_STATEMENTS {
+        connection.execute(sql, &names).await?;
+    }
+    connection.execute("DELETE FROM accounts WHERE account = $1", &names[..1]).await?;
+    let sql = "INSERT INTO pending_removals (account) VALUES ($1) ON CONFLICT DO NOTHING";
+    connection.execute(sql, &names[..1]).await?;
+    Ok(true)
+}
+
+pub(crate) fn read_pending(row: &Row) -> Result<PendingRename, StoreError> {
+    let old = row.get::<String>("old_name")?;
+    let old = BareJid::from_prepared(&old).map_err(|error| StoreError::Broken(format!("account {old}: {error}")))?;
+    Ok(PendingRename { rename: Rename { old, new: read_account_jid(row)? }, blocks_login: row.get("blocks_login")? })
+}
+
+impl SqlStore {
+    /// All renames that are not complete.
+    pub async fn pending_renames(&self) -> Result<Vec<PendingRename>, StoreError> {
+        let sql = "SELECT account, old_name, blocks_login FROM pending_renames";
+        self.reader.fetch_rows(sql, &[]).await?.iter().map(read_pending).collect()
+    }
+
+    /// Lets a renamed account log in.
+    pub async fn allow_login_after_rename(&self, rename: &Rename) -> Result<(), StoreError> {
+        let sql = "UPDATE pending_renames SET blocks_login = FALSE WHERE old_name = $1 AND account = $2";
+        self.reader.fetch_rows(sql, &[Value::Jid(&rename.old), Value::Jid(&rename.new)]).await.map(drop)
+    }
+
+    /// Records that a rename is complete, so that the removal of the old name proceeds.
+    pub async fn finish_rename(&self, rename: &Rename) -> Result<(), StoreError> {
+        let sql = "DELETE FROM pending_renames WHERE old_name = $1 AND account = $2";
+        self.reader.fetch_rows(sql, &[Value::Jid(&rename.old), Value::Jid(&rename.new)]).await.map(drop)
+    }
+
+    /// The accounts and service entities that have an address in a roster item, in a grant, or in the text of a value under one of `keys`.
+    pub async fn holders_of_address(
+        &self,
+        address: &BareJid,
+        keys: &BTreeSet<&str>,
+    ) -> Result<BTreeSet<BareJid>, StoreError> {
+        // `0` follows `/` in ASCII, so the range covers the full JIDs.
+        let sql = "SELECT account FROM roster_items WHERE contact >= $1 AND contact < $1 || '0' \
+                   AND (contact = $1 OR contact >= $1 || '/')";
+        let rows = self.reader.fetch_rows(sql, &[Value::Jid(address)]).await?;
+        let mut holders = rows.iter().map(read_account_jid).collect::<Result<BTreeSet<_>, _>>()?;
+        let mut after = None;
+        loop {
+            let grants = self.grants_to(address, after.as_ref(), PAGE_SIZE).await?;
+            let Some(last) = grants.last() else { break };
+            after = Some(last.grantor.clone());
+            holders.extend(grants.into_iter().map(|grant| grant.grantor));
+        }
+        for key in keys {
+            holders.extend(self.owners_of_value_containing(key, address.as_str()).await?);
+        }
+        Ok(holders)
+    }
+
+    async fn owners_of_value_containing(&self, key: &str, text: &str) -> Result<Vec<BareJid>, StoreError> {
+        let sql = self.for_dialect(
+            "SELECT account, position($2 IN value) > 0 AS found FROM account_data \
+             WHERE key = $1 AND account > $3 ORDER BY account LIMIT $4",
+            "SELECT account, COALESCE(instr(value, $2), 0) > 0 AS found FROM account_data \
+             WHERE key = $1 AND account > $3 ORDER BY account LIMIT $4",
+        );
+        let (mut owners, mut after) = (Vec::new(), String::new());
+        loop {
+            let values = [
+                Value::Text(key),
+                Value::Bytes(text.as_bytes()),
+                Value::Text(&after),
+                Value::Integer(PAGE_SIZE.into()),
+            ];
+            let rows = self.reader.fetch_rows(sql, &values).await?;
+            let Some(last) = rows.last() else { return Ok(owners) };
+            after = last.get("account")?;
+            for row in &rows {
+                if row.get::<bool>("found")? {
+                    owners.push(read_account_jid(row)?);
+                }
+            }
+        }
+    }
+
+    pub(crate) async fn replace_item_prefix(
+        &self,
+        rename: &Rename,
+        item: &Item,
+        prefix: &[u8],
+    ) -> Result<(), StoreError> {
+        let sql = self.for_dialect(
+            "UPDATE collection_items SET value = $5 || substr(value, length($4) + 1) \
+             WHERE account = $1 AND collection = $2 AND key = $3 AND substr(value, 1, length($4)) = $4 \
+             AND EXISTS (SELECT 1 FROM pending_renames WHERE old_name = $6)",
+            "UPDATE collection_items SET value = CAST($5 || substr(value, length($4) + 1) AS BLOB) \
+             WHERE account = $1 AND collection = $2 AND key = $3 AND substr(value, 1, length($4)) = $4 \
+             AND EXISTS (SELECT 1 FROM pending_renames WHERE old_name = $6)",
+        );
+        let [owner, collection, key] = [&item.owner, &item.collection, &item.key].map(|text| Value::Text(text));
+        let values =
+            [owner, collection, key, Value::Bytes(&item.value_prefix), Value::Bytes(prefix), Value::Jid(&rename.old)];
+        self.reader.fetch_rows(sql, &values).await.map(drop)
+    }
+}

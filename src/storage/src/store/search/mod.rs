@@ -1,0 +1,168 @@
+//! The optional full-text index of the archives: a GIN index in PostgreSQL, and FTS5 in SQLite.
+//!
+//! `index` splits text into words, so that both databases find the same messages, and no user's text is query syntax. `matches` finds
+//! index entries, in steps that `windows` sizes. `archives` then looks up their owners and messages, in separate statements because Citus
+//! keeps those on different nodes. `recent` serves the searches without an index.
+
+pub(crate) mod archives;
+mod matches;
+mod recent;
+mod windows;
+
+use std::sync::atomic::Ordering;
+
+use vesta_engine::StoreError;
+use vesta_engine::message_store::{StoredId, StoredQuery};
+use vesta_xmpp::{BareJid, Jid};
+
+pub(crate) use crate::writes::search_index::{domain_key, indexed_words, update_index};
+use matches::{Matches, Scope};
+use windows::Windows;
+
+use crate::SqlStore;
+use crate::database::reads::reader::Reader;
+use crate::database::{Database, Row};
+use crate::fault::DatabaseFault;
+use crate::statements::message_store::peer;
+
+const WORDS_PER_SEARCH_MAX: usize = 32;
+/// The fewest matches that one statement looks up, even for a smaller page.
+const LOOKUPS_MIN: usize = 16;
+
+/// A message that a search of a whole domain has found.
+pub struct SearchHit {
+    /// The account or room whose archive contains the message.
+    pub owner: String,
+    /// The entry's id in the owner's archive.
+    pub id: StoredId,
+    /// The stanza.
+    pub stanza: Vec<u8>,
+}
+
+/// The primary key of a message and of its index entry.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+struct Key {
+    owner: i64,
+    id: u64,
+}
+
+impl Key {
+    fn read(row: &Row) -> Result<Self, DatabaseFault> {
+        Ok(Self { owner: row.get::<i32>("owner")?.into(), id: row.get_u64("id")? })
+    }
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Backend {
+    Sqlite,
+    Postgres,
+    Citus,
+}
+
+/// Runs the statements of one search, on a replica if there is one.
+struct Searcher {
+    reader: Reader,
+    backend: Backend,
+}
+
+fn comma_separated(numbers: impl IntoIterator<Item: ToString>) -> String {
+    Vec::from_iter(numbers.into_iter().map(|number| number.to_string())).join(",")
+}
+
+fn search_words(text: &str) -> Vec<String> {
+    crate::writes::search_index::extract_words(text).into_iter().take(WORDS_PER_SEARCH_MAX).collect()
+}
+
+fn is_with_peer(stored_peer: &str, wanted: &Jid) -> bool {
+    stored_peer == wanted.as_str() || stored_peer.split('/').next() == Some(wanted.as_str())
+}
+
+impl SqlStore {
+    /// Indexes the messages that are archived from now on, and allows searches.
+    pub fn enable_search_index(&self) {
+        self.has_search_index.store(true, Ordering::Relaxed);
+    }
+
+    /// Whether [`SqlStore::enable_search_index`] was called.
+    pub fn has_search_index(&self) -> bool {
+        self.has_search_index.load(Ordering::Relaxed)
+    }
+
+    async fn searcher(&self) -> Result<Searcher, StoreError> {
+        let backend = match *self.database {
+            Database::Sqlite { .. } => Backend::Sqlite,
+            Database::Postgres(_) if self.reader.is_archive_distributed().await? => Backend::Citus,
+            Database::Postgres(_) => Backend::Postgres,
+        };
+        Ok(Searcher { reader: self.reader.prefer_replica(), backend })
+    }
+
+    pub(crate) async fn search_archive(
+        &self,
+        account: &BareJid,
+        text: &str,
+        query: &StoredQuery,
+    ) -> Result<Option<Vec<StoredId>>, StoreError> {
+        if !self.has_search_index() {
+            return Ok(None);
+        }
+        let searcher = self.searcher().await?;
+        let Some(owner) = archives::number_of(&searcher.reader, account).await? else { return Ok(Some(Vec::new())) };
+        let scope = Scope::Archive { owner, peer_hash: query.peer.as_ref().map(peer::hash) };
+        let ids = query.after.map_or(0, |id| id.0.saturating_add(1))..query.before.map_or(u64::MAX, |id| id.0);
+        let windows = Windows::new(ids, query.backwards, query.limit);
+        let mut matches = Matches::new(&searcher, search_words(text), scope, windows);
+        let is_wanted = |peer: &String| query.peer.as_ref().is_none_or(|wanted| is_with_peer(peer, wanted));
+        let limit = query.limit as usize;
+        let mut found = Vec::new();
+        while found.len() < limit
+            && let Some(keys) = matches.next_batch().await?
+        {
+            let peers = searcher.peers(&keys).await?;
+            found.extend(keys.iter().filter(|key| peers.get(key).is_some_and(is_wanted)).map(|key| StoredId(key.id)));
+        }
+        found.truncate(limit);
+        Ok(Some(found))
+    }
+
+    /// Searches the archives of several domains, such as a host and its room service. The results are newest first, and start after the
+    /// cursor `before`, which is an entry's id and its owner.
+    pub async fn search_domains(
+        &self,
+        domains: &[&str],
+        text: &str,
+        after: StoredId,
+        before: (StoredId, &str),
+        limit: u32,
+    ) -> Result<Vec<SearchHit>, StoreError> {
+        let searcher = self.searcher().await?;
+        let scope = Scope::Keys(searcher.keys_of_domains(domains).await?);
+        let unexpired = domains.iter().map(|domain| self.first_unexpired_id(domain).0).min().unwrap_or(0);
+        let ids = after.0.saturating_add(1).max(unexpired)..before.0.0.saturating_add(1);
+        let mut matches = Matches::new(&searcher, search_words(text), scope, Windows::new(ids, true, limit));
+        let limit = limit as usize;
+        let mut hits = Vec::new();
+        while hits.len() < limit
+            && let Some(keys) = matches.next_batch().await?
+        {
+            let mut found = searcher.with_accounts(&keys).await?;
+            found.retain(|(key, account)| {
+                let domain = account.rsplit('@').next().unwrap_or_default();
+                let id = StoredId(key.id);
+                domains.contains(&domain) && id >= self.first_unexpired_id(domain) && (id, account.as_str()) < before
+            });
+            found.sort_unstable_by(|(a, a_account), (b, b_account)| (b.id, b_account).cmp(&(a.id, a_account)));
+            for chunk in found.chunks((limit - hits.len()).max(LOOKUPS_MIN)) {
+                if hits.len() < limit {
+                    hits.extend(searcher.hits(chunk).await?);
+                }
+            }
+        }
+        hits.truncate(limit);
+        Ok(hits)
+    }
+}
+
+/// The former name of [`SearchHit`].
+#[deprecated(note = "renamed to `SearchHit`")]
+pub type Found = SearchHit;

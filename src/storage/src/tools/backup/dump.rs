@@ -1,0 +1,131 @@
+//! Copies PostgreSQL's tables to a new SQLite file. The tables and columns come from the catalogs, so a new one is copied too.
+
+use std::path::Path;
+
+use futures_util::TryStreamExt;
+use sqlx::postgres::PgRow;
+use sqlx::sqlite::SqliteConnectOptions;
+use sqlx::{AssertSqlSafe, ConnectOptions, Connection, Executor, PgConnection, Row, SqliteConnection};
+
+use crate::database::SQLITE_MIGRATIONS;
+use crate::tools::citus_setup::layout;
+use crate::tools::citus_setup::layout::Layout;
+
+/// SQLite has its own migrations, fences apply only to the running cluster, and triggers fill `user_index`.
+const SKIPPED_TABLES: [&str; 3] = ["_sqlx_migrations", "fences", "user_index"];
+const ROWS_PER_INSERT: usize = 64;
+const OWNERS_PER_READ: usize = 200;
+
+/// How SQLite stores a column.
+enum StorageClass {
+    Integer,
+    Blob,
+    Text,
+}
+
+struct Column {
+    quoted_name: String,
+    /// Converts the column to its storage class, in PostgreSQL's dialect.
+    expression: String,
+    class: StorageClass,
+}
+
+impl Column {
+    fn new(name: &str, postgres_type: &str) -> Self {
+        let quoted_name = quote(name);
+        let (expression, class) = match postgres_type {
+            "boolean" => (format!("{quoted_name}::integer::bigint"), StorageClass::Integer),
+            "smallint" | "integer" | "bigint" => (format!("{quoted_name}::bigint"), StorageClass::Integer),
+            "bytea" => (quoted_name.clone(), StorageClass::Blob),
+            "tsvector" => (format!("array_to_string(tsvector_to_array({quoted_name}), ' ')"), StorageClass::Text),
+            _ => (format!("{quoted_name}::text"), StorageClass::Text),
+        };
+        Self { quoted_name, expression, class }
+    }
+}
+
+fn quote(name: &str) -> String {
+    format!("\"{}\"", name.replace('"', "\"\""))
+}
+
+/// Creates the schema of `version` in `to`, and fills it. Returns the source's tables that this schema does not have.
+pub(super) async fn copy_tables(source: &mut PgConnection, version: i64, to: &Path) -> sqlx::Result<Vec<String>> {
+    // PostgreSQL has enforced the foreign keys. The caller syncs the file when it is complete.
+    let options = SqliteConnectOptions::new().filename(to).create_if_missing(true).foreign_keys(false);
+    let mut target = options.pragma("synchronous", "OFF").pragma("cache_size", "-32768").connect().await?;
+    SQLITE_MIGRATIONS.run_direct(Some(version), &mut target, false).await?;
+    let sql = "SELECT name FROM pragma_table_list WHERE type = 'table' AND name NOT LIKE 'sqlite%'";
+    let tables: Vec<String> = sqlx::query_scalar(sql).fetch_all(&mut target).await?;
+    target.execute("BEGIN").await?;
+    for table in tables.iter().filter(|table| !SKIPPED_TABLES.contains(&table.as_str())) {
+        if layout::TABLES.contains(&table.as_str()) && Layout::read(source, table).await? != Layout::Local {
+            copy_distributed_table(source, &mut target, table).await?;
+        } else {
+            copy_rows(source, &mut target, &quote(table), "TRUE").await?;
+        }
+    }
+    target.execute("COMMIT").await?;
+    target.close().await?;
+    let sql = "SELECT relname::text FROM pg_class WHERE relkind IN ('r', 'p') AND NOT relispartition AND relname::text <> ALL($1) \
+               AND relname NOT IN ('archive_cutoffs', 'archive_maintenance') \
+               AND obj_description(oid, 'pg_class') IS DISTINCT FROM 'vesta: work table' \
+               AND relnamespace = (SELECT relnamespace FROM pg_class WHERE oid = 'accounts'::regclass) ORDER BY 1";
+    sqlx::query_scalar(sql).persistent(false).bind(tables).fetch_all(source).await
+}
+
+/// Copies a few owners at a time, because the coordinator buffers each result on its disk. The workers' snapshots are newer than the
+/// coordinator's, so this also leaves out owners that the copy of `logs` lacks. A restored database would give their numbers to new accounts.
+async fn copy_distributed_table(
+    source: &mut PgConnection,
+    target: &mut SqliteConnection,
+    table: &str,
+) -> sqlx::Result<()> {
+    let mut after = 0;
+    loop {
+        let sql = format!("SELECT number FROM logs WHERE number > {after} ORDER BY number LIMIT {OWNERS_PER_READ}");
+        let owners: Vec<i32> = sqlx::query_scalar(AssertSqlSafe(sql)).persistent(false).fetch_all(&mut *source).await?;
+        let Some(last) = owners.last() else { return Ok(()) };
+        after = *last;
+        let list = Vec::from_iter(owners.iter().map(i32::to_string)).join(", ");
+        copy_rows(source, target, table, &format!("owner IN ({list})")).await?;
+    }
+}
+
+async fn copy_rows(
+    source: &mut PgConnection,
+    target: &mut SqliteConnection,
+    table: &str,
+    condition: &str,
+) -> sqlx::Result<()> {
+    let sql = "SELECT attname::text, atttypid::regtype::text FROM pg_attribute \
+               WHERE attrelid = $1::regclass AND attnum > 0 AND NOT attisdropped";
+    let columns: Vec<(String, String)> =
+        sqlx::query_as(sql).persistent(false).bind(table).fetch_all(&mut *source).await?;
+    let columns = Vec::from_iter(columns.iter().map(|(name, postgres_type)| Column::new(name, postgres_type)));
+    let expressions = Vec::from_iter(columns.iter().map(|column| column.expression.as_str())).join(", ");
+    let sql = format!("SELECT {expressions} FROM {table} WHERE {condition}");
+    let rows = sqlx::query(AssertSqlSafe(sql)).persistent(false).fetch(source);
+    let mut batches = rows.try_chunks(ROWS_PER_INSERT);
+    while let Some(batch) = batches.try_next().await.map_err(|error| error.1)? {
+        insert(target, table, &columns, &batch).await?;
+    }
+    Ok(())
+}
+
+async fn insert(target: &mut SqliteConnection, table: &str, columns: &[Column], rows: &[PgRow]) -> sqlx::Result<()> {
+    let names = Vec::from_iter(columns.iter().map(|column| column.quoted_name.as_str())).join(", ");
+    let placeholders = format!("({})", vec!["?"; columns.len()].join(", "));
+    let values = vec![placeholders; rows.len()].join(", ");
+    let mut query =
+        sqlx::query::<sqlx::Sqlite>(AssertSqlSafe(format!("INSERT INTO {table} ({names}) VALUES {values}")));
+    for row in rows {
+        for (index, column) in columns.iter().enumerate() {
+            query = match column.class {
+                StorageClass::Integer => query.bind(row.try_get::<Option<i64>, _>(index)?),
+                StorageClass::Blob => query.bind(row.try_get::<Option<Vec<u8>>, _>(index)?),
+                StorageClass::Text => query.bind(row.try_get::<Option<String>, _>(index)?),
+            };
+        }
+    }
+    query.execute(target).await.map(drop)
+}

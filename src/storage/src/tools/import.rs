@@ -1,0 +1,353 @@
+//! The bulk writes of imports. They are not fenced, because they fill accounts that no shard has loaded.
+//!
+//! An imported account has a value under [`UNFINISHED_IMPORT_KEY`] until its import ends. All rows except [`Row::Account`] are idempotent,
+//! so an interrupted import resumes by writing all rows of those accounts again.
+
+use std::sync::{Arc, LazyLock};
+
+use vesta_engine::account_id::AccountId;
+use vesta_engine::message_store::MessageEntry;
+use vesta_engine::store::{Change, Credentials};
+use vesta_engine::{StoreError, Timestamp};
+use vesta_xmpp::BareJid;
+
+use crate::SqlStore;
+use crate::database::session::Profile;
+use crate::database::{BulkStatement, ColumnType, Connection, Database, Value};
+use crate::fault::DatabaseFault;
+use crate::statements::citus::location::Locations;
+use crate::statements::citus::settings;
+use crate::statements::message_store::append::PendingEntries;
+use crate::statements::random_step::{VERSION_STEP_MAX, random_step};
+use crate::statements::verifiers::encode_keys;
+use crate::writes::operation::{hash_name, subscription_name};
+
+pub use vesta_engine::store::UNFINISHED_IMPORT_KEY;
+
+/// One piece of imported data for an account or a service entity, such as a room.
+#[derive(Debug)]
+pub enum Row {
+    /// Creates the account. Fails if it exists.
+    Account {
+        /// The account's creation time.
+        created: Timestamp,
+        /// Whether an existing account is deleted first.
+        replaces: bool,
+    },
+    /// Gives a new or replaced account its permanent id.
+    Id(AccountId),
+    /// Changes the id to the one in an export, unless another account here has or had that.
+    ExportedId(AccountId),
+    /// Corrects the account's creation time.
+    Created(Timestamp),
+    /// Replaces the account's verifiers for the given hash functions.
+    Credentials(Credentials),
+    /// Locks the account.
+    Locked,
+    /// Grants the account a role. The fields are the role's name and the domain that it is limited to (empty for all domains).
+    Role(String, String),
+    /// Sets the account's properties, as JSON.
+    Properties(String),
+    /// Sets the time of the account's last session.
+    Seen(Timestamp),
+    /// Adds a roster item, a message, a key-value entry or a collection item. Other changes are refused.
+    Change(Change),
+}
+
+/// Why a batch was not written.
+#[derive(Debug, thiserror::Error)]
+pub enum WriteError {
+    /// The database refuses one of the rows.
+    #[error("{0}")]
+    Rejected(String),
+    /// The database is unusable.
+    #[error(transparent)]
+    Store(StoreError),
+}
+
+impl From<DatabaseFault> for WriteError {
+    fn from(fault: DatabaseFault) -> Self {
+        match fault {
+            DatabaseFault::Broken(reason) => Self::Rejected(reason),
+            fault => Self::Store(fault.into()),
+        }
+    }
+}
+
+/// The SQL statements of an import, in the order in which they run. The first input column of each is `account`.
+#[derive(Clone, Copy)]
+enum Statement {
+    Delete,
+    Account,
+    MessageStore,
+    Id,
+    ExportedId,
+    CreatedAt,
+    Verifier,
+    Lock,
+    Role,
+    Properties,
+    LastSeen,
+    Contact,
+    Value,
+    Item,
+}
+
+static IDEMPOTENT_STATEMENTS: LazyLock<[BulkStatement; 14]> = LazyLock::new(|| statements("ON CONFLICT DO NOTHING"));
+static STRICT_STATEMENTS: LazyLock<[BulkStatement; 14]> = LazyLock::new(|| statements(""));
+
+/// `on_duplicate` is the conflict clause for the tables in which two rows with one key can hold different data.
+fn statements(on_duplicate: &str) -> [BulkStatement; 14] {
+    use ColumnType::{Boolean, Integer, OptionalBytes as Bytes, OptionalText, Text};
+    let bulk =
+        |columns: &[(&str, ColumnType)], sql: &str| BulkStatement::new(&[&[("account", Text)], columns].concat(), sql);
+    let insert = |table: &str, columns: &[(&str, ColumnType)], on_conflict: &str| {
+        let names = String::from_iter(columns.iter().flat_map(|(name, _)| [", ", name]));
+        bulk(
+            columns,
+            &format!("INSERT INTO {table} (account{names}) SELECT * FROM rows WHERE account IS NOT NULL {on_conflict}"),
+        )
+    };
+    let ignore_conflicts = "ON CONFLICT DO NOTHING";
+    let keys = [
+        ("hash", Text),
+        ("salt", Bytes),
+        ("iterations", Integer),
+        ("stored_key", Bytes),
+        ("server_key", Bytes),
+        ("alternative_keys", Bytes),
+    ];
+    let key_assignments = Vec::from_iter(keys.iter().map(|(name, _)| format!("{name} = excluded.{name}"))).join(", ");
+    let contact = [
+        ("contact", Text),
+        ("name", OptionalText),
+        ("item_groups", Text),
+        ("subscription", Text),
+        ("pending_out", Boolean),
+        ("pending_in", Bytes),
+        ("approved", Boolean),
+        ("listed", Boolean),
+    ];
+    [
+        bulk(&[], "DELETE FROM accounts WHERE account IN (SELECT account FROM rows)"),
+        insert(
+            "accounts",
+            &[("domain", Text), ("created_at", Integer), ("roster_version", Integer), ("generation", Integer)],
+            "",
+        ),
+        insert("logs", &[], ""),
+        insert(
+            "account_ids",
+            &[("name", Text), ("id", Text)],
+            "ON CONFLICT (id) DO UPDATE SET account = excluded.account",
+        ),
+        bulk(
+            &[("new_id", Text)],
+            "UPDATE account_ids SET id = new_id FROM rows WHERE account_ids.account = rows.account \
+             AND (SELECT 1 FROM account_ids o WHERE o.id = new_id) IS NULL AND ((SELECT 1 FROM accounts a WHERE a.account = new_id) IS NULL \
+             OR (SELECT 1 FROM account_ids n WHERE n.account = new_id) IS NOT NULL)",
+        ),
+        bulk(
+            &[("at", Integer)],
+            "UPDATE accounts SET created_at = rows.at FROM rows WHERE accounts.account = rows.account",
+        ),
+        insert("credentials", &keys, &format!("ON CONFLICT (account, hash) DO UPDATE SET {key_assignments}")),
+        insert("account_locks", &[], ignore_conflicts),
+        insert("admin_roles", &[("role", Text), ("domain", Text)], ignore_conflicts),
+        insert("account_properties", &[("properties", Text)], on_duplicate),
+        insert("account_activity", &[("domain", Text), ("seen_at", Integer), ("client", Text)], ignore_conflicts),
+        insert("roster_items", &contact, on_duplicate),
+        insert("account_data", &[("key", Text), ("value", Bytes)], on_duplicate),
+        insert(
+            "collection_items",
+            &[("collection", Text), ("key", Text), ("place", Integer), ("value", Bytes)],
+            on_duplicate,
+        ),
+    ]
+}
+
+/// Writes an import's rows over a dedicated database connection.
+pub struct Writer {
+    database: Arc<Database>,
+    connection: Connection,
+    source: String,
+    /// The roster version of imported accounts. It differs from any version that a client may have cached from the old server.
+    roster_version: u64,
+    ignores_duplicates: bool,
+}
+
+impl SqlStore {
+    /// Opens a connection for an import. `source` names the import, and must stay the same when the import is run again.
+    pub async fn import_writer(&self, source: String, now: Timestamp) -> Result<Writer, StoreError> {
+        let connection = self.reader.ready_database()?.connect().await?;
+        Ok(Writer {
+            database: self.database.clone(),
+            connection,
+            source,
+            ignores_duplicates: true,
+            roster_version: now.0,
+        })
+    }
+
+    /// Whether another Vesta process uses this PostgreSQL database. Always `false` on SQLite.
+    pub async fn is_used_by_other_processes(&self) -> Result<bool, StoreError> {
+        Ok(self.reader.ready_database()?.is_used_by_other_processes(self.opened_at).await?)
+    }
+}
+
+impl Writer {
+    /// Rejects rows whose key is taken, instead of ignoring them. For an import that resumes nothing.
+    pub fn reject_duplicates(&mut self) {
+        self.ignores_duplicates = false;
+    }
+
+    /// Writes all rows or none.
+    pub async fn write(&mut self, rows: &[(BareJid, Row)]) -> Result<(), WriteError> {
+        let is_distributed = self.database.check_distribution().await?;
+        let profile = if is_distributed { settings::for_workers(&Profile::DEFAULT) } else { Profile::DEFAULT };
+        self.connection.begin_with(&profile).await?;
+        match self.insert(rows, is_distributed).await {
+            Ok(()) => Ok(self.connection.commit().await?),
+            Err(fault @ DatabaseFault::Broken(_)) => {
+                Err(self.connection.rollback().await.err().unwrap_or(fault).into())
+            }
+            Err(fault) => Err(fault.into()),
+        }
+    }
+
+    async fn insert(&mut self, rows: &[(BareJid, Row)], is_distributed: bool) -> Result<(), DatabaseFault> {
+        // Encode the roster groups and keys first, because the values below borrow them.
+        let encode = |(_, row): &(BareJid, Row)| match row {
+            Row::Change(Change::RosterPut { item, .. }) => (serde_json::json!(item.groups).to_string(), Vec::new()),
+            Row::Credentials(it) => {
+                (String::new(), it.verifiers.values().map(|it| encode_keys(&it.alternatives)).collect())
+            }
+            _ => (String::new(), Vec::new()),
+        };
+        let encoded: Vec<(String, Vec<Option<Vec<u8>>>)> = rows.iter().map(encode).collect();
+        let mut values: [Vec<Value<'_>>; 14] = Default::default();
+        let mut messages: Vec<(&BareJid, &MessageEntry)> = Vec::new();
+        for ((account, row), (groups, alternatives)) in rows.iter().zip(&encoded) {
+            let domain = Value::Text(account.domain());
+            macro_rules! add_row {
+                ($statement:ident $(, $value:expr)*) => {
+                    values[Statement::$statement as usize].extend([Value::Jid(account) $(, $value)*])
+                };
+            }
+            match row {
+                Row::Account { created, replaces } => {
+                    if *replaces {
+                        add_row!(Delete);
+                    }
+                    // No login to an earlier account of this name has that generation.
+                    let generation = random_step(VERSION_STEP_MAX)?;
+                    add_row!(
+                        Account,
+                        domain,
+                        Value::from_u64(created.0),
+                        Value::from_u64(self.roster_version),
+                        generation
+                    );
+                    add_row!(MessageStore);
+                    add_row!(Value, Value::Text(UNFINISHED_IMPORT_KEY), Value::Bytes(self.source.as_bytes()));
+                }
+                Row::Id(id) => add_row!(Id, Value::Jid(account), Value::Text(id.as_str())),
+                Row::ExportedId(id) => add_row!(ExportedId, Value::Text(id.as_str())),
+                Row::Created(at) => add_row!(CreatedAt, Value::from_u64(at.0)),
+                Row::Credentials(credentials) => {
+                    for ((hash, it), alternatives) in credentials.verifiers.iter().zip(alternatives) {
+                        let [stored, server] = [&it.stored_key, &it.server_key].map(|key| Value::Bytes(key.expose()));
+                        let (iterations, alternatives) =
+                            (Value::Integer(it.iterations.into()), Value::OptionalBytes(alternatives.as_deref()));
+                        add_row!(
+                            Verifier,
+                            Value::Text(hash_name(*hash)),
+                            Value::Bytes(&it.salt),
+                            iterations,
+                            stored,
+                            server,
+                            alternatives
+                        );
+                    }
+                }
+                Row::Locked => add_row!(Lock),
+                Row::Role(role, scope) => add_row!(Role, Value::Text(role), Value::Text(scope)),
+                Row::Properties(json) => add_row!(Properties, Value::Text(json)),
+                Row::Seen(at) => add_row!(LastSeen, domain, Value::from_u64(at.0), Value::Text("")),
+                Row::Change(Change::RosterPut { item, .. }) => {
+                    let [pending_out, approved, listed] =
+                        [item.pending_out, item.approved, item.listed].map(Value::Boolean);
+                    let (name, request) =
+                        (Value::OptionalText(item.name.as_deref()), Value::OptionalBytes(item.pending_in.as_deref()));
+                    let subscription = Value::Text(subscription_name(item.subscription));
+                    add_row!(
+                        Contact,
+                        Value::Jid(&item.contact),
+                        name,
+                        Value::Text(groups),
+                        subscription,
+                        pending_out,
+                        request,
+                        approved,
+                        listed
+                    );
+                }
+                Row::Change(Change::DataPut { key, value }) => add_row!(Value, Value::Text(key), Value::Bytes(value)),
+                Row::Change(Change::ItemPut { collection, key, position, value }) => {
+                    add_row!(
+                        Item,
+                        Value::Text(collection),
+                        Value::Text(key),
+                        Value::from_u64(*position),
+                        Value::Bytes(value)
+                    );
+                }
+                Row::Change(Change::Log(entry)) => messages.push((account, entry)),
+                Row::Change(_) => return Err(DatabaseFault::Broken("an import can only add data".into())),
+            }
+        }
+        let statements = if self.ignores_duplicates { &IDEMPOTENT_STATEMENTS } else { &STRICT_STATEMENTS };
+        for (statement, values) in statements.iter().zip(&values).filter(|(_, values)| !values.is_empty()) {
+            self.connection.execute_bulk(statement, values).await?;
+        }
+        self.insert_messages(&messages, is_distributed).await
+    }
+
+    async fn insert_messages(
+        &mut self,
+        messages: &[(&BareJid, &MessageEntry)],
+        is_distributed: bool,
+    ) -> Result<(), DatabaseFault> {
+        let locations;
+        let mut entries = if is_distributed {
+            let accounts = Vec::from_iter(messages.iter().map(|(account, _)| *account));
+            locations = Locations::find(&mut self.connection, &accounts).await?;
+            PendingEntries::distributed(&locations)
+        } else {
+            PendingEntries::new(self.ignores_duplicates)
+        };
+        for (account, entry) in messages {
+            entries.push(account, entry);
+        }
+        entries.flush(&mut self.connection).await
+    }
+
+    /// Marks this import's accounts as complete, and makes running routers drop their caches.
+    pub async fn finish(mut self) -> Result<(), StoreError> {
+        let sql = "DELETE FROM account_data WHERE key = $1 AND account IN \
+                   (SELECT account FROM account_data WHERE key = $1 AND value = $2 ORDER BY account LIMIT 10000)";
+        while self
+            .connection
+            .execute(sql, &[Value::Text(UNFINISHED_IMPORT_KEY), Value::Bytes(self.source.as_bytes())])
+            .await?
+            > 0
+        {}
+        self.connection.execute(crate::store::cache_epoch::INCREMENT_EPOCH, &[]).await?;
+        self.connection.close().await;
+        Ok(())
+    }
+}
+
+/// The former name of [`UNFINISHED_IMPORT_KEY`].
+#[deprecated(note = "renamed to `UNFINISHED_IMPORT_KEY`")]
+pub const UNFINISHED: &str = UNFINISHED_IMPORT_KEY;

@@ -1,0 +1,89 @@
+//! Describes a PostgreSQL database for `vesta database status`.
+
+use sqlx::{Executor, PgConnection, Row};
+use vesta_engine::StoreError;
+
+use super::citus_setup::layout;
+use super::citus_setup::layout::Layout;
+use super::citus_setup::workers::Worker;
+use crate::database::postgres::Server;
+use crate::database::{Database, migrations};
+use crate::fault::DatabaseFault;
+use crate::{OpenError, PostgresOptions, SqlStore};
+
+/// One fact about the database.
+#[derive(Clone, Debug)]
+pub struct StatusLine {
+    /// What the line is about. Several lines may have the same subject.
+    pub subject: &'static str,
+    /// The fact.
+    pub text: String,
+    /// Whether an operator must act.
+    pub is_problem: bool,
+}
+
+impl StatusLine {
+    pub(crate) fn new(subject: &'static str, text: impl Into<String>) -> Self {
+        Self { subject, text: text.into(), is_problem: false }
+    }
+
+    pub(crate) fn problem(subject: &'static str, text: impl Into<String>) -> Self {
+        Self { is_problem: true, ..Self::new(subject, text) }
+    }
+}
+
+/// Describes the server and its schema, without migrating it.
+pub async fn describe_server(url: &str, options: &PostgresOptions) -> Result<Vec<StatusLine>, OpenError> {
+    let server = Server::new(url, options)?;
+    let mut connection = server.connect_unconfigured().await?;
+    let schema = match migrations::missing(&mut connection).await?.len() {
+        0 => StatusLine::new("schema", "up to date"),
+        count => StatusLine::problem("schema", format!("missing migrations: {count}. Run `vesta migrate`")),
+    };
+    Ok(vec![version_line(&mut connection).await?, schema])
+}
+
+impl SqlStore {
+    /// Describes the durability and the archive. Empty on SQLite.
+    pub async fn status(&self) -> Result<Vec<StatusLine>, StoreError> {
+        let Database::Postgres(server) = self.reader.ready_database()? else { return Ok(Vec::new()) };
+        let mut lines = vec![StatusLine::new("durability", self.check_durability().await?.note)];
+        lines.extend(self.reader.replicas.status_lines(&server.pool).await);
+        lines.extend(crate::store::partitions::status_lines(&self.database).await?);
+        lines.extend(citus_lines(&mut server.connect_unconfigured().await?).await?);
+        Ok(lines)
+    }
+}
+
+async fn version_line(connection: &mut PgConnection) -> Result<StatusLine, DatabaseFault> {
+    let sql = "SELECT concat_ws(', ', 'PostgreSQL ' || split_part(current_setting('server_version'), ' ', 1), \
+               (SELECT 'Citus ' || extversion FROM pg_extension WHERE extname = 'citus'), \
+               pg_size_pretty(pg_database_size(current_database())))";
+    Ok(StatusLine::new("database", connection.fetch_one(sql).await?.try_get::<String, _>(0)?))
+}
+
+async fn citus_lines(connection: &mut PgConnection) -> Result<Vec<StatusLine>, DatabaseFault> {
+    let messages = Layout::read(connection, layout::MESSAGES).await?;
+    let mut lines = vec![match (messages, Layout::read(connection, layout::SEARCH_INDEX).await?) {
+        (Layout::Local, Layout::Local) => StatusLine::new("archive", "not distributed"),
+        (Layout::Distributed { shards }, Layout::Distributed { .. }) => {
+            StatusLine::new("archive", format!("distributed in {shards} shards"))
+        }
+        _ => StatusLine::problem(
+            "archive",
+            "partly distributed. Let `vesta database distribute` finish, or run it again",
+        ),
+    }];
+    if layout::has_extension(connection).await? {
+        lines.extend(Worker::list(connection).await?.into_iter().map(worker_line));
+    }
+    Ok(lines)
+}
+
+fn worker_line(Worker { address, shards, accepts_shards, size }: Worker) -> StatusLine {
+    let draining = if accepts_shards { "" } else { ", takes no new shards" };
+    match size {
+        Ok(size) => StatusLine::new("worker", format!("{address}, {shards} shards, {size}{draining}")),
+        Err(reason) => StatusLine::problem("worker", format!("{address}, {shards} shards, unavailable: {reason}")),
+    }
+}

@@ -1,0 +1,143 @@
+//! Passes each write to its lane. The store's writers forward all their writes here once the archive is distributed.
+
+use std::collections::HashMap;
+
+use tokio::sync::mpsc;
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
+use tracing::debug;
+use vesta_engine::StoreError;
+
+use super::lane::Lane;
+pub(crate) use super::lane::LaneContext;
+use super::order::{AccountOrder, Finished, LaneId, RoutedWrite};
+use crate::metrics::WRITE_QUEUE;
+use crate::statements::citus::location::{Locations, SELECT_LOCATIONS, WorkerHints};
+use crate::writes::commit_batches::{Batches, WRITES_PER_BATCH_MAX};
+use crate::writes::queue::{QUEUED_BYTES_MAX, QueuedWrite};
+
+/// A lane's share of the store's byte budget. A worker that is down leaves the rest to the others (P7).
+const LANE_BYTES_MAX: usize = QUEUED_BYTES_MAX / 4;
+/// A lane's channel holds every write that the store's byte budget admits.
+const LANE_CAPACITY: usize = QUEUED_BYTES_MAX / size_of::<QueuedWrite>();
+/// The number of lanes' reports that can wait for the dispatcher.
+const REPORTS_MAX: usize = 256;
+
+struct LaneQueue {
+    writes: mpsc::Sender<QueuedWrite>,
+    size_bytes: usize,
+}
+
+struct Dispatcher {
+    context: LaneContext,
+    hints: WorkerHints,
+    order: AccountOrder,
+    lanes: HashMap<LaneId, LaneQueue>,
+    finished: mpsc::Sender<Finished>,
+    tasks: TaskTracker,
+}
+
+/// Starts a dispatcher and returns its queue. It ends once the queue's senders are dropped and all writes are answered.
+pub(crate) fn start(context: LaneContext, tasks: &TaskTracker) -> mpsc::Sender<QueuedWrite> {
+    let (sender, writes) = mpsc::channel(WRITES_PER_BATCH_MAX);
+    let (finished, reports) = mpsc::channel(REPORTS_MAX);
+    let dispatcher = Dispatcher {
+        context,
+        hints: WorkerHints::default(),
+        order: AccountOrder::default(),
+        lanes: HashMap::new(),
+        finished,
+        tasks: tasks.clone(),
+    };
+    tasks.spawn(dispatcher.run(writes, reports));
+    sender
+}
+
+impl Dispatcher {
+    async fn run(mut self, mut queue: mpsc::Receiver<QueuedWrite>, mut reports: mpsc::Receiver<Finished>) {
+        let mut writes = Vec::new();
+        let mut is_open = true;
+        while is_open || !self.order.is_idle() {
+            tokio::select! {
+                biased;
+                Some(report) = reports.recv() => self.finish(report),
+                count = queue.recv_many(&mut writes, WRITES_PER_BATCH_MAX), if is_open => {
+                    is_open = count > 0;
+                    self.look_up_missing_hints(&writes).await;
+                    for write in writes.drain(..) {
+                        self.dispatch(write);
+                    }
+                }
+            }
+        }
+    }
+
+    /// If the lookup fails, the writes go to the coordinator's lane, which waits for the database and splits them by worker.
+    async fn look_up_missing_hints(&self, writes: &[QueuedWrite]) {
+        self.hints.clear_if_full();
+        let lacks_hint =
+            |write: &&QueuedWrite| write.operation.uses_archive() && self.hints.get(&write.account).is_none();
+        let accounts: Vec<_> = writes.iter().filter(lacks_hint).map(|write| &write.account).collect();
+        if accounts.is_empty() || self.context.retry_policy.is_unavailable() {
+            return;
+        }
+        let rows = self.context.database.fetch_bulk_rows(&SELECT_LOCATIONS, &Locations::parameters(&accounts)).await;
+        match rows.and_then(|rows| Locations::from_rows(&rows)) {
+            Ok(locations) => self.hints.update(&accounts, &locations),
+            Err(fault) => debug!(reason = %fault, "cannot look up the Citus workers of accounts"),
+        }
+    }
+
+    fn lane_for(&self, write: &QueuedWrite) -> LaneId {
+        if write.operation.changes_owner() {
+            LaneId::Accounts
+        } else if write.operation.uses_archive() {
+            self.hints.get(&write.account).map_or(LaneId::Coordinator, LaneId::Worker)
+        } else {
+            LaneId::Coordinator
+        }
+    }
+
+    fn dispatch(&mut self, mut write: QueuedWrite) {
+        let lane = self.lane_for(&write);
+        if self.lanes.get(&lane).is_some_and(|queue| queue.size_bytes >= LANE_BYTES_MAX) {
+            WRITE_QUEUE.record_overflow();
+            return write
+                .reply
+                .send(Err(StoreError::Unavailable("too many writes are waiting for one Citus node".into())));
+        }
+        // A deferred write in another lane would hold up the account's next message.
+        write.is_deferrable &= write.operation.uses_archive();
+        if let Some(routed) = self.order.admit(RoutedWrite { lane, write }) {
+            self.enqueue(routed);
+        }
+    }
+
+    fn finish(&mut self, report: Finished) {
+        self.lane(report.lane).size_bytes -= report.size_bytes;
+        for account in &report.accounts {
+            for routed in self.order.finish(account) {
+                self.enqueue(routed);
+            }
+        }
+    }
+
+    fn enqueue(&mut self, RoutedWrite { lane, write }: RoutedWrite) {
+        let queue = self.lane(lane);
+        queue.size_bytes += write.size_bytes();
+        // This fails only if the lane's task has ended. Dropping the write answers it with an error.
+        if let Err(refused) = queue.writes.try_send(write) {
+            self.finish(Finished::new(lane, &[refused.into_inner()]));
+        }
+    }
+
+    /// A lane's queue. The lane starts on first use, and ends after the dispatcher.
+    fn lane(&mut self, id: LaneId) -> &mut LaneQueue {
+        self.lanes.entry(id).or_insert_with(|| {
+            let (writes, queue) = mpsc::channel(LANE_CAPACITY);
+            let lane = Lane::new(id, self.context.clone(), self.hints.clone());
+            self.tasks.spawn(lane.run(Batches::new(queue, CancellationToken::new()), self.finished.clone()));
+            LaneQueue { writes, size_bytes: 0 }
+        })
+    }
+}

@@ -1,0 +1,402 @@
+//! Writes to the database with group commit. A writer takes all queued writes, runs them in one transaction, and answers them once it is
+//! on disk. The next batch accumulates during the commit, so batches grow with the load.
+//!
+//! One write must neither fail nor delay the others. A write from a stale leader is left out of the transaction. A transaction that the
+//! database refuses is retried once: the retry omits writes for missing accounts, and tolerates messages that are already stored. If it is
+//! refused again, it is split by shard and then in halves until the refused write is alone.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use tokio::sync::{Notify, mpsc};
+use tokio::time::{Instant, timeout};
+use tokio_util::sync::CancellationToken;
+use tracing::warn;
+use vesta_engine::store::Change;
+use vesta_engine::{Fence, StoreError};
+use vesta_xmpp::BareJid;
+
+use super::checkpoint;
+use super::commit_batches::Batches;
+use super::operation::{Operation, OperationOutput};
+use super::queue::{ByteBudget, QueuedWrite, WriteOutcome, WriteQueue};
+use crate::database::retry::RetryPolicy;
+use crate::database::{Connection, Database, OPERATION_TIMEOUT, Value};
+use crate::fault::DatabaseFault;
+use crate::metrics::METRICS;
+use crate::statements::fence::FenceChecks;
+use crate::statements::message_store::append::PendingEntries;
+use crate::statements::message_store::fenced_append;
+use crate::statements::message_store::fenced_append::FencedEntry;
+
+/// Owns one connection and runs the writes from its queue, in order within each shard.
+pub(crate) struct Writer {
+    database: Arc<Database>,
+    has_search_index: Arc<AtomicBool>,
+    retry_policy: RetryPolicy,
+    batches: Batches,
+    /// The idle connection between transactions. `None` if the last transaction left it in an unknown state.
+    connection: Option<Connection>,
+    /// The fencing token that the database holds for each shard, as far as this writer knows.
+    stored_fences: vesta_xmpp::hash::HashMap<u32, Fence>,
+    /// Whether the database has already rejected the current batch once. The retry tolerates message store entries that already exist,
+    /// as they may after a commit with an unknown outcome.
+    is_retry: bool,
+    /// The number of writes since `checkpoint_due` was last notified.
+    writes_since_checkpoint: usize,
+    /// Notified when the write-ahead log has pages to checkpoint.
+    checkpoint_due: Arc<Notify>,
+}
+
+/// Why a transaction failed.
+pub(crate) struct BatchFailure {
+    pub(crate) fault: DatabaseFault,
+    /// Whether the commit itself failed, in which case it may have taken effect.
+    pub(crate) is_commit_outcome_unknown: bool,
+}
+
+impl Writer {
+    /// Creates a writer and its queue. The writer exits once `stop` is cancelled and all queued writes are answered.
+    pub(crate) fn new(
+        database: Arc<Database>,
+        retry_policy: RetryPolicy,
+        stop: CancellationToken,
+        budget: ByteBudget,
+        checkpoint_due: Arc<Notify>,
+    ) -> (WriteQueue, Self) {
+        let (sender, queue) = WriteQueue::new(budget);
+        let is_retry = false;
+        (
+            sender,
+            Self {
+                database,
+                has_search_index: Arc::default(),
+                retry_policy,
+                batches: Batches::new(queue, stop),
+                connection: None,
+                stored_fences: Default::default(),
+                is_retry,
+                writes_since_checkpoint: 0,
+                checkpoint_due,
+            },
+        )
+    }
+
+    /// Commits batches of queued writes until the writer is stopped. Notifies `changed` after each batch. Once the archive is
+    /// distributed, forwards all writes to `dispatcher` instead.
+    pub(crate) async fn run(mut self, changed: Arc<Notify>, dispatcher: mpsc::Sender<QueuedWrite>) {
+        let mut unwritten = None;
+        while unwritten.is_none()
+            && let Some(batch) = self.batches.next().await
+        {
+            unwritten = self.write_batch(batch).await;
+            changed.notify_one();
+        }
+        if let Some(connection) = self.connection.take() {
+            connection.close().await;
+        }
+        while let Some(writes) = unwritten {
+            for write in writes {
+                if dispatcher.send(write).await.is_err() {
+                    return;
+                }
+            }
+            unwritten = self.batches.next_without_delay().await;
+        }
+    }
+
+    /// Answers a batch's writes. If the archive turns out to be distributed, returns the remaining ones in order.
+    async fn write_batch(&mut self, batch: Vec<QueuedWrite>) -> Option<Vec<QueuedWrite>> {
+        self.is_retry = false;
+        let mut parts = vec![batch];
+        while self.database.distributed_layout().is_none() {
+            let sub_batch = parts.pop()?;
+            match self.attempt_with_retries(&sub_batch).await {
+                Ok(outcomes) => {
+                    for (write, outcome) in sub_batch.into_iter().zip(outcomes) {
+                        write.reply.send(outcome);
+                    }
+                }
+                Err(BatchFailure { fault: DatabaseFault::Broken(_), .. }) if !self.is_retry => {
+                    self.is_retry = true;
+                    parts.push(sub_batch);
+                }
+                Err(BatchFailure { fault: DatabaseFault::Broken(_) | DatabaseFault::Contended(_), .. })
+                    if self.database.poll_distribution().await =>
+                {
+                    parts.push(sub_batch)
+                }
+                Err(failure) => match split_failed_batch(sub_batch, &failure.fault) {
+                    Ok(smaller) => parts.extend(smaller.into_iter().rev()),
+                    Err(sub_batch) => fail_writes(sub_batch, failure.fault),
+                },
+            }
+        }
+        Some(parts.into_iter().rev().flatten().collect())
+    }
+
+    /// Runs the transaction, retrying while the database is unavailable if a retry is safe.
+    async fn attempt_with_retries(&mut self, sub_batch: &[QueuedWrite]) -> Result<Vec<WriteOutcome>, BatchFailure> {
+        let retry = self.retry_policy.clone();
+        let mut retry_state = retry.begin_operation();
+        loop {
+            let started = Instant::now();
+            let outcome = self.try_write_batch(sub_batch).await;
+            METRICS.record_operation("write", started.elapsed(), outcome.is_ok());
+            retry.write_failures.record_attempt(outcome.as_ref().err().map(|failure| &failure.fault));
+            retry_state.record_attempt(outcome.as_ref().err().map(|failure| &failure.fault));
+            match outcome {
+                Err(failure) if failure.is_retryable(sub_batch) && retry_state.wait_before_retry().await => {}
+                outcome => return outcome,
+            }
+        }
+    }
+
+    /// Adds new archive entries to the search index while the flag is set.
+    pub(crate) fn with_indexing_flag(self, has_search_index: Arc<AtomicBool>) -> Self {
+        Self { has_search_index, ..self }
+    }
+
+    async fn try_write_batch(&mut self, sub_batch: &[QueuedWrite]) -> Result<Vec<WriteOutcome>, BatchFailure> {
+        let connection = match self.connection.take().filter(|connection| !connection.is_retired()) {
+            Some(connection) => connection,
+            None => self.database.connect().await.map_err(BatchFailure::before_commit)?,
+        };
+        let outcomes = match self.entries_for_one_statement(sub_batch) {
+            Some(entries) => {
+                self.run_statement(connection, &entries).await?;
+                vec![Ok(OperationOutput::Done(true)); sub_batch.len()]
+            }
+            None => self.run_transaction(connection, sub_batch).await?,
+        };
+        METRICS.writes.inc_by(sub_batch.len() as u64);
+        self.writes_since_checkpoint += sub_batch.len();
+        if self.writes_since_checkpoint >= checkpoint::WRITES_PER_CHECKPOINT {
+            self.writes_since_checkpoint = 0;
+            self.checkpoint_due.notify_one();
+        }
+        Ok(outcomes)
+    }
+
+    /// The batch's messages, if [`fenced_append`] can write the whole batch.
+    fn entries_for_one_statement<'a>(&self, sub_batch: &'a [QueuedWrite]) -> Option<Vec<FencedEntry<'a>>> {
+        if self.is_retry
+            || self.has_search_index.load(Ordering::Relaxed)
+            || sub_batch.len() > fenced_append::ENTRIES_PER_STATEMENT_MAX
+        {
+            return None;
+        }
+        let mut entries: Vec<FencedEntry<'a>> = Vec::with_capacity(sub_batch.len());
+        for QueuedWrite { fence, account, operation, .. } in sub_batch {
+            let Operation::Change(changes) = operation else { return None };
+            match &changes[..] {
+                [Change::Log(entry)] if entry.archived && self.stored_fences.get(&fence.shard) == Some(fence) => {
+                    entries.push((*fence, account, entry));
+                }
+                // A write without changes needs only its fencing token checked, and the previous entry has the same token.
+                [] if entries.last().is_some_and(|(checked, ..)| checked == fence) => {}
+                _ => return None,
+            }
+        }
+        Some(entries)
+    }
+
+    async fn run_statement(
+        &mut self,
+        mut connection: Connection,
+        entries: &[FencedEntry<'_>],
+    ) -> Result<(), BatchFailure> {
+        let outcome = timeout(OPERATION_TIMEOUT, fenced_append::commit(&mut connection, entries))
+            .await
+            .unwrap_or_else(|_| Err(DatabaseFault::timed_out("a commit")));
+        if matches!(outcome, Ok(()) | Err(DatabaseFault::Broken(_))) {
+            self.connection = Some(connection);
+        }
+        outcome.map_err(|fault| BatchFailure { fault, is_commit_outcome_unknown: true })
+    }
+
+    async fn run_transaction(
+        &mut self,
+        mut connection: Connection,
+        sub_batch: &[QueuedWrite],
+    ) -> Result<Vec<WriteOutcome>, BatchFailure> {
+        let has_search_index = self.has_search_index.load(Ordering::Relaxed);
+        let outcomes =
+            timeout(OPERATION_TIMEOUT, execute_batch(&mut connection, sub_batch, self.is_retry, has_search_index))
+                .await
+                .unwrap_or_else(|_| Err(DatabaseFault::timed_out("a transaction")));
+        let outcomes = match outcomes {
+            Ok(outcomes) => outcomes,
+            Err(fault) => {
+                // After a rejected statement, roll back and keep the connection, because reconnecting is expensive.
+                if matches!(fault, DatabaseFault::Broken(_))
+                    && let Ok(Ok(())) = timeout(OPERATION_TIMEOUT, connection.rollback()).await
+                {
+                    self.connection = Some(connection);
+                }
+                return Err(BatchFailure::before_commit(fault));
+            }
+        };
+        timeout(OPERATION_TIMEOUT, connection.commit())
+            .await
+            .unwrap_or_else(|_| Err(DatabaseFault::timed_out("a commit")))
+            .map_err(|fault| BatchFailure { fault, is_commit_outcome_unknown: true })?;
+        self.connection = Some(connection);
+        for (write, outcome) in sub_batch.iter().zip(&outcomes) {
+            match outcome {
+                Err(StoreError::Fenced) => self.stored_fences.remove(&write.fence.shard),
+                _ => self.stored_fences.insert(write.fence.shard, write.fence),
+            };
+        }
+        Ok(outcomes)
+    }
+}
+
+impl BatchFailure {
+    pub(crate) fn before_commit(fault: DatabaseFault) -> Self {
+        Self { fault, is_commit_outcome_unknown: false }
+    }
+
+    pub(crate) fn is_retryable(&self, sub_batch: &[QueuedWrite]) -> bool {
+        matches!(self.fault, DatabaseFault::Unavailable(_))
+            && (!self.is_commit_outcome_unknown || sub_batch.iter().all(|write| write.operation.is_idempotent()))
+    }
+}
+
+/// Runs a transaction up to, but not including, its commit. The writes must be sorted by shard.
+async fn execute_batch(
+    connection: &mut Connection,
+    sub_batch: &[QueuedWrite],
+    is_retry: bool,
+    has_search_index: bool,
+) -> Result<Vec<WriteOutcome>, DatabaseFault> {
+    connection.begin().await?;
+    let mut fences = FenceChecks::check(connection, sub_batch.iter().map(|write| write.fence)).await?;
+    let mut pending = PendingEntries::new(is_retry);
+    let mut outcomes = Vec::with_capacity(sub_batch.len());
+    let mut existence = AccountExistenceCache::default();
+    for write in sub_batch {
+        outcomes.push(if !fences.allows(connection, write.fence).await? {
+            Err(StoreError::Fenced)
+        } else if is_retry && existence.is_account_missing(connection, write).await? {
+            Err(StoreError::Broken(format!("the account {} does not exist", write.account)))
+        } else {
+            Ok(write.operation.apply(&write.account, connection, &mut pending).await?)
+        });
+    }
+    pending.flush(connection).await?;
+    let applied = sub_batch.iter().zip(&outcomes).filter(|(_, outcome)| outcome.is_ok());
+    let applied: Vec<_> = applied.map(|(write, _)| (&write.account, &write.operation)).collect();
+    crate::store::search::update_index(connection, &applied, has_search_index).await?;
+    Ok(outcomes)
+}
+
+/// Caches which accounts exist at the current point of a transaction.
+#[derive(Default)]
+struct AccountExistenceCache<'a>(HashMap<&'a BareJid, bool>);
+
+impl<'a> AccountExistenceCache<'a> {
+    /// Whether the database would refuse the write because its account does not exist. Called for every write, in order.
+    async fn is_account_missing(
+        &mut self,
+        connection: &mut Connection,
+        write: &'a QueuedWrite,
+    ) -> Result<bool, DatabaseFault> {
+        if !matches!(write.operation, Operation::Change(_)) {
+            self.0.remove(&write.account);
+        }
+        if !write.operation.needs_account() {
+            return Ok(false);
+        }
+        if let Some(exists) = self.0.get(&write.account) {
+            return Ok(!exists);
+        }
+        let sql = "SELECT account FROM accounts WHERE account = $1";
+        let exists = !connection.fetch_rows(sql, &[Value::Text(write.account.as_str())]).await?.is_empty();
+        self.0.insert(&write.account, exists);
+        Ok(!exists)
+    }
+}
+
+/// Splits a failed batch if smaller batches may succeed: by shard, because shards' locks are independent, and within a shard in halves, if
+/// the database refuses one of the writes. Returns the batch as the error if splitting cannot help.
+pub(crate) fn split_failed_batch(
+    mut sub_batch: Vec<QueuedWrite>,
+    fault: &DatabaseFault,
+) -> Result<Vec<Vec<QueuedWrite>>, Vec<QueuedWrite>> {
+    let one_shard = sub_batch.iter().all(|write| write.fence.shard == sub_batch[0].fence.shard);
+    match fault {
+        DatabaseFault::Contended(_) | DatabaseFault::Broken(_) if !one_shard => {
+            let mut parts: Vec<Vec<QueuedWrite>> = Vec::new();
+            for write in sub_batch {
+                match parts.last_mut() {
+                    Some(last) if last[0].fence.shard == write.fence.shard => last.push(write),
+                    _ => parts.push(vec![write]),
+                }
+            }
+            Ok(parts)
+        }
+        DatabaseFault::Broken(_) if sub_batch.len() > 1 => {
+            let second_half = sub_batch.split_off(sub_batch.len() / 2);
+            Ok(vec![sub_batch, second_half])
+        }
+        _ => Err(sub_batch),
+    }
+}
+
+pub(crate) fn fail_writes(sub_batch: Vec<QueuedWrite>, fault: DatabaseFault) {
+    warn!(writes = sub_batch.len(), reason = %fault, "database write failed and the senders get errors; check the database");
+    let error = StoreError::from(fault);
+    for write in sub_batch {
+        write.reply.send(Err(error.clone()));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::writes::commit_batches::tests::write_for_shard;
+
+    fn shards_per_batch(parts: &[Vec<QueuedWrite>]) -> Vec<Vec<u32>> {
+        parts.iter().map(|sub_batch| sub_batch.iter().map(|write| write.fence.shard).collect()).collect()
+    }
+
+    #[test]
+    fn a_failed_batch_is_split_by_shard_and_then_in_halves() {
+        let broken = DatabaseFault::Broken(String::new());
+        let parts = split_failed_batch([1, 1, 2, 3, 3].map(write_for_shard).into(), &broken).unwrap_or_default();
+        assert_eq!(shards_per_batch(&parts), [vec![1, 1], vec![2], vec![3, 3]]);
+        let parts = split_failed_batch([1, 1, 1].map(write_for_shard).into(), &broken).unwrap_or_default();
+        assert_eq!(shards_per_batch(&parts), [vec![1], vec![1, 1]]);
+        assert!(
+            split_failed_batch([1].map(write_for_shard).into(), &broken).is_err(),
+            "a batch of one write cannot be split"
+        );
+    }
+
+    #[test]
+    fn lock_contention_fails_all_writes_of_that_shard_only() {
+        let contended = DatabaseFault::Contended(String::new());
+        let parts = split_failed_batch([1, 1, 2].map(write_for_shard).into(), &contended).unwrap_or_default();
+        assert_eq!(shards_per_batch(&parts), [vec![1, 1], vec![2]]);
+        assert!(split_failed_batch([1, 1].map(write_for_shard).into(), &contended).is_err());
+    }
+
+    #[test]
+    fn unavailable_database_fails_the_whole_batch() {
+        assert!(
+            split_failed_batch([1, 2].map(write_for_shard).into(), &DatabaseFault::Unavailable(String::new())).is_err()
+        );
+    }
+
+    #[test]
+    fn commit_with_unknown_outcome_is_retried_only_if_idempotent() {
+        let failure =
+            BatchFailure { fault: DatabaseFault::Unavailable(String::new()), is_commit_outcome_unknown: true };
+        let mut sub_batch = vec![write_for_shard(1)];
+        assert!(failure.is_retryable(&sub_batch));
+        sub_batch[0].operation = Operation::Remove;
+        assert!(!failure.is_retryable(&sub_batch));
+    }
+}
