@@ -3,7 +3,8 @@
 use vesta_engine::StoreError;
 use vesta_xmpp::BareJid;
 
-use crate::{Durability, SqlStore};
+use crate::database::durability::Durability;
+use crate::store::SqlStore;
 
 impl SqlStore {
     /// The former name of [`Self::accounts_with_roster_contact`].

@@ -46,6 +46,9 @@ pub(crate) struct Metrics {
     pub(crate) primary_changes: Counter,
     replicas: Family<ReplicaLabel, Gauge>,
     replica_reads: Family<ServerLabel, Counter>,
+    pub(crate) partitions: Gauge,
+    pub(crate) dropped_partitions: Counter,
+    pub(crate) maintenance_age: Gauge,
 }
 
 pub(crate) static METRICS: LazyLock<Metrics> = LazyLock::new(Metrics::default);
@@ -94,7 +97,11 @@ impl Metrics {
 pub fn register(registry: &mut Registry) {
     let metrics = &*METRICS;
     let registry = registry.sub_registry_with_prefix("vesta_database");
-    crate::store::partitions::register_metrics(registry);
+    registry.register("archive_partitions", "Partitions of the archive. 0 on SQLite", metrics.partitions.clone());
+    let help = "Expired partitions of the archive that this router has dropped";
+    registry.register("archive_partitions_dropped", help, metrics.dropped_partitions.clone());
+    let help = "Time since any node last maintained the archive's partitions successfully. 0 on SQLite";
+    registry.register("archive_maintenance_age_seconds", help, metrics.maintenance_age.clone());
     registry.register(
         "up",
         "1 if the database answered the last health check and accepts writes, 0 if not",

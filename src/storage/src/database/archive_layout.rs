@@ -8,9 +8,9 @@ use tokio::sync::watch;
 use tracing::{debug, info};
 
 use super::worker_gate::WorkerGates;
+use super::{PostgresOptions, Readiness};
 use crate::database::Database;
 use crate::fault::DatabaseFault;
-use crate::{PostgresOptions, Readiness};
 
 /// A rejected statement causes a check at once. The periodic check covers statements that Citus accepts but runs slowly.
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);

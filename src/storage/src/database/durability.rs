@@ -3,8 +3,7 @@
 
 use vesta_engine::StoreError;
 
-use crate::database::Database;
-use crate::database::session::Profile;
+use crate::database::{Database, Profile};
 
 /// Describes which database failures acknowledged writes survive.
 #[derive(Clone, Debug, PartialEq, Eq)]

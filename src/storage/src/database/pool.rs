@@ -15,11 +15,11 @@ use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 use tracing::{debug, info, warn};
 
+use super::PostgresOptions;
 use super::session::Session;
-use crate::connector::{Endpoint, HostList, Role};
+use crate::connector::{Endpoint, HostList, PostgresConnector, Role};
 use crate::fault::DatabaseFault;
 use crate::metrics::METRICS;
-use crate::{PostgresConnector, PostgresOptions};
 
 /// A pooled connection that has been idle for longer is checked before use. The pool also checks each connection that is returned to it.
 const PING_AFTER_IDLE: Duration = Duration::from_millis(250);

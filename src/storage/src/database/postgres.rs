@@ -1,20 +1,49 @@
 //! Connections to a PostgreSQL server.
 
 use std::sync::Arc;
+use std::time::Duration;
 
+use sqlx::PgConnection;
 use sqlx::pool::PoolConnection;
 use sqlx::postgres::Postgres;
-use sqlx::{Executor, PgConnection};
 
 use super::archive_layout::ArchiveLayout;
 use super::catch_up::{self, Unusable};
 use super::pool::Pool;
-use super::session::{DedicatedConnection, Session};
-use super::{migrations, with_timeout};
-use crate::PostgresOptions;
+use super::session::{DedicatedConnection, PoolMode, Session};
+use super::with_timeout;
 use crate::connector::HostList;
 use crate::fault::{DatabaseFault, OpenError};
-use crate::store::rollback::{INCOMPLETE, SELECT_IF_BEING_RESTORED};
+
+/// Options of a store on PostgreSQL. Not `Debug`, because of the password.
+#[derive(Clone, PartialEq, Eq)]
+pub struct PostgresOptions {
+    /// Takes precedence over a password in the URL.
+    pub password: Option<String>,
+    /// Connections for reads, at least one. Two more are kept for writes. Default: 12.
+    pub pool_size: u32,
+    /// The mode of the connection pooler, if there is one. Default: [`PoolMode::Session`].
+    pub pool_mode: PoolMode,
+    /// The timeout for acquiring a connection in one read attempt, and for opening a connection. Default: 3 s.
+    pub connect_timeout: Duration,
+    /// How long the database may be unavailable before reads and writes fail. Default: 30 s.
+    pub patience: Duration,
+    /// Waits for a restore if the database is empty or half restored. Creating the tables would make that restore fail. Default: `false`.
+    pub expects_schema: bool,
+}
+
+impl Default for PostgresOptions {
+    fn default() -> Self {
+        Self {
+            password: None,
+            pool_size: 12,
+            pool_mode: PoolMode::Session,
+            connect_timeout: Duration::from_secs(3),
+            patience: Duration::from_secs(30),
+            expects_schema: false,
+        }
+    }
+}
 
 /// A PostgreSQL server: whichever host of a URL is the primary, or one replica.
 pub(crate) struct Server {
@@ -23,7 +52,7 @@ pub(crate) struct Server {
     pub(crate) archive: ArchiveLayout,
     /// For a replica, the server that it must have caught up with.
     primary: Option<Arc<Pool>>,
-    options: PostgresOptions,
+    pub(super) options: PostgresOptions,
 }
 
 impl Server {
@@ -74,25 +103,5 @@ impl Server {
     /// A connection without the timeouts and planner settings.
     pub(crate) async fn connect_unconfigured(&self) -> Result<PgConnection, DatabaseFault> {
         Ok(self.pool.connect().await?.0)
-    }
-
-    /// Checks that the database is usable, and applies the missing migrations. If none is missing, the role needs no right to change the
-    /// schema.
-    pub(crate) async fn migrate(&self) -> Result<(), DatabaseFault> {
-        self.migrate_announced(|| ()).await
-    }
-
-    /// Like [`Server::migrate`], and calls `announce` before it applies or waits for a migration.
-    pub(crate) async fn migrate_announced(&self, announce: impl FnOnce()) -> Result<(), DatabaseFault> {
-        let mut connection = self.connect_checked().await?;
-        if migrations::missing(&mut connection).await?.is_empty() {
-            return Ok(());
-        }
-        if self.options.expects_schema && connection.fetch_optional(SELECT_IF_BEING_RESTORED).await?.is_some() {
-            return Err(DatabaseFault::Unavailable(INCOMPLETE.into()));
-        }
-        drop(connection);
-        announce();
-        Box::pin(migrations::run(self)).await
     }
 }

@@ -3,13 +3,30 @@
 use std::sync::LazyLock;
 
 use include_dir::{Dir, File, include_dir};
-use sqlx::SqlSafeStr;
-use sqlx::migrate::{Migration, MigrationType, Migrator};
+use sqlx::migrate::{Migrate, MigrateError, Migration, MigrationType, Migrator};
+use sqlx::sqlite::SqliteConnectOptions;
+use sqlx::{ConnectOptions, SqlSafeStr};
+use tracing::info;
+
+use crate::fault::DatabaseFault;
 
 static FILES: Dir<'static> = include_dir!("$CARGO_MANIFEST_DIR/migrations");
 
 pub(crate) static SQLITE_MIGRATIONS: LazyLock<Migrator> = LazyLock::new(|| load("sqlite"));
 pub(super) static POSTGRES_MIGRATIONS: LazyLock<Migrator> = LazyLock::new(|| load("postgres"));
+
+/// Whether the schema is known to be migrated to this version.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Readiness {
+    /// The database has not responded yet.
+    Starting,
+    /// This node or another one is applying migrations.
+    Migrating,
+    /// The last attempt failed with this error.
+    Failed(DatabaseFault),
+    /// The schema is migrated. This state is final.
+    Ready,
+}
 
 fn load(database: &str) -> Migrator {
     let directory = FILES.get_dir(database).expect("each database has a directory of migrations");
@@ -23,6 +40,31 @@ fn parse(file: &'static File<'static>) -> Option<Migration> {
     let (version, name) = file.path().file_stem()?.to_str()?.split_once('_')?;
     let sql = file.contents_utf8()?.into_sql_str();
     Some(Migration::new(version.parse().ok()?, name.replace('_', " ").into(), MigrationType::Simple, sql, false))
+}
+
+/// Logs each migration of an existing file, because it can take minutes.
+pub(super) async fn migrate_sqlite(options: &SqliteConnectOptions) -> Result<(), DatabaseFault> {
+    // A migration may sort a large archive, so keep temporary data in files. sqlx would warn of it as a slow statement.
+    let mut connection = options.clone().pragma("temp_store", "FILE").disable_statement_logging().connect().await?;
+    let mut migrator = Migrator { migrations: SQLITE_MIGRATIONS.migrations.clone(), ..Migrator::DEFAULT };
+    migrator.set_ignore_missing(true);
+    connection.ensure_migrations_table(&migrator.table_name).await?;
+    if let Some(last) = connection.list_applied_migrations(&migrator.table_name).await?.pop() {
+        for migration in migrator.iter().filter(|it| it.version > last.version) {
+            info!(version = migration.version, name = %migration.description, "applying a migration");
+            migrator.run_direct(Some(migration.version), &mut connection, false).await?;
+        }
+    }
+    Ok(migrator.run_direct(None, &mut connection, false).await?)
+}
+
+impl From<MigrateError> for DatabaseFault {
+    fn from(error: MigrateError) -> Self {
+        match error {
+            MigrateError::Execute(error) | MigrateError::ExecuteMigration(error, _) => error.into(),
+            other => DatabaseFault::Broken(other.to_string()),
+        }
+    }
 }
 
 #[cfg(test)]

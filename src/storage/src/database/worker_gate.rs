@@ -10,13 +10,20 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use vesta_engine::StoreError;
 
+use super::PostgresOptions;
 use super::retry::RetryPolicy;
-use crate::PostgresOptions;
 use crate::database::Row;
-use crate::statements::citus::location::WorkerId;
 
 /// After a failed read, further attempts on that worker fail for this long without taking a connection.
 const FAIL_FAST_PERIOD: Duration = Duration::from_millis(250);
+
+/// A worker's `groupid` in `pg_dist_node`. It stays the same after a failover.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(crate) struct WorkerId(pub(crate) i64);
+
+impl WorkerId {
+    pub(crate) const COORDINATOR: Self = Self(0);
+}
 
 /// One gate for each worker.
 pub(crate) struct WorkerGates {

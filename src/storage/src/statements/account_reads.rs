@@ -1,4 +1,4 @@
-//! The [batched](crate::database::reads::coalescing) reads that fill an account's caches. A login causes them for each contact that is not cached.
+//! The [batched](BatchedRead) reads that fill an account's caches. A login causes them for each contact that is not cached.
 
 use std::sync::LazyLock;
 
@@ -10,10 +10,9 @@ use vesta_engine::store::{ItemEntry, StoredRoster};
 use vesta_telemetry::QueueLevel;
 use vesta_xmpp::{BareJid, Jid};
 
-use crate::database::reads::coalescing::{BatchedRead, batched_read_statement};
+use crate::database::reads::{BatchedRead, batched_read_statement};
 use crate::database::{BulkStatement, Row};
 use crate::fault::DatabaseFault;
-use crate::writes::operation::subscription_name;
 
 /// Reads a roster in one SQL statement, so that its version and its items come from the same snapshot.
 pub(crate) static SELECT_ROSTER: LazyLock<BulkStatement> = LazyLock::new(|| {
@@ -122,4 +121,14 @@ fn read_subscription(name: &str) -> Result<Subscription, DatabaseFault> {
     all.into_iter()
         .find(|subscription| subscription_name(*subscription) == name)
         .ok_or_else(|| DatabaseFault::Broken(format!("a contact has the subscription {name}")))
+}
+
+/// A subscription state's name in the database, the same as in the `subscription` attribute (RFC 6121 §2.1.2.5).
+pub(crate) fn subscription_name(subscription: Subscription) -> &'static str {
+    match subscription {
+        Subscription::None => "none",
+        Subscription::To => "to",
+        Subscription::From => "from",
+        Subscription::Both => "both",
+    }
 }

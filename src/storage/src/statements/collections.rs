@@ -7,7 +7,7 @@ use vesta_engine::StoreError;
 use vesta_engine::store::ItemEntry;
 use vesta_xmpp::BareJid;
 
-use crate::database::reads::reader::Reader;
+use crate::database::reads::Reader;
 use crate::database::{Connection, Row, Value};
 use crate::fault::DatabaseFault;
 

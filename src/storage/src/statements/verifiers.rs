@@ -1,4 +1,4 @@
-//! Reads accounts' password verifiers, in [batches](crate::database::reads::coalescing).
+//! Reads accounts' password verifiers, in [batches](BatchedRead).
 
 use std::sync::LazyLock;
 
@@ -9,11 +9,9 @@ use vesta_xmpp::sasl::Hash;
 use vesta_xmpp::sasl::scram::Keys;
 use vesta_xmpp::{BareJid, Secret};
 
-use crate::SqlStore;
-use crate::database::reads::coalescing::{BatchedRead, batched_read_statement};
-use crate::database::{BulkStatement, Row, Value};
+use crate::database::reads::{BatchedRead, batched_read_statement};
+use crate::database::{BulkStatement, Row};
 use crate::fault::DatabaseFault;
-use crate::writes::operation::hash_name;
 
 /// Selects an account's SCRAM verifier. Skips locked accounts. Also skips accounts that an external identity provider has taken over, whose
 /// verifiers release 0.1.1 did not delete: see [`AccountAccess::owning_provider`](vesta_engine::login::AccountAccess::owning_provider). The account's `identity:` keys are
@@ -55,17 +53,7 @@ impl VerifierReader {
     }
 }
 
-impl SqlStore {
-    /// An account's verifier, even if the account is locked or belongs to another provider. For exports, never for logins.
-    pub async fn stored_verifier(&self, account: &BareJid, hash: Hash) -> Result<Option<Verifier>, StoreError> {
-        let sql = "SELECT salt, iterations, stored_key, server_key, alternative_keys FROM credentials \
-                   WHERE account = $1 AND hash = $2";
-        let rows = self.reader.fetch_rows(sql, &[Value::Jid(account), Value::Text(hash_name(hash))]).await?;
-        Ok(rows.first().map(|row| read_verifier(row, hash)).transpose()?)
-    }
-}
-
-fn read_verifier(row: &Row, hash: Hash) -> Result<Verifier, DatabaseFault> {
+pub(crate) fn read_verifier(row: &Row, hash: Hash) -> Result<Verifier, DatabaseFault> {
     let iterations = row.get_u64("iterations")?;
     Ok(Verifier {
         salt: row.get("salt")?,
@@ -92,4 +80,13 @@ fn decode_keys(bytes: &[u8], hash: Hash) -> Result<Vec<Keys>, DatabaseFault> {
     let keys =
         |(stored, server): (&[u8], &[u8])| Keys { stored_key: Secret::new(stored), server_key: Secret::new(server) };
     Ok(pairs.map(|pair| keys(pair.split_at(hash.output_len()))).collect())
+}
+
+/// A hash function's name in the database.
+pub(crate) fn hash_name(hash: Hash) -> &'static str {
+    match hash {
+        Hash::Sha1 => "SHA-1",
+        Hash::Sha256 => "SHA-256",
+        Hash::Sha512 => "SHA-512",
+    }
 }

@@ -3,7 +3,7 @@
 
 use vesta_engine::StoreError;
 
-use crate::SqlStore;
+use super::SqlStore;
 
 pub(crate) const INCREMENT_EPOCH: &str = "INSERT INTO deployment_counters (name, value) VALUES ('cache_epoch', 1) \
                                 ON CONFLICT (name) DO UPDATE SET value = deployment_counters.value + 1";

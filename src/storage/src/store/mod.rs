@@ -1,14 +1,18 @@
-//! `SqlStore` and its methods, by subject. `sql_store` has its state, `open` starts it, and `port` implements the engine's `Store`.
+//! `SqlStore` and its methods, by subject. `sql_store` opens and closes it, and `port` implements the engine's `Store`.
 
 pub(crate) mod accounts;
 pub mod administration;
 pub mod audit;
 pub(crate) mod cache_epoch;
 pub(crate) mod erasure;
+mod load;
 pub(crate) mod partitions;
-pub(crate) mod port;
-pub(crate) mod query;
-pub(crate) mod rename;
+mod port;
+mod query;
+mod rename;
 pub mod rollback;
 pub mod search;
 pub mod secrets;
+mod sql_store;
+
+pub use sql_store::SqlStore;

@@ -3,7 +3,9 @@
 use std::ops::RangeInclusive;
 
 use super::accounts::{access, grants};
+use crate::database::{Row, Value, read_account_jid};
 use crate::statements::collections;
+use crate::writes::queue::{Callback, WriteQueue};
 use async_trait::async_trait;
 use bytes::Bytes;
 use vesta_engine::account_id::{AccountId, IdOwner, NameOwner};
@@ -17,13 +19,11 @@ use vesta_engine::{Fence, Store, StoreError, Timestamp};
 use vesta_xmpp::sasl::Hash;
 use vesta_xmpp::{BareJid, Secret};
 
-use crate::SqlStore;
-use crate::database::{Row, Value};
+use super::SqlStore;
 use crate::fault::DatabaseFault;
 use crate::statements::message_store::prune::Expiry;
 use crate::statements::message_store::{offline, state};
 use crate::writes::operation::{Operation, OperationOutput};
-use crate::writes::queue::Callback;
 
 #[async_trait]
 impl Store for SqlStore {
@@ -441,13 +441,13 @@ impl SqlStore {
             OperationOutput::MessageStoreState(_) => Err(StoreError::Broken("the account was not changed".into())),
         }
     }
+
+    /// The queue of a shard's writer. A shard always uses the same writer, which preserves write order.
+    fn write_queue_for(&self, shard: u32) -> &WriteQueue {
+        &self.writers[shard as usize % self.writers.len()]
+    }
 }
 
 fn read_account(row: &Row) -> Result<AccountRecord, DatabaseFault> {
     Ok(AccountRecord { account: read_account_jid(row)?, created_at: Timestamp(row.get_u64("created_at")?) })
-}
-
-pub(crate) fn read_account_jid(row: &Row) -> Result<BareJid, DatabaseFault> {
-    let account = row.get::<String>("account")?;
-    BareJid::parse(&account).map_err(|error| DatabaseFault::Broken(format!("account {account}: {error}")))
 }

@@ -2,7 +2,7 @@
 
 use vesta_engine::StoreError;
 
-use crate::SqlStore;
+use super::SqlStore;
 use crate::database::{Database, Row, Value};
 
 /// A statement's parameter.
@@ -65,7 +65,7 @@ impl SqlStore {
         Ok(self.reader.ready_database()?.fetch_rows(sql, &values).await?.into_iter().map(Record).collect())
     }
 
-    /// Like [`SqlStore::query`], for an expensive `SELECT`. See [`Reader::prefer_replica`](crate::database::reads::reader::Reader::prefer_replica).
+    /// Like [`SqlStore::query`], for an expensive `SELECT`. See [`Reader::prefer_replica`](crate::database::reads::Reader::prefer_replica).
     pub(crate) async fn query_replica(
         &self,
         sql: &'static str,

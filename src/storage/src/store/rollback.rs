@@ -5,17 +5,12 @@
 
 use vesta_engine::{StoreError, Timestamp};
 
-use crate::SqlStore;
+use super::SqlStore;
 use crate::database::Database;
+pub use crate::database::migrations::INCOMPLETE;
+use crate::database::migrations::SELECT_IF_BEING_RESTORED;
 
 const ROLLBACK_KEY: &str = "rollback";
-/// Returns a row while `pg_restore` is connected or the schema is incomplete. A dump adds its foreign keys after all rows and indexes.
-pub(crate) const SELECT_IF_BEING_RESTORED: &str = "SELECT 1 \
-    WHERE NOT EXISTS (SELECT 1 FROM pg_constraint WHERE conrelid = to_regclass('roster_items') AND contype = 'f') \
-    OR EXISTS (SELECT 1 FROM pg_stat_activity WHERE datname = current_database() AND application_name = 'pg_restore')";
-/// Why a router waits for a database without a complete schema, and the remedies.
-pub const INCOMPLETE: &str = "the database is empty or being restored. Complete the restore, correct storage.url, \
-    or run `vesta migrate` to continue without data";
 
 /// The last rollback that a router has detected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

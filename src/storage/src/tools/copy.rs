@@ -9,8 +9,8 @@ use sqlx::{AssertSqlSafe, ConnectOptions, Connection, Executor, PgConnection, Ro
 
 use crate::database::Database;
 use crate::database::session::LIFT_TIMEOUTS;
-use crate::fault::DatabaseFault;
-use crate::{OpenError, SqlStore};
+use crate::fault::{DatabaseFault, OpenError};
+use crate::store::SqlStore;
 
 /// The tables to copy, in an order that satisfies their foreign keys. `fences` is left out, because its fencing tokens apply only to the
 /// old cluster's shard leaders. The target's triggers fill `user_index`.

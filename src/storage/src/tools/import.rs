@@ -11,16 +11,15 @@ use vesta_engine::store::{Change, Credentials};
 use vesta_engine::{StoreError, Timestamp};
 use vesta_xmpp::BareJid;
 
-use crate::SqlStore;
-use crate::database::session::Profile;
-use crate::database::{BulkStatement, ColumnType, Connection, Database, Value};
+use crate::database::{BulkStatement, ColumnType, Connection, Database, Profile, Value};
 use crate::fault::DatabaseFault;
+use crate::statements::account_reads::subscription_name;
 use crate::statements::citus::location::Locations;
 use crate::statements::citus::settings;
 use crate::statements::message_store::append::PendingEntries;
 use crate::statements::random_step::{VERSION_STEP_MAX, random_step};
-use crate::statements::verifiers::encode_keys;
-use crate::writes::operation::{hash_name, subscription_name};
+use crate::statements::verifiers::{encode_keys, hash_name};
+use crate::store::SqlStore;
 
 pub use vesta_engine::store::UNFINISHED_IMPORT_KEY;
 

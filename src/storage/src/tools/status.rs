@@ -6,31 +6,11 @@ use vesta_engine::StoreError;
 use super::citus_setup::layout;
 use super::citus_setup::layout::Layout;
 use super::citus_setup::workers::Worker;
+pub use crate::database::StatusLine;
 use crate::database::postgres::Server;
-use crate::database::{Database, migrations};
-use crate::fault::DatabaseFault;
-use crate::{OpenError, PostgresOptions, SqlStore};
-
-/// One fact about the database.
-#[derive(Clone, Debug)]
-pub struct StatusLine {
-    /// What the line is about. Several lines may have the same subject.
-    pub subject: &'static str,
-    /// The fact.
-    pub text: String,
-    /// Whether an operator must act.
-    pub is_problem: bool,
-}
-
-impl StatusLine {
-    pub(crate) fn new(subject: &'static str, text: impl Into<String>) -> Self {
-        Self { subject, text: text.into(), is_problem: false }
-    }
-
-    pub(crate) fn problem(subject: &'static str, text: impl Into<String>) -> Self {
-        Self { is_problem: true, ..Self::new(subject, text) }
-    }
-}
+use crate::database::{Database, PostgresOptions, migrations};
+use crate::fault::{DatabaseFault, OpenError};
+use crate::store::SqlStore;
 
 /// Describes the server and its schema, without migrating it.
 pub async fn describe_server(url: &str, options: &PostgresOptions) -> Result<Vec<StatusLine>, OpenError> {

@@ -1,23 +1,24 @@
 //! The operations that a writer runs for an account within its transaction. Each statement is idempotent, so a transaction with an unknown
 //! outcome can be retried.
 
-use crate::statements::collections;
-use crate::store::accounts::access;
-use crate::store::rename;
 use vesta_engine::Timestamp;
 use vesta_engine::account_id::AccountId;
 use vesta_engine::login::CredentialGeneration;
 use vesta_engine::message_store::MessageStoreState;
-use vesta_engine::roster::{RosterItem, Subscription};
+use vesta_engine::roster::RosterItem;
 use vesta_engine::store::{AccessChange, Change, Credentials};
-use vesta_xmpp::sasl::Hash;
 use vesta_xmpp::{BareJid, Jid};
 
 use crate::database::{Connection, Value};
 use crate::fault::DatabaseFault;
+use crate::statements::account_reads::subscription_name;
 use crate::statements::message_store::append::PendingEntries;
 use crate::statements::message_store::{append, state};
-use crate::statements::verifiers::encode_keys;
+use crate::statements::verifiers::{encode_keys, hash_name};
+use crate::statements::{accounts, collections};
+
+const INSERT_ID: &str =
+    "INSERT INTO account_ids (id, account, name, since) VALUES ($1, $2, $2, $3) ON CONFLICT DO NOTHING";
 
 /// A write request to the store.
 pub(crate) enum Operation {
@@ -158,7 +159,7 @@ impl Operation {
                     if let Some(id) = id {
                         connection
                             .execute(
-                                crate::store::accounts::ids::INSERT_ID,
+                                INSERT_ID,
                                 &[Value::Text(id.as_str()), Value::Jid(account), Value::from_u64(now.0)],
                             )
                             .await?;
@@ -171,7 +172,7 @@ impl Operation {
                 set_credentials(connection, account, credentials).await.map(OperationOutput::Done)
             }
             Operation::IncrementGeneration(access_change) => {
-                if !access::increment_generation(connection, account, access_change).await? {
+                if !accounts::increment_generation(connection, account, access_change).await? {
                     return Ok(OperationOutput::Done(false));
                 }
                 if let Some(credentials) = &access_change.credentials {
@@ -204,7 +205,7 @@ impl Operation {
             }
             Operation::BeginRename { new, changes, now } => {
                 pending.flush_if_contains(account, connection).await?;
-                if !rename::move_account(connection, account, new, *now).await? {
+                if !accounts::move_account(connection, account, new, *now).await? {
                     return Ok(OperationOutput::Done(false));
                 }
                 for data_change in changes {
@@ -391,23 +392,4 @@ async fn remove_roster_item(
 ) -> Result<(), DatabaseFault> {
     let sql = "DELETE FROM roster_items WHERE account = $1 AND contact = $2";
     connection.execute(sql, &[Value::Text(account.as_str()), Value::Text(contact.as_str())]).await.map(drop)
-}
-
-/// A hash function's name in the database.
-pub(crate) fn hash_name(hash: Hash) -> &'static str {
-    match hash {
-        Hash::Sha1 => "SHA-1",
-        Hash::Sha256 => "SHA-256",
-        Hash::Sha512 => "SHA-512",
-    }
-}
-
-/// A subscription state's name in the database, the same as in the `subscription` attribute (RFC 6121 §2.1.2.5).
-pub(crate) fn subscription_name(subscription: Subscription) -> &'static str {
-    match subscription {
-        Subscription::None => "none",
-        Subscription::To => "to",
-        Subscription::From => "from",
-        Subscription::Both => "both",
-    }
 }

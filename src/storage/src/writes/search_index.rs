@@ -1,14 +1,12 @@
-//! Writes the index. An entry is indexed in the transaction that stores it.
+//! Writes the full-text index. An entry is indexed in the transaction that stores it.
 
 use std::collections::BTreeSet;
 
-use vesta_engine::StoreError;
-use vesta_engine::message_store::{StoredId, StoredMessage};
+use vesta_engine::message_store::StoredId;
 use vesta_engine::store::Change;
 use vesta_xmpp::{BareJid, Element};
 
 use super::operation::Operation;
-use crate::SqlStore;
 use crate::database::{Connection, Value};
 use crate::fault::DatabaseFault;
 use crate::statements::message_store::peer;
@@ -24,11 +22,11 @@ const INSERT_SQLITE: &str = "INSERT INTO search_entries (owner, id, words, domai
     SELECT l.number, e.value ->> 1, e.value ->> 2, e.value ->> 3 \
     FROM json_each($1) e CROSS JOIN logs l WHERE l.account = e.value ->> 0 ON CONFLICT DO NOTHING";
 
-const REINDEX_POSTGRES: &str = "INSERT INTO search_entries AS s (owner, id, words, domain_key) \
+pub(crate) const REINDEX_POSTGRES: &str = "INSERT INTO search_entries AS s (owner, id, words, domain_key) \
     SELECT $2::integer, (e ->> 1)::bigint, array_to_tsvector(string_to_array(e ->> 2, ' ')), (e ->> 3)::integer \
     FROM json_array_elements($1::json) e \
     ON CONFLICT (owner, id) DO UPDATE SET domain_key = excluded.domain_key WHERE s.domain_key = 0";
-const REINDEX_SQLITE: &str = "INSERT INTO search_entries AS s (owner, id, words, domain_key) \
+pub(crate) const REINDEX_SQLITE: &str = "INSERT INTO search_entries AS s (owner, id, words, domain_key) \
     SELECT $2, e.value ->> 1, e.value ->> 2, e.value ->> 3 FROM json_each($1) e WHERE true \
     ON CONFLICT (owner, id) DO UPDATE SET domain_key = excluded.domain_key WHERE s.domain_key = 0";
 
@@ -63,7 +61,7 @@ pub(crate) fn indexed_words(stanza: &[u8]) -> Option<String> {
 }
 
 /// The index entry of a message, as `[account, id, words, domain key]`.
-fn index_entry(account: &BareJid, id: StoredId, stanza: &[u8]) -> Option<serde_json::Value> {
+pub(crate) fn index_entry(account: &BareJid, id: StoredId, stanza: &[u8]) -> Option<serde_json::Value> {
     Some(serde_json::json!([account.as_str(), id.0, indexed_words(stanza)?, domain_key(account.domain())]))
 }
 
@@ -96,17 +94,4 @@ pub(crate) async fn update_index(
         connection.execute(sql, &[Value::Text(account.as_str()), Value::from_u64(id.0)]).await?;
     }
     Ok(())
-}
-
-impl SqlStore {
-    /// Indexes messages that were archived earlier. Entries that an earlier release has written get their domain.
-    pub async fn index_messages(&self, account: &BareJid, messages: &[StoredMessage]) -> Result<(), StoreError> {
-        let Some(owner) = crate::store::search::archives::number_of(&self.reader, account).await? else {
-            return Ok(());
-        };
-        let entries: serde_json::Value =
-            messages.iter().filter_map(|it| index_entry(account, it.id, &it.stanza)).collect();
-        let sql = self.for_dialect(REINDEX_POSTGRES, REINDEX_SQLITE);
-        self.reader.fetch_archive_rows(sql, &[Value::Text(&entries.to_string()), Value::Integer(owner)]).await.map(drop)
-    }
 }

@@ -288,7 +288,7 @@ async fn execute_batch(
     pending.flush(connection).await?;
     let applied = sub_batch.iter().zip(&outcomes).filter(|(_, outcome)| outcome.is_ok());
     let applied: Vec<_> = applied.map(|(write, _)| (&write.account, &write.operation)).collect();
-    crate::store::search::update_index(connection, &applied, has_search_index).await?;
+    super::search_index::update_index(connection, &applied, has_search_index).await?;
     Ok(outcomes)
 }
 

@@ -11,9 +11,8 @@ use tokio::time::{Instant, sleep, timeout};
 use tracing::{info, warn};
 
 use super::lock::{BEGIN, Blocker, MigrationLock, Reminder, fetch};
-use crate::PoolMode;
-use crate::database::OPERATION_TIMEOUT;
 use crate::database::postgres::Server;
+use crate::database::{OPERATION_TIMEOUT, PoolMode};
 use crate::fault::DatabaseFault;
 
 /// The longest time for which other sessions queue behind one lock request.

@@ -24,8 +24,9 @@ pub(crate) use editor::SchemaEditor;
 use lock::{MigrationLock, fetch};
 use steps::{Step, isolated};
 
+use super::Database;
 use super::postgres::Server;
-use super::schema::POSTGRES_MIGRATIONS;
+use super::schema::{POSTGRES_MIGRATIONS, migrate_sqlite};
 use crate::fault::DatabaseFault;
 
 /// Earlier releases apply the migrations up to this one with sqlx's migrator. Each must therefore stay one transaction.
@@ -36,6 +37,47 @@ const SQLX_LOCK_FACTOR: i64 = 0x3d32_ad9e;
 const CREATE_HISTORY: &str = "CREATE TABLE _sqlx_migrations (version BIGINT PRIMARY KEY, \
     description TEXT NOT NULL, installed_on TIMESTAMPTZ NOT NULL DEFAULT now(), success BOOLEAN NOT NULL, \
     checksum BYTEA NOT NULL, execution_time BIGINT NOT NULL)";
+
+/// Returns a row while `pg_restore` is connected or the schema is incomplete. A dump adds its foreign keys after all rows and indexes.
+pub(crate) const SELECT_IF_BEING_RESTORED: &str = "SELECT 1 \
+    WHERE NOT EXISTS (SELECT 1 FROM pg_constraint WHERE conrelid = to_regclass('roster_items') AND contype = 'f') \
+    OR EXISTS (SELECT 1 FROM pg_stat_activity WHERE datname = current_database() AND application_name = 'pg_restore')";
+/// Why a router waits for a database without a complete schema, and the remedies.
+pub const INCOMPLETE: &str = "the database is empty or being restored. Complete the restore, correct storage.url, \
+    or run `vesta migrate` to continue without data";
+
+impl Database {
+    /// Migrates the schema to this version. Several nodes may do so at once: on PostgreSQL an advisory lock serializes them. Migrations
+    /// applied by a newer version are ignored, so that old and new nodes can run together.
+    pub(crate) async fn migrate(&self) -> Result<(), DatabaseFault> {
+        match self {
+            Database::Sqlite { options, .. } => migrate_sqlite(options).await,
+            Database::Postgres(server) => server.migrate().await,
+        }
+    }
+}
+
+impl Server {
+    /// Checks that the database is usable, and applies the missing migrations. If none is missing, the role needs no right to change the
+    /// schema.
+    pub(crate) async fn migrate(&self) -> Result<(), DatabaseFault> {
+        self.migrate_announced(|| ()).await
+    }
+
+    /// Like [`Server::migrate`], and calls `announce` before it applies or waits for a migration.
+    pub(crate) async fn migrate_announced(&self, announce: impl FnOnce()) -> Result<(), DatabaseFault> {
+        let mut connection = self.connect_checked().await?;
+        if missing(&mut connection).await?.is_empty() {
+            return Ok(());
+        }
+        if self.options.expects_schema && connection.fetch_optional(SELECT_IF_BEING_RESTORED).await?.is_some() {
+            return Err(DatabaseFault::Unavailable(INCOMPLETE.into()));
+        }
+        drop(connection);
+        announce();
+        Box::pin(run(self)).await
+    }
+}
 
 async fn has_history(connection: &mut PgConnection) -> Result<bool, DatabaseFault> {
     // Unlike `to_regclass`, a scan of the catalog sees a table that was created during this transaction.
@@ -65,7 +107,7 @@ pub(crate) async fn missing(connection: &mut PgConnection) -> Result<Vec<&'stati
 }
 
 /// Applies the missing migrations, however long they take. Several nodes may call this at once, and any of them may be killed.
-pub(super) async fn run(server: &Server) -> Result<(), DatabaseFault> {
+async fn run(server: &Server) -> Result<(), DatabaseFault> {
     match create_or_upgrade(server).await {
         Err(DatabaseFault::Refused(reason)) => Err(DatabaseFault::Unsuitable(format!(
             "its schema is missing or out of date, and this role may not change it ({reason}). Run `vesta migrate` as the \

@@ -1,5 +1,8 @@
 //! Runs reads: `reader` retries them, `coalescing` combines concurrent ones, and `replicas` takes the expensive ones.
 
-pub(crate) mod coalescing;
-pub(crate) mod reader;
-pub(crate) mod replicas;
+mod coalescing;
+mod reader;
+mod replicas;
+
+pub(crate) use coalescing::{BatchedRead, batched_read_statement};
+pub(crate) use reader::Reader;

@@ -7,11 +7,9 @@ use tokio::time::Instant;
 use vesta_engine::StoreError;
 
 use super::replicas::{Replica, Replicas};
-use crate::Readiness;
 use crate::database::catch_up::Unusable;
 use crate::database::retry::RetryPolicy;
-use crate::database::session::Profile;
-use crate::database::{BulkStatement, Database, Row, Value};
+use crate::database::{BulkStatement, Database, Profile, Readiness, Row, Value};
 use crate::fault::DatabaseFault;
 use crate::metrics::METRICS;
 

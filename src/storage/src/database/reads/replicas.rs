@@ -9,19 +9,14 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use parking_lot::Mutex;
 use tracing::{info, warn};
-use vesta_engine::StoreError;
-use vesta_engine::message_store::{StoredMessage, StoredQuery};
-use vesta_xmpp::BareJid;
 
 use crate::connector::HostList;
-use crate::database::Database;
 use crate::database::catch_up::{self, Unusable};
 use crate::database::pool::Pool;
 use crate::database::postgres::Server;
-use crate::fault::DatabaseFault;
+use crate::database::{Database, StatusLine};
+use crate::fault::{DatabaseFault, OpenError};
 use crate::metrics::METRICS;
-use crate::tools::status::StatusLine;
-use crate::{OpenError, SqlStore};
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
@@ -117,6 +112,19 @@ struct ReplicaList {
 pub(crate) struct Replicas(Mutex<ReplicaList>);
 
 impl Replicas {
+    pub(crate) fn set_url(&self, primary: &Server, url: Option<&str>, password: Option<&str>) -> Result<(), OpenError> {
+        let mut list = ReplicaList::default();
+        if let Some(url) = url {
+            let hosts = HostList::parse(url, password)?;
+            list.is_balanced = hosts.is_balanced;
+            for host in hosts.split() {
+                list.replicas.push(Arc::new(Replica::new(primary.replica(host)?)));
+            }
+        }
+        *self.0.lock() = list;
+        Ok(())
+    }
+
     /// The replica for the next read. It is unusable only if all are.
     pub(crate) fn choose(&self) -> Option<Arc<Replica>> {
         let list = self.0.lock();
@@ -158,47 +166,5 @@ impl Replicas {
     pub(crate) async fn close(&self) {
         let replicas = self.all();
         join_all(replicas.iter().map(|replica| replica.pool.close())).await;
-    }
-}
-
-impl SqlStore {
-    /// Replaces the read replicas with the hosts of `url`, without connecting. `password` takes precedence over a password in the URL.
-    /// Does nothing on SQLite.
-    ///
-    /// # Errors
-    /// The URL is invalid. The old replicas stay in use.
-    pub fn set_replica_url(&self, url: Option<&str>, password: Option<&str>) -> Result<(), OpenError> {
-        let Database::Postgres(primary) = &*self.database else { return Ok(()) };
-        let mut list = ReplicaList::default();
-        if let Some(url) = url {
-            let hosts = HostList::parse(url, password)?;
-            list.is_balanced = hosts.is_balanced;
-            for host in hosts.split() {
-                list.replicas.push(Arc::new(Replica::new(primary.replica(host)?)));
-            }
-        }
-        *self.reader.replicas.0.lock() = list;
-        Ok(())
-    }
-
-    /// Like [`Store::log_page`](vesta_engine::Store::log_page), for exports and searches. Prefers a replica.
-    ///
-    /// # Errors
-    /// The primary is unavailable.
-    pub async fn scan_messages(&self, owner: &BareJid, query: &StoredQuery) -> Result<Vec<StoredMessage>, StoreError> {
-        Box::pin(self.unexpired_page(&self.reader.prefer_replica(), owner, query)).await
-    }
-
-    /// Starts the task that follows the primary and checks the replicas, once the schema is migrated.
-    pub(crate) fn watch_servers(&self) {
-        let Database::Postgres(server) = &*self.database else { return };
-        let primary = server.pool.clone();
-        let replicas = self.reader.replicas.clone();
-        let mut readiness = self.readiness.clone();
-        self.tasks.spawn(self.stop.clone().run_until_cancelled_owned(async move {
-            if readiness.wait_for(|it| *it == crate::Readiness::Ready).await.is_ok() {
-                tokio::join!(primary.follow_primary(), replicas.watch(&primary));
-            }
-        }));
     }
 }

@@ -9,7 +9,7 @@ use std::sync::{Arc, LazyLock};
 use parking_lot::Mutex;
 use vesta_xmpp::BareJid;
 
-use crate::database::{BulkStatement, ColumnType, Connection, Row, Value};
+use crate::database::{BulkStatement, ColumnType, Connection, Row, Value, WorkerId};
 use crate::fault::DatabaseFault;
 
 /// The maximum number of accounts in [`WorkerHints`].
@@ -24,14 +24,6 @@ pub(crate) static SELECT_LOCATIONS: LazyLock<BulkStatement> = LazyLock::new(|| {
         COALESCE((SELECT CAST(groupid AS BIGINT) FROM pg_dist_placement WHERE shardid = citus_shard LIMIT 1), 0) AS worker FROM owners";
     BulkStatement::new(&[("account", ColumnType::Text)], statement)
 });
-
-/// A worker's `groupid` in `pg_dist_node`. It stays the same after a failover.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(crate) struct WorkerId(pub(crate) i64);
-
-impl WorkerId {
-    pub(crate) const COORDINATOR: Self = Self(0);
-}
 
 /// Where one account's messages are stored.
 #[derive(Clone, Copy)]

@@ -11,9 +11,8 @@ use parking_lot::RwLock;
 use vesta_engine::StoreError;
 use vesta_engine::message_store::StoredId;
 
-use super::partition_plan as plan;
-use crate::SqlStore;
-use crate::database::reads::reader::Reader;
+use super::partition_plan;
+use crate::database::reads::Reader;
 use crate::database::{Database, Row, Value};
 use crate::fault::DatabaseFault;
 
@@ -33,10 +32,15 @@ const SELECT_IF_DROPPED_SOON: &str = "SELECT m.expired_until \
 pub(crate) struct Cutoffs {
     by_domain: RwLock<HashMap<String, StoredId>>,
     /// Whether expired rows are deleted without waiting for their partition.
-    is_exact: AtomicBool,
+    pub(crate) is_exact: AtomicBool,
 }
 
 impl Cutoffs {
+    /// The domain's messages before this id have expired, but may still be stored.
+    pub(crate) fn first_unexpired_id(&self, domain: &str) -> StoredId {
+        self.by_domain.read().get(domain).copied().unwrap_or(StoredId(0))
+    }
+
     /// Records that a domain's messages before `cutoff` have expired. Returns the id before which the caller must delete them by row.
     pub(crate) async fn publish(
         &self,
@@ -59,7 +63,7 @@ impl Cutoffs {
         if self.is_exact.load(Ordering::Relaxed) {
             return Ok(cutoff);
         }
-        let grace = plan::grace(hours);
+        let grace = partition_plan::grace(hours);
         let values = [Value::Text(domain), Value::Integer(grace)];
         let Some(row) = reader.fetch_optional_row(SELECT_IF_DROPPED_SOON, &values).await? else { return Ok(cutoff) };
         self.by_domain.write().insert(domain.to_owned(), cutoff);
@@ -83,16 +87,4 @@ fn age_in_hours(cutoff: StoredId) -> i64 {
     let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
     let seconds = now.saturating_sub(cutoff.arrival_time().0 / 1000);
     ((seconds + 1800) / 3600) as i64
-}
-
-impl SqlStore {
-    /// Deletes expired messages by row, without waiting until their partition is dropped.
-    pub fn enable_exact_retention(&self) {
-        self.cutoffs.is_exact.store(true, Ordering::Relaxed);
-    }
-
-    /// The domain's messages before this id have expired, but may still be stored.
-    pub(crate) fn first_unexpired_id(&self, domain: &str) -> StoredId {
-        self.cutoffs.by_domain.read().get(domain).copied().unwrap_or(StoredId(0))
-    }
 }

@@ -1,5 +1,6 @@
 //! The SQL of the message store. `append` writes entries, `page` reads them, `offline` finds accounts with offline messages, and `prune`
 //! deletes expired entries. `state` loads the last id for a new leader. `owners` adapts statements to a distributed archive.
+//! `cutoffs` and `partition_plan` decide which entries expire with their partition instead.
 
 pub(crate) mod append;
 pub(crate) mod cutoffs;

@@ -6,10 +6,9 @@ use std::sync::LazyLock;
 use vesta_engine::StoreError;
 use vesta_xmpp::BareJid;
 
-use crate::database::Value;
 use crate::database::archive_layout::ArchiveLayout;
-use crate::database::reads::reader::Reader;
-use crate::database::session::Profile;
+use crate::database::reads::Reader;
+use crate::database::{Profile, Value};
 use crate::statements::citus::location::Locations;
 
 /// The supported batch sizes, in accounts per statement. Unused parameters repeat the last account, so that few statements are prepared.

@@ -13,10 +13,9 @@ use vesta_engine::StoreError;
 use vesta_xmpp::BareJid;
 
 use crate::database::archive_layout::ArchiveLayout;
-use crate::database::reads::reader::Reader;
-use crate::database::session::Profile;
+use crate::database::reads::Reader;
 use crate::database::worker_gate::WorkerGate;
-use crate::database::{BulkStatement, Connection, Row, Value};
+use crate::database::{BulkStatement, Connection, Profile, Row, Value};
 use crate::fault::DatabaseFault;
 use crate::statements::citus::location::{Locations, SELECT_LOCATIONS};
 use crate::statements::citus::settings;

@@ -8,7 +8,7 @@ use vesta_engine::message_store::{StoredId, StoredMessage, StoredQuery, View};
 use vesta_xmpp::BareJid;
 
 use super::peer;
-use crate::database::reads::reader::Reader;
+use crate::database::reads::Reader;
 use crate::database::{Row, Value};
 use crate::fault::DatabaseFault;
 

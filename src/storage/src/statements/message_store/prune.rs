@@ -10,7 +10,7 @@ use vesta_engine::message_store::StoredId;
 use vesta_engine::store::{RETENTION_DAYS_KEY, parse_retention_days, retention_cutoff};
 use vesta_engine::{StoreError, Timestamp};
 
-use crate::database::reads::reader::Reader;
+use crate::database::reads::Reader;
 use crate::database::{Database, Row, Value};
 
 /// The number of accounts that one statement examines.

@@ -5,7 +5,7 @@ use vesta_engine::message_store::{DedupHash, MessageStoreState, StoredId};
 use vesta_xmpp::BareJid;
 
 use super::owners::{NO_OWNER, Owner};
-use crate::database::reads::reader::Reader;
+use crate::database::reads::Reader;
 use crate::database::{Connection, Row, Value};
 use crate::fault::DatabaseFault;
 

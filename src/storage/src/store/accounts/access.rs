@@ -6,16 +6,17 @@ use std::sync::LazyLock;
 
 use vesta_engine::StoreError;
 use vesta_engine::login::{AccountAccess, CredentialGeneration};
-use vesta_engine::store::AccessChange;
+use vesta_engine::store::Verifier;
 use vesta_xmpp::BareJid;
+use vesta_xmpp::sasl::Hash;
 
-use crate::SqlStore;
-use crate::database::reads::reader::Reader;
-use crate::database::{BulkStatement, ColumnType, Connection, Row, Value};
+use crate::database::reads::Reader;
+use crate::database::{BulkStatement, ColumnType, Row, Value, read_account_jid};
 use crate::fault::DatabaseFault;
+use crate::statements::accounts::{DELETE_TOKENS, INCREMENT_GENERATION};
 use crate::statements::random_step::{VERSION_STEP_MAX, random_step};
-use crate::store::audit;
-use crate::store::port::read_account_jid;
+use crate::statements::verifiers::{hash_name, read_verifier};
+use crate::store::SqlStore;
 
 /// SQL that selects one row for each identity provider that an account in `$accounts` is linked to, and one row for each account without a
 /// provider.
@@ -44,9 +45,6 @@ static SELECT_ACCESS_OF_ACCOUNTS: LazyLock<BulkStatement> = LazyLock::new(|| {
     )
 });
 
-const INCREMENT_GENERATION: &str = "UPDATE accounts SET generation = generation + $2 WHERE account = $1";
-const DELETE_TOKENS: &str = "DELETE FROM admin_tokens WHERE account = $1";
-
 fn read_access_rows(rows: &[Row]) -> Result<Vec<(BareJid, AccountAccess)>, DatabaseFault> {
     let mut all: Vec<(BareJid, AccountAccess)> = Vec::new();
     for row in rows {
@@ -68,32 +66,6 @@ fn read_access_rows(rows: &[Row]) -> Result<Vec<(BareJid, AccountAccess)>, Datab
 pub(crate) async fn load(reader: &Reader, account: &BareJid) -> Result<Option<AccountAccess>, StoreError> {
     let rows = reader.fetch_rows(select_access!("accounts", "WHERE a.account = $1"), &[Value::Jid(account)]).await?;
     Ok(read_access_rows(&rows)?.pop().map(|(_, access)| access))
-}
-
-/// Increments the account's credential generation, which invalidates earlier logins. Also deletes its tokens and writes the audit entry of
-/// `change`, if any. The caller stores the change's password verifiers and key-value data. Returns `false` if the account does not exist.
-pub(crate) async fn increment_generation(
-    connection: &mut Connection,
-    account: &BareJid,
-    change: &AccessChange,
-) -> Result<bool, DatabaseFault> {
-    let key = [Value::Text(account.as_str())];
-    if connection.execute(INCREMENT_GENERATION, &[key[0], random_step(VERSION_STEP_MAX)?]).await? == 0 {
-        return Ok(false);
-    }
-    connection.execute(DELETE_TOKENS, &key).await?;
-    if let Some((provider, now)) = &change.takeover_audit_entry {
-        let entry = audit::Entry {
-            actor: format!("provider {provider}"),
-            command: "user.set-provider".into(),
-            domain: account.domain().into(),
-            input: serde_json::json!({ "account": account.as_str(), "provider": provider }).to_string(),
-            outcome: "done".into(),
-            mentioned_accounts: None,
-        };
-        audit::append_in_transaction(connection, now.0, "server", &entry).await?;
-    }
-    Ok(true)
 }
 
 impl SqlStore {
@@ -139,5 +111,13 @@ impl SqlStore {
             false => "DELETE FROM account_locks WHERE account = $1",
         };
         self.reader.fetch_rows(sql, &[Value::Jid(account)]).await.map(drop)
+    }
+
+    /// An account's verifier, even if the account is locked or belongs to another provider. For exports, never for logins.
+    pub async fn stored_verifier(&self, account: &BareJid, hash: Hash) -> Result<Option<Verifier>, StoreError> {
+        let sql = "SELECT salt, iterations, stored_key, server_key, alternative_keys FROM credentials \
+                   WHERE account = $1 AND hash = $2";
+        let rows = self.reader.fetch_rows(sql, &[Value::Jid(account), Value::Text(hash_name(hash))]).await?;
+        Ok(rows.first().map(|row| read_verifier(row, hash)).transpose()?)
     }
 }

@@ -6,10 +6,9 @@ use vesta_engine::grants::is_granted_to;
 use vesta_engine::store::Grant;
 use vesta_xmpp::BareJid;
 
-use crate::SqlStore;
-use crate::database::Value;
-use crate::database::reads::reader::Reader;
-use crate::store::port::read_account_jid;
+use crate::database::reads::Reader;
+use crate::database::{Value, read_account_jid};
+use crate::store::SqlStore;
 
 /// SQL that selects the key-value entries whose keys end in the JID `$1`, using the index `account_data_by_grantee`.
 macro_rules! granted_values_sql {

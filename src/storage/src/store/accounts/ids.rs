@@ -6,13 +6,9 @@ use vesta_engine::rename::Rename;
 use vesta_engine::{StoreError, Timestamp};
 use vesta_xmpp::BareJid;
 
-use crate::SqlStore;
-use crate::database::Value;
-use crate::database::reads::reader::Reader;
-use crate::store::port::read_account_jid;
-
-pub(crate) const INSERT_ID: &str =
-    "INSERT INTO account_ids (id, account, name, since) VALUES ($1, $2, $2, $3) ON CONFLICT DO NOTHING";
+use crate::database::reads::Reader;
+use crate::database::{Value, read_account_jid};
+use crate::store::SqlStore;
 
 pub(crate) async fn name_owner(reader: &Reader, name: &BareJid) -> Result<Option<NameOwner>, StoreError> {
     // An imported account's generation does not start at its time of creation.

@@ -3,10 +3,9 @@
 use vesta_engine::StoreError;
 use vesta_xmpp::BareJid;
 
-use crate::SqlStore;
-use crate::database::{Row, Value};
+use crate::database::{Row, Value, read_account_jid};
 use crate::fault::DatabaseFault;
-use crate::store::port::read_account_jid;
+use crate::store::SqlStore;
 
 /// A role, and the domain that it is limited to. An empty domain means all.
 #[derive(Clone, Debug, PartialEq, Eq)]

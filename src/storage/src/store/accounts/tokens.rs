@@ -5,10 +5,9 @@ use vesta_engine::login::CredentialGeneration;
 use vesta_xmpp::BareJid;
 
 use super::roles::StoredRole;
-use crate::SqlStore;
-use crate::database::{Row, Value};
+use crate::database::{Row, Value, read_account_jid};
 use crate::fault::DatabaseFault;
-use crate::store::port::read_account_jid;
+use crate::store::SqlStore;
 
 /// An API token, console session or set-up link. Times are milliseconds since 1970.
 #[derive(Clone, Debug)]

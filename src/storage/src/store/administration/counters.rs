@@ -2,7 +2,7 @@
 
 use vesta_engine::StoreError;
 
-use crate::SqlStore;
+use crate::store::SqlStore;
 
 impl SqlStore {
     /// Increments a counter and returns its new value. An expired counter restarts at 1, and then expires at `until`.

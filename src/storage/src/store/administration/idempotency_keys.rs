@@ -3,7 +3,7 @@
 use vesta_engine::StoreError;
 use vesta_management::database::KeyedRequest;
 
-use crate::SqlStore;
+use crate::store::SqlStore;
 use crate::store::query::Record;
 
 /// The number of keys that one statement deletes.

@@ -6,9 +6,9 @@ use std::sync::LazyLock;
 use vesta_engine::StoreError;
 use vesta_xmpp::BareJid;
 
-use crate::SqlStore;
 use crate::database::ColumnType::{Boolean, Integer, Text};
 use crate::database::{BulkStatement, Value};
+use crate::store::SqlStore;
 use crate::store::query::Record;
 
 /// An account keeps this many rows of successes and as many of failures, so that a flood of failures cannot hide a success.

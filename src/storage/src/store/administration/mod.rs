@@ -14,7 +14,6 @@
 //! | `statistics`, `counters`, `reports` | daily statistics; shared counters; the states of bridges and directories |
 
 mod counters;
-pub(crate) mod hosts;
 mod idempotency_keys;
 pub mod logins;
 mod port;

@@ -11,7 +11,7 @@ use vesta_management::database::{AccountValue, Database, Item, KeyedRequest};
 use vesta_xmpp::BareJid;
 
 use super::idempotency_keys;
-use crate::SqlStore;
+use crate::store::SqlStore;
 
 #[async_trait]
 impl Database for SqlStore {

@@ -3,9 +3,8 @@
 use vesta_engine::StoreError;
 use vesta_xmpp::BareJid;
 
-use crate::SqlStore;
-use crate::database::Value;
-use crate::store::port::read_account_jid;
+use crate::database::{Value, read_account_jid};
+use crate::store::SqlStore;
 
 /// An account's recovery address.
 #[derive(Clone, Debug)]

@@ -2,7 +2,7 @@
 
 use vesta_engine::StoreError;
 
-use crate::SqlStore;
+use crate::store::SqlStore;
 
 impl SqlStore {
     /// Replaces a bridge's stored status report.

@@ -2,9 +2,9 @@
 
 use vesta_engine::StoreError;
 
-use crate::SqlStore;
 use crate::database::{OPERATION_TIMEOUT, Value};
 use crate::fault::DatabaseFault;
+use crate::store::SqlStore;
 use crate::store::query::Record;
 
 const DELETE_SETTING: &str = "DELETE FROM runtime_settings WHERE scope = $1 AND key = $2";
@@ -108,5 +108,19 @@ impl SqlStore {
     pub async fn delete_bans_before(&self, time: u64) -> Result<(), StoreError> {
         let sql = "DELETE FROM runtime_settings WHERE key = 'ban' AND CAST(CASE key WHEN 'ban' THEN value END AS BIGINT) < $1";
         self.query(sql, &[time.into()]).await.map(drop)
+    }
+
+    /// Deletes a host that was added at run time, with its settings and the roles and tokens that are limited to it.
+    pub async fn remove_host(&self, host: &str) -> Result<(), StoreError> {
+        for sql in [
+            "DELETE FROM admin_roles WHERE domain = $1",
+            "DELETE FROM sso_roles WHERE domain = $1",
+            "DELETE FROM directory_state WHERE domain = $1",
+            "DELETE FROM admin_tokens WHERE domain = $1",
+            "DELETE FROM runtime_settings WHERE scope = $1 AND key <> 'ban'",
+        ] {
+            self.reader.fetch_rows(sql, &[Value::Text(host)]).await?;
+        }
+        Ok(())
     }
 }

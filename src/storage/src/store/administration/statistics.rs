@@ -7,8 +7,9 @@ use vesta_engine::StoreError;
 
 use crate::database::{Row, Value};
 use crate::fault::DatabaseFault;
+use crate::store::SqlStore;
+use crate::store::partitions::ArchiveSample;
 use crate::store::query::number_list;
-use crate::{ArchiveSample, SqlStore};
 
 const DAY_MS: u64 = 86_400_000;
 /// The maximum number of rows that one statement writes.

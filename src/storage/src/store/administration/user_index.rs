@@ -5,9 +5,9 @@ use std::sync::LazyLock;
 use vesta_engine::StoreError;
 use vesta_management::list::fold;
 
-use crate::SqlStore;
 use crate::database::ColumnType::{Integer, Text};
 use crate::database::{BulkStatement, Value};
+use crate::store::SqlStore;
 use crate::store::query::Record;
 
 /// The number of stale entries per read. Each vCard may have a photo.

@@ -6,7 +6,7 @@ use vesta_engine::StoreError;
 use vesta_management::list::{fold, search_words};
 
 use super::users::{StoredUser, read_user};
-use crate::SqlStore;
+use crate::store::SqlStore;
 use crate::store::query::{Param, Record};
 
 /// The filter for a list of accounts.

@@ -3,8 +3,8 @@
 use vesta_engine::StoreError;
 use vesta_xmpp::BareJid;
 
-use crate::SqlStore;
 use crate::database::Value;
+use crate::store::SqlStore;
 use crate::store::query::Record;
 
 /// An account as it is listed for administrators. Times are milliseconds since 1970.

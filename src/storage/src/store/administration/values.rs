@@ -7,7 +7,7 @@ use vesta_engine::StoreError;
 pub use vesta_management::database::AccountValue;
 use vesta_xmpp::BareJid;
 
-use crate::SqlStore;
+use crate::store::SqlStore;
 use crate::store::query::Record;
 
 /// An item of an ordered collection.

@@ -5,9 +5,9 @@ use std::sync::LazyLock;
 
 use vesta_engine::StoreError;
 
-use crate::SqlStore;
 use crate::database::ColumnType::{Integer, Text};
 use crate::database::{BulkStatement, Value};
+use crate::store::SqlStore;
 use crate::store::query::Record;
 
 /// A queued or finished delivery of an event to a webhook.

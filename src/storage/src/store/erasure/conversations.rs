@@ -4,9 +4,9 @@ use vesta_engine::StoreError;
 use vesta_engine::message_store::{StoredId, StoredMessage};
 use vesta_xmpp::BareJid;
 
-use crate::SqlStore;
 use crate::database::Value;
 use crate::statements::message_store::peer;
+use crate::store::SqlStore;
 use crate::store::query::number_list;
 
 /// The maximum number of accounts or messages that one statement scans.

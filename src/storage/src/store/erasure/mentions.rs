@@ -9,9 +9,9 @@ pub use vesta_management::database::Item;
 use vesta_xmpp::{BareJid, ns};
 
 use super::conversations::STORES_PER_STATEMENT;
-use crate::SqlStore;
 use crate::database::{Row, Value};
 use crate::fault::DatabaseFault;
+use crate::store::SqlStore;
 
 /// The number of rows that one statement scans.
 const BATCH_SIZE: u64 = 1_000;

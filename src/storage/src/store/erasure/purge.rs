@@ -9,9 +9,9 @@ use std::time::Duration;
 use tokio::time::sleep;
 use vesta_engine::StoreError;
 
-use crate::SqlStore;
 use crate::database::{Connection, Database, Value};
 use crate::fault::DatabaseFault;
+use crate::store::SqlStore;
 
 /// An index of at most this many messages is rebuilt in one statement. A larger index spans several pages and is merged in steps.
 const REBUILD_MESSAGES_MAX: u64 = 5_000;

@@ -2,10 +2,9 @@
 
 use std::time::Duration;
 
-use crate::database::session::Profile;
-use crate::database::{Database, Row, Value};
+use crate::database::{Database, Profile, Row, Value};
 use crate::fault::DatabaseFault;
-use crate::statements::message_store::partition_plan as plan;
+use crate::statements::message_store::partition_plan;
 use crate::statements::message_store::partition_plan::{Archive, Partition, Retention, Share};
 
 /// For statements that block no message. They scan and sort small tables.
@@ -43,7 +42,7 @@ pub(super) async fn archive(database: &Database) -> Result<Archive, DatabaseFaul
     let bytes = partitions.iter().filter(|it| it.upper > expired_until).map(|it| it.bytes).sum();
     let retentions = retentions(database).await?;
     let sample = if retentions.is_empty() { Vec::new() } else { sample(database, bytes).await? };
-    let retention = plan::prevailing_retention(&retentions, &sample);
+    let retention = partition_plan::prevailing_retention(&retentions, &sample);
     Ok(Archive { partitions, now: state.get("now")?, retention, expired_until })
 }
 
@@ -52,7 +51,12 @@ async fn retentions(database: &Database) -> Result<Vec<Retention>, DatabaseFault
     let sql = "SELECT retention_hours, MIN(before_id) AS cutoff FROM (SELECT *, MAX(before_id) OVER (PARTITION BY retention_hours) \
                AS newest FROM archive_current_cutoffs()) c WHERE before_id > newest - $1 GROUP BY 1 ORDER BY 1";
     let read = |row: &Row| Ok(Retention { hours: row.get("retention_hours")?, cutoff: row.get("cutoff")? });
-    database.fetch_rows_with(&BACKGROUND, sql, &[Value::Integer(plan::HOUR)]).await?.iter().map(read).collect()
+    database
+        .fetch_rows_with(&BACKGROUND, sql, &[Value::Integer(partition_plan::HOUR)])
+        .await?
+        .iter()
+        .map(read)
+        .collect()
 }
 
 async fn sample(database: &Database, total_bytes: u64) -> Result<Vec<Share>, DatabaseFault> {

@@ -12,12 +12,11 @@ use vesta_engine::message_store::StoredId;
 
 use super::catalog::{self, BACKGROUND, fetch_one};
 use super::report;
-use crate::SqlStore;
-use crate::database::session::Profile;
-use crate::database::{Database, OPERATION_TIMEOUT, Row, Value};
+use crate::database::{Database, OPERATION_TIMEOUT, Profile, Row, Value};
 use crate::fault::DatabaseFault;
 use crate::statements::message_store::partition_plan::Rewrite;
 use crate::statements::random_step::random_step;
+use crate::store::SqlStore;
 
 /// The time between two runs, on whichever router.
 const RUN_INTERVAL: Duration = Duration::from_secs(60);
@@ -220,7 +219,7 @@ impl<'a> Run<'a> {
         let sql = "SELECT COALESCE(archive_finish_rewrite(), 0) AS dropped";
         let dropped = self.step(&LOCKING, sql, &[]).await?.get_u64("dropped")?;
         self.report.dropped += dropped;
-        report::count_dropped_partitions(dropped);
+        crate::metrics::METRICS.dropped_partitions.inc_by(dropped);
         self.step(&BACKGROUND, "SELECT archive_discard_rewrite()", &[]).await.map(drop)
     }
 

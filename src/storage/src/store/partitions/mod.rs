@@ -5,9 +5,7 @@
 //!
 //! | module | job |
 //! |---|---|
-//! | `plan` | decides which partitions to replace, without I/O |
-//! | `catalog` | reads the input for that decision |
-//! | `cutoffs` | shares between routers what has expired in each domain |
+//! | `catalog` | reads the input of `statements/message_store/partition_plan`, which decides which partitions to replace |
 //! | `unexpired` | hides expired messages until their partition is dropped |
 //! | `maintenance` | carries out the plan through the functions of migration 18 |
 //! | `report` | metrics and status lines |
@@ -15,9 +13,9 @@
 mod catalog;
 mod maintenance;
 mod report;
-pub(crate) mod sample;
+mod sample;
 mod unexpired;
 
-pub(crate) use crate::statements::message_store::cutoffs::Cutoffs;
 pub use maintenance::MaintenanceReport;
-pub(crate) use report::{register_metrics, status_lines};
+pub(crate) use report::status_lines;
+pub use sample::ArchiveSample;

@@ -1,42 +1,14 @@
 //! Reports on the archive's partitions, in metrics and in `vesta database status`.
 
-use std::sync::LazyLock;
-
-use prometheus_client::metrics::counter::Counter;
-use prometheus_client::metrics::gauge::Gauge;
-use prometheus_client::registry::Registry;
-
 use super::catalog::fetch_one;
-use crate::database::session::Profile;
-use crate::database::{Database, Row};
+use crate::database::{Database, Profile, Row, StatusLine};
 use crate::fault::DatabaseFault;
-use crate::tools::status::StatusLine;
-
-#[derive(Default)]
-struct Metrics {
-    partitions: Gauge,
-    dropped: Counter,
-    maintenance_age: Gauge,
-}
-
-static METRICS: LazyLock<Metrics> = LazyLock::new(Metrics::default);
+use crate::metrics::METRICS;
 
 const SELECT_STATE: &str = "SELECT partitions, retention_hours, failure, bounds IS NOT NULL AS is_rewriting, \
     extract(epoch FROM now() - succeeded_at)::bigint AS age_seconds, \
     to_char(to_timestamp((greatest(last_bound, 0) >> 20) / 1000) AT TIME ZONE 'UTC', 'YYYY-MM-DD HH24:MI') AS open_from \
     FROM archive_maintenance, (SELECT COUNT(*) AS partitions, MAX(lower_id) AS last_bound FROM archive_partitions('log_entries')) p";
-
-pub(crate) fn register_metrics(registry: &mut Registry) {
-    registry.register("archive_partitions", "Partitions of the archive. 0 on SQLite", METRICS.partitions.clone());
-    let help = "Expired partitions of the archive that this router has dropped";
-    registry.register("archive_partitions_dropped", help, METRICS.dropped.clone());
-    let help = "Time since any node last maintained the archive's partitions successfully. 0 on SQLite";
-    registry.register("archive_maintenance_age_seconds", help, METRICS.maintenance_age.clone());
-}
-
-pub(super) fn count_dropped_partitions(count: u64) {
-    METRICS.dropped.inc_by(count);
-}
 
 pub(super) async fn update_metrics(database: &Database) -> Result<(), DatabaseFault> {
     let state = fetch_one(database, &Profile::DEFAULT, SELECT_STATE).await?;

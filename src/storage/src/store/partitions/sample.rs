@@ -5,8 +5,8 @@ use std::collections::HashMap;
 use vesta_engine::StoreError;
 
 use super::catalog::{self, BACKGROUND};
-use crate::SqlStore;
 use crate::database::{Database, Value};
+use crate::store::SqlStore;
 
 /// An archive is sampled if it is at least this many times as large as the sample.
 const SAMPLES_PER_ARCHIVE_MIN: u64 = 4;

@@ -3,13 +3,15 @@
 //! Offline messages do not expire, and must stay visible in the archive: a client that has read the archive does not receive them again.
 //! A query that reaches below the cutoff is therefore split in two, so that neither part scans expired rows.
 
+use std::sync::atomic::Ordering;
+
 use vesta_engine::StoreError;
 use vesta_engine::message_store::{StoredId, StoredMessage, StoredQuery, View};
 use vesta_xmpp::BareJid;
 
-use crate::SqlStore;
-use crate::database::reads::reader::Reader;
+use crate::database::reads::Reader;
 use crate::statements::message_store::page::MessageQuery;
+use crate::store::SqlStore;
 
 /// The page size for scanning offline messages below the cutoff.
 const SCAN_PAGE_SIZE: u32 = 100;
@@ -23,7 +25,7 @@ pub(crate) struct SplitQuery {
 impl SqlStore {
     /// `None` if the query cannot match an expired message.
     pub(crate) fn split_at_cutoff(&self, account: &BareJid, query: &StoredQuery) -> Option<SplitQuery> {
-        let cutoff = self.first_unexpired_id(account.domain());
+        let cutoff = self.cutoffs.first_unexpired_id(account.domain());
         let last_expired = Some(StoredId(cutoff.0.checked_sub(1)?));
         if query.view != View::Archived || query.after >= last_expired {
             return None;
@@ -107,5 +109,18 @@ impl SqlStore {
         found.truncate(limit);
         found.sort_unstable_by_key(|message| message.id);
         Ok(found)
+    }
+
+    /// Like [`Store::log_page`](vesta_engine::Store::log_page), for exports and searches. Prefers a replica.
+    ///
+    /// # Errors
+    /// The primary is unavailable.
+    pub async fn scan_messages(&self, owner: &BareJid, query: &StoredQuery) -> Result<Vec<StoredMessage>, StoreError> {
+        Box::pin(self.unexpired_page(&self.reader.prefer_replica(), owner, query)).await
+    }
+
+    /// Deletes expired messages by row, without waiting until their partition is dropped.
+    pub fn enable_exact_retention(&self) {
+        self.cutoffs.is_exact.store(true, Ordering::Relaxed);
     }
 }

@@ -11,9 +11,9 @@ use vesta_engine::message_store::StoredMessage;
 use vesta_engine::rename::Rename;
 use vesta_xmpp::{BareJid, Jid};
 
-use crate::SqlStore;
 use crate::database::{BulkStatement, ColumnType, Value};
 use crate::statements::message_store::peer;
+use crate::store::SqlStore;
 use crate::store::erasure::conversations::STORES_PER_STATEMENT;
 use crate::store::query::number_list;
 

@@ -1,70 +1,19 @@
-//! Moves an account to a new name, tracks the rename until it is complete, and finds the data that still has the old address. `messages`
-//! rewrites stored messages.
+//! Tracks a rename until it is complete, and finds the data that still has the old address. `messages` rewrites stored messages.
 
 mod messages;
 
 use std::collections::BTreeSet;
 
-use vesta_engine::login::CredentialGeneration;
 use vesta_engine::rename::{PendingRename, Rename};
-use vesta_engine::{Store, StoreError, Timestamp};
+use vesta_engine::{Store, StoreError};
 use vesta_management::database::Item;
 use vesta_xmpp::BareJid;
 
-use super::port::read_account_jid;
-use crate::SqlStore;
-use crate::database::{Connection, Row, Value};
-use crate::fault::DatabaseFault;
-use crate::statements::random_step::{VERSION_STEP_MAX, random_step};
+use super::SqlStore;
+use crate::database::{Row, Value, read_account_jid};
 
 /// The number of accounts per query.
 const PAGE_SIZE: u32 = 500;
-
-/// Moves the rows of the account `$1` to `$2`. Its API tokens, console sessions and roles from providers stay, and are deleted with `$1`.
-const MOVE_STATEMENTS: [&str; 13] = [
-    "UPDATE account_ids SET account = $2, name = $2 WHERE account = $1",
-    "UPDATE credentials SET account = $2 WHERE account = $1",
-    "UPDATE roster_items SET account = $2 WHERE account = $1",
-    "UPDATE account_data SET account = $2 WHERE account = $1",
-    "UPDATE collection_items SET account = $2 WHERE account = $1",
-    "UPDATE logs SET account = $2 WHERE account = $1",
-    "UPDATE account_locks SET account = $2 WHERE account = $1",
-    "UPDATE account_properties SET account = $2 WHERE account = $1",
-    "UPDATE account_activity SET account = $2 WHERE account = $1",
-    "UPDATE login_history SET account = $2 WHERE account = $1",
-    "UPDATE recovery_emails SET account = $2 WHERE account = $1",
-    "UPDATE admin_roles SET account = $2 WHERE account = $1 AND source = ''",
-    "INSERT INTO pending_renames (old_name, account, blocks_login) VALUES ($1, $2, TRUE)",
-];
-
-/// Implements [`Store::begin_rename`] within the connection's transaction.
-pub(crate) async fn move_account(
-    connection: &mut Connection,
-    old: &BareJid,
-    new: &BareJid,
-    now: Timestamp,
-) -> Result<bool, DatabaseFault> {
-    let names = [Value::Text(old.as_str()), Value::Text(new.as_str())];
-    // Any router may add a lock or a role. Such a write must precede the move or fail, instead of being deleted with the old row.
-    if matches!(connection, Connection::Postgres(_)) {
-        connection.fetch_rows("SELECT 1 FROM accounts WHERE account = $1 FOR UPDATE", &names[..1]).await?;
-    }
-    let sql = "INSERT INTO accounts (account, domain, created_at, roster_version, generation) \
-               SELECT $2, domain, created_at, roster_version + $4, CASE WHEN generation < $3 THEN $3 ELSE generation + $4 END \
-               FROM accounts WHERE account = $1 AND NOT EXISTS (SELECT 1 FROM pending_removals r WHERE r.account = $2) \
-               AND NOT EXISTS (SELECT 1 FROM pending_renames n WHERE n.account = $1) ON CONFLICT DO NOTHING";
-    let generation = Value::from_u64(CredentialGeneration::for_new_account(now).0);
-    if connection.execute(sql, &[names[0], names[1], generation, random_step(VERSION_STEP_MAX)?]).await? == 0 {
-        return Ok(false);
-    }
-    for sql in MOVE_STATEMENTS {
-        connection.execute(sql, &names).await?;
-    }
-    connection.execute("DELETE FROM accounts WHERE account = $1", &names[..1]).await?;
-    let sql = "INSERT INTO pending_removals (account) VALUES ($1) ON CONFLICT DO NOTHING";
-    connection.execute(sql, &names[..1]).await?;
-    Ok(true)
-}
 
 pub(crate) fn read_pending(row: &Row) -> Result<PendingRename, StoreError> {
     let old = row.get::<String>("old_name")?;

@@ -8,7 +8,7 @@ use vesta_engine::message_store::StoredId;
 use vesta_xmpp::BareJid;
 
 use super::{Backend, Key, SearchHit, Searcher, comma_separated};
-use crate::database::reads::reader::Reader;
+use crate::database::reads::Reader;
 use crate::database::{Row, Value};
 use crate::fault::DatabaseFault;
 use crate::writes::search_index::{UNKNOWN_DOMAIN_KEY, domain_key};
@@ -22,7 +22,7 @@ pub(super) struct Archive {
     pub(super) number: Option<i64>,
 }
 
-pub(crate) async fn number_of(reader: &Reader, account: &BareJid) -> Result<Option<i64>, StoreError> {
+pub(super) async fn number_of(reader: &Reader, account: &BareJid) -> Result<Option<i64>, StoreError> {
     let sql = "SELECT CAST(number AS BIGINT) AS number FROM logs WHERE account = $1";
     Ok(reader.fetch_optional_row(sql, &[Value::Jid(account)]).await?.map(|row| row.get("number")).transpose()?)
 }

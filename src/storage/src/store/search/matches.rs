@@ -12,8 +12,7 @@ use vesta_engine::StoreError;
 
 use super::windows::{Windows, capacity, periods};
 use super::{Backend, Key, Searcher};
-use crate::database::session::Profile;
-use crate::database::{Row, Value};
+use crate::database::{Profile, Row, Value};
 use crate::fault::DatabaseFault;
 
 /// The number of entries that the first step reads.
@@ -75,7 +74,7 @@ pub(super) enum Scope {
         owner: i64,
         peer_hash: Option<i64>,
     },
-    /// The entries whose owner number or [domain key](super::domain_key) is one of these.
+    /// The entries whose owner number or [domain key](crate::writes::search_index::domain_key) is one of these.
     Keys(Vec<i64>),
 }
 

@@ -1,10 +1,10 @@
 //! The optional full-text index of the archives: a GIN index in PostgreSQL, and FTS5 in SQLite.
 //!
-//! `index` splits text into words, so that both databases find the same messages, and no user's text is query syntax. `matches` finds
-//! index entries, in steps that `windows` sizes. `archives` then looks up their owners and messages, in separate statements because Citus
-//! keeps those on different nodes. `recent` serves the searches without an index.
+//! `writes/search_index` splits text into words, so that both databases find the same messages, and no user's text is query syntax.
+//! `matches` finds index entries, in steps that `windows` sizes. `archives` then looks up their owners and messages, in separate statements
+//! because Citus keeps those on different nodes. `recent` serves the searches without an index.
 
-pub(crate) mod archives;
+mod archives;
 mod matches;
 mod recent;
 mod windows;
@@ -12,18 +12,18 @@ mod windows;
 use std::sync::atomic::Ordering;
 
 use vesta_engine::StoreError;
-use vesta_engine::message_store::{StoredId, StoredQuery};
+use vesta_engine::message_store::{StoredId, StoredMessage, StoredQuery};
 use vesta_xmpp::{BareJid, Jid};
 
-pub(crate) use crate::writes::search_index::{domain_key, indexed_words, update_index};
 use matches::{Matches, Scope};
 use windows::Windows;
 
-use crate::SqlStore;
-use crate::database::reads::reader::Reader;
-use crate::database::{Database, Row};
+use super::SqlStore;
+use crate::database::reads::Reader;
+use crate::database::{Database, Row, Value};
 use crate::fault::DatabaseFault;
 use crate::statements::message_store::peer;
+use crate::writes::search_index::{REINDEX_POSTGRES, REINDEX_SQLITE, extract_words, index_entry};
 
 const WORDS_PER_SEARCH_MAX: usize = 32;
 /// The fewest matches that one statement looks up, even for a smaller page.
@@ -70,7 +70,7 @@ fn comma_separated(numbers: impl IntoIterator<Item: ToString>) -> String {
 }
 
 fn search_words(text: &str) -> Vec<String> {
-    crate::writes::search_index::extract_words(text).into_iter().take(WORDS_PER_SEARCH_MAX).collect()
+    extract_words(text).into_iter().take(WORDS_PER_SEARCH_MAX).collect()
 }
 
 fn is_with_peer(stored_peer: &str, wanted: &Jid) -> bool {
@@ -137,7 +137,7 @@ impl SqlStore {
     ) -> Result<Vec<SearchHit>, StoreError> {
         let searcher = self.searcher().await?;
         let scope = Scope::Keys(searcher.keys_of_domains(domains).await?);
-        let unexpired = domains.iter().map(|domain| self.first_unexpired_id(domain).0).min().unwrap_or(0);
+        let unexpired = domains.iter().map(|domain| self.cutoffs.first_unexpired_id(domain).0).min().unwrap_or(0);
         let ids = after.0.saturating_add(1).max(unexpired)..before.0.0.saturating_add(1);
         let mut matches = Matches::new(&searcher, search_words(text), scope, Windows::new(ids, true, limit));
         let limit = limit as usize;
@@ -149,7 +149,9 @@ impl SqlStore {
             found.retain(|(key, account)| {
                 let domain = account.rsplit('@').next().unwrap_or_default();
                 let id = StoredId(key.id);
-                domains.contains(&domain) && id >= self.first_unexpired_id(domain) && (id, account.as_str()) < before
+                domains.contains(&domain)
+                    && id >= self.cutoffs.first_unexpired_id(domain)
+                    && (id, account.as_str()) < before
             });
             found.sort_unstable_by(|(a, a_account), (b, b_account)| (b.id, b_account).cmp(&(a.id, a_account)));
             for chunk in found.chunks((limit - hits.len()).max(LOOKUPS_MIN)) {
@@ -160,6 +162,17 @@ impl SqlStore {
         }
         hits.truncate(limit);
         Ok(hits)
+    }
+
+    /// Indexes messages that were archived earlier. Entries that an earlier release has written get their domain.
+    pub async fn index_messages(&self, account: &BareJid, messages: &[StoredMessage]) -> Result<(), StoreError> {
+        let Some(owner) = archives::number_of(&self.reader, account).await? else {
+            return Ok(());
+        };
+        let entries: serde_json::Value =
+            messages.iter().filter_map(|it| index_entry(account, it.id, &it.stanza)).collect();
+        let sql = self.for_dialect(REINDEX_POSTGRES, REINDEX_SQLITE);
+        self.reader.fetch_archive_rows(sql, &[Value::Text(&entries.to_string()), Value::Integer(owner)]).await.map(drop)
     }
 }
 

@@ -8,9 +8,9 @@ use vesta_engine::message_store::StoredId;
 
 use super::archives::Archive;
 use super::{Backend, Searcher, comma_separated};
-use crate::SqlStore;
 use crate::database::Value;
 use crate::statements::citus::location::{Locations, SELECT_LOCATIONS};
+use crate::store::SqlStore;
 
 const ACCOUNTS_PER_STEP: usize = 2_000;
 
@@ -36,7 +36,7 @@ impl SqlStore {
         let searcher = self.searcher().await?;
         let mut recent = Vec::new();
         for domain in domains {
-            let after = after.max(StoredId(self.first_unexpired_id(domain).0.saturating_sub(1)));
+            let after = after.max(StoredId(self.cutoffs.first_unexpired_id(domain).0.saturating_sub(1)));
             let mut cursor = String::new();
             while let archives = searcher.archives(domain, &cursor, ACCOUNTS_PER_STEP).await?
                 && let Some(last) = archives.last()

@@ -6,7 +6,7 @@ use vesta_engine::StoreError;
 
 use super::cipher::{Cipher, is_encrypted};
 use super::key_file;
-use crate::SqlStore;
+use crate::store::SqlStore;
 
 /// The row of `deployment_secrets` with the encrypted data key.
 pub(crate) const DATA_KEY_ROW: &str = "data-key";

@@ -9,7 +9,7 @@ use super::cipher::{is_encrypted, random_key};
 use super::data_key::{DATA_KEY_ROW, DataKey, decrypt_data_key};
 use super::key_file::{self, create_key_file};
 use super::values::{SHARED_VALUE_START, SIGNING_KEYS, map_secrets};
-use crate::SqlStore;
+use crate::store::SqlStore;
 use crate::store::administration::settings::StoredSetting;
 
 /// Why the encryption of secrets cannot be changed.

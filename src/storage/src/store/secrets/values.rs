@@ -12,7 +12,7 @@ use vesta_xmpp::BareJid;
 
 use super::cipher::{is_encrypted, random_key};
 use super::data_key::DataKey;
-use crate::SqlStore;
+use crate::store::SqlStore;
 use crate::store::administration::settings::StoredSetting;
 
 /// The deployment secrets that sign credentials. Stored data depends on the others, and must survive the loss of the key.

@@ -14,8 +14,10 @@ pub use postgres::PostgresDatabase;
 pub use sqlite::SqliteFile;
 use vesta_engine::{StoreError, Timestamp};
 
+use super::copy::CopyError;
 use crate::database::SQLITE_MIGRATIONS;
-use crate::{CopyError, OpenError, SqlStore};
+use crate::fault::OpenError;
+use crate::store::SqlStore;
 
 /// The row of `deployment_secrets` with the time of the last complete backup of PostgreSQL.
 const LAST_BACKUP_KEY: &str = "last-backup";

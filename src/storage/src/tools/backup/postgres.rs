@@ -10,11 +10,11 @@ use super::{
     LAST_BACKUP_KEY, Result, SELECT_HAS_DATA, SELECT_SCHEMA_VERSION, SnapshotError, dump, refuse_newer_schema,
 };
 use crate::connector::Role;
-use crate::database::Database;
 use crate::database::session::{LIFT_TIMEOUTS, PoolMode};
+use crate::database::{Database, PostgresOptions};
+use crate::fault::OpenError;
 use crate::tools::citus_setup::layout;
-use crate::tools::copy::CLUSTER_SECRET_NAME;
-use crate::{CopyError, OpenError, PostgresOptions, SqliteCopy};
+use crate::tools::copy::{CLUSTER_SECRET_NAME, CopyError, SqliteCopy};
 
 /// PostgreSQL lists the connections of a stopped process for a moment longer.
 const DISCONNECT_DELAY: Duration = Duration::from_secs(1);

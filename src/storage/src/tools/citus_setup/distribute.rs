@@ -6,7 +6,8 @@ use super::layout::{self, Layout, MESSAGES, SEARCH_INDEX, TABLES};
 use super::{DistributeError, requirements};
 use crate::database::migrations::SchemaEditor;
 use crate::database::postgres::Server;
-use crate::{OpenError, PoolMode, PostgresOptions};
+use crate::database::{PoolMode, PostgresOptions};
+use crate::fault::OpenError;
 
 /// Each shard has a table for every partition, and a batch of writes takes a statement for each shard that it touches. The default is
 /// therefore low, but lets the number of workers grow fourfold.

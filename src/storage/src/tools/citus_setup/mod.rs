@@ -16,8 +16,7 @@ pub(crate) mod workers;
 
 pub use distribute::{DistributeOptions, Step, distribute};
 
-use crate::OpenError;
-use crate::fault::DatabaseFault;
+use crate::fault::{DatabaseFault, OpenError};
 
 /// Why the archive was not distributed.
 #[derive(Debug, thiserror::Error)]

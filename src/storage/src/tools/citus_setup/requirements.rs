@@ -9,7 +9,7 @@ use vesta_engine::StoreError;
 use super::DistributeError;
 use super::layout::{has_extension, is_true};
 use super::workers::Worker;
-use crate::SqlStore;
+use crate::store::SqlStore;
 
 /// The row of `deployment_counters` which says that every router works with distributed tables.
 const SUPPORT_KEY: &str = "distribution-supported";

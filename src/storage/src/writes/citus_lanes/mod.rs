@@ -1,12 +1,8 @@
-//! The message path on an archive that Citus has distributed by owner. `docs/developers/storage.md` explains the design.
+//! The writes to an archive that Citus has distributed by owner. `docs/developers/storage.md` explains the design.
 //!
 //! | module | subject |
 //! |---|---|
-//! | `layout` | notices that the archive is distributed |
-//! | `location` | an account's owner number, Citus shard and worker |
-//! | `settings` | sends timeouts and planner settings to the workers |
-//! | `gate` | keeps reads of a failing worker from using up the connection pool |
-//! | `insert`, `search_index` | insert rows without a two-phase commit |
+//! | `search_index` | indexes messages without a two-phase commit |
 //! | `worker` | a transaction's locks on its worker, and the check for lost commits |
 //! | `fences` | a transaction's locks on the coordinator, and how a new leader gets past them |
 //! | `transaction` | one fenced transaction on at most one worker |

@@ -5,7 +5,7 @@ use std::collections::{HashMap, VecDeque};
 
 use vesta_xmpp::BareJid;
 
-use crate::statements::citus::location::WorkerId;
+use crate::database::WorkerId;
 use crate::writes::queue::QueuedWrite;
 
 /// Names a lane by the writes that it takes.

@@ -9,8 +9,8 @@ use crate::database::{Connection, Value};
 use crate::fault::DatabaseFault;
 use crate::statements::citus::insert::ShardInsert;
 use crate::statements::citus::location::Locations;
-use crate::store::search::{domain_key, indexed_words};
 use crate::writes::operation::Operation;
+use crate::writes::search_index::{domain_key, indexed_words};
 
 static INSERT: LazyLock<ShardInsert> = LazyLock::new(|| {
     ShardInsert::new(

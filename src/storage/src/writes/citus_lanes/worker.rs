@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use crate::database::{Connection, Value};
+use crate::database::{Connection, Value, WorkerId};
 use crate::fault::DatabaseFault;
-use crate::statements::citus::location::{Location, Locations, WorkerId};
+use crate::statements::citus::location::{Location, Locations};
 
 /// The first key of the advisory locks on workers, "vest" in ASCII. The second key is the shard.
 const LOCK_CLASS: i64 = 0x7665_7374;

@@ -1,0 +1,297 @@
+//! Opens and closes the store, and starts its tasks.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use std::time::Duration;
+
+use tokio::sync::{Notify, watch};
+use tokio::time::{sleep, timeout};
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
+use tracing::{Instrument, info, info_span, warn};
+use vesta_engine::StoreError;
+
+use crate::connector::HostList;
+use crate::database::durability::{Durability, query_durability};
+use crate::database::reads::{BatchedRead, Reader};
+use crate::database::retry::RetryPolicy;
+use crate::database::{Database, PostgresOptions, Readiness, archive_layout};
+use crate::fault::{DatabaseFault, OpenError};
+use crate::statements::account_reads::AccountReads;
+use crate::statements::message_store::cutoffs::Cutoffs;
+use crate::statements::message_store::prune::Pruner;
+use crate::statements::verifiers::{SELECT_VERIFIER, VerifierReader};
+use crate::writes::checkpoint;
+use crate::writes::citus_lanes::dispatcher::{self, LaneContext};
+use crate::writes::queue::{ByteBudget, WriteQueue};
+use crate::writes::writer::Writer;
+
+/// The number of writers on PostgreSQL. Two writers overlap their round trips. Four gave no more throughput under load, and used 50% more
+/// CPU at 2,000 messages per second, in smaller transactions. SQLite allows only one writer.
+const POSTGRES_WRITER_COUNT: usize = 2;
+/// How long SQLite operations are retried. It is short, because a full or failing disk seldom recovers by itself.
+const SQLITE_RETRY_TIMEOUT: Duration = Duration::from_secs(2);
+/// How long [`SqlStore::open_postgres`] waits for the first connection before it returns a store that is not ready yet.
+const FIRST_CONNECTION_TIMEOUT: Duration = Duration::from_secs(5);
+/// The initial and maximum backoff between attempts to reach the database at startup. The delay doubles each time.
+const STARTUP_BACKOFF: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(5));
+
+/// The SQL-backed store. Close it with [`SqlStore::close`]. Dropping it also stops it, but without a graceful shutdown.
+pub struct SqlStore {
+    pub(crate) database: Arc<Database>,
+    pub(crate) reader: Reader,
+    pub(crate) verifiers: VerifierReader,
+    pub(super) account_reads: AccountReads,
+    pub(super) pruner: Pruner,
+    /// The file with the key of the stored secrets.
+    pub(super) key_file: PathBuf,
+    pub(super) cutoffs: Cutoffs,
+    /// Whether new archive entries are added to the full-text search index. The writer tasks share this flag.
+    pub(super) has_search_index: Arc<AtomicBool>,
+    pub(super) writers: Vec<WriteQueue>,
+    /// Notified after a writer's commit, and after an audited command.
+    pub(super) changed: Arc<Notify>,
+    readiness: watch::Receiver<Readiness>,
+    pub(crate) opened_at: tokio::time::Instant,
+    tasks: TaskTracker,
+    stop: CancellationToken,
+}
+
+impl SqlStore {
+    /// Opens a SQLite file, creating it if it is missing. The directory must exist. Only one process at a time may open the file.
+    ///
+    /// # Errors
+    /// The file cannot be opened or written, or the schema migration fails.
+    pub async fn open_sqlite(path: &Path) -> Result<Self, OpenError> {
+        let store = Self::start(Database::sqlite(path), 1, SQLITE_RETRY_TIMEOUT);
+        match store.wait_for_first_migration().await {
+            Readiness::Ready => Ok(store),
+            Readiness::Failed(DatabaseFault::Broken(reason)) => {
+                Err(store.close_with_error(OpenError::Migration(reason)).await)
+            }
+            Readiness::Failed(fault) => {
+                Err(store.close_with_error(OpenError::File { path: path.into(), reason: fault.to_string() }).await)
+            }
+            Readiness::Starting | Readiness::Migrating => {
+                let reason = "another process holds it, or the disk does not answer".into();
+                Err(store.close_with_error(OpenError::File { path: path.into(), reason }).await)
+            }
+        }
+    }
+
+    /// Opens a PostgreSQL database by its URL (`postgres://user:password@host:5432/database?sslmode=verify-full`). If the database is
+    /// unavailable, the store returns [`StoreError::Unavailable`] until it becomes available. Waits for migrations, however long they
+    /// take, so that a router does not lead shards that it cannot serve.
+    ///
+    /// # Errors
+    /// Failures that waiting cannot fix: a bad URL, wrong credentials or a failed migration.
+    pub async fn open_postgres(url: &str, options: PostgresOptions) -> Result<Self, OpenError> {
+        let store = Self::start(Database::postgres(url, &options)?, POSTGRES_WRITER_COUNT, options.patience);
+        store.watch_servers();
+        match store.wait_for_first_migration().await {
+            Readiness::Ready => Ok(store),
+            Readiness::Failed(DatabaseFault::Unavailable(reason) | DatabaseFault::Contended(reason)) => {
+                warn!(reason, "the database is unavailable; waiting for it");
+                Ok(store)
+            }
+            Readiness::Failed(fault) => Err(store.close_with_error(fault.into()).await),
+            Readiness::Starting | Readiness::Migrating => {
+                warn!("the database has not responded yet; waiting for it");
+                Ok(store)
+            }
+        }
+    }
+
+    /// Applies the missing migrations to a PostgreSQL database, however long they take.
+    ///
+    /// # Errors
+    /// As [`SqlStore::open_postgres`], and [`OpenError::Unavailable`].
+    pub async fn migrate_postgres(url: &str, options: &PostgresOptions) -> Result<(), OpenError> {
+        Ok(Database::postgres(url, options)?.migrate().await?)
+    }
+
+    /// Parses a PostgreSQL URL without connecting.
+    ///
+    /// # Errors
+    /// The URL is invalid.
+    pub fn validate_postgres_url(url: &str) -> Result<(), OpenError> {
+        HostList::parse(url, None)?.check_allows_writes()
+    }
+
+    /// Uses another URL and password for new connections to PostgreSQL. Open connections stay while their host is listed.
+    /// Does nothing on SQLite.
+    ///
+    /// # Errors
+    /// The URL is invalid. The old credentials stay in use.
+    pub fn set_postgres_url(&self, url: &str, password: Option<&str>) -> Result<(), OpenError> {
+        match &*self.database {
+            Database::Postgres(server) => server.set_credentials(url, password),
+            Database::Sqlite { .. } => Ok(()),
+        }
+    }
+
+    fn start(database: Database, writers: usize, retry_timeout: Duration) -> Self {
+        let database = Arc::new(database);
+        let (tasks, stop) = (TaskTracker::new(), CancellationToken::new());
+        let retry = RetryPolicy::new(retry_timeout, stop.clone());
+        let (readiness_sender, readiness) = watch::channel(Readiness::Starting);
+        tasks.spawn(migrate_until_ready(database.clone(), readiness_sender, stop.clone()));
+        let checkpoint_due = Arc::new(Notify::new());
+        if let Database::Sqlite { .. } = *database {
+            tasks.spawn(checkpoint::run(database.clone(), checkpoint_due.clone(), stop.clone()));
+        } else {
+            tasks.spawn(
+                stop.clone().run_until_cancelled_owned(archive_layout::watch(database.clone(), readiness.clone())),
+            );
+        }
+        let (budget, has_search_index) = (ByteBudget::new(), Arc::<AtomicBool>::default());
+        let changed = Arc::new(Notify::new());
+        let lane_context = LaneContext {
+            database: database.clone(),
+            retry_policy: retry.clone(),
+            has_search_index: has_search_index.clone(),
+            changed: changed.clone(),
+        };
+        let dispatcher = dispatcher::start(lane_context, &tasks);
+        let writers = (0..writers)
+            .map(|_| {
+                let (queue, writer) =
+                    Writer::new(database.clone(), retry.clone(), stop.clone(), budget.clone(), checkpoint_due.clone());
+                tasks.spawn(
+                    writer.with_indexing_flag(has_search_index.clone()).run(changed.clone(), dispatcher.clone()),
+                );
+                queue
+            })
+            .collect();
+        let reader = Reader::new(database.clone(), retry, readiness.clone());
+        let start = |statement| BatchedRead::start(statement, reader.clone(), &tasks, stop.clone());
+        let (verifiers, account_reads) = (VerifierReader(start(&SELECT_VERIFIER)), AccountReads::new(start));
+        let opened_at = tokio::time::Instant::now();
+        Self {
+            database,
+            reader,
+            verifiers,
+            account_reads,
+            pruner: Pruner::default(),
+            key_file: PathBuf::new(),
+            cutoffs: Cutoffs::default(),
+            has_search_index,
+            writers,
+            changed,
+            readiness,
+            opened_at,
+            tasks,
+            stop,
+        }
+    }
+
+    /// The result of the first migration attempt, or `Starting` if the database does not respond in time.
+    async fn wait_for_first_migration(&self) -> Readiness {
+        let mut readiness = self.readiness.clone();
+        let limit = match &*self.database {
+            Database::Postgres(server) => FIRST_CONNECTION_TIMEOUT + server.pool.connector.search_delay_max(),
+            Database::Sqlite { .. } => FIRST_CONNECTION_TIMEOUT,
+        };
+        if timeout(limit, readiness.wait_for(|it| *it != Readiness::Starting)).await.is_err() {
+            return Readiness::Starting;
+        }
+        readiness.wait_for(|it| *it != Readiness::Migrating).await.map_or(Readiness::Starting, |it| it.clone())
+    }
+
+    async fn close_with_error(self, error: OpenError) -> OpenError {
+        self.close().await;
+        error
+    }
+
+    /// Reports which failures acknowledged data survives with the database's current settings.
+    ///
+    /// # Errors
+    /// The database is unavailable.
+    pub async fn check_durability(&self) -> Result<Durability, StoreError> {
+        query_durability(self.reader.ready_database()?).await
+    }
+
+    /// Stops accepting writes, finishes the queued ones, and closes all connections.
+    pub async fn close(&self) {
+        self.stop.cancel();
+        self.tasks.close();
+        self.tasks.wait().await;
+        self.reader.replicas.close().await;
+        self.database.close().await;
+    }
+
+    /// Replaces the read replicas with the hosts of `url`, without connecting. `password` takes precedence over a password in the URL.
+    /// Does nothing on SQLite.
+    ///
+    /// # Errors
+    /// The URL is invalid. The old replicas stay in use.
+    pub fn set_replica_url(&self, url: Option<&str>, password: Option<&str>) -> Result<(), OpenError> {
+        let Database::Postgres(primary) = &*self.database else { return Ok(()) };
+        self.reader.replicas.set_url(primary, url, password)
+    }
+
+    /// Starts the task that follows the primary and checks the replicas, once the schema is migrated.
+    fn watch_servers(&self) {
+        let Database::Postgres(server) = &*self.database else { return };
+        let primary = server.pool.clone();
+        let replicas = self.reader.replicas.clone();
+        let mut readiness = self.readiness.clone();
+        self.tasks.spawn(self.stop.clone().run_until_cancelled_owned(async move {
+            if readiness.wait_for(|it| *it == Readiness::Ready).await.is_ok() {
+                tokio::join!(primary.follow_primary(), replicas.watch(&primary));
+            }
+        }));
+    }
+}
+
+impl Drop for SqlStore {
+    fn drop(&mut self) {
+        self.stop.cancel();
+    }
+}
+
+async fn migrate_once(database: &Database, readiness_sender: &watch::Sender<Readiness>) -> Result<(), DatabaseFault> {
+    let announce = || drop(readiness_sender.send_replace(Readiness::Migrating));
+    match database {
+        Database::Postgres(server) => server.migrate_announced(announce).await,
+        Database::Sqlite { .. } => {
+            announce();
+            database.migrate().await
+        }
+    }
+}
+
+/// Migrates the schema, retrying until it succeeds.
+async fn migrate_until_ready(
+    database: Arc<Database>,
+    readiness_sender: watch::Sender<Readiness>,
+    stop: CancellationToken,
+) {
+    let (mut backoff, max_backoff) = STARTUP_BACKOFF;
+    loop {
+        let outcome = tokio::select! {
+            outcome = migrate_once(&database, &readiness_sender).instrument(info_span!("migrate the database")) => outcome,
+            () = stop.cancelled() => return,
+        };
+        match outcome {
+            Ok(()) => {
+                info!("the database is ready");
+                readiness_sender.send_replace(Readiness::Ready);
+                return;
+            }
+            Err(fault) => {
+                warn!(reason = %fault, "the database is not ready; retrying");
+                let resumes_migration = *readiness_sender.borrow() == Readiness::Migrating
+                    && matches!((&*database, &fault), (Database::Postgres(_), DatabaseFault::Unavailable(_)));
+                if !resumes_migration {
+                    readiness_sender.send_replace(Readiness::Failed(fault));
+                }
+            }
+        }
+        tokio::select! {
+            () = sleep(backoff) => backoff = (backoff * 2).min(max_backoff),
+            () = stop.cancelled() => return,
+        }
+    }
+}
