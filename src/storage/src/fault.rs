@@ -42,7 +42,7 @@ pub enum OpenError {
     /// The database is set up in a way that Vesta cannot work with.
     #[error("cannot use the database: {0}")]
     Unsuitable(String),
-    /// The database did not respond. Only [`SqlStore::migrate_postgres`](crate::store::SqlStore::migrate_postgres) returns this error, because it
+    /// The database did not respond. Only [`SqlStore::migrate_postgres`](crate::SqlStore::migrate_postgres) returns this error, because it
     /// does not wait for the database.
     #[error("the database is unavailable: {0}")]
     Unavailable(String),

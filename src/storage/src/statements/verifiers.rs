@@ -30,26 +30,21 @@ pub(crate) static SELECT_VERIFIER: LazyLock<BulkStatement> = LazyLock::new(|| {
     )
 });
 
-/// The queue of verifier reads.
-pub(crate) struct VerifierReader(pub(crate) BatchedRead);
-
-impl VerifierReader {
-    /// The verifier of an account for a hash function, if it has one. Fails if the queue is full, because anybody can attempt logins (P7).
-    pub(crate) async fn get(
-        &self,
-        account: &BareJid,
-        hash: Hash,
-    ) -> Result<Option<(Verifier, CredentialGeneration)>, StoreError> {
-        if self.0.is_full() {
-            crate::metrics::LOGIN_READ_QUEUE.record_overflow();
-            return Err(StoreError::Unavailable("too many reads are waiting".into()));
+/// The verifier of an account for a hash function, if it has one. Fails if the queue is full, because anybody can attempt logins (P7).
+pub(crate) async fn load(
+    queue: &BatchedRead,
+    account: &BareJid,
+    hash: Hash,
+) -> Result<Option<(Verifier, CredentialGeneration)>, StoreError> {
+    if queue.is_full() {
+        crate::metrics::LOGIN_READ_QUEUE.record_overflow();
+        return Err(StoreError::Unavailable("too many reads are waiting".into()));
+    }
+    match queue.fetch_rows(account, hash_name(hash)).await?.pop() {
+        Some(row) if row.get::<Option<i64>>("iterations")?.is_some() => {
+            Ok(Some((read_verifier(&row, hash)?, CredentialGeneration(row.get_u64("generation")?))))
         }
-        match self.0.fetch_rows(account, hash_name(hash)).await?.pop() {
-            Some(row) if row.get::<Option<i64>>("iterations")?.is_some() => {
-                Ok(Some((read_verifier(&row, hash)?, CredentialGeneration(row.get_u64("generation")?))))
-            }
-            _ => Ok(None),
-        }
+        _ => Ok(None),
     }
 }
 

@@ -18,7 +18,7 @@ impl SqlStore {
         let writes: vesta_telemetry::QueueLevel = self.writers.iter().map(WriteQueue::queue_level).collect();
         vesta_telemetry::capacity::record("database_writes", writes.utilization, 1.0);
         metrics::WRITE_QUEUE.report_level(writes);
-        metrics::LOGIN_READ_QUEUE.report_level(self.verifiers.0.queue_level());
+        metrics::LOGIN_READ_QUEUE.report_level(self.verifiers.queue_level());
         metrics::ACCOUNT_READ_QUEUE.report_level(self.account_reads.queue_level());
         match &*self.database {
             Database::Postgres(server) => server.pool.report_load(),

@@ -4,7 +4,7 @@ use std::ops::RangeInclusive;
 
 use super::accounts::{access, grants};
 use crate::database::{Row, Value, read_account_jid};
-use crate::statements::collections;
+use crate::statements::{collections, verifiers};
 use crate::writes::queue::{Callback, WriteQueue};
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -28,7 +28,7 @@ use crate::writes::operation::{Operation, OperationOutput};
 #[async_trait]
 impl Store for SqlStore {
     async fn verifier(&self, account: &BareJid, hash: Hash) -> Result<Option<Verifier>, StoreError> {
-        Ok(self.verifiers.get(account, hash).await?.map(|(verifier, _)| verifier))
+        Ok(verifiers::load(&self.verifiers, account, hash).await?.map(|(verifier, _)| verifier))
     }
 
     async fn login_verifier(
@@ -36,7 +36,7 @@ impl Store for SqlStore {
         account: &BareJid,
         hash: Hash,
     ) -> Result<Option<(Verifier, CredentialGeneration)>, StoreError> {
-        self.verifiers.get(account, hash).await
+        verifiers::load(&self.verifiers, account, hash).await
     }
 
     async fn access(&self, account: &BareJid) -> Result<Option<AccountAccess>, StoreError> {
@@ -70,8 +70,7 @@ impl Store for SqlStore {
         let sql = "SELECT account, value FROM account_data WHERE key = $1 ORDER BY account LIMIT $2 + 0";
         let key = [key_prefix, account.as_str()].concat();
         let rows = self.reader.fetch_rows(sql, &[Value::Text(&key), Value::Integer(limit.into())]).await?;
-        let read = |row: &Row| Ok((read_account_jid(row)?, row.get::<Vec<u8>>("value")?.into()));
-        Ok(rows.iter().map(read).collect::<Result<_, DatabaseFault>>()?)
+        rows.iter().map(|row| Ok((read_account_jid(row)?, row.get::<Vec<u8>>("value")?.into()))).collect()
     }
 
     async fn account_exists(&self, account: &BareJid) -> Result<bool, StoreError> {
@@ -265,8 +264,7 @@ impl Store for SqlStore {
     async fn all_data(&self, account: &BareJid) -> Result<Vec<(String, Bytes)>, StoreError> {
         let sql = "SELECT key, value FROM account_data WHERE account = $1 ORDER BY key";
         let rows = self.reader.fetch_rows(sql, &[Value::Text(account.as_str())]).await?;
-        let read = |row: &Row| Ok((row.get::<String>("key")?, row.get::<Vec<u8>>("value")?.into()));
-        Ok(rows.iter().map(read).collect::<Result<_, DatabaseFault>>()?)
+        rows.iter().map(|row| Ok((row.get("key")?, row.get::<Vec<u8>>("value")?.into()))).collect()
     }
 
     async fn data_keys(&self, account: &BareJid) -> Result<Vec<String>, StoreError> {
@@ -285,8 +283,7 @@ impl Store for SqlStore {
             .reader
             .fetch_rows(sql, &[Value::Text(account.as_str()), Value::Text(prefix), Value::Text(&end)])
             .await?;
-        let read = |row: &Row| Ok((row.get::<String>("key")?, row.get::<Vec<u8>>("value")?.into()));
-        Ok(rows.iter().map(read).collect::<Result<_, DatabaseFault>>()?)
+        rows.iter().map(|row| Ok((row.get("key")?, row.get::<Vec<u8>>("value")?.into()))).collect()
     }
 
     async fn data_count(&self, host: &str, key: &str) -> Result<u64, StoreError> {
@@ -332,8 +329,7 @@ impl Store for SqlStore {
         let after = after.map_or("", |account| account.as_str());
         let values = [Value::Text(host), Value::Text(key), Value::Text(after), Value::Integer(limit.into())];
         let rows = self.reader.fetch_rows(sql, &values).await?;
-        let read = |row: &Row| Ok((read_account_jid(row)?, row.get::<Vec<u8>>("value")?.into()));
-        Ok(rows.iter().map(read).collect::<Result<_, DatabaseFault>>()?)
+        rows.iter().map(|row| Ok((read_account_jid(row)?, row.get::<Vec<u8>>("value")?.into()))).collect()
     }
 
     async fn write(&self, fence: Fence, account: &BareJid, mut changes: Vec<Change>) -> Result<(), StoreError> {

@@ -21,7 +21,7 @@ use crate::fault::{DatabaseFault, OpenError};
 use crate::statements::account_reads::AccountReads;
 use crate::statements::message_store::cutoffs::Cutoffs;
 use crate::statements::message_store::prune::Pruner;
-use crate::statements::verifiers::{SELECT_VERIFIER, VerifierReader};
+use crate::statements::verifiers::SELECT_VERIFIER;
 use crate::writes::checkpoint;
 use crate::writes::citus_lanes::dispatcher::{self, LaneContext};
 use crate::writes::queue::{ByteBudget, WriteQueue};
@@ -41,7 +41,7 @@ const STARTUP_BACKOFF: (Duration, Duration) = (Duration::from_millis(100), Durat
 pub struct SqlStore {
     pub(crate) database: Arc<Database>,
     pub(crate) reader: Reader,
-    pub(crate) verifiers: VerifierReader,
+    pub(crate) verifiers: BatchedRead,
     pub(super) account_reads: AccountReads,
     pub(super) pruner: Pruner,
     /// The file with the key of the stored secrets.
@@ -166,7 +166,7 @@ impl SqlStore {
             .collect();
         let reader = Reader::new(database.clone(), retry, readiness.clone());
         let start = |statement| BatchedRead::start(statement, reader.clone(), &tasks, stop.clone());
-        let (verifiers, account_reads) = (VerifierReader(start(&SELECT_VERIFIER)), AccountReads::new(start));
+        let (verifiers, account_reads) = (start(&SELECT_VERIFIER), AccountReads::new(start));
         let opened_at = tokio::time::Instant::now();
         Self {
             database,
@@ -251,17 +251,6 @@ impl Drop for SqlStore {
     }
 }
 
-async fn migrate_once(database: &Database, readiness_sender: &watch::Sender<Readiness>) -> Result<(), DatabaseFault> {
-    let announce = || drop(readiness_sender.send_replace(Readiness::Migrating));
-    match database {
-        Database::Postgres(server) => server.migrate_announced(announce).await,
-        Database::Sqlite { .. } => {
-            announce();
-            database.migrate().await
-        }
-    }
-}
-
 /// Migrates the schema, retrying until it succeeds.
 async fn migrate_until_ready(
     database: Arc<Database>,
@@ -269,9 +258,10 @@ async fn migrate_until_ready(
     stop: CancellationToken,
 ) {
     let (mut backoff, max_backoff) = STARTUP_BACKOFF;
+    let announce = || drop(readiness_sender.send_replace(Readiness::Migrating));
     loop {
         let outcome = tokio::select! {
-            outcome = migrate_once(&database, &readiness_sender).instrument(info_span!("migrate the database")) => outcome,
+            outcome = database.migrate_announced(announce).instrument(info_span!("migrate the database")) => outcome,
             () = stop.cancelled() => return,
         };
         match outcome {

@@ -3,8 +3,7 @@
 use sqlx::{Executor, PgConnection, Row};
 use vesta_engine::StoreError;
 
-use super::citus_setup::layout;
-use super::citus_setup::layout::Layout;
+use super::citus_setup::layout::{self, Layout};
 use super::citus_setup::workers::Worker;
 pub use crate::database::StatusLine;
 use crate::database::postgres::Server;

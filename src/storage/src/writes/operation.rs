@@ -12,8 +12,8 @@ use vesta_xmpp::{BareJid, Jid};
 use crate::database::{Connection, Value};
 use crate::fault::DatabaseFault;
 use crate::statements::account_reads::subscription_name;
-use crate::statements::message_store::append::PendingEntries;
-use crate::statements::message_store::{append, state};
+use crate::statements::message_store::append::{self, PendingEntries};
+use crate::statements::message_store::state;
 use crate::statements::verifiers::{encode_keys, hash_name};
 use crate::statements::{accounts, collections};
 

@@ -27,8 +27,7 @@ use crate::fault::DatabaseFault;
 use crate::metrics::METRICS;
 use crate::statements::fence::FenceChecks;
 use crate::statements::message_store::append::PendingEntries;
-use crate::statements::message_store::fenced_append;
-use crate::statements::message_store::fenced_append::FencedEntry;
+use crate::statements::message_store::fenced_append::{self, FencedEntry};
 
 /// Owns one connection and runs the writes from its queue, in order within each shard.
 pub(crate) struct Writer {

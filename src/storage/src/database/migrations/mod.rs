@@ -50,9 +50,17 @@ impl Database {
     /// Migrates the schema to this version. Several nodes may do so at once: on PostgreSQL an advisory lock serializes them. Migrations
     /// applied by a newer version are ignored, so that old and new nodes can run together.
     pub(crate) async fn migrate(&self) -> Result<(), DatabaseFault> {
+        self.migrate_announced(|| ()).await
+    }
+
+    /// Like [`Database::migrate`], and calls `announce` before it applies or waits for a migration.
+    pub(crate) async fn migrate_announced(&self, announce: impl FnOnce()) -> Result<(), DatabaseFault> {
         match self {
-            Database::Sqlite { options, .. } => migrate_sqlite(options).await,
-            Database::Postgres(server) => server.migrate().await,
+            Database::Sqlite { options, .. } => {
+                announce();
+                migrate_sqlite(options).await
+            }
+            Database::Postgres(server) => server.migrate(announce).await,
         }
     }
 }
@@ -60,12 +68,7 @@ impl Database {
 impl Server {
     /// Checks that the database is usable, and applies the missing migrations. If none is missing, the role needs no right to change the
     /// schema.
-    pub(crate) async fn migrate(&self) -> Result<(), DatabaseFault> {
-        self.migrate_announced(|| ()).await
-    }
-
-    /// Like [`Server::migrate`], and calls `announce` before it applies or waits for a migration.
-    pub(crate) async fn migrate_announced(&self, announce: impl FnOnce()) -> Result<(), DatabaseFault> {
+    pub(crate) async fn migrate(&self, announce: impl FnOnce()) -> Result<(), DatabaseFault> {
         let mut connection = self.connect_checked().await?;
         if missing(&mut connection).await?.is_empty() {
             return Ok(());

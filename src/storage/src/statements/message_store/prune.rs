@@ -1,7 +1,7 @@
 //! Deletes expired entries and the message stores of removed accounts, in small steps.
 //!
 //! A host's entries are found account by account, because an index by time would slow every write for the sake of an occasional job. The
-//! position of the pass over a host's accounts is kept between calls. On PostgreSQL, [`crate::store::partitions`] drops most entries instead.
+//! position of the pass over a host's accounts is kept between calls. On PostgreSQL, `store/partitions` drops most entries instead.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 

@@ -1,4 +1,4 @@
-//! Accounts' ids and rights.
+//! Accounts' ids and rights: locks, grants, administrators' roles and tokens.
 
 pub(crate) mod access;
 pub(crate) mod grants;

@@ -4,8 +4,7 @@ use std::time::Duration;
 
 use crate::database::{Database, Profile, Row, Value};
 use crate::fault::DatabaseFault;
-use crate::statements::message_store::partition_plan;
-use crate::statements::message_store::partition_plan::{Archive, Partition, Retention, Share};
+use crate::statements::message_store::partition_plan::{self, Archive, Partition, Retention, Share};
 
 /// For statements that block no message. They scan and sort small tables.
 pub(super) const BACKGROUND: Profile = Profile {

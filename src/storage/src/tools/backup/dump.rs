@@ -8,8 +8,7 @@ use sqlx::sqlite::SqliteConnectOptions;
 use sqlx::{AssertSqlSafe, ConnectOptions, Connection, Executor, PgConnection, Row, SqliteConnection};
 
 use crate::database::SQLITE_MIGRATIONS;
-use crate::tools::citus_setup::layout;
-use crate::tools::citus_setup::layout::Layout;
+use crate::tools::citus_setup::layout::{self, Layout};
 
 /// SQLite has its own migrations, fences apply only to the running cluster, and triggers fill `user_index`.
 const SKIPPED_TABLES: [&str; 3] = ["_sqlx_migrations", "fences", "user_index"];

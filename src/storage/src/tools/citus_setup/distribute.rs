@@ -54,7 +54,7 @@ pub async fn distribute(
     let mut connection = server.connect_unconfigured().await.map_err(OpenError::from)?;
     requirements::check_coordinator(&mut connection).await?;
     requirements::check_role(&mut connection).await?;
-    server.migrate().await.map_err(OpenError::from)?;
+    server.migrate(|| ()).await.map_err(OpenError::from)?;
     let is_done = remaining_tables(&mut connection).await?.is_empty();
     let has_routers = !is_done && requirements::check_routers(&mut connection).await?;
     drop(connection);
