@@ -19,46 +19,37 @@
 //! | `rebalance` | moving sessions to new connection managers |
 
 mod acme;
-mod budgets;
-mod bytestreams;
-mod client_networks;
+mod admission;
 mod clock;
 pub mod config;
 mod connection;
-mod control;
-mod drain;
 pub mod kerberos;
-mod leaderless;
-mod listener;
 mod manager;
 pub mod metrics;
 pub mod peers;
 mod random;
-mod rebalance;
-pub mod reputation;
-mod shared_state;
-mod sweeper;
+mod state;
 #[cfg(test)]
 mod tests;
 mod tls;
-mod trusted_proxies;
 mod uplink;
 pub mod web;
 
 pub use acme::{AcmeConfig, AcmeStatus, ExternalAccount};
-pub use client_networks::ClientNetworks;
+pub use admission::reputation;
+pub use config::client_networks::ClientNetworks;
+pub use config::trusted_proxies::ListenerProxies;
 pub use config::{Config, HostCertificate, LimitsConfig, LivenessConfig, Rate, Resumption, TlsConfig};
-pub use control::ManagerControl;
-pub use drain::DrainTiming;
-pub use manager::{ConnectionManager, Handle, ListenAddresses, StartError};
+pub use manager::control::ManagerControl;
+pub use manager::drain::DrainTiming;
+pub use manager::handle::{ConnectionManager, Handle, ListenAddresses, StartError};
+pub use manager::rebalance::{LoadReport, RebalanceConfig, Rebalancer, RouterAnswer};
 pub use metrics::{Metrics, register};
 #[cfg(feature = "testing")]
 pub use random::set_source as set_random_source;
-pub use rebalance::{LoadReport, RebalanceConfig, Rebalancer, RouterAnswer};
 pub use tls::TlsError;
 pub use tls::certificates::check_certificate;
 pub use tls::client_certificates::ClientCa;
 pub use tls::https::{HttpsCertificates, certificate_name};
 pub use tls::self_signed::local_ca_file;
 pub use tls::summary::{CertificateSummary, ServedCertificate};
-pub use trusted_proxies::ListenerProxies;

@@ -7,7 +7,7 @@ use instant_acme::{Account, ExternalAccountKey, NewAccount};
 use super::config::AcmeConfig;
 use super::error::Error;
 use super::server::Server;
-use crate::shared_state::SharedState;
+use crate::state::shared_state::SharedState;
 
 const LEASE_POLL_INTERVAL: Duration = Duration::from_millis(250);
 const CONTACT_RETRY_MIN: Duration = Duration::from_secs(2);

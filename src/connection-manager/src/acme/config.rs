@@ -34,7 +34,7 @@ impl AcmeConfig {
     /// The JID under which the `shared_state` module stores the certificate for the domain `name`. Used by cluster nodes that read the
     /// database directly.
     pub fn certificate_storage_jid(&self, name: &str, first_host: &str) -> Option<BareJid> {
-        crate::shared_state::jid_for_key(&self.shared_state_key("certificate", name), first_host)
+        crate::state::shared_state::jid_for_key(&self.shared_state_key("certificate", name), first_host)
     }
 
     /// Splits a stored certificate into its chain and its private key, both in PEM.

@@ -1,6 +1,6 @@
 //! Obtains and renews certificates by ACME (RFC 8555), with the HTTP-01 challenge.
 //!
-//! The account, the certificates, their schedules and the pending challenges are [shared state](crate::shared_state). The connection manager
+//! The account, the certificates, their schedules and the pending challenges are [shared state](crate::state::shared_state). The connection manager
 //! that holds a name's lease orders its certificate. Any manager can answer the challenge, and all managers install the certificate.
 //!
 //! | file | subject |
@@ -33,7 +33,7 @@ pub use self::config::{AcmeConfig, ExternalAccount};
 pub use self::renewer::AcmeStatus;
 use self::renewer::{Renewer, RenewerHandle};
 use crate::connection::ManagerState;
-use crate::shared_state::SharedState;
+use crate::state::shared_state::SharedState;
 
 const CONCURRENT_ORDERS_MAX: usize = 8;
 

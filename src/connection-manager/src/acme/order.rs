@@ -15,7 +15,7 @@ use super::config::{AcmeConfig, CHAIN_KEY_SEPARATOR, challenge_key};
 use super::error::Error;
 use super::schedule::Failure;
 use super::server::Server;
-use crate::shared_state::SharedState;
+use crate::state::shared_state::SharedState;
 use crate::tls::names::server_name;
 
 const ORDER_TIMEOUT: Duration = Duration::from_secs(10 * 60);

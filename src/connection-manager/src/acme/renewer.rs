@@ -16,7 +16,7 @@ use super::server::Server;
 use crate::connection::ManagerState;
 use crate::metrics::{ResultLabel, ResultLabelSet};
 use crate::random::next_fraction;
-use crate::shared_state::SharedState;
+use crate::state::shared_state::SharedState;
 
 /// How often the shared state is read for other managers' changes.
 const IDLE_INTERVAL: Duration = Duration::from_secs(60);

@@ -11,9 +11,9 @@ use vesta_xmpp::scan::Scanner;
 use super::ManagerState;
 use super::close::{self, END_TAG};
 use super::input::{Input, StreamEnd};
-use super::limits::AdmittedConnection;
 use super::output::Output;
 use super::transport::Transport;
+use crate::admission::limits::AdmittedConnection;
 use crate::uplink::BoundSessionHandle;
 use crate::uplink::session::CloseCause;
 

@@ -2,11 +2,7 @@
 //!
 //! | file | subject |
 //! |---|---|
-//! | [`limits`] | connection admission and rate limits |
-//! | [`registrations`] | the rate limit on new accounts |
-//! | [`login_queue`] | login admission under load |
-//! | [`login_budget`], [`session_start`] | limits the work that logins cause after binding |
-//! | [`memory`] | the memory limit check |
+//! | [`session_start`] | throttles a new session's first requests |
 //! | [`transport`] | TCP, TLS, WebSocket or a pipe |
 //! | [`websocket`] | RFC 7395 frames, as a byte stream |
 //! | [`negotiate`] | the stream until a resource is bound, with all the memory-intensive state |
@@ -18,14 +14,9 @@
 mod close;
 mod established;
 pub(crate) mod input;
-pub(crate) mod limits;
-mod login_budget;
-mod login_queue;
-pub(crate) mod memory;
 mod negotiate;
 mod output;
 mod read_ahead;
-mod registrations;
 mod session_start;
 mod transport;
 mod websocket;
@@ -41,17 +32,17 @@ use vesta_common::logins::LoginBuffer;
 use vesta_xmpp::negotiation::receiving::{HostOffer, Offer};
 use vesta_xmpp::{Jid, scan};
 
+use crate::admission::limits::{AdmissionControl, AdmittedConnection};
+use crate::admission::login_budget::{LoginBudget, SessionRequest};
+use crate::admission::login_queue::{LoginQueue, LoginStep};
+use crate::admission::reputation::ReputationTracker;
 use crate::clock::{Clock, to_seconds};
+use crate::config::trusted_proxies::TrustedProxies;
 use crate::config::{Config, LimitsConfig};
 use crate::metrics::Metrics;
-use crate::reputation::ReputationTracker;
 use crate::tls::Certificates;
-use crate::trusted_proxies::TrustedProxies;
 use crate::uplink::Uplink;
 use crate::uplink::session::ResumptionConfig;
-use limits::{AdmissionControl, AdmittedConnection};
-use login_budget::{LoginBudget, SessionRequest};
-use login_queue::{LoginQueue, LoginStep};
 use negotiate::Negotiation;
 pub(crate) use transport::{Encryption, Transport};
 pub(crate) use websocket::WebSocket;
@@ -157,14 +148,17 @@ impl ManagerState {
         &self,
         quota_key: Option<std::net::IpAddr>,
         work: impl Future<Output = T>,
-    ) -> Result<T, login_queue::Overloaded> {
+    ) -> Result<T, crate::admission::login_queue::Overloaded> {
         self.login_queue
             .run_with_permit(LoginStep::Handshake, || self.admission.budgets.handshakes.try_take(quota_key, 1), work)
             .await
     }
 
     /// Runs a SASL step at a router once the login queue and the login budget allow it.
-    async fn admit_authentication<T>(&self, work: impl Future<Output = T>) -> Result<T, login_queue::Overloaded> {
+    async fn admit_authentication<T>(
+        &self,
+        work: impl Future<Output = T>,
+    ) -> Result<T, crate::admission::login_queue::Overloaded> {
         let work = std::pin::pin!(work);
         let admitted = self.login_budget.run_authentication(work);
         self.login_queue.run(LoginStep::Authenticate, admitted).await?.ok_or_else(|| self.login_queue.record_overload())
@@ -175,7 +169,7 @@ impl ManagerState {
         &self,
         request: SessionRequest,
         work: impl Future<Output = Result<T, E>>,
-    ) -> Result<Result<T, E>, login_queue::Overloaded> {
+    ) -> Result<Result<T, E>, crate::admission::login_queue::Overloaded> {
         let work = std::pin::pin!(work);
         let admitted = self.login_budget.run_session_request(request, work);
         let step = match request {

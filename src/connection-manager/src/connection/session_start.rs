@@ -1,4 +1,4 @@
-//! Passes a new session's first queries, initial presence and room joins through the [login budget](super::login_budget).
+//! Passes a new session's first queries, initial presence and room joins through the [login budget](crate::admission::login_budget).
 //!
 //! While such a request waits, further input [queues](super::read_ahead) behind it, so the client's stanzas keep their order. A user's
 //! message or the end of the stream ends the wait. Resumed sessions, and sessions older than [`LOGIN_PHASE_SECONDS`], never wait.
@@ -17,8 +17,8 @@ use vesta_xmpp::scan::Item;
 use vesta_xmpp::{IqType, PresenceType, StanzaType, ns};
 
 use super::ManagerState;
-use super::login_budget::{Permit, StartRequest};
 use super::read_ahead::ReadAheadQueue;
+use crate::admission::login_budget::{Permit, StartRequest};
 use crate::uplink::session::Session;
 
 /// For this long after binding, a session's initial presence and room joins are throttled as part of its login.

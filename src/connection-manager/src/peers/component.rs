@@ -7,7 +7,7 @@ use vesta_xmpp::{BareJid, Secret, ns};
 use super::session::NegotiatedStream;
 use super::xml::{CloseCause, XmlStream};
 use super::{PeerContext, parse_domain, tls};
-use crate::connection::limits::AdmittedConnection;
+use crate::admission::limits::AdmittedConnection;
 use crate::random;
 
 pub(super) async fn accept(

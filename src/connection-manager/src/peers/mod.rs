@@ -2,7 +2,6 @@
 //!
 //! | file | subject |
 //! |---|---|
-//! | `config` | listeners and policy |
 //! | `xml` | a connection that carries an XML stream |
 //! | `tls`, [`dns`] | certificates; finding and reaching a domain's server |
 //! | `incoming`, `outgoing`, `component` | the three negotiations |
@@ -10,7 +9,6 @@
 //! | `sender`, `receiver` | the outbound and inbound directions of an established stream |
 
 mod component;
-mod config;
 mod dialback;
 pub mod dns;
 mod incoming;
@@ -34,10 +32,10 @@ use tokio_util::task::TaskTracker;
 use vesta_wire::peers::PeerCall;
 use vesta_xmpp::{BareJid, Jid};
 
-pub use self::config::{DomainPolicy, ListenerKind, PeersConfig, Route};
 pub use self::tls::TrustStore;
 use self::xml::{CloseCause, XmlStream};
 use crate::Config;
+pub use crate::config::peers::{DomainPolicy, ListenerKind, PeersConfig, Route};
 use crate::connection::ManagerState;
 use crate::metrics::TransportLabel;
 

@@ -22,7 +22,7 @@ use super::sender::Sender;
 use super::tls::CertificateChain;
 use super::xml::{CloseCause, XmlStream};
 use super::{NEGOTIATION_TIMEOUT, PeerContext, queue_address};
-use crate::connection::limits::AdmittedConnection;
+use crate::admission::limits::AdmittedConnection;
 use crate::metrics::LimitLabel;
 
 /// The namespace of bidirectional streams (XEP-0288).

@@ -11,7 +11,7 @@ use super::client::{Client, PLAIN_AUTH_XML};
 use super::resumption::resumable_client;
 use super::router::session_id;
 use super::{Fixture, HOSTS, run};
-use crate::drain::DrainTiming;
+use crate::manager::drain::DrainTiming;
 
 const MINUTE: Duration = Duration::from_secs(60);
 

@@ -22,7 +22,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::config::{Config, LimitsConfig};
-use crate::manager::{ConnectionManager, Handle};
+use crate::manager::handle::{ConnectionManager, Handle};
 use crate::metrics::Metrics;
 use client::Client;
 use router::{Dialer, Router};

@@ -10,7 +10,7 @@ use vesta_wire::{Epoch, SessionId, ShardId, Term};
 use vesta_xmpp::Envelope;
 
 use super::Uplink;
-use super::link::{Reply, RouterLink};
+use super::session::link::{Reply, RouterLink};
 use super::session::{DeliveryOutcome, Session};
 use crate::metrics::LimitLabel;
 

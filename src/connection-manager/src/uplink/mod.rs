@@ -4,16 +4,14 @@
 //! |---|---|
 //! | [`discovery`] | router discovery |
 //! | [`peer`] | dials and redials one router |
-//! | [`link`] | an established link, with its stalled sessions and pending requests |
 //! | [`routes`] | which router leads which shard |
 //! | [`requests`] | SASL steps, binding and registration, retried until answered |
 //! | [`relay`] | requests to other connection managers |
-//! | [`session`] | the state shared by a connection and the links |
+//! | [`session`] | sessions, their registry, and the established links that they send on |
 //! | [`window`] | client input that no router has accepted yet |
 //! | [`outgoing`] | output queued for a client |
 //! | [`management`], [`resumption`] | XEP-0198: acks and ack requests; resumption ids |
 //! | [`backoff`] | pauses between retries |
-//! | [`registry`] | all sessions |
 //! | [`frames`] | frames from routers |
 //!
 //! After a leader change or a lost link, a session is announced to its shard's leader. Frames that no router has accepted are retransmitted
@@ -23,11 +21,9 @@
 mod backoff;
 mod discovery;
 mod frames;
-mod link;
 mod management;
 pub(crate) mod outgoing;
 mod peer;
-mod registry;
 pub(crate) mod relay;
 mod requests;
 mod resumption;
@@ -53,11 +49,11 @@ use vesta_xmpp::stream_error::StreamCondition;
 use crate::clock::Clock;
 use crate::config::Config;
 use crate::metrics::Metrics;
-use link::RouterLink;
 use outgoing::OutgoingLimits;
-use registry::Registry;
 use routes::{Routes, ShardCountUpdate};
 use session::Session;
+use session::link::RouterLink;
+use session::registry::Registry;
 
 /// The manager's links to the routers, and its sessions.
 pub(crate) struct Uplink {

@@ -12,7 +12,7 @@ use vesta_wire::link::{LinkError, ManagerLink};
 
 use super::Uplink;
 use super::backoff::Backoff;
-use super::link::RouterLink;
+use super::session::link::RouterLink;
 
 /// The first pause before dialling again.
 pub(super) const REDIAL_DELAY_MIN: Duration = Duration::from_millis(100);

@@ -11,7 +11,7 @@ use vesta_wire::attach::{FIRST_VERSION_WITH_RELAY, Relay, RelayKind, ToRouter};
 use vesta_xmpp::hash::HashMap;
 
 use super::Uplink;
-use super::link::RouterLink;
+use super::session::link::RouterLink;
 
 /// How often a pending request probes that its recipient and its router are still reachable.
 const PROBE_INTERVAL: Duration = Duration::from_secs(2);

@@ -16,7 +16,7 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope, IqType, Jid, StanzaError, ns};
 
 use super::backoff::Backoff;
-use super::link::Reply;
+use super::session::link::Reply;
 use super::{BoundSessionHandle, Uplink, resumption};
 
 /// The first pause before a retry, unless a leader update arrives earlier.
@@ -271,7 +271,7 @@ impl Uplink {
         shard.is_some_and(|shard| self.unreachable_shards.read().contains(&shard))
     }
 
-    fn link_of_account(&self, account: &BareJid) -> Option<Arc<super::link::RouterLink>> {
+    fn link_of_account(&self, account: &BareJid) -> Option<Arc<super::session::link::RouterLink>> {
         let routes = self.routes.read();
         routes.leader_link(routes.shard_of(account.as_str())?).cloned()
     }

@@ -7,7 +7,7 @@ use vesta_wire::ids::shard_of;
 use vesta_wire::{NodeId, ShardId, Term};
 use vesta_xmpp::hash::HashMap;
 
-use super::link::RouterLink;
+use super::session::link::RouterLink;
 
 /// The routing table. Terms only increase, so updates from older terms are ignored.
 #[derive(Debug, Default)]

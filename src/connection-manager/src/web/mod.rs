@@ -2,28 +2,18 @@
 //!
 //! | file | subject |
 //! |---|---|
-//! | `config` | the settings |
 //! | `server` | connections: admission, TLS, HTTP/1.1 and 2, timeouts |
 //! | `routes` | maps paths to handlers |
 //! | `caller` | the client's address and origin |
-//! | `websocket`, `bosh` | XMPP streams: RFC 7395; XEP-0124 and XEP-0206 |
-//! | `host_meta` | their discovery: XEP-0156 and XEP-0487 |
-//! | `files` | XEP-0363: upload, download and deletion |
-//! | `module_routes` | the routes of the routers' modules |
-//! | `account_pages` | the account pages, which the routers render |
-//! | `chat` | the chat page |
+//! | `handlers` | one handler per route |
+//! | `bytestreams` | the SOCKS5 proxy for file transfers |
 
-mod account_pages;
 mod bosh;
+mod bytestreams;
 mod caller;
-mod chat;
-mod config;
-mod files;
-mod host_meta;
-mod module_routes;
+mod handlers;
 mod routes;
 mod server;
-mod websocket;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -36,12 +26,12 @@ use tokio_util::task::TaskTracker;
 use vesta_xmpp::StanzaError;
 use vesta_xmpp::stanza_error::Condition;
 
-pub use self::chat::is_installed as is_chat_installed;
-pub use self::config::{ChatConfig, FilesConfig, S3Config, Storage, WebConfig};
 pub(crate) use self::routes::route_labels;
 pub(crate) use self::server::Scheme;
-use crate::bytestreams::Bytestreams;
+pub use crate::config::web::{ChatConfig, FilesConfig, S3Config, Storage, WebConfig};
 use crate::connection::ManagerState;
+use bytestreams::Bytestreams;
+pub use handlers::chat::is_installed as is_chat_installed;
 
 /// How long the last responses may take at shutdown.
 const STOP_TIMEOUT: Duration = Duration::from_millis(500);
@@ -50,7 +40,7 @@ type Request = http::Request<hyper::body::Incoming>;
 
 /// An HTTP error response: a status code and a human-readable message.
 #[derive(Debug)]
-struct HttpError(StatusCode, String);
+pub(crate) struct HttpError(StatusCode, String);
 
 impl HttpError {
     fn new(status: StatusCode, text: impl Into<String>) -> Self {
@@ -88,7 +78,7 @@ impl IntoResponse for HttpError {
 pub(crate) struct WebServer {
     pub(crate) shared: Arc<ManagerState>,
     config: WebConfig,
-    files: Option<files::Files>,
+    files: Option<handlers::files::Files>,
     bosh_sessions: bosh::Sessions,
     bytestreams: Bytestreams,
     /// Cancelled when the listeners close. Connections then finish their requests and close.
@@ -103,7 +93,7 @@ impl WebServer {
     pub(crate) fn new(
         shared: Arc<ManagerState>,
         config: WebConfig,
-        files: Option<files::Files>,
+        files: Option<handlers::files::Files>,
         stop_accepting: CancellationToken,
     ) -> Arc<Self> {
         let (bosh_sessions, bytestreams, stop, connection_tasks, tasks) = Default::default();
@@ -124,8 +114,8 @@ impl WebServer {
     pub(crate) fn start(self: &Arc<Self>) {
         self.spawn(self.clone().serve_relayed_requests());
         if !self.config.http_addresses.is_empty() || !self.config.https_addresses.is_empty() {
-            self.spawn(files::monitor(self.clone()));
-            self.spawn(files::sweep(self.clone()));
+            self.spawn(handlers::files::monitor(self.clone()));
+            self.spawn(handlers::files::sweep(self.clone()));
         }
     }
 

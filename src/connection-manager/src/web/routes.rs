@@ -11,10 +11,9 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
+use super::handlers::{account_pages, chat, files, host_meta, module_routes, websocket};
 use super::server::{Connection, Scheme};
-use super::{
-    HttpError, Request, WebServer, account_pages, bosh, caller, chat, files, host_meta, module_routes, websocket,
-};
+use super::{HttpError, Request, WebServer, bosh, caller};
 use crate::metrics::{LimitLabel, STATUS_CLASSES, WebRequestLabels};
 
 const ACME_CHALLENGE_PREFIX: &str = "/.well-known/acme-challenge/";

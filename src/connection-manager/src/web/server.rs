@@ -15,9 +15,9 @@ use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{WebServer, routes};
+use crate::admission::limits::AdmittedConnection;
 use crate::connection::Transport;
-use crate::connection::limits::AdmittedConnection;
-use crate::listener::Protocol;
+use crate::manager::listener::Protocol;
 use crate::metrics::{LimitLabel, ResultLabel, TransportLabel};
 use crate::tls;
 
@@ -40,7 +40,7 @@ pub(crate) enum Scheme {
 }
 
 /// The state shared by the requests of one HTTP connection.
-pub(super) struct Connection {
+pub(crate) struct Connection {
     pub(super) peer: IpAddr,
     pub(super) scheme: Scheme,
     /// Counts the connection against the connection limits. `None` for a trusted proxy, whose requests come from many clients, and after an

@@ -17,8 +17,8 @@ use vesta_xmpp::{BareJid, Element, FullJid, StanzaError, StreamError, ns};
 
 use super::history::outcome_if_rejected;
 use super::{AbortReason, Negotiation, overload_error};
-use crate::connection::login_budget::SessionRequest;
-use crate::connection::login_queue::{LoginStep, Overloaded};
+use crate::admission::login_budget::SessionRequest;
+use crate::admission::login_queue::{LoginStep, Overloaded};
 use crate::connection::transport::{Encryption, Transport};
 use crate::metrics::ResultLabel;
 

@@ -27,13 +27,12 @@ use vesta_xmpp::{BareJid, Element, Envelope, IqType, Jid, StanzaError, StanzaTyp
 
 use self::history::PendingAttempt;
 use self::login::Login;
-use super::ManagerState;
 use super::close::{self, END_TAG};
 use super::established::EstablishedConnection;
-use super::limits::AdmittedConnection;
-use super::login_queue::{LoginStep, Overloaded};
 use super::transport::{Encryption, Transport, framing_error};
-use super::whitespace;
+use super::{ManagerState, whitespace};
+use crate::admission::limits::AdmittedConnection;
+use crate::admission::login_queue::{LoginStep, Overloaded};
 use crate::metrics::{LimitLabel, ResultLabel};
 use crate::tls;
 use crate::uplink::{self, BoundSessionHandle};

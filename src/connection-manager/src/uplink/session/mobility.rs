@@ -4,7 +4,7 @@ use vesta_wire::Epoch;
 use vesta_xmpp::sasl::{bearer, gssapi};
 
 use super::{Activity, Attachment, Session};
-use crate::rebalance::plan::{Candidate, Disruption};
+use crate::manager::rebalance::plan::{Candidate, Disruption};
 
 /// A second login with these mechanisms may fail: tokens and tickets expire, and a guest gets another account.
 const UNREPEATABLE_MECHANISMS: [&str; 3] = [bearer::NAME, gssapi::NAME, "ANONYMOUS"];

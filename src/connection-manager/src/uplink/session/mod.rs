@@ -9,10 +9,12 @@
 
 mod activity;
 mod backpressure;
+pub(crate) mod link;
 mod managed;
 mod mobility;
 mod progress;
 mod received;
+pub(crate) mod registry;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
@@ -30,10 +32,10 @@ use vesta_xmpp::management::{self, Counters};
 use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{Envelope, FullJid, MessageType, StanzaType, StreamError};
 
-use super::link::{ReserveError, RouterLink};
 use super::management::{Resumption, StreamManagement};
 use super::outgoing::{Batch, OutgoingLimits, OutgoingQueue};
 use super::window::Window;
+use link::{ReserveError, RouterLink};
 pub(crate) use managed::ResumptionConfig;
 use received::ReceivedMessageTracker;
 

@@ -1,0 +1,426 @@
+//! Limits logins by the work that they cause for the routers and the database (F21).
+//!
+//! Authentication is a small part of a phone's login. Its first queries read the database, and its initial presence and room joins cause
+//! hundreds of stanzas. All steps of a login share a budget of stanzas in flight, and each holds its part until the router has finished. An
+//! initial presence or a room join reserves as many stanzas as recent ones have caused. So the work that is queued ahead of other users'
+//! stanzas is bounded, and slow routers or a slow database admit fewer logins.
+//!
+//! Binds queue behind the requests of sessions that are already bound. They keep their [login slots](super::login_queue) meanwhile, so
+//! further clients wait before their handshake.
+//!
+//! A connection manager does not know how many other managers share the routers. So it starts with a quarter of its budget, as in TCP's slow
+//! start, and times its binds and resumptions, which pass through the same queues as a message. The usable part grows while logins wait and
+//! the routers answer as fast as idle ones. It shrinks while they are slower.
+
+use std::pin::Pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::time::{Instant, timeout};
+
+/// How many stanzas an initial presence or a room join is expected to cause before any is measured: the average of a phone with 50 contacts
+/// and three rooms.
+const INITIAL_STANZAS_PER_REQUEST: f64 = 64.0;
+/// The weight of the newest sample in the moving average of the cost.
+const EWMA_WEIGHT: f64 = 0.1;
+/// The budget still counts as exhausted for this long after the last wait, because its queue is often empty for a moment.
+const CONGESTION_COOLDOWN: Duration = Duration::from_secs(1);
+/// After this long without any wait, the next burst of logins begins with a slow start again.
+const SLOW_START_AFTER: Duration = Duration::from_secs(10);
+/// The bounds of [`LoginBudget::stall_timeout`], and its multiple of the average duration of an authentication request.
+const STALL_TIMEOUT_MIN: Duration = Duration::from_millis(100);
+const STALL_TIMEOUT_MAX: Duration = Duration::from_secs(1);
+const STALL_TIMEOUT_MULTIPLIER: f64 = 4.0;
+
+/// The cost of one SASL step, in stanza equivalents.
+const AUTHENTICATION_COST: f64 = 2.0;
+/// The cost of a bind and of a resumption, which is mostly one Raft commit.
+const BIND_COST: f64 = 8.0;
+const RESUMPTION_COST: f64 = 4.0;
+/// The cost of one of a session's first queries, such as for its roster, bookmarks or archive.
+const QUERY_COST: f64 = 4.0;
+/// How many queries a session is expected to pipeline before any is measured.
+const INITIAL_QUERIES_PER_REQUEST: f64 = 8.0;
+/// A bind or resumption counts as slow if it takes this much longer than the fastest recent one. The value includes 20 ms for a
+/// busy router's commit interval.
+const QUEUEING_DELAY_MAX: Duration = Duration::from_millis(30);
+/// The baseline (the duration of the fastest resource bind) grows by this much per second, so that it adapts to a slower network or disk.
+const BASELINE_DRIFT_PER_SECOND: Duration = Duration::from_micros(100);
+/// Each slow resource bind raises the estimated cost of logins by this factor, and each fast one lowers it. The estimate is stable when
+/// about a quarter of the binds are slow.
+const SLOW_BIND_MULTIPLIER: f64 = 1.06;
+const FAST_BIND_MULTIPLIER: f64 = 0.98;
+/// The largest factor by which slow binds raise the estimated cost of logins, so that routers which are slow for reasons other than load
+/// still admit logins.
+const COST_FACTOR_MAX: f64 = 4.0;
+
+/// The step that gives a stream its session.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum SessionRequest {
+    Bind,
+    Resume,
+}
+
+/// A new session's stanza that needs a permit.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum StartRequest {
+    /// IQ requests before the initial presence.
+    Queries,
+    /// An initial presence or a room join.
+    Presence,
+}
+
+/// Limits the work that logins have in flight at the routers.
+#[derive(Debug)]
+pub(crate) struct LoginBudget {
+    stanza_permits: Arc<Semaphore>,
+    capacity: u32,
+    /// Lets only one bind at a time queue for permits, so that sessions which are bound already go first.
+    bind_gate: Semaphore,
+    wait_max: Duration,
+    waiter_count: AtomicUsize,
+    /// Each authentication, bind or resumption holds a clone while it waits, so that the reference count gives their number.
+    waiting_steps: Arc<()>,
+    load_estimate: Mutex<LoadEstimate>,
+}
+
+#[derive(Debug)]
+struct LoadEstimate {
+    /// The moving average of the number of stanzas that an initial presence or a room join causes.
+    stanzas_per_request: f64,
+    /// The moving average of the number of pipelined queries that share a permit.
+    queries_per_request: f64,
+    /// The moving average of the duration of an authentication request, in seconds.
+    authentication_s: f64,
+    /// Multiplies the number of permits that each request needs.
+    cost_factor: f64,
+    /// The duration of the fastest recent request, and when it ended, by [`SessionRequest`].
+    fastest: [Option<(Duration, Instant)>; 2],
+    /// When a [`StartRequest`] last waited for permits.
+    start_waited_at: Option<Instant>,
+    /// When any step of a login last waited for permits.
+    waited_at: Option<Instant>,
+}
+
+fn is_within(period: Duration, since: Option<Instant>) -> bool {
+    since.is_some_and(|since| since.elapsed() < period)
+}
+
+/// A part of the budget, which is returned on drop.
+pub(crate) type Permit = OwnedSemaphorePermit;
+
+impl LoginBudget {
+    pub(crate) fn new(capacity: u32, wait_max: Duration) -> Self {
+        let capacity = capacity.max(1);
+        Self {
+            stanza_permits: Arc::new(Semaphore::new(capacity as usize)),
+            capacity,
+            bind_gate: Semaphore::new(1),
+            wait_max,
+            waiter_count: AtomicUsize::new(0),
+            waiting_steps: Arc::default(),
+            load_estimate: Mutex::new(LoadEstimate {
+                stanzas_per_request: INITIAL_STANZAS_PER_REQUEST,
+                queries_per_request: INITIAL_QUERIES_PER_REQUEST,
+                authentication_s: 0.0,
+                cost_factor: COST_FACTOR_MAX,
+                fastest: [None; 2],
+                start_waited_at: None,
+                waited_at: None,
+            }),
+        }
+    }
+
+    /// Returns a permit for a new session's request, if one is available without waiting.
+    pub(crate) fn try_admit_request(&self, request: StartRequest) -> Option<Permit> {
+        self.try_acquire(self.expected_cost(request))
+    }
+
+    /// Waits for a permit for a new session's request. Returns `None` after `wait_max`. The stanza is then sent anyway, because its session
+    /// is already bound.
+    pub(crate) async fn admit_request(self: Arc<Self>, request: StartRequest) -> Option<Permit> {
+        let _waiting = WaiterGuard::new(&self);
+        timeout(self.wait_max, self.acquire(self.expected_cost(request))).await.ok().flatten()
+    }
+
+    /// Runs one SASL step at a router once the budget allows it. Returns `None` if that takes longer than `wait_max`.
+    pub(crate) async fn run_authentication<T>(&self, work: Pin<&mut impl Future<Output = T>>) -> Option<T> {
+        let permit = self.wait_for_step(self.acquire(self.scaled_cost(AUTHENTICATION_COST))).await?;
+        let started = Instant::now();
+        // The shortest timeout, because waiting for a slow directory server causes no load.
+        let verdict = hold_at_most(permit, STALL_TIMEOUT_MIN, work).await;
+        let average_s = &mut self.load_estimate.lock().authentication_s;
+        *average_s += EWMA_WEIGHT * (started.elapsed().as_secs_f64() - *average_s);
+        Some(verdict)
+    }
+
+    /// Binds or resumes a session once the budget allows it. Returns `None` if that takes longer than `wait_max`.
+    pub(crate) async fn run_session_request<T, E>(
+        &self,
+        request: SessionRequest,
+        work: Pin<&mut impl Future<Output = Result<T, E>>>,
+    ) -> Option<Result<T, E>> {
+        let permit = self.wait_for_step(self.admit_session(request)).await?;
+        let started = Instant::now();
+        let outcome = hold_at_most(permit, self.stall_timeout(), work).await;
+        Some(outcome.inspect(|_| self.record_duration(request, started.elapsed())))
+    }
+
+    async fn wait_for_step<T>(&self, permit: impl Future<Output = T>) -> Option<T> {
+        let _waiting = self.waiting_steps.clone();
+        timeout(self.wait_max, permit).await.ok()
+    }
+
+    /// The number of authentications, binds and resumptions that wait for a permit.
+    pub(crate) fn waiting_step_count(&self) -> usize {
+        Arc::strong_count(&self.waiting_steps) - 1
+    }
+
+    async fn admit_session(&self, request: SessionRequest) -> Option<Permit> {
+        if request == SessionRequest::Resume {
+            return self.acquire(self.scaled_cost(RESUMPTION_COST)).await;
+        }
+        let _next = self.bind_gate.acquire().await;
+        // While bound sessions wait, a bind is charged like their requests, so that it does not lengthen their queue.
+        let is_congested =
+            self.waiter_count() > 0 || is_within(CONGESTION_COOLDOWN, self.load_estimate.lock().start_waited_at);
+        let cost = if is_congested { self.expected_cost(StartRequest::Presence) } else { 0 };
+        self.acquire(cost.max(self.scaled_cost(BIND_COST))).await
+    }
+
+    /// How long a request to a router may make no progress before it loses its permit, because waiting for a leaderless shard causes no
+    /// load. It follows the duration of authentication, which grows with the load on the routers and the database.
+    pub(crate) fn stall_timeout(&self) -> Duration {
+        Duration::from_secs_f64(self.load_estimate.lock().authentication_s * STALL_TIMEOUT_MULTIPLIER)
+            .clamp(STALL_TIMEOUT_MIN, STALL_TIMEOUT_MAX)
+    }
+
+    /// Records how many stanzas an initial presence or a room join has caused. Unless `is_complete`, the count is only a lower bound and
+    /// must not lower the estimate. Otherwise an overload that stalls these requests would admit more of them.
+    pub(crate) fn record_cost(&self, stanzas: u64, is_complete: bool) {
+        // Capped, so that one huge roster does not slow many later logins down.
+        let (sample, mut load) = (stanzas.min(4 * u64::from(self.capacity)) as f64, self.load_estimate.lock());
+        if is_complete || sample > load.stanzas_per_request {
+            load.stanzas_per_request += EWMA_WEIGHT * (sample - load.stanzas_per_request);
+        }
+    }
+
+    /// Records how many pipelined queries have shared one permit.
+    pub(crate) fn record_query_count(&self, count: u8) {
+        let average = &mut self.load_estimate.lock().queries_per_request;
+        *average += EWMA_WEIGHT * (f64::from(count) - *average);
+    }
+
+    /// Records how long a router took for a successful bind or resumption.
+    fn record_duration(&self, request: SessionRequest, duration: Duration) {
+        let mut load = self.load_estimate.lock();
+        let fastest = &mut load.fastest[request as usize];
+        let baseline = fastest
+            .map_or(duration, |(fastest, at)| fastest + BASELINE_DRIFT_PER_SECOND.mul_f64(at.elapsed().as_secs_f64()));
+        if duration <= baseline {
+            *fastest = Some((duration, Instant::now()));
+        }
+        if duration > baseline + QUEUEING_DELAY_MAX {
+            load.cost_factor = (load.cost_factor * SLOW_BIND_MULTIPLIER).min(COST_FACTOR_MAX);
+        } else if is_within(CONGESTION_COOLDOWN, load.waited_at) {
+            // A fast answer shows spare capacity only while the budget is in full use.
+            load.cost_factor = (load.cost_factor * FAST_BIND_MULTIPLIER).max(1.0);
+        }
+    }
+
+    /// Whether a session that holds `held_permits` may take the permits for one more request. Half of the budget stays for other sessions.
+    pub(crate) fn is_within_session_share(&self, held_permits: usize, request: StartRequest) -> bool {
+        held_permits == 0 || held_permits as u32 + self.expected_cost(request) <= self.capacity / 2
+    }
+
+    /// The number of bound sessions that wait for a permit.
+    pub(crate) fn waiter_count(&self) -> usize {
+        self.waiter_count.load(Ordering::Relaxed)
+    }
+
+    fn expected_cost(&self, request: StartRequest) -> u32 {
+        let stanzas = match request {
+            StartRequest::Queries => self.load_estimate.lock().queries_per_request * QUERY_COST,
+            StartRequest::Presence => self.load_estimate.lock().stanzas_per_request,
+        };
+        self.scaled_cost(stanzas)
+    }
+
+    /// The number of permits for a request that causes `stanzas` stanzas. It is at most half of the budget, so that one stalled request
+    /// never blocks all others.
+    fn scaled_cost(&self, stanzas: f64) -> u32 {
+        let mut load = self.load_estimate.lock();
+        if !is_within(SLOW_START_AFTER, load.waited_at) {
+            load.cost_factor = COST_FACTOR_MAX;
+        }
+        ((stanzas * load.cost_factor) as u32).min(self.capacity / 2).max(1)
+    }
+
+    fn try_acquire(&self, cost: u32) -> Option<Permit> {
+        self.stanza_permits.clone().try_acquire_many_owned(cost).ok()
+    }
+
+    async fn acquire(&self, cost: u32) -> Option<Permit> {
+        if let Some(permit) = self.try_acquire(cost) {
+            return Some(permit);
+        }
+        // The semaphore is never closed.
+        let permit = self.stanza_permits.clone().acquire_many_owned(cost).await.ok();
+        self.load_estimate.lock().waited_at = Some(Instant::now());
+        permit
+    }
+}
+
+/// Runs `work` to its end, and releases `permit` after `limit` at the latest.
+async fn hold_at_most<T>(permit: Option<Permit>, limit: Duration, mut work: Pin<&mut impl Future<Output = T>>) -> T {
+    if let Ok(done) = timeout(limit, &mut work).await {
+        return done;
+    }
+    drop(permit);
+    work.await
+}
+
+/// Counts one request in the budget's `waiter_count` until this guard is dropped.
+struct WaiterGuard<'a>(&'a LoginBudget);
+
+impl<'a> WaiterGuard<'a> {
+    fn new(budget: &'a LoginBudget) -> Self {
+        budget.waiter_count.fetch_add(1, Ordering::Relaxed);
+        Self(budget)
+    }
+}
+
+impl Drop for WaiterGuard<'_> {
+    fn drop(&mut self) {
+        self.0.load_estimate.lock().start_waited_at = Some(Instant::now());
+        self.0.waiter_count.fetch_sub(1, Ordering::Relaxed);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::future::{pending, ready};
+    use std::pin::pin;
+
+    use futures_util::poll;
+    use tokio::time::advance;
+
+    use super::*;
+
+    const WAIT_MAX: Duration = Duration::from_secs(10);
+
+    fn exhaust(budget: &LoginBudget) -> Vec<Permit> {
+        std::iter::from_fn(|| budget.try_admit_request(StartRequest::Presence)).collect()
+    }
+
+    /// Makes one request wait for the budget.
+    async fn saturate(budget: &Arc<LoginBudget>) {
+        let permits = exhaust(budget);
+        let mut request = pin!(budget.clone().admit_request(StartRequest::Presence));
+        assert!(poll!(&mut request).is_pending());
+        drop(permits);
+        assert!(request.await.is_some());
+    }
+
+    fn record_binds(budget: &LoginBudget, milliseconds: u64) {
+        (0..100).for_each(|_| budget.record_duration(SessionRequest::Bind, Duration::from_millis(milliseconds)));
+    }
+
+    #[tokio::test]
+    async fn costlier_logins_get_less_concurrency() {
+        let budget = LoginBudget::new(4_000, WAIT_MAX);
+        for (stanzas, concurrency) in [(10, 100), (200, 5), (1_000_000, 2)] {
+            (0..100).for_each(|_| budget.record_cost(stanzas, true));
+            assert_eq!(exhaust(&budget).len(), concurrency);
+        }
+    }
+
+    #[tokio::test]
+    async fn single_queries_cost_less_than_pipelined_ones() {
+        let budget = LoginBudget::new(1_000, WAIT_MAX);
+        assert_eq!(budget.expected_cost(StartRequest::Queries), 128);
+        (0..100).for_each(|_| budget.record_query_count(1));
+        assert_eq!(budget.expected_cost(StartRequest::Queries), 16);
+    }
+
+    #[tokio::test]
+    async fn stalled_requests_do_not_raise_concurrency() {
+        let budget = LoginBudget::new(2_560, WAIT_MAX);
+        (0..100).for_each(|_| budget.record_cost(0, false));
+        assert_eq!(exhaust(&budget).len(), 10);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn concurrency_falls_while_binds_are_slower_than_usual() {
+        let budget = Arc::new(LoginBudget::new(1_280, WAIT_MAX));
+        // The last case is a slowdown that has lasted long enough to be the new baseline.
+        for (pause_s, bind_ms, concurrency) in [(0, 80, 20), (0, 200, 5), (0, 90, 20), (0, 200, 5), (3_600, 200, 20)] {
+            advance(Duration::from_secs(pause_s)).await;
+            saturate(&budget).await;
+            record_binds(&budget, bind_ms);
+            assert_eq!(exhaust(&budget).len(), concurrency, "binds of {bind_ms} ms");
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn each_burst_of_logins_starts_with_a_quarter_of_the_budget() {
+        let budget = Arc::new(LoginBudget::new(1_280, WAIT_MAX));
+        for _ in 0..2 {
+            record_binds(&budget, 5);
+            assert_eq!(exhaust(&budget).len(), 5, "fast binds without load do not count");
+            saturate(&budget).await;
+            record_binds(&budget, 5);
+            assert_eq!(exhaust(&budget).len(), 20);
+            advance(SLOW_START_AFTER).await;
+        }
+    }
+
+    #[tokio::test]
+    async fn session_gets_at_most_half_of_the_budget() {
+        let budget = LoginBudget::new(1_024, WAIT_MAX);
+        let is_allowed = |held| budget.is_within_session_share(held, StartRequest::Presence);
+        assert_eq!([0, 256, 512].map(is_allowed), [true, true, false]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn every_login_step_is_refused_while_the_budget_stays_exhausted() {
+        let budget = LoginBudget::new(128, WAIT_MAX);
+        let _permits = exhaust(&budget);
+        let work = pin!(ready(()));
+        let mut authentication = pin!(budget.run_authentication(work));
+        assert!(poll!(&mut authentication).is_pending());
+        assert_eq!(budget.waiting_step_count(), 1);
+        assert_eq!((authentication.await, budget.waiting_step_count()), (None, 0));
+        for request in [SessionRequest::Bind, SessionRequest::Resume] {
+            assert_eq!(budget.run_session_request(request, pin!(ready(Ok::<(), ()>(())))).await, None);
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn unanswered_authentication_does_not_block_others() {
+        let (budget, started) = (LoginBudget::new(0, WAIT_MAX), Instant::now());
+        let (unanswered, answered) = (pin!(pending::<()>()), pin!(ready(())));
+        tokio::select! {
+            biased;
+            _ = budget.run_authentication(unanswered) => panic!("there is no answer"),
+            verdict = budget.run_authentication(answered) => assert!(verdict.is_some()),
+        }
+        assert_eq!(started.elapsed(), STALL_TIMEOUT_MIN, "measured on the paused clock");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn only_one_bind_queues_ahead_of_a_bound_session() {
+        let budget = Arc::new(LoginBudget::new(64, WAIT_MAX));
+        let permits = exhaust(&budget);
+        let mut first = pin!(budget.admit_session(SessionRequest::Bind));
+        let mut second = pin!(budget.admit_session(SessionRequest::Bind));
+        let mut start = pin!(budget.clone().admit_request(StartRequest::Queries));
+        assert!(poll!(&mut first).is_pending() && poll!(&mut second).is_pending() && poll!(&mut start).is_pending());
+        drop(permits);
+        let admitted = [first.await, start.await];
+        assert!(admitted.iter().all(Option::is_some) && poll!(&mut second).is_pending());
+    }
+}

@@ -1,0 +1,58 @@
+//! Disconnects clients whose shard has no reachable leader, because this connection manager or a part of the cluster is partitioned. After
+//! a timeout they are asked to reconnect elsewhere, as in [`super::drain`]. Clients that can resume lose nothing.
+//!
+//! Shards are leaderless for a few seconds whenever a router dies, so until `leader_timeout` clients stay connected and their stanzas are
+//! queued. After that timeout, new logins are refused after a short wait, because another connection manager may be able to serve them.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
+use vesta_wire::ShardId;
+use vesta_xmpp::hash::HashMap;
+
+use super::drain;
+use crate::connection::ManagerState;
+
+/// How often to check for shards without a reachable leader.
+const CHECK_INTERVAL: Duration = Duration::from_millis(500);
+/// A shard's clients are disconnected in this many waves, to avoid a burst of reconnects at the other managers.
+const DISCONNECT_WAVES: u32 = 10;
+
+/// A shard without a leader.
+#[derive(Debug)]
+struct LeaderlessShard {
+    leaderless_since: Instant,
+    waves_left: u32,
+}
+
+/// Disconnects clients whose shard has had no reachable leader for `time_limit`. Runs until `stop`.
+pub(crate) async fn run(shared: Arc<ManagerState>, time_limit: Duration, stop: CancellationToken) {
+    let mut ticks = tokio::time::interval(CHECK_INTERVAL);
+    let mut leaderless: HashMap<ShardId, LeaderlessShard> = HashMap::default();
+    while stop.run_until_cancelled(ticks.tick()).await.is_some() {
+        let now = Instant::now();
+        let unreachable = shared.uplink.leaderless_shards();
+        leaderless.retain(|shard, _| unreachable.contains(shard));
+        for shard in unreachable {
+            leaderless.entry(shard).or_insert(LeaderlessShard { leaderless_since: now, waves_left: DISCONNECT_WAVES });
+        }
+        let is_overdue = |leaderless: &LeaderlessShard| now.duration_since(leaderless.leaderless_since) >= time_limit;
+        // Mark the shards first, because a disconnected client may reconnect immediately.
+        shared.uplink.set_unreachable_shards(
+            leaderless.iter().filter(|(_, leaderless)| is_overdue(leaderless)).map(|(shard, _)| *shard).collect(),
+        );
+        let mut disconnected = 0;
+        for (shard, leaderless) in leaderless.iter_mut().filter(|(_, leaderless)| is_overdue(leaderless)) {
+            disconnected += drain::disconnect_idlest(&shared, *shard, leaderless.waves_left);
+            leaderless.waves_left = leaderless.waves_left.saturating_sub(1).max(1);
+        }
+        if disconnected > 0 {
+            tracing::warn!(
+                clients = disconnected,
+                "shard leaders are unreachable; asking their clients to reconnect. Check `vesta ctl cluster status`"
+            );
+        }
+    }
+}

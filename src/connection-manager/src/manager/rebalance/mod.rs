@@ -1,0 +1,20 @@
+//! Moves sessions to emptier connection managers after a scale-up.
+//!
+//! Each manager sends its [`LoadReport`] to the routers, gets those of all managers back, and decides for itself. It ends streams exactly
+//! as [`super::drain`] does, so clients resume in the same way.
+//!
+//! | file | subject |
+//! |---|---|
+//! | [`plan`] | how many sessions to move, and which |
+//! | [`report`] | what managers tell each other |
+//! | [`rebalancer`] | ends the streams and follows their clients |
+//! | [`metrics`] | metrics |
+
+pub(crate) mod metrics;
+pub(crate) mod plan;
+mod rebalancer;
+mod report;
+
+pub use plan::RebalanceConfig;
+pub use rebalancer::Rebalancer;
+pub use report::{LoadReport, RouterAnswer};

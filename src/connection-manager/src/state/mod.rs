@@ -1,0 +1,3 @@
+//! The state that a manager's connections and tasks share.
+
+pub(crate) mod shared_state;

@@ -1,0 +1,62 @@
+//! The table of all sessions of this connection manager, by session id.
+
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use vesta_wire::{SessionId, ShardId};
+use vesta_xmpp::hash::HashMap;
+
+use super::Session;
+
+/// The number of lock stripes. It equals the default number of shards, so that links of different shards do not contend for a lock.
+const STRIPE_COUNT: usize = 64;
+
+type Stripe = Mutex<HashMap<SessionId, Arc<Session>>>;
+
+/// The session table. Its size is bounded by the admitted connections, plus ended sessions whose end no router has accepted yet.
+#[derive(Debug)]
+pub(crate) struct Registry {
+    stripes: Box<[Stripe]>,
+}
+
+impl Registry {
+    pub(crate) fn new() -> Self {
+        Self { stripes: (0..STRIPE_COUNT).map(|_| Stripe::default()).collect() }
+    }
+
+    fn stripe(&self, shard: ShardId) -> &Stripe {
+        &self.stripes[shard.0 as usize % STRIPE_COUNT]
+    }
+
+    /// Inserts a session. Returns the entry that it replaces, which is the same session on an earlier stream.
+    pub(crate) fn insert(&self, session: &Arc<Session>) -> Option<Arc<Session>> {
+        self.stripe(session.id.shard).lock().insert(session.id, session.clone())
+    }
+
+    /// Removes a session, unless another has replaced it.
+    pub(crate) fn remove(&self, session: &Arc<Session>) {
+        let mut stripe = self.stripe(session.id.shard).lock();
+        if stripe.get(&session.id).is_some_and(|stored| Arc::ptr_eq(stored, session)) {
+            stripe.remove(&session.id);
+        }
+    }
+
+    /// Looks up a session by id.
+    pub(crate) fn find(&self, id: SessionId) -> Option<Arc<Session>> {
+        self.stripe(id.shard).lock().get(&id).cloned()
+    }
+
+    /// The sessions of a shard.
+    pub(crate) fn sessions_of_shard(&self, shard: ShardId) -> Vec<Arc<Session>> {
+        let stripe = self.stripe(shard).lock();
+        stripe.values().filter(|session| session.id.shard == shard).cloned().collect()
+    }
+
+    /// Visits all sessions, one stripe at a time.
+    pub(crate) fn for_each(&self, mut visit: impl FnMut(&Arc<Session>)) {
+        for stripe in &self.stripes {
+            let sessions: Vec<_> = stripe.lock().values().cloned().collect();
+            sessions.iter().for_each(&mut visit);
+        }
+    }
+}

@@ -1,0 +1,109 @@
+//! Handles uploads (`PUT`): claims the upload slot, streams the body to the storage, and reports the outcome to the router.
+
+use std::sync::Arc;
+
+use axum::response::{IntoResponse, Response};
+use http::{StatusCode, header};
+use http_body_util::BodyExt;
+use hyper::body::Incoming;
+use object_store::buffered::BufWriter;
+use tokio::io::AsyncWriteExt;
+use tokio::sync::oneshot;
+use tokio::time::timeout;
+
+use super::{File, Files, Operation, STALL_TIMEOUT};
+use crate::admission::budgets::UPLOADS_PER_ACCOUNT;
+use crate::metrics::DirectionLabel;
+use crate::random;
+use crate::web::{HttpError, Request, WebServer};
+
+/// How long an upload may wait for buffer space. The account's earlier uploads, which can be large, may be using it.
+const BUFFER_WAIT_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(30 * 60);
+
+pub(crate) async fn upload(web: &Arc<WebServer>, request: Request) -> Result<Response, HttpError> {
+    // Run the upload in its own task, so that the upload slot is released even if the client disconnects.
+    let (sender, outcome) = oneshot::channel();
+    let task_web = web.clone();
+    web.spawn(async move {
+        let _ = sender.send(Box::pin(receive_upload(&task_web, request)).await);
+    });
+    outcome.await.map_err(|_| HttpError::new(StatusCode::SERVICE_UNAVAILABLE, "The server is stopping."))??;
+    Ok(StatusCode::CREATED.into_response())
+}
+
+async fn receive_upload(web: &WebServer, request: Request) -> Result<(), HttpError> {
+    let files = web.files.as_ref().ok_or_else(HttpError::not_found)?;
+    let (head, body) = request.into_parts();
+    let value = |name| head.headers.get(name).and_then(|value| value.to_str().ok());
+    let size = value(header::CONTENT_LENGTH).and_then(|length| length.parse::<u64>().ok());
+    let size = size.ok_or_else(|| HttpError::new(StatusCode::LENGTH_REQUIRED, "The upload needs a Content-Length."))?;
+    let forbidden = |failure: HttpError| match failure.0 {
+        StatusCode::NOT_FOUND => HttpError::new(StatusCode::FORBIDDEN, "The slot is invalid or has expired."),
+        _ => failure,
+    };
+    let file = File::resolve(web, &head.uri, Some(head.uri.query().unwrap_or_default())).await.map_err(forbidden)?;
+    let Some(_upload) = web.shared.admission.budgets.uploads.try_take(Some(file.quota_key()), 1) else {
+        let text =
+            format!("Too many uploads in progress (at most {UPLOADS_PER_ACCOUNT} per account, fewer under load).");
+        return Err(web.over_quota_error(text));
+    };
+    let attempt = random::encode_hex(&random::bytes::<8>());
+    let step = |verb| file.build_request(verb).with("attempt", &attempt);
+    let claim = step("claim").with("size", size.to_string()).with_optional("type", value(header::CONTENT_TYPE));
+    file.call_upload_service(web, claim).await.map_err(|error| forbidden(error.into()))?;
+    if let Err(failure) = store_file(web, files, &file, body, size).await {
+        if let Err(error) = file.call_upload_service(web, step("release")).await {
+            tracing::debug!(%error, "cannot release an upload slot; the client needs a new one");
+        }
+        return Err(failure);
+    }
+    // If this call fails, the periodic cleanup deletes the stored file.
+    file.call_upload_service(web, step("stored")).await.map_err(|error| forbidden(error.into()))?;
+    Ok(())
+}
+
+async fn store_file(web: &WebServer, files: &Files, file: &File, body: Incoming, size: u64) -> Result<(), HttpError> {
+    // One part is being filled while another is written.
+    let buffers =
+        web.shared.admission.budgets.upload_buffers.take(Some(file.quota_key()), size.min(2 * files.part_bytes as u64));
+    let Ok(_buffers) = timeout(BUFFER_WAIT_TIMEOUT, buffers).await else {
+        return Err(HttpError::new(StatusCode::SERVICE_UNAVAILABLE, "Too many uploads are in progress."));
+    };
+    let mut writer =
+        BufWriter::with_capacity(files.store.clone(), file.path(), files.part_bytes).with_max_concurrency(1);
+    if let Err(failure) = copy_body(web, files, body, size, &mut writer).await {
+        if let Err(error) = writer.abort().await {
+            tracing::warn!(%error, "cannot delete the parts of an incomplete upload");
+        }
+        return Err(failure);
+    }
+    writer.shutdown().await.map_err(|error| files.report_failure(Operation::Write, &error))?;
+    if files.health.problem().is_some() {
+        files.health.request_check();
+    }
+    Ok(())
+}
+
+async fn copy_body(
+    web: &WebServer,
+    files: &Files,
+    mut body: Incoming,
+    size: u64,
+    writer: &mut BufWriter,
+) -> Result<(), HttpError> {
+    let wrong_length = || HttpError::new(StatusCode::BAD_REQUEST, format!("The upload must have {size} bytes."));
+    let counter = web.shared.metrics.file_bytes.get_or_create_owned(&DirectionLabel { direction: "in" });
+    let mut remaining = size;
+    loop {
+        let frame = timeout(STALL_TIMEOUT, body.frame()).await;
+        let frame = frame.map_err(|_| HttpError::new(StatusCode::REQUEST_TIMEOUT, "The upload has stalled."))?;
+        let Some(frame) = frame.transpose().map_err(|_| wrong_length())? else {
+            return if remaining == 0 { Ok(()) } else { Err(wrong_length()) };
+        };
+        let Some(bytes) = frame.data_ref() else { continue };
+        remaining = remaining.checked_sub(bytes.len() as u64).ok_or_else(wrong_length)?;
+        counter.inc_by(bytes.len() as u64);
+        // `write_all` copies the bytes. Keeping the frame instead could keep a whole receive buffer alive for a few bytes.
+        writer.write_all(bytes).await.map_err(|error| files.report_failure(Operation::Write, &error))?;
+    }
+}

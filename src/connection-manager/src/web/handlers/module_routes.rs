@@ -1,0 +1,57 @@
+//! Forwards HTTP requests below `/modules/HOST/` to the modules on the routers that declare those routes.
+
+use axum::response::{IntoResponse, Response};
+use http::{HeaderValue, StatusCode, header};
+use http_body_util::{BodyExt, LengthLimitError, Limited};
+use tokio::time::timeout;
+use vesta_xmpp::sasl::{decode_base64, encode_base64};
+use vesta_xmpp::{BareJid, Element};
+
+use crate::web::{HttpError, Request, WebServer};
+
+pub(crate) const PATH_PREFIX: &str = "/modules/";
+const NAMESPACE: &str = "urn:vesta:http";
+const BODY_BYTES_MAX: usize = 16 * 1024;
+const REQUEST_TARGET_BYTES_MAX: usize = 4 * 1024;
+/// Forbids scripts, because module responses share their origin with the chat page.
+const CONTENT_SECURITY_POLICY: &str =
+    "default-src 'none'; style-src 'unsafe-inline'; img-src data:; sandbox allow-forms";
+
+pub(crate) async fn respond(web: &WebServer, request: Request) -> Result<Response, HttpError> {
+    let (head, body) = request.into_parts();
+    let (target, query) = (&head.uri.path()[PATH_PREFIX.len()..], head.uri.query().unwrap_or_default());
+    if target.len() + query.len() > REQUEST_TARGET_BYTES_MAX {
+        return Err(HttpError::new(StatusCode::URI_TOO_LONG, "The URL is longer than 4 KiB."));
+    }
+    if !target.is_ascii() || !query.is_ascii() {
+        return Err(HttpError::new(StatusCode::BAD_REQUEST, "The URL has characters that are not percent-encoded."));
+    }
+    let (host, path) = target.split_at(target.find('/').ok_or_else(HttpError::not_found)?);
+    let host = BareJid::parse(&percent_encoding::percent_decode_str(host).decode_utf8_lossy()).ok();
+    let is_served = |host: &BareJid| web.shared.feature_offer().hosts.iter().any(|known| known == host.as_str());
+    let host = host.filter(is_served).ok_or_else(HttpError::not_found)?;
+    let body =
+        match timeout(web.shared.limits.authentication_timeout, Limited::new(body, BODY_BYTES_MAX).collect()).await {
+            Ok(Ok(body)) => body.to_bytes(),
+            Ok(Err(error)) if error.is::<LengthLimitError>() => {
+                return Err(HttpError::new(StatusCode::PAYLOAD_TOO_LARGE, "The request is larger than 16 KiB."));
+            }
+            _ => return Err(HttpError::new(StatusCode::BAD_REQUEST, "The request is incomplete.")),
+        };
+    let request = Element::new(NAMESPACE, "request").with("method", head.method.as_str()).with("path", path);
+    let request = request.with("query", query).with_text(encode_base64(&body));
+    let response = web.shared.uplink.call_entity(host, &request).await?;
+    response
+        .as_ref()
+        .and_then(parse_response)
+        .ok_or_else(|| HttpError::new(StatusCode::BAD_GATEWAY, "The module's response is invalid."))
+}
+
+fn parse_response(response: &Element) -> Option<Response> {
+    let status: StatusCode = response.attribute("status")?.parse().ok()?;
+    let headers = [
+        (header::CONTENT_TYPE, HeaderValue::from_str(response.attribute("type")?).ok()?),
+        (header::CONTENT_SECURITY_POLICY, HeaderValue::from_static(CONTENT_SECURITY_POLICY)),
+    ];
+    Some((status, headers, decode_base64(&response.text()).ok()?).into_response())
+}

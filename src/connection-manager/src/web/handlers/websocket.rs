@@ -1,0 +1,59 @@
+//! The HTTP handshake of a WebSocket (RFC 6455 §4.2, RFC 7395 §3.1). Afterwards the socket is an ordinary client connection.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use axum::response::{IntoResponse, Response};
+use http::{HeaderName, StatusCode, header};
+use hyper_util::rt::TokioIo;
+use tokio::time::Instant;
+use vesta_xmpp::framing::SUBPROTOCOL;
+
+use crate::connection::{Encryption, Transport, WebSocket};
+use crate::metrics::TransportLabel;
+use crate::web::server::Connection;
+use crate::web::{HttpError, Request, WebServer};
+
+pub(crate) fn upgrade(
+    web: &Arc<WebServer>,
+    connection: &Connection,
+    client: IpAddr,
+    request: Request,
+) -> Result<Response, HttpError> {
+    let header_contains = |name: HeaderName, token: &str| {
+        let values = request.headers().get_all(name).iter().filter_map(|value| value.to_str().ok());
+        values.flat_map(|value| value.split(',')).any(|item| item.trim().eq_ignore_ascii_case(token))
+    };
+    let is_upgrade = header_contains(header::UPGRADE, "websocket") && header_contains(header::CONNECTION, "upgrade");
+    let key = request.headers().get(header::SEC_WEBSOCKET_KEY);
+    let Some(key) = key.filter(|_| is_upgrade && header_contains(header::SEC_WEBSOCKET_VERSION, "13")) else {
+        let headers = [(header::UPGRADE, "websocket"), (header::SEC_WEBSOCKET_VERSION, "13")];
+        return Ok(
+            (StatusCode::UPGRADE_REQUIRED, headers, "This URL accepts only XMPP over WebSocket.\n").into_response()
+        );
+    };
+    if !header_contains(header::SEC_WEBSOCKET_PROTOCOL, SUBPROTOCOL) {
+        return Err(HttpError::new(StatusCode::BAD_REQUEST, "The WebSocket subprotocol must be \"xmpp\"."));
+    }
+    let accept = tungstenite::handshake::derive_accept_key(key.as_bytes());
+    let shared = web.shared.clone();
+    let admitted =
+        connection.admission_guard.lock().take().map(|admitted| admitted.with_transport(TransportLabel::WebSocket));
+    let admitted = admitted.or_else(|| shared.admission.admit(client, TransportLabel::WebSocket, Instant::now()));
+    let admitted = admitted.ok_or_else(|| HttpError::new(StatusCode::TOO_MANY_REQUESTS, "Too many connections."))?;
+    let upgraded = hyper::upgrade::on(request);
+    web.spawn(async move {
+        let Some(parts) = upgraded.await.ok().and_then(|it| it.downcast::<TokioIo<Transport>>().ok()) else {
+            return tracing::debug!("connection closed during the WebSocket handshake");
+        };
+        let socket = WebSocket::new(parts.io.into_inner(), &parts.read_buf, shared.stanza_bytes_before_auth());
+        shared.serve(Transport::WebSocket(Box::new(socket)), admitted, Encryption::External);
+    });
+    let headers = [
+        (header::UPGRADE, "websocket"),
+        (header::CONNECTION, "Upgrade"),
+        (header::SEC_WEBSOCKET_PROTOCOL, SUBPROTOCOL),
+        (header::SEC_WEBSOCKET_ACCEPT, &accept),
+    ];
+    Ok((StatusCode::SWITCHING_PROTOCOLS, headers).into_response())
+}
