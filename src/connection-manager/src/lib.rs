@@ -35,8 +35,9 @@ mod tls;
 mod uplink;
 pub mod web;
 
-pub use acme::{AcmeConfig, AcmeStatus, ExternalAccount};
+pub use acme::AcmeStatus;
 pub use admission::reputation;
+pub use config::acme::{AcmeConfig, ExternalAccount};
 pub use config::client_networks::ClientNetworks;
 pub use config::trusted_proxies::ListenerProxies;
 pub use config::{Config, HostCertificate, LimitsConfig, LivenessConfig, Rate, Resumption, TlsConfig};

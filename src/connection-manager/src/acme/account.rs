@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use instant_acme::{Account, ExternalAccountKey, NewAccount};
 
-use super::config::AcmeConfig;
 use super::error::Error;
 use super::server::Server;
+use crate::config::acme::AcmeConfig;
 use crate::state::shared_state::SharedState;
 
 const LEASE_POLL_INTERVAL: Duration = Duration::from_millis(250);

@@ -9,12 +9,12 @@
 //! | `order`, `account` | one order; the account that places it |
 //! | `server` | HTTP requests, the directory and renewal information |
 //! | `schedule` | when to order: backoff and renewal times, without I/O |
-//! | `certificate`, `config`, `error` | a stored certificate; the settings; causes and remedies |
+//! | `certificate`, `keys`, `error` | a stored certificate; the keys of the shared state; causes and remedies |
 
 mod account;
 mod certificate;
-mod config;
 mod error;
+mod keys;
 mod order;
 mod renewer;
 mod schedule;
@@ -29,10 +29,10 @@ use tokio::sync::{Semaphore, watch};
 use tokio::task::JoinSet;
 use vesta_xmpp::StanzaError;
 
-pub use self::config::{AcmeConfig, ExternalAccount};
 pub use self::renewer::AcmeStatus;
 use self::renewer::{Renewer, RenewerHandle};
-use crate::connection::ManagerState;
+use crate::config::acme::AcmeConfig;
+use crate::state::ManagerState;
 use crate::state::shared_state::SharedState;
 
 const CONCURRENT_ORDERS_MAX: usize = 8;
@@ -49,7 +49,7 @@ pub(crate) struct Acme {
 
 /// The response to a pending challenge.
 pub(crate) async fn challenge_response(shared: &ManagerState, token: &str) -> Result<Option<String>, StanzaError> {
-    SharedState::new(shared).get(&config::challenge_key(token)).await
+    SharedState::new(shared).get(&keys::challenge_key(token)).await
 }
 
 impl Acme {

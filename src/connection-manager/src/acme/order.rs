@@ -11,10 +11,11 @@ use x509_parser::time::ASN1Time;
 
 use super::account::AccountSource;
 use super::certificate::Certificate;
-use super::config::{AcmeConfig, CHAIN_KEY_SEPARATOR, challenge_key};
 use super::error::Error;
+use super::keys::{CHAIN_KEY_SEPARATOR, challenge_key};
 use super::schedule::Failure;
 use super::server::Server;
+use crate::config::acme::AcmeConfig;
 use crate::state::shared_state::SharedState;
 use crate::tls::names::server_name;
 

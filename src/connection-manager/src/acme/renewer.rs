@@ -8,14 +8,14 @@ use vesta_xmpp::payload::date_time::DateTime;
 use x509_parser::time::ASN1Time;
 
 use super::certificate::Certificate;
-use super::config::AcmeConfig;
 use super::error::Error;
 use super::order::order_certificate;
 use super::schedule::Schedule;
 use super::server::Server;
-use crate::connection::ManagerState;
+use crate::config::acme::AcmeConfig;
 use crate::metrics::{ResultLabel, ResultLabelSet};
 use crate::random::next_fraction;
+use crate::state::ManagerState;
 use crate::state::shared_state::SharedState;
 
 /// How often the shared state is read for other managers' changes.

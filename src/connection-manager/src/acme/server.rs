@@ -15,8 +15,8 @@ use vesta_common::http::{AllowList, Client, format_error_chain};
 use vesta_xmpp::payload::date_time::DateTime;
 use x509_parser::time::ASN1Time;
 
-use super::config::AcmeConfig;
 use super::error::Error;
+use crate::config::acme::AcmeConfig;
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
 const RESPONSE_BYTES_MAX: usize = 1 << 20;

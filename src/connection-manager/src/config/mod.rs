@@ -1,7 +1,9 @@
 //! A connection manager's start-up configuration: plain values, built by the code that assembles the server.
 
+pub(crate) mod acme;
 pub(crate) mod client_networks;
 pub(crate) mod peers;
+pub(crate) mod protocol;
 pub(crate) mod trusted_proxies;
 pub(crate) mod web;
 
@@ -13,6 +15,10 @@ use std::time::Duration;
 
 use ipnet::IpNet;
 
+use self::client_networks::ClientNetworks;
+use self::trusted_proxies::ListenerProxies;
+use crate::tls::client_certificates::ClientCa;
+pub use crate::tls::config::{HostCertificate, TlsConfig};
 pub use vesta_common::rate::Rate;
 pub use vesta_xmpp::negotiation::receiving::HostOffer;
 
@@ -28,17 +34,17 @@ pub struct Config {
     /// Listen addresses for direct TLS (XEP-0368).
     pub direct_tls_addresses: Vec<SocketAddr>,
     /// The settings of the HTTP and HTTPS listeners.
-    pub web: crate::web::WebConfig,
+    pub web: web::WebConfig,
     /// Streams with other servers and components. `None` disables them.
-    pub peers: Option<crate::peers::PeersConfig>,
+    pub peers: Option<peers::PeersConfig>,
     /// Listen addresses of the SOCKS5 proxy (XEP-0065).
     pub bytestream_addresses: Vec<SocketAddr>,
     /// Certificates to order by ACME.
-    pub acme: Option<crate::AcmeConfig>,
+    pub acme: Option<acme::AcmeConfig>,
     /// Peers that may begin a connection to a client port with a PROXY protocol header.
     pub trusted_proxies: Vec<IpNet>,
     /// The same for the other listeners. The web listener's proxies may also send `X-Forwarded-For`.
-    pub listener_proxies: crate::ListenerProxies,
+    pub listener_proxies: ListenerProxies,
     /// The accept backlog of each listener, capped by `net.core.somaxconn`. Beyond it, clients appear to connect and are reset when they
     /// send data.
     pub listen_backlog: u32,
@@ -54,9 +60,9 @@ pub struct Config {
     /// The stream features that each virtual host's modules offer, by domain.
     pub features_by_host: BTreeMap<String, HostOffer>,
     /// The addresses from which each domain accepts clients. A domain without an entry accepts all.
-    pub client_networks: BTreeMap<String, crate::ClientNetworks>,
+    pub client_networks: BTreeMap<String, ClientNetworks>,
     /// The CAs of client certificates, by the domains that accept them.
-    pub client_cas: BTreeMap<String, crate::ClientCa>,
+    pub client_cas: BTreeMap<String, ClientCa>,
     /// The verifiers of Kerberos tickets, by the domains that accept them.
     pub kerberos_acceptors: BTreeMap<String, crate::kerberos::Acceptor>,
     /// The session flag that each Bind 2 feature sets, by the feature's namespace.
@@ -109,28 +115,6 @@ impl Config {
             leader_timeout: Duration::from_secs(15),
         }
     }
-}
-
-/// The sources of TLS certificates.
-#[derive(Clone, Debug)]
-pub struct TlsConfig {
-    /// Certificates loaded from files. A host that has none gets a self-signed certificate.
-    pub certificates: Vec<HostCertificate>,
-    /// The directory for self-signed certificates.
-    pub directory: PathBuf,
-    /// How often the files are checked for changes.
-    pub reload_interval: Duration,
-}
-
-/// The certificate of one virtual host.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct HostCertificate {
-    /// The virtual host, as in [`Config::hosts`].
-    pub host: String,
-    /// PEM file with the host's certificate, followed by its chain.
-    pub certificate: PathBuf,
-    /// PEM file with the private key.
-    pub key: PathBuf,
 }
 
 /// The settings for session resumption (XEP-0198 §5).

@@ -8,7 +8,7 @@ use std::time::Duration;
 use ipnet::IpNet;
 use vesta_xmpp::Envelope;
 
-use crate::Rate;
+use super::Rate;
 
 /// The kind of peer that a listener accepts, and how TLS starts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -57,7 +57,7 @@ pub struct PeersConfig {
     /// The local domains and the federation policy.
     pub domain_policy: Arc<dyn DomainPolicy>,
     /// The CAs that other servers' certificates must chain to.
-    pub trust_store: crate::peers::TrustStore,
+    pub trust_store: crate::tls::trust_store::TrustStore,
     /// Static routes, each of which replaces DNS for a domain and its subdomains.
     pub routes: BTreeMap<String, Route>,
     /// Private address ranges that may be contacted when DNS resolves to them.

@@ -5,8 +5,9 @@ use std::net::IpAddr;
 use ipnet::IpNet;
 use vesta_common::client_address::is_in_ranges;
 
-use crate::manager::listener::Protocol;
-use crate::peers::ListenerKind;
+use super::Config;
+use super::peers::ListenerKind;
+use super::protocol::Protocol;
 
 /// The trusted proxies of each kind of listener. `None` stands for those of the client ports, [`crate::Config::trusted_proxies`].
 #[derive(Clone, Debug, Default)]
@@ -28,7 +29,7 @@ pub(crate) struct TrustedProxies {
 }
 
 impl TrustedProxies {
-    pub(crate) fn new(config: &crate::Config) -> Self {
+    pub(crate) fn new(config: &Config) -> Self {
         Self { clients: config.trusted_proxies.clone(), others: config.listener_proxies.clone() }
     }
 

@@ -8,12 +8,12 @@ use std::task::{Context, Poll, ready};
 use vesta_wire::attach::EndReason;
 use vesta_xmpp::scan::Scanner;
 
-use super::ManagerState;
 use super::close::{self, END_TAG};
 use super::input::{Input, StreamEnd};
 use super::output::Output;
 use super::transport::Transport;
 use crate::admission::limits::AdmittedConnection;
+use crate::state::ManagerState;
 use crate::uplink::BoundSessionHandle;
 use crate::uplink::session::CloseCause;
 

@@ -19,10 +19,10 @@ use vesta_xmpp::scan::{Item, RejectedStanza, Scanner};
 use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{Envelope, Jid, StanzaType, StreamError, ns};
 
-use super::ManagerState;
 use super::session_start::LoginThrottle;
 use super::transport::{Transport, framing_error};
 use crate::metrics::LimitLabel;
+use crate::state::ManagerState;
 use crate::uplink::session::{CloseCause, Session};
 
 /// Size of the thread-local read buffer. It is larger than one TLS record.

@@ -22,115 +22,15 @@ mod transport;
 mod websocket;
 mod whitespace;
 
-use std::collections::BTreeMap;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
-use arc_swap::ArcSwap;
-use tokio_util::sync::CancellationToken;
-use tokio_util::task::TaskTracker;
-use vesta_common::logins::LoginBuffer;
-use vesta_xmpp::negotiation::receiving::{HostOffer, Offer};
-use vesta_xmpp::{Jid, scan};
-
-use crate::admission::limits::{AdmissionControl, AdmittedConnection};
-use crate::admission::login_budget::{LoginBudget, SessionRequest};
-use crate::admission::login_queue::{LoginQueue, LoginStep};
-use crate::admission::reputation::ReputationTracker;
-use crate::clock::{Clock, to_seconds};
-use crate::config::trusted_proxies::TrustedProxies;
-use crate::config::{Config, LimitsConfig};
-use crate::metrics::Metrics;
-use crate::tls::Certificates;
-use crate::uplink::Uplink;
-use crate::uplink::session::ResumptionConfig;
+use crate::admission::limits::AdmittedConnection;
+use crate::state::ManagerState;
 use negotiate::Negotiation;
 pub(crate) use transport::{Encryption, Transport};
 pub(crate) use websocket::WebSocket;
 
-/// State shared by all connections.
-#[derive(Debug)]
-pub(crate) struct ManagerState {
-    pub(crate) limits: LimitsConfig,
-    pub(crate) trusted_proxies: TrustedProxies,
-    feature_offer: ArcSwap<Offer>,
-    pub(crate) certificates: Arc<Certificates>,
-    features_by_host: ArcSwap<BTreeMap<String, HostOffer>>,
-    client_networks: ArcSwap<BTreeMap<String, crate::ClientNetworks>>,
-    client_cas: ArcSwap<BTreeMap<String, crate::ClientCa>>,
-    kerberos_acceptors: ArcSwap<BTreeMap<String, crate::kerberos::Acceptor>>,
-    bind2_feature_flags: ArcSwap<BTreeMap<String, u16>>,
-    pub(crate) uplink: Arc<Uplink>,
-    pub(crate) peers: crate::peers::Peers,
-    pub(crate) metrics: Metrics,
-    pub(crate) admission: Arc<AdmissionControl>,
-    pub(crate) login_queue: LoginQueue,
-    pub(crate) login_budget: Arc<LoginBudget>,
-    /// The attempts for the login history. Unset if that is turned off.
-    pub(crate) login_buffer: OnceLock<LoginBuffer>,
-    pub(crate) clock: Clock,
-    /// The resumption settings granted to clients that request resumption.
-    pub(crate) resumption: ResumptionConfig,
-    /// The tasks of all connections.
-    pub(crate) connection_tasks: TaskTracker,
-    /// Ends unbound connections. Bound connections are ended through their sessions.
-    pub(crate) stop: CancellationToken,
-}
-
 impl ManagerState {
-    pub(crate) fn new(
-        config: &Config,
-        certificates: Arc<Certificates>,
-        uplink: Arc<Uplink>,
-        metrics: Metrics,
-        clock: Clock,
-        reputation: ReputationTracker,
-    ) -> Arc<Self> {
-        let limits = config.limits.clone();
-        let threads = tokio::runtime::Handle::try_current().map_or(1, |runtime| runtime.metrics().num_workers());
-        let login_stanzas = limits.login_stanza_budget_per_thread.saturating_mul(threads as u32);
-        Arc::new(Self {
-            feature_offer: ArcSwap::from_pointee(build_feature_offer(config)),
-            features_by_host: ArcSwap::from_pointee(config.features_by_host.clone()),
-            client_networks: ArcSwap::from_pointee(config.client_networks.clone()),
-            client_cas: ArcSwap::from_pointee(config.client_cas.clone()),
-            kerberos_acceptors: ArcSwap::from_pointee(config.kerberos_acceptors.clone()),
-            bind2_feature_flags: ArcSwap::from_pointee(config.bind2_feature_flags.clone()),
-            trusted_proxies: TrustedProxies::new(config),
-            certificates,
-            uplink,
-            peers: crate::peers::Peers::new(config),
-            admission: AdmissionControl::new(limits.clone(), metrics.clone(), reputation),
-            login_budget: Arc::new(LoginBudget::new(login_stanzas, limits.login_wait_max)),
-            login_buffer: OnceLock::new(),
-            login_queue: LoginQueue::new(limits.clone(), metrics.clone()),
-            metrics,
-            limits,
-            clock,
-            resumption: ResumptionConfig {
-                timeout_seconds: to_seconds(config.resumption.timeout),
-                location: config.resumption.location.clone(),
-            },
-            connection_tasks: TaskTracker::new(),
-            stop: CancellationToken::new(),
-        })
-    }
-
-    /// The virtual hosts and the stream features offered to new streams.
-    pub(crate) fn feature_offer(&self) -> Arc<Offer> {
-        self.feature_offer.load_full()
-    }
-
-    /// Reloads the hosts and their features from `config`. Only new streams are affected.
-    pub(crate) fn set_hosts(&self, config: &Config) {
-        self.features_by_host.store(Arc::new(config.features_by_host.clone()));
-        self.client_networks.store(Arc::new(config.client_networks.clone()));
-        self.client_cas.store(Arc::new(config.client_cas.clone()));
-        self.kerberos_acceptors.store(Arc::new(config.kerberos_acceptors.clone()));
-        self.bind2_feature_flags.store(Arc::new(config.bind2_feature_flags.clone()));
-        self.peers.configure(config);
-        self.feature_offer.store(Arc::new(build_feature_offer(config)));
-    }
-
     /// Spawns the task that serves an admitted connection.
     pub(crate) fn serve(self: &Arc<Self>, transport: Transport, admitted: AdmittedConnection, encryption: Encryption) {
         let shared = self.clone();
@@ -141,76 +41,5 @@ impl ManagerState {
                 shared.connection_tasks.spawn(established.run());
             }
         });
-    }
-
-    /// Runs a TLS handshake once the limit on concurrent login steps allows it.
-    pub(crate) async fn run_handshake_when_admitted<T>(
-        &self,
-        quota_key: Option<std::net::IpAddr>,
-        work: impl Future<Output = T>,
-    ) -> Result<T, crate::admission::login_queue::Overloaded> {
-        self.login_queue
-            .run_with_permit(LoginStep::Handshake, || self.admission.budgets.handshakes.try_take(quota_key, 1), work)
-            .await
-    }
-
-    /// Runs a SASL step at a router once the login queue and the login budget allow it.
-    async fn admit_authentication<T>(
-        &self,
-        work: impl Future<Output = T>,
-    ) -> Result<T, crate::admission::login_queue::Overloaded> {
-        let work = std::pin::pin!(work);
-        let admitted = self.login_budget.run_authentication(work);
-        self.login_queue.run(LoginStep::Authenticate, admitted).await?.ok_or_else(|| self.login_queue.record_overload())
-    }
-
-    /// Runs a bind or a resumption once the login queue and the login budget allow it.
-    async fn admit_session<T, E>(
-        &self,
-        request: SessionRequest,
-        work: impl Future<Output = Result<T, E>>,
-    ) -> Result<Result<T, E>, crate::admission::login_queue::Overloaded> {
-        let work = std::pin::pin!(work);
-        let admitted = self.login_budget.run_session_request(request, work);
-        let step = match request {
-            SessionRequest::Bind => LoginStep::Bind,
-            SessionRequest::Resume => LoginStep::Resume,
-        };
-        self.login_queue.run(step, admitted).await?.ok_or_else(|| self.login_queue.record_overload())
-    }
-
-    /// Whether `entity` belongs to a virtual host or to a service on a subdomain of one. Only the server may assert data in such an
-    /// entity's name (T25).
-    fn is_local_entity(&self, entity: &Jid) -> bool {
-        let domain = entity.domain();
-        self.feature_offer.load().hosts.iter().any(|host| {
-            domain.strip_suffix(host.as_str()).is_some_and(|service| service.is_empty() || service.ends_with('.'))
-        })
-    }
-
-    /// The size limit before login, as announced to new streams. It changes with the hosts' login providers.
-    pub(crate) fn stanza_bytes_before_auth(&self) -> usize {
-        self.feature_offer.load().stanza_bytes.0
-    }
-
-    fn limits_before_auth(&self) -> scan::Limits {
-        scan::Limits { stanza_bytes: self.stanza_bytes_before_auth(), ..scan::Limits::BEFORE_AUTHENTICATION }
-    }
-
-    fn limits_after_auth(&self) -> scan::Limits {
-        scan::Limits { stanza_bytes: self.limits.stanza_bytes_after_auth, ..scan::Limits::AUTHENTICATED }
-    }
-}
-
-fn build_feature_offer(config: &Config) -> Offer {
-    Offer {
-        hosts: config.hosts.clone(),
-        starttls: !config.starttls_addresses.is_empty(),
-        require_tls: config.require_tls,
-        registration: config.offers_registration,
-        stanza_bytes: (config.limits.stanza_bytes_before_auth, config.limits.stanza_bytes_after_auth),
-        idle_seconds: config.liveness.idle_timeout.map(to_seconds),
-        attempts_max: config.limits.auth_attempts_max,
-        features: Default::default(),
     }
 }

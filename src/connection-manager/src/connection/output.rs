@@ -7,8 +7,8 @@ use std::task::{Context, Poll, ready};
 
 use tokio::io::AsyncWrite;
 
-use super::ManagerState;
 use super::transport::Transport;
+use crate::state::ManagerState;
 use crate::uplink::outgoing::Batch;
 use crate::uplink::session::Session;
 

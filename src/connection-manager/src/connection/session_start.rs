@@ -16,9 +16,9 @@ use vesta_wire::{Epoch, Sequence};
 use vesta_xmpp::scan::Item;
 use vesta_xmpp::{IqType, PresenceType, StanzaType, ns};
 
-use super::ManagerState;
 use super::read_ahead::ReadAheadQueue;
 use crate::admission::login_budget::{Permit, StartRequest};
+use crate::state::ManagerState;
 use crate::uplink::session::Session;
 
 /// For this long after binding, a session's initial presence and room joins are throttled as part of its login.

@@ -10,9 +10,11 @@ use tokio_util::sync::CancellationToken;
 
 use super::handle::certificate_names;
 use crate::acme::{Acme, AcmeStatus};
-use crate::connection::ManagerState;
-use crate::web::WebServer;
-use crate::{Config, ServedCertificate, TlsError};
+use crate::config::Config;
+use crate::state::ManagerState;
+use crate::tls::TlsError;
+use crate::tls::summary::ServedCertificate;
+use crate::web::state::WebServer;
 
 const LOGIN_BATCH_RETRY_DELAY: Duration = Duration::from_secs(1);
 

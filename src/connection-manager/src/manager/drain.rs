@@ -26,7 +26,7 @@ use vesta_wire::attach::EndReason;
 use vesta_xmpp::StreamError;
 use vesta_xmpp::stream_error::StreamCondition;
 
-use crate::connection::ManagerState;
+use crate::state::ManagerState;
 use crate::uplink::session::Session;
 
 /// The timing of a drain.

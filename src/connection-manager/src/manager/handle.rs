@@ -10,18 +10,22 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use vesta_wire::link::AttachDialer;
 
+use super::control::ManagerControl;
 use super::drain::DrainTiming;
-use super::listener::{Listener, Protocol};
+use super::listener::Listener;
+use super::rebalance::{RebalanceConfig, Rebalancer};
 use super::{drain, leaderless, sweeper};
 use crate::acme::Acme;
 use crate::admission::reputation::{ReputationStore, ReputationTracker};
 use crate::clock::Clock;
 use crate::config::Config;
-use crate::connection::ManagerState;
+use crate::config::protocol::{Protocol, Scheme};
 use crate::metrics::Metrics;
+use crate::state::ManagerState;
+use crate::tls::https::HttpsCertificates;
 use crate::tls::{Certificates, TlsError};
 use crate::uplink::Uplink;
-use crate::web::{Scheme, WebServer};
+use crate::web::state::WebServer;
 
 /// The entry point of the crate: [`ConnectionManager::start`] starts a connection manager.
 #[derive(Debug)]
@@ -228,13 +232,13 @@ impl Handle {
     }
 
     /// Returns the interface for changing hosts and bans at run time.
-    pub fn control(&self) -> crate::ManagerControl {
-        crate::ManagerControl { shared: self.shared.clone(), web: self.web.clone(), acme: self.acme.clone() }
+    pub fn control(&self) -> ManagerControl {
+        ManagerControl { shared: self.shared.clone(), web: self.web.clone(), acme: self.acme.clone() }
     }
 
     /// Creates this manager's part in rebalancing. Without `config`, it only reports its load.
-    pub fn rebalancer(&self, config: Option<crate::RebalanceConfig>) -> crate::Rebalancer {
-        crate::Rebalancer::new(self.shared.clone(), config)
+    pub fn rebalancer(&self, config: Option<RebalanceConfig>) -> Rebalancer {
+        Rebalancer::new(self.shared.clone(), config)
     }
 
     /// The number of open connections.
@@ -270,8 +274,8 @@ impl Handle {
     }
 
     /// The hosts' certificates, for another listener in this process. The connection manager keeps them current.
-    pub fn https_certificates(&self) -> crate::HttpsCertificates {
-        crate::HttpsCertificates(self.shared.certificates.clone())
+    pub fn https_certificates(&self) -> HttpsCertificates {
+        HttpsCertificates(self.shared.certificates.clone())
     }
 
     /// Reloads changed certificate files now instead of at the next periodic check.

@@ -13,7 +13,7 @@ use vesta_wire::ShardId;
 use vesta_xmpp::hash::HashMap;
 
 use super::drain;
-use crate::connection::ManagerState;
+use crate::state::ManagerState;
 
 /// How often to check for shards without a reachable leader.
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);

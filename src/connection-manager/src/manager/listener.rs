@@ -11,41 +11,14 @@ use tokio::time::{Instant, timeout};
 use tokio_util::sync::CancellationToken;
 use vesta_common::proxy_protocol;
 
+use crate::config::protocol::Protocol;
 use crate::connection::{Encryption, Transport};
 use crate::metrics::{LimitLabel, TransportLabel};
 use crate::peers;
-use crate::web::{self, WebServer};
+use crate::web::state::WebServer;
 
 /// The pause after an accept error that a retry would repeat, such as running out of descriptors or memory.
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
-
-/// The protocol that a listener's clients begin with.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Protocol {
-    Starttls,
-    DirectTls,
-    Web(web::Scheme),
-    Peer(peers::ListenerKind),
-    Bytestreams,
-}
-
-impl Protocol {
-    /// The name under which administrators see the listener.
-    pub(crate) fn purpose(self) -> &'static str {
-        match self {
-            Self::Starttls => "clients-starttls",
-            Self::DirectTls => "clients-direct-tls",
-            Self::Web(web::Scheme::Http) => "web-http",
-            Self::Web(web::Scheme::Https) => "web-https",
-            Self::Web(web::Scheme::AcmeOnly) => "web-acme",
-            Self::Peer(peers::ListenerKind::Starttls) => "servers-starttls",
-            Self::Peer(peers::ListenerKind::DirectTls) => "servers-direct-tls",
-            Self::Peer(peers::ListenerKind::Component) => "components",
-            Self::Peer(peers::ListenerKind::ComponentTls) => "components-tls",
-            Self::Bytestreams => "file-proxy",
-        }
-    }
-}
 
 #[derive(Debug)]
 pub(crate) struct Listener {

@@ -10,8 +10,8 @@ use vesta_xmpp::stream_error::StreamCondition;
 
 use crate::clock::to_seconds;
 use crate::config::LivenessConfig;
-use crate::connection::ManagerState;
 use crate::metrics::{CLIENT_OUTPUT_QUEUE, CLIENT_WINDOW_QUEUE, LimitLabel};
+use crate::state::ManagerState;
 use crate::uplink::session::{QueueSizes, Session};
 use crate::uplink::window;
 

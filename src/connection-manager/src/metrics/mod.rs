@@ -1,6 +1,7 @@
 //! The connection manager's metrics. Callers hold their metric handles, so no label is looked up per stanza.
 
 mod labels;
+pub(crate) mod rebalance;
 
 use std::time::Duration;
 
@@ -114,7 +115,7 @@ pub struct Metrics {
     pub unreachable_shards: Gauge,
     /// 1 while the manager is draining.
     pub draining: Gauge,
-    pub(crate) rebalance: crate::manager::rebalance::metrics::RebalanceMetrics,
+    pub(crate) rebalance: rebalance::RebalanceMetrics,
     /// The time until a router accepts a message.
     pub(crate) ack_duration: Histogram,
     /// HTTP requests, by route and status class.

@@ -13,18 +13,13 @@ use vesta_dns::{LookupError, Resolver, ServiceRecords, Target};
 
 use super::Route;
 use super::xml::CloseCause;
+pub use crate::tls::names::domain_to_ascii;
 
 const DNS_RECORDS_MAX: usize = 8;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(8);
 /// The delay between attempts at one host's addresses.
 const CONNECT_ATTEMPT_DELAY: Duration = Duration::from_millis(250);
 pub(super) const QUERY_TIMEOUT: Duration = Duration::from_secs(6);
-
-/// Converts a domain to the ASCII form that DNS and certificates use.
-pub fn domain_to_ascii(domain: &str) -> String {
-    let bare = domain.trim_start_matches('[').trim_end_matches(']');
-    idna::domain_to_ascii(bare).unwrap_or_else(|_| bare.to_owned())
-}
 
 /// The endpoints to try for a domain, in the order of RFC 2782, and the error of a failed SRV lookup.
 pub(super) async fn resolve_routes(

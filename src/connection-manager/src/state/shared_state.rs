@@ -5,7 +5,7 @@ use std::time::Duration;
 use vesta_xmpp::sasl::Hash;
 use vesta_xmpp::{BareJid, Element, StanzaError};
 
-use crate::connection::ManagerState;
+use super::ManagerState;
 use crate::random::encode_hex;
 
 const SUBDOMAIN: &str = "shared-state";

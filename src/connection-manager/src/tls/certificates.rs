@@ -22,11 +22,11 @@ use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use tokio_util::sync::CancellationToken;
 use x509_parser::prelude::{FromDer, X509Certificate};
 
+use super::config::{HostCertificate, TlsConfig};
 use super::deferred::DeferredVerifier;
 use super::names::{certificate_names, name_matches_host, server_name};
 use super::summary::{CertificateSummary, ServedCertificate};
 use super::{ALPN, TlsError, self_signed};
-use crate::config::{HostCertificate, TlsConfig};
 
 /// A warning is logged for a certificate that expires within this time.
 const EXPIRY_WARNING_PERIOD: Duration = Duration::from_secs(14 * 24 * 3600);

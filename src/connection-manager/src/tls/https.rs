@@ -8,8 +8,8 @@ use rustls::ServerConfig;
 use rustls::server::{ClientHello, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
 
+use super::config::TlsConfig;
 use super::{Certificates, TlsError};
-use crate::config::TlsConfig;
 
 /// Certificates by host. A server name gets its own certificate, or else that of its nearest parent, or else the first host's. Clones
 /// share the certificates, and a change takes effect for the next handshake.

@@ -6,11 +6,13 @@
 
 pub(crate) mod certificates;
 pub(crate) mod client_certificates;
+pub(crate) mod config;
 pub(crate) mod deferred;
 pub(crate) mod https;
 pub(crate) mod names;
 pub(crate) mod self_signed;
 pub(crate) mod summary;
+pub(crate) mod trust_store;
 
 use std::io;
 use std::path::PathBuf;

@@ -34,6 +34,12 @@ pub(crate) fn server_name(host: &str) -> String {
     idna::domain_to_ascii(host).unwrap_or_else(|_| host.to_ascii_lowercase())
 }
 
+/// Converts a domain to the ASCII form that DNS and certificates use.
+pub fn domain_to_ascii(domain: &str) -> String {
+    let bare = domain.trim_start_matches('[').trim_end_matches(']');
+    idna::domain_to_ascii(bare).unwrap_or_else(|_| bare.to_owned())
+}
+
 #[cfg(test)]
 mod tests {
     use super::name_matches_host;

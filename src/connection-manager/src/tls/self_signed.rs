@@ -15,7 +15,7 @@ use rcgen::{
 };
 
 use super::TlsError;
-use crate::config::HostCertificate;
+use super::config::HostCertificate;
 
 /// Precedes the host in the common name of its CA.
 pub(super) const LOCAL_CA_NAME_PREFIX: &str = "Vesta local CA for ";

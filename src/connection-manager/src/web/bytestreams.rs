@@ -20,7 +20,7 @@ use vesta_common::client_address::network_of;
 use vesta_xmpp::Element;
 use vesta_xmpp::bytestreams::{METHOD_REPLY, REQUEST_BYTES, parse_request};
 
-use crate::connection::ManagerState;
+use crate::state::ManagerState;
 
 const INTERNAL_NAMESPACE: &str = "urn:vesta:proxy";
 const CHUNK_BYTES: usize = 64 * 1024;

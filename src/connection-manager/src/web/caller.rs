@@ -7,7 +7,7 @@ use http::{HeaderMap, HeaderValue, header};
 use url::Url;
 use vesta_common::client_address::from_forwarded_for;
 
-use super::{Request, WebServer};
+use super::state::{Request, WebServer};
 use crate::tls::names::server_name;
 
 /// The last address in `X-Forwarded-For` that is not a trusted proxy's. The client can forge the addresses before it.

@@ -11,9 +11,11 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use super::handlers::{account_pages, chat, files, host_meta, module_routes, websocket};
-use super::server::{Connection, Scheme};
-use super::{HttpError, Request, WebServer, bosh, caller};
+use super::caller;
+use super::error::HttpError;
+use super::handlers::{account_pages, bosh, chat, files, host_meta, module_routes, websocket};
+use super::state::{Connection, Request, WebServer};
+use crate::config::protocol::Scheme;
 use crate::metrics::{LimitLabel, STATUS_CLASSES, WebRequestLabels};
 
 const ACME_CHALLENGE_PREFIX: &str = "/.well-known/acme-challenge/";

@@ -10,14 +10,13 @@ use std::time::Duration;
 use hyper::server::conn::{http1, http2};
 use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
-use parking_lot::Mutex;
 use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::{WebServer, routes};
-use crate::admission::limits::AdmittedConnection;
+use super::routes;
+use super::state::{Connection, WebServer};
+use crate::config::protocol::Scheme;
 use crate::connection::Transport;
-use crate::manager::listener::Protocol;
 use crate::metrics::{LimitLabel, ResultLabel, TransportLabel};
 use crate::tls;
 
@@ -30,25 +29,6 @@ const BUFFER_BYTES: usize = 64 * 1024;
 /// Concurrent requests on one HTTP/2 connection.
 const HTTP2_STREAMS_MAX: u32 = 32;
 
-/// The kinds of web listener.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Scheme {
-    Http,
-    Https,
-    /// Plain HTTP from the Internet, which only answers ACME challenges.
-    AcmeOnly,
-}
-
-/// The state shared by the requests of one HTTP connection.
-pub(crate) struct Connection {
-    pub(super) peer: IpAddr,
-    pub(super) scheme: Scheme,
-    /// Counts the connection against the connection limits. `None` for a trusted proxy, whose requests come from many clients, and after an
-    /// upgrade to WebSocket.
-    pub(super) admission_guard: Mutex<Option<AdmittedConnection>>,
-    request_count: AtomicU64,
-}
-
 /// Runs the streams of HTTP/2 connections as tasks of the web listener.
 #[derive(Clone)]
 struct Executor(Arc<WebServer>);
@@ -60,10 +40,6 @@ impl<F: Future<Output = ()> + Send + 'static> hyper::rt::Executor<F> for Executo
 }
 
 impl WebServer {
-    pub(super) fn is_trusted_proxy(&self, address: IpAddr) -> bool {
-        self.shared.trusted_proxies.contains(Protocol::Web(Scheme::Http), address)
-    }
-
     /// Serves a new connection, unless a limit refuses it.
     pub(crate) fn accept(self: &Arc<Self>, stream: TcpStream, peer: IpAddr, scheme: Scheme) {
         let admission = &self.shared.admission;

@@ -30,11 +30,13 @@ use self::login::Login;
 use super::close::{self, END_TAG};
 use super::established::EstablishedConnection;
 use super::transport::{Encryption, Transport, framing_error};
-use super::{ManagerState, whitespace};
+use super::whitespace;
 use crate::admission::limits::AdmittedConnection;
 use crate::admission::login_queue::{LoginStep, Overloaded};
 use crate::metrics::{LimitLabel, ResultLabel};
+use crate::state::ManagerState;
 use crate::tls;
+use crate::tls::client_certificates::ClientCa;
 use crate::uplink::{self, BoundSessionHandle};
 
 /// Maximum bytes per read.
@@ -448,7 +450,7 @@ impl Negotiation {
     }
 
     /// The virtual host that a handshake addresses and its client CA, if that host accepts client certificates.
-    fn client_ca(&self, server_name: Option<&str>) -> Option<(String, crate::ClientCa)> {
+    fn client_ca(&self, server_name: Option<&str>) -> Option<(String, ClientCa)> {
         let is_addressed = |host: &str| match (self.state_machine.host(), server_name) {
             (Some(addressed), _) => addressed.as_str() == host,
             (None, Some(name)) => tls::names::server_name(host).eq_ignore_ascii_case(name),

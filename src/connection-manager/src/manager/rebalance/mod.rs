@@ -8,10 +8,8 @@
 //! | [`plan`] | how many sessions to move, and which |
 //! | [`report`] | what managers tell each other |
 //! | [`rebalancer`] | ends the streams and follows their clients |
-//! | [`metrics`] | metrics |
 
-pub(crate) mod metrics;
-pub(crate) mod plan;
+mod plan;
 mod rebalancer;
 mod report;
 

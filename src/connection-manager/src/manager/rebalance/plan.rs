@@ -8,6 +8,9 @@
 #[cfg(test)]
 mod tests;
 
+use crate::metrics::rebalance::{Outcome, State};
+use crate::uplink::session::mobility::{Candidate, Disruption};
+
 /// The time between two steps. All times in this file are in seconds.
 pub(super) const STEP_SECONDS: u32 = 2;
 /// A client that has not resumed after this time counts as failed. Smack waits up to 15 s before it reconnects.
@@ -38,58 +41,6 @@ pub struct RebalanceConfig {
     pub sessions_per_second: u32,
     /// How long the cluster must have been healthy and unchanged.
     pub delay_seconds: u32,
-}
-
-/// What a manager's rebalancing is doing.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum State {
-    /// This manager is within the tolerance, or below the mean.
-    Balanced,
-    /// The cluster is changing or unhealthy, or was so until recently.
-    Waiting,
-    Moving,
-    NoMovableSessions,
-    /// The load balancer does not send the clients to the managers below the mean.
-    Ineffective,
-    NotResuming,
-}
-
-impl State {
-    pub(super) const ALL: [Self; 6] =
-        [Self::Balanced, Self::Waiting, Self::Moving, Self::NoMovableSessions, Self::Ineffective, Self::NotResuming];
-
-    pub(super) fn name(self) -> &'static str {
-        match self {
-            Self::Balanced => "balanced",
-            Self::Waiting => "waiting",
-            Self::Moving => "moving",
-            Self::NoMovableSessions => "no_movable_sessions",
-            Self::Ineffective => "ineffective",
-            Self::NotResuming => "not_resuming",
-        }
-    }
-}
-
-/// What became of a client that was asked to reconnect.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Outcome {
-    /// It resumed at another manager.
-    Moved,
-    /// It resumed at this manager.
-    Returned,
-    NotResumed,
-}
-
-impl Outcome {
-    pub(super) const ALL: [Self; 3] = [Self::Moved, Self::Returned, Self::NotResumed];
-
-    pub(super) fn name(self) -> &'static str {
-        match self {
-            Self::Moved => "moved",
-            Self::Returned => "returned",
-            Self::NotResumed => "not_resumed",
-        }
-    }
 }
 
 /// The load of a ready manager.
@@ -329,27 +280,6 @@ impl ProgressCheck {
         };
         self.targets.iter().filter_map(gain).sum()
     }
-}
-
-/// How much a reconnection disturbs a client, least first.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Disruption {
-    /// The client is awake and has been silent for a while.
-    Idle,
-    /// Its user may notice the delay.
-    Busy,
-    /// The client is inactive (XEP-0352). A phone must wake up, and may do so late.
-    Asleep,
-}
-
-/// A session that could resume.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Candidate {
-    /// The age of its current stream.
-    pub stream_seconds: u32,
-    /// Whether that stream began with a resumption.
-    pub was_resumed: bool,
-    pub disruption: Disruption,
 }
 
 /// The order in which sessions are moved, lowest first.

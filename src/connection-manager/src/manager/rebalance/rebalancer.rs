@@ -5,10 +5,11 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep_until};
 
-use super::plan::{self, Cluster, Decision, Load, Outcome, Planner, RebalanceConfig, State};
+use super::plan::{self, Cluster, Decision, Load, Planner, RebalanceConfig};
 use super::report::{LoadReport, RouterAnswer, VERSION};
-use crate::connection::ManagerState;
 use crate::manager::drain;
+use crate::metrics::rebalance::{Outcome, State};
+use crate::state::ManagerState;
 use crate::uplink::session::Session;
 
 /// A connection manager's part in rebalancing. Created by [`Handle::rebalancer`](crate::Handle::rebalancer).

@@ -4,7 +4,6 @@ use vesta_wire::Epoch;
 use vesta_xmpp::sasl::{bearer, gssapi};
 
 use super::{Activity, Attachment, Session};
-use crate::manager::rebalance::plan::{Candidate, Disruption};
 
 /// A second login with these mechanisms may fail: tokens and tickets expire, and a guest gets another account.
 const UNREPEATABLE_MECHANISMS: [&str; 3] = [bearer::NAME, gssapi::NAME, "ANONYMOUS"];
@@ -12,6 +11,27 @@ const UNREPEATABLE_MECHANISMS: [&str; 3] = [bearer::NAME, gssapi::NAME, "ANONYMO
 const RESUMPTION_SECONDS_MIN: u32 = 30;
 /// A client that has sent nothing for this long counts as idle.
 const IDLE_SECONDS_MIN: u32 = 10;
+
+/// How much a reconnection disturbs a client, least first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Disruption {
+    /// The client is awake and has been silent for a while.
+    Idle,
+    /// Its user may notice the delay.
+    Busy,
+    /// The client is inactive (XEP-0352). A phone must wake up, and may do so late.
+    Asleep,
+}
+
+/// A session that could resume.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Candidate {
+    /// The age of its current stream.
+    pub stream_seconds: u32,
+    /// Whether that stream began with a resumption.
+    pub was_resumed: bool,
+    pub disruption: Disruption,
+}
 
 impl Session {
     /// Records the SASL mechanism with which the stream has authenticated.

@@ -11,7 +11,7 @@ mod activity;
 mod backpressure;
 pub(crate) mod link;
 mod managed;
-mod mobility;
+pub(crate) mod mobility;
 mod progress;
 mod received;
 pub(crate) mod registry;

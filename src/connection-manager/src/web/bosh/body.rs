@@ -11,16 +11,16 @@ const RID_MAX: u64 = (1 << 53) - 1;
 
 /// A parsed BOSH request.
 #[derive(Debug)]
-pub(super) struct Body {
+pub(crate) struct Body {
     /// The element without its children.
     pub(super) start_tag: Element,
-    pub(super) rid: u64,
+    pub(crate) rid: u64,
     /// The children as raw XML. The stream's scanner validates them.
     pub(super) payload: Bytes,
 }
 
 impl Body {
-    pub(super) fn parse(request: &Bytes) -> Option<Self> {
+    pub(crate) fn parse(request: &Bytes) -> Option<Self> {
         let bytes = without_declaration(request.trim_ascii());
         if element_length(bytes)? != bytes.len() {
             return None;
@@ -34,14 +34,14 @@ impl Body {
     }
 
     /// Extracts the session id from the first bytes of an incomplete request.
-    pub(super) fn peek_session_id(beginning: &[u8]) -> Option<String> {
+    pub(crate) fn peek_session_id(beginning: &[u8]) -> Option<String> {
         let bytes = without_declaration(beginning.trim_ascii_start());
         let tag = bytes[..tag_length(bytes).filter(|length| *length <= START_TAG_BYTES_MAX)?].strip_suffix(b">")?;
         let empty = [tag.strip_suffix(b"/").unwrap_or(tag), b"/>"].concat();
         Some(Element::parse(&empty).ok()?.attribute("sid")?.to_owned())
     }
 
-    pub(super) fn attribute(&self, name: &str) -> Option<&str> {
+    pub(crate) fn attribute(&self, name: &str) -> Option<&str> {
         self.start_tag.attribute(name)
     }
 
@@ -57,7 +57,7 @@ impl Body {
 
 /// The terminal binding conditions (XEP-0124 §17.2).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Condition {
+pub(crate) enum Condition {
     BadRequest,
     HostUnknown,
     ImproperAddressing,
@@ -80,7 +80,7 @@ impl Condition {
         }
     }
 
-    pub(super) fn to_response(self) -> Bytes {
+    pub(crate) fn to_response(self) -> Bytes {
         build_response([("type", "terminate"), ("condition", self.name())], &[])
     }
 }

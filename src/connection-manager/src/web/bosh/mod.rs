@@ -1,242 +1,41 @@
-//! BOSH (XEP-0124, XEP-0206). A session is a task that turns requests into the byte stream of an ordinary client connection.
-//!
-//! A session id begins with the random process id (incarnation) of its manager. Any other manager relays the request there, so a load
-//! balancer needs no sticky sessions.
+//! BOSH sessions (XEP-0124, XEP-0206). A session is a task that turns requests into the byte stream of an ordinary client connection.
 
-mod body;
-mod read_body;
-mod session;
+pub(super) mod body;
+pub(super) mod session;
 
-use std::net::IpAddr;
 use std::sync::{Arc, OnceLock};
-use std::time::Duration;
 
-use axum::response::{IntoResponse, Response};
-use bytes::{Buf, Bytes, BytesMut};
-use http::{StatusCode, header};
+use bytes::{Buf, BytesMut};
 use parking_lot::Mutex;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream};
-use tokio::sync::{mpsc, oneshot};
-use tokio::time::{Instant, sleep_until, timeout};
-use tokio_util::sync::CancellationToken;
-use vesta_wire::attach::Relay;
+use tokio::sync::mpsc;
+use tokio::time::{Instant, sleep_until};
 use vesta_xmpp::BareJid;
 use vesta_xmpp::hash::HashMap;
 
-use self::body::{Body, Condition};
-use self::read_body::Refusal;
-use self::session::{LONG_POLL_WAIT_MAX, ReplySender, Session};
-use super::{HttpError, Request, WebServer};
-use crate::connection::{Encryption, Transport};
-use crate::metrics::TransportLabel;
-use crate::random;
-use crate::uplink::relay::RelayError;
-
-/// The number of leading hex digits of a session id that identify its manager.
-const SID_MANAGER_ID_LENGTH: usize = 16;
-/// The capacity of the pipe to the stream, in each direction.
-const PIPE_CAPACITY_BYTES: usize = 64 * 1024;
-/// The capacity of a session's request queue.
-const REQUEST_QUEUE_CAPACITY: usize = 8;
-/// The first byte of a relayed request that asks for a session's account. The session id follows. Neither XML nor a bytestream request
-/// starts with this byte. The response is this byte followed by the account, if any, and is empty if the session does not exist.
-const LOGIN_QUERY_TAG: u8 = 2;
-/// The first byte of a relayed notice that a request's HTTP connection has closed. An 8-byte request id and the session id follow.
-/// A manager of release 0.1.1 ignores the notice.
-const ABANDON_REQUEST_TAG: u8 = 3;
-/// The longest time from a request to its response.
-const RESPONSE_TIMEOUT: Duration = LONG_POLL_WAIT_MAX.saturating_add(Duration::from_secs(5));
+use self::body::Body;
+use self::session::{ReplySender, Session};
 
 /// This manager's sessions, by id. Each counts as a connection, so the connection limits bound them.
 #[derive(Debug, Default)]
-pub(super) struct Sessions(Mutex<HashMap<String, Handle>>);
+pub(super) struct Sessions(pub(super) Mutex<HashMap<String, Handle>>);
 
 #[derive(Clone, Debug)]
-struct Handle {
-    requests: mpsc::Sender<Event>,
-    account: Arc<OnceLock<BareJid>>,
+pub(super) struct Handle {
+    pub(super) requests: mpsc::Sender<Event>,
+    pub(super) account: Arc<OnceLock<BareJid>>,
 }
 
 #[derive(Debug)]
-enum Event {
+pub(super) enum Event {
     Request(Body, ReplySender),
     /// The HTTP connection of the request with this id has closed.
     Abandoned(u64),
 }
 
-/// A request extension whose token is cancelled when the request's HTTP connection closes.
-#[derive(Clone, Debug, Default)]
-pub(super) struct ConnectionClosed(pub(super) CancellationToken);
-
-/// Tells the session if a request is dropped before it has its response.
-struct AbandonGuard<'a> {
-    web: &'a Arc<WebServer>,
-    /// The session id. `None` once the request is answered.
-    sid: Option<String>,
-    rid: u64,
-}
-
-impl Drop for AbandonGuard<'_> {
-    fn drop(&mut self) {
-        let Some(sid) = self.sid.take() else { return };
-        let Some(manager) = remote_manager_of(self.web, &sid) else { return abandon_request(self.web, &sid, self.rid) };
-        let (uplink, notice) = (
-            self.web.shared.uplink.clone(),
-            [&[ABANDON_REQUEST_TAG][..], &self.rid.to_be_bytes(), sid.as_bytes()].concat(),
-        );
-        self.web.spawn(async move {
-            if !matches!(timeout(RESPONSE_TIMEOUT, uplink.relay(manager, notice.into())).await, Ok(Ok(_))) {
-                tracing::debug!("cannot tell another connection manager that a BOSH request was closed");
-            }
-        });
-    }
-}
-
-fn abandon_request(web: &WebServer, sid: &str, rid: u64) {
-    if web
-        .bosh_sessions
-        .0
-        .lock()
-        .get(sid)
-        .is_some_and(|session| session.requests.try_send(Event::Abandoned(rid)).is_err())
-    {
-        tracing::debug!("cannot tell a BOSH session that its request was closed: it has too many requests");
-    }
-}
-
-/// Whether a session has logged in.
-enum LoginState {
-    LoggedIn(String),
-    Pending,
-    NoSession,
-    /// The session's manager runs an earlier release, or is unreachable.
-    Unknown,
-}
-
-pub(super) async fn respond(web: &Arc<WebServer>, client: IpAddr, request: Request) -> Result<Response, HttpError> {
-    let ConnectionClosed(closed) = request.extensions().get().cloned().unwrap_or_default();
-    let bytes =
-        timeout(web.shared.limits.authentication_timeout, read_body::read(web, client, request.into_body())).await;
-    let response = match bytes.map_err(|_| read_body::incomplete_body_error())? {
-        Ok(bytes) => tokio::select! {
-            // The first poll submits the request, even if its connection has already closed.
-            biased;
-            response = timeout(RESPONSE_TIMEOUT, route_request(web, client, bytes)) => response.ok().flatten(),
-            () = closed.cancelled() => Some(Bytes::new()),
-        },
-        Err(Refusal::Terminal(condition)) => Some(condition.to_response()),
-        Err(Refusal::Http(failure)) => return Err(failure),
-    };
-    // XEP-0124 §14.3: after an HTTP error, the client sends the same request again.
-    let response = response.ok_or_else(|| HttpError::new(StatusCode::SERVICE_UNAVAILABLE, "Repeat the request."))?;
-    // These headers restrict the browser, because a form on another site could make it display the response as a page.
-    let headers = [
-        (header::CONTENT_TYPE, "text/xml; charset=utf-8"),
-        (header::CONTENT_SECURITY_POLICY, "default-src 'none'; sandbox"),
-        (header::CACHE_CONTROL, "no-store"),
-    ];
-    Ok((headers, response).into_response())
-}
-
-async fn route_request(web: &Arc<WebServer>, client: IpAddr, bytes: Bytes) -> Option<Bytes> {
-    let Some(body) = Body::parse(&bytes) else { return Some(Condition::BadRequest.to_response()) };
-    let Some(sid) = body.attribute("sid") else { return create_session(web, client, body).await };
-    let mut unanswered = AbandonGuard { web, sid: Some(sid.to_owned()), rid: body.rid };
-    let response = match remote_manager_of(web, sid) {
-        None => submit_to_session(web, body).await,
-        Some(manager) => match web.shared.uplink.relay(manager, bytes).await {
-            Ok(response) => (!response.is_empty()).then_some(response),
-            Err(RelayError::UnknownPeer) => Some(Condition::ItemNotFound.to_response()),
-            Err(RelayError::NoRouter) => None,
-        },
-    };
-    unanswered.sid.take();
-    response
-}
-
-/// The id of the manager that owns the BOSH session `sid`, or `None` if the session is local.
-fn remote_manager_of(web: &WebServer, sid: &str) -> Option<u64> {
-    let manager = u64::from_str_radix(sid.get(..SID_MANAGER_ID_LENGTH)?, 16).ok();
-    manager.filter(|manager| ![web.shared.uplink.incarnation(), Relay::ROUTER_PEER].contains(manager))
-}
-
-async fn login_state(web: &WebServer, sid: &str) -> LoginState {
-    let answer = match remote_manager_of(web, sid) {
-        None => Ok(answer_login_query(web, sid)),
-        Some(manager) => web.shared.uplink.relay(manager, [&[LOGIN_QUERY_TAG], sid.as_bytes()].concat().into()).await,
-    };
-    match answer.as_deref() {
-        Ok([LOGIN_QUERY_TAG]) => LoginState::Pending,
-        Ok([LOGIN_QUERY_TAG, account @ ..]) => LoginState::LoggedIn(String::from_utf8_lossy(account).into()),
-        Ok([]) | Err(RelayError::UnknownPeer) => LoginState::NoSession,
-        Ok(_) | Err(RelayError::NoRouter) => LoginState::Unknown,
-    }
-}
-
-fn answer_login_query(web: &WebServer, sid: &str) -> Bytes {
-    let account =
-        |session: &Handle| [&[LOGIN_QUERY_TAG], session.account.get().map_or("", |it| it.as_str()).as_bytes()].concat();
-    web.bosh_sessions.0.lock().get(sid).map(account).unwrap_or_default().into()
-}
-
-/// Answers a request that another manager has relayed for a session of this manager.
-pub(super) async fn answer_relayed_request(web: &Arc<WebServer>, request: &Bytes) -> Bytes {
-    if let [LOGIN_QUERY_TAG, sid @ ..] = &request[..] {
-        return answer_login_query(web, &String::from_utf8_lossy(sid));
-    }
-    if let Some((rid, sid)) = request.strip_prefix(&[ABANDON_REQUEST_TAG]).and_then(<[u8]>::split_first_chunk) {
-        abandon_request(web, &String::from_utf8_lossy(sid), u64::from_be_bytes(*rid));
-        return Bytes::new();
-    }
-    match Body::parse(request) {
-        Some(body) => timeout(RESPONSE_TIMEOUT, submit_to_session(web, body)).await.ok().flatten().unwrap_or_default(),
-        None => Condition::BadRequest.to_response(),
-    }
-}
-
-/// Passes a request to its session and awaits the response. `None` if the session's queue is full, or a retransmission replaced the
-/// request.
-async fn submit_to_session(web: &WebServer, body: Body) -> Option<Bytes> {
-    let session = body.attribute("sid").and_then(|sid| web.bosh_sessions.0.lock().get(sid).cloned());
-    let Some(session) = session else { return Some(Condition::ItemNotFound.to_response()) };
-    let (reply, response) = oneshot::channel();
-    session.requests.try_send(Event::Request(body, reply)).ok()?;
-    response.await.ok()
-}
-
-async fn create_session(web: &Arc<WebServer>, client: IpAddr, body: Body) -> Option<Bytes> {
-    let shared = &web.shared;
-    let Some(to) = body.attribute("to") else { return Some(Condition::ImproperAddressing.to_response()) };
-    let to = vesta_xmpp::jid::prepare_domain(to).ok();
-    if !shared.feature_offer().hosts.iter().any(|host| Some(host.as_str()) == to.as_deref()) {
-        return Some(Condition::HostUnknown.to_response());
-    }
-    let Some(admitted) = shared.admission.admit(client, TransportLabel::Bosh, Instant::now()) else {
-        return Some(Condition::PolicyViolation.to_response());
-    };
-    let sid = format!(
-        "{:0SID_MANAGER_ID_LENGTH$x}{}",
-        shared.uplink.incarnation(),
-        random::encode_hex(&random::bytes::<16>())
-    );
-    let (reply, response) = oneshot::channel();
-    let session = Session::new(&sid, &body, reply, Instant::now());
-    let (session_end, stream_end) = tokio::io::duplex(PIPE_CAPACITY_BYTES);
-    let account = admitted.account_cell();
-    shared.serve(Transport::Memory(stream_end), admitted, Encryption::External);
-    let (sender, requests) = mpsc::channel(REQUEST_QUEUE_CAPACITY);
-    web.bosh_sessions.0.lock().insert(sid.clone(), Handle { requests: sender, account });
-    let task_web = web.clone();
-    web.spawn(async move {
-        run(session, requests, session_end).await;
-        task_web.bosh_sessions.0.lock().remove(&sid);
-    });
-    response.await.ok()
-}
-
 /// Runs a BOSH session until it ends. The XMPP stream sees the dropped pipe as a lost connection, so the XMPP session stays resumable with
 /// XEP-0198.
-async fn run(mut session: Session, mut requests: mpsc::Receiver<Event>, pipe: DuplexStream) {
+pub(super) async fn run(mut session: Session, mut requests: mpsc::Receiver<Event>, pipe: DuplexStream) {
     let (mut reader, mut writer) = tokio::io::split(pipe);
     let mut output = BytesMut::new();
     while !session.is_finished() {

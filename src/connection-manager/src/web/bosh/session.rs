@@ -15,7 +15,7 @@ use vesta_xmpp::ns;
 use super::body::{self, Body, Condition};
 
 /// The longest time that a request is held. Below the 60 s after which proxies commonly give up.
-pub(super) const LONG_POLL_WAIT_MAX: Duration = Duration::from_secs(50);
+pub(crate) const LONG_POLL_WAIT_MAX: Duration = Duration::from_secs(50);
 /// The session ends when the client has had no request pending for this long.
 const INACTIVITY_TIMEOUT: Duration = Duration::from_secs(60);
 /// The longest inactivity that a client may ask for (XEP-0124 §10).
@@ -60,7 +60,7 @@ struct SentResponse {
 }
 
 #[derive(Debug)]
-pub(super) struct Session {
+pub(crate) struct Session {
     /// Client input that is yet to be written to the XMPP stream.
     pub(super) input: BytesMut,
     stream_start: Vec<u8>,
@@ -88,7 +88,7 @@ pub(super) struct Session {
 
 impl Session {
     /// Creates a session from its creation request, which is answered once the XMPP stream has sent its features.
-    pub(super) fn new(sid: &str, body: &Body, reply: ReplySender, now: Instant) -> Self {
+    pub(crate) fn new(sid: &str, body: &Body, reply: ReplySender, now: Instant) -> Self {
         // XEP-0124 §12: a polling session holds no request.
         let hold = body.numeric_attribute("hold").unwrap_or(1).min(1);
         let wait =

@@ -17,8 +17,11 @@ use vesta_common::pool::Permit;
 use vesta_wire::pages::{CHAT_PAGE_HEADER, Header, Message, PageRequest, PageResponse};
 
 use super::chat;
+use crate::config::protocol::Scheme;
 use crate::uplink::relay::PageRouter;
-use crate::web::{HttpError, Request, Scheme, WebServer, caller};
+use crate::web::caller;
+use crate::web::error::HttpError;
+use crate::web::state::{Request, WebServer};
 
 pub(crate) const PATH_PREFIX: &str = "/account/";
 const FORWARDED_HEADERS: [&str; 6] =

@@ -6,8 +6,10 @@ use serde_json::{Value, json};
 use url::Url;
 use vesta_xmpp::Element;
 
-use crate::web::server::{Connection, Scheme};
-use crate::web::{HttpError, Request, WebServer, caller};
+use crate::config::protocol::Scheme;
+use crate::web::caller;
+use crate::web::error::HttpError;
+use crate::web::state::{Connection, Request, WebServer};
 
 const XRD_NAMESPACE: &str = "http://docs.oasis-open.org/ns/xri/xrd-1.0";
 const TTL_SECONDS: u32 = 3600;

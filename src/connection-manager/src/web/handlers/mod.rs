@@ -9,9 +9,10 @@
 //! | `account_pages` | the account pages, which the routers render |
 //! | `chat` | the chat page |
 
-pub(crate) mod account_pages;
-pub(crate) mod chat;
-pub(crate) mod files;
-pub(crate) mod host_meta;
-pub(crate) mod module_routes;
-pub(crate) mod websocket;
+pub(super) mod account_pages;
+pub(super) mod bosh;
+pub(super) mod chat;
+pub(super) mod files;
+pub(super) mod host_meta;
+pub(super) mod module_routes;
+pub(super) mod websocket;

@@ -7,7 +7,8 @@ use tokio::time::timeout;
 use vesta_xmpp::sasl::{decode_base64, encode_base64};
 use vesta_xmpp::{BareJid, Element};
 
-use crate::web::{HttpError, Request, WebServer};
+use crate::web::error::HttpError;
+use crate::web::state::{Request, WebServer};
 
 pub(crate) const PATH_PREFIX: &str = "/modules/";
 const NAMESPACE: &str = "urn:vesta:http";

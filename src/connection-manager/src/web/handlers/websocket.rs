@@ -11,8 +11,8 @@ use vesta_xmpp::framing::SUBPROTOCOL;
 
 use crate::connection::{Encryption, Transport, WebSocket};
 use crate::metrics::TransportLabel;
-use crate::web::server::Connection;
-use crate::web::{HttpError, Request, WebServer};
+use crate::web::error::HttpError;
+use crate::web::state::{Connection, Request, WebServer};
 
 pub(crate) fn upgrade(
     web: &Arc<WebServer>,

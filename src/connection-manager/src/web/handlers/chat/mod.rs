@@ -8,7 +8,9 @@ use http::{StatusCode, header};
 use tower_http::services::ServeDir;
 
 use crate::tls::names::server_name;
-use crate::web::{HttpError, Request, WebServer, caller};
+use crate::web::caller;
+use crate::web::error::HttpError;
+use crate::web::state::{Request, WebServer};
 
 const CONTENT_SECURITY_POLICY: &str = "default-src 'self'; script-src 'self' 'wasm-unsafe-eval'; style-src 'self' 'unsafe-inline'; \
     connect-src * data: blob:; img-src * data: blob:; media-src * blob:; font-src 'self' data:; object-src 'none'; \

@@ -12,9 +12,10 @@ use object_store::GetOptions;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
 use super::File;
-use super::diagnosis::{Operation, is_missing_object};
 use crate::metrics::DirectionLabel;
-use crate::web::{HttpError, WebServer};
+use crate::web::error::HttpError;
+use crate::web::file_store::diagnosis::{Operation, is_missing_object};
+use crate::web::state::WebServer;
 
 /// The media types that browsers may display. All others are downloads.
 const INLINE_MEDIA_TYPES: &[&str] = &[

@@ -9,10 +9,11 @@ use object_store::path::Path;
 use object_store::{ListResult, ObjectStoreExt};
 use vesta_xmpp::Element;
 
-use super::diagnosis::{Operation, is_missing_object};
-use super::{Files, NAMESPACE, SUBDOMAIN};
+use super::{NAMESPACE, SUBDOMAIN};
 use crate::state::shared_state::SharedState;
-use crate::web::WebServer;
+use crate::web::file_store::Files;
+use crate::web::file_store::diagnosis::{Operation, is_missing_object};
+use crate::web::state::WebServer;
 
 /// How often each manager tries to acquire the lease that lets one manager run the sweep.
 const LEASE_ATTEMPT_INTERVAL: Duration = Duration::from_secs(60);

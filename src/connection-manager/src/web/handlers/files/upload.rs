@@ -11,11 +11,14 @@ use tokio::io::AsyncWriteExt;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 
-use super::{File, Files, Operation, STALL_TIMEOUT};
+use super::File;
 use crate::admission::budgets::UPLOADS_PER_ACCOUNT;
 use crate::metrics::DirectionLabel;
 use crate::random;
-use crate::web::{HttpError, Request, WebServer};
+use crate::web::error::HttpError;
+use crate::web::file_store::diagnosis::Operation;
+use crate::web::file_store::{Files, STALL_TIMEOUT};
+use crate::web::state::{Request, WebServer};
 
 /// How long an upload may wait for buffer space. The account's earlier uploads, which can be large, may be using it.
 const BUFFER_WAIT_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(30 * 60);

@@ -12,7 +12,8 @@ use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 use super::diagnosis::Operation;
-use crate::{Metrics, random};
+use crate::metrics::Metrics;
+use crate::random;
 
 const CHECK_TIMEOUT: Duration = Duration::from_secs(20);
 /// The shortest time between checks. It doubles while they fail.
@@ -23,7 +24,7 @@ const PROBE_PREFIX: &str = ".vesta-check";
 const PROBE_CONTENT: &str = "Vesta checks its file store with this object. It can be deleted.\n";
 
 #[derive(Debug)]
-pub(super) struct Health {
+pub(crate) struct Health {
     /// The same for all checks, so that a store that refuses deletions does not fill up.
     probe: Path,
     problem: Mutex<Option<String>>,

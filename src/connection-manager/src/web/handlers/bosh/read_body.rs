@@ -8,9 +8,10 @@ use http::StatusCode;
 use http_body_util::BodyExt;
 use hyper::body::{Body as _, Incoming};
 
-use super::body::{Body, Condition};
 use super::{LoginState, login_state};
-use crate::web::{HttpError, WebServer};
+use crate::web::bosh::body::{Body, Condition};
+use crate::web::error::HttpError;
+use crate::web::state::WebServer;
 
 /// Allowance for the `<body/>` wrapper on top of the stanza size limit, before and after login.
 const WRAPPER_BYTES_BEFORE_LOGIN: usize = 4 * 1024;

@@ -9,7 +9,7 @@ use object_store::{Certificate, ClientOptions, RetryConfig};
 use url::Url;
 
 use super::STALL_TIMEOUT;
-use crate::web::S3Config;
+use crate::config::web::S3Config;
 
 pub(super) fn open(config: &S3Config) -> Result<AmazonS3, String> {
     let mut builder = AmazonS3Builder::from_env()

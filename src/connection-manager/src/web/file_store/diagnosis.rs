@@ -14,7 +14,7 @@ const FULL: &str = "The storage is full. Add space, or lower modules.upload.keep
 
 /// An operation on the store.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Operation {
+pub(crate) enum Operation {
     Write,
     Read,
     List,
@@ -124,6 +124,6 @@ fn unescape_quotes(xml: &str) -> String {
 }
 
 /// Whether one object is missing, as opposed to its bucket.
-pub(super) fn is_missing_object(error: &object_store::Error) -> bool {
+pub(crate) fn is_missing_object(error: &object_store::Error) -> bool {
     matches!(error, object_store::Error::NotFound { source, .. } if !source.to_string().contains("NoSuchBucket"))
 }

@@ -1,0 +1,54 @@
+//! The state that the streams with other servers and components share.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use arc_swap::ArcSwapOption;
+use tokio::sync::Semaphore;
+use tokio::time::timeout;
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
+
+use crate::config::Config;
+use crate::config::peers::PeersConfig;
+
+/// Maximum number of concurrent outgoing connection attempts.
+const CONCURRENT_DIALS_MAX: usize = 512;
+
+#[derive(Debug)]
+pub(crate) struct Peers {
+    pub(crate) config: ArcSwapOption<PeersConfig>,
+    pub(crate) resolver: tokio::sync::OnceCell<vesta_dns::Resolver>,
+    pub(crate) dial_permits: Semaphore,
+    pub(crate) stop: CancellationToken,
+    pub(crate) tasks: TaskTracker,
+}
+
+impl Peers {
+    pub(crate) fn new(config: &Config) -> Self {
+        let (config, (resolver, stop, tasks)) = (ArcSwapOption::from_pointee(config.peers.clone()), Default::default());
+        Self { config, resolver, dial_permits: Semaphore::new(CONCURRENT_DIALS_MAX), stop, tasks }
+    }
+
+    /// Reloads the policy from `config`. The listeners do not change.
+    pub(crate) fn configure(&self, config: &Config) {
+        if let Some(peers) = &config.peers {
+            self.config.store(Some(Arc::new(peers.clone())));
+        }
+    }
+
+    /// Closes all peer streams gracefully. Other connection managers take over sending the stanzas queued for those peers.
+    pub(crate) async fn stop(&self) {
+        if self.config.load().is_some() {
+            // Wait, so that the unavailable presence of the sessions that have just ended is still sent.
+            tokio::time::sleep(Duration::from_millis(200)).await;
+        }
+        self.stop.cancel();
+        self.tasks.close();
+        if timeout(Duration::from_secs(5), self.tasks.wait()).await.is_err() {
+            tracing::warn!(
+                "some streams with other servers did not close in time; their unacknowledged stanzas may be repeated"
+            );
+        }
+    }
+}
