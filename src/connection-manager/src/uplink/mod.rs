@@ -40,7 +40,7 @@ use parking_lot::{Mutex, RwLock};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
-use vesta_wire::attach::{BoundSession, EndReason, Leader, ResumedSession, RouterInfo};
+use vesta_wire::attach::{BoundSession, Leader, ResumedSession, RouterInfo};
 use vesta_wire::link::AttachDialer;
 use vesta_wire::{ManagerName, ShardId, StreamId, Term};
 use vesta_xmpp::StreamError;
@@ -53,6 +53,7 @@ use outgoing::OutgoingLimits;
 use routes::{Routes, ShardCountUpdate};
 use session::Session;
 use session::link::RouterLink;
+pub(crate) use session::registry::BoundSessionHandle;
 use session::registry::Registry;
 
 /// The manager's links to the routers, and its sessions.
@@ -66,7 +67,7 @@ pub(crate) struct Uplink {
     routes: RwLock<Routes>,
     /// Counts route changes, so that tasks can wait for one.
     route_changes: watch::Sender<u64>,
-    sessions: Registry,
+    sessions: Arc<Registry>,
     relays: relay::RelayDispatcher,
     /// Receives the routers' requests to open streams to other servers.
     dial_request_sender: std::sync::OnceLock<tokio::sync::mpsc::Sender<vesta_xmpp::BareJid>>,
@@ -104,6 +105,7 @@ impl Uplink {
         let uplink = Arc::new(Self {
             manager_name: ManagerName { name: config.name.clone(), incarnation: crate::random::next_u64() },
             dialer,
+            sessions: Arc::new(Registry::new(metrics.sessions.clone())),
             metrics,
             clock,
             request_timeout: config.request_timeout,
@@ -113,7 +115,6 @@ impl Uplink {
             },
             routes: RwLock::default(),
             route_changes: watch::Sender::new(0),
-            sessions: Registry::new(),
             relays: Default::default(),
             dial_request_sender: Default::default(),
             shards_to_reannounce: Mutex::default(),
@@ -237,62 +238,28 @@ impl Uplink {
     }
 
     /// Registers a session that a router has just bound.
-    fn add_session(self: &Arc<Self>, bound: BoundSession, link: &Arc<RouterLink>) -> BoundSessionHandle {
+    fn add_session(&self, bound: BoundSession, link: &Arc<RouterLink>) -> BoundSessionHandle {
         let term = bound.term;
         self.register_session(Session::new(bound, link, self.clock.now_seconds()), term)
     }
 
     /// Registers a session that a router has just resumed on a stream of this manager.
-    fn add_resumed(self: &Arc<Self>, resumed: ResumedSession, link: &Arc<RouterLink>) -> BoundSessionHandle {
+    fn add_resumed(&self, resumed: ResumedSession, link: &Arc<RouterLink>) -> BoundSessionHandle {
         let term = resumed.bound_session.term;
         self.register_session(Session::from_resumed(resumed, link, self.clock.now_seconds()), term)
     }
 
     /// Registers a session. `term` is the term of the leader that bound or resumed it.
-    fn register_session(self: &Arc<Self>, session: Arc<Session>, term: Term) -> BoundSessionHandle {
+    fn register_session(&self, session: Arc<Session>, term: Term) -> BoundSessionHandle {
         if let Some(older) = self.sessions.insert(&session) {
             let error = StreamError::new(StreamCondition::Conflict);
             older.handle_close(error);
         }
-        self.metrics.sessions.inc();
         // The leader may have changed before the session was registered. In a newer Raft term the session must be announced again, even if
         // the same router leads.
         let has_newer_term = term < self.routes.read().term(session.id.shard);
         self.attach(&session, has_newer_term);
-        BoundSessionHandle { session, uplink: self.clone() }
-    }
-}
-
-/// A live session, held by its connection. Dropping it ends the session, or detaches one that can be resumed.
-pub(crate) struct BoundSessionHandle {
-    session: Arc<Session>,
-    uplink: Arc<Uplink>,
-}
-
-impl BoundSessionHandle {
-    /// The session that this handle keeps alive.
-    pub(crate) fn session(&self) -> &Arc<Session> {
-        &self.session
-    }
-
-    /// Tells the router why the session ends. Later calls have no effect.
-    pub(crate) fn end(&self, reason: EndReason) {
-        if self.session.end(reason) {
-            self.uplink.sessions.remove(&self.session);
-        }
-    }
-}
-
-impl Drop for BoundSessionHandle {
-    fn drop(&mut self) {
-        self.end(EndReason::Lost);
-        self.uplink.metrics.sessions.dec();
-    }
-}
-
-impl fmt::Debug for BoundSessionHandle {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.debug_tuple("BoundHandle").field(&self.session.id).finish()
+        BoundSessionHandle::new(session, self.sessions.clone())
     }
 }
 

@@ -56,7 +56,7 @@ pub(crate) enum ReserveError {
 pub(crate) struct Reply {
     pub(crate) frame: ToManager,
     /// The handle of a newly bound session, which keeps the session alive.
-    pub(crate) bound_session: Option<crate::uplink::BoundSessionHandle>,
+    pub(crate) bound_session: Option<super::registry::BoundSessionHandle>,
 }
 
 impl RouterLink {

@@ -9,12 +9,12 @@
 
 mod activity;
 mod backpressure;
-pub(crate) mod link;
+pub(super) mod link;
 mod managed;
 pub(crate) mod mobility;
 mod progress;
 mod received;
-pub(crate) mod registry;
+pub(super) mod registry;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};

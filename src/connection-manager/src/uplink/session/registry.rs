@@ -1,8 +1,11 @@
 //! The table of all sessions of this connection manager, by session id.
 
+use std::fmt;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use prometheus_client::metrics::gauge::Gauge;
+use vesta_wire::attach::EndReason;
 use vesta_wire::{SessionId, ShardId};
 use vesta_xmpp::hash::HashMap;
 
@@ -17,11 +20,13 @@ type Stripe = Mutex<HashMap<SessionId, Arc<Session>>>;
 #[derive(Debug)]
 pub(crate) struct Registry {
     stripes: Box<[Stripe]>,
+    /// Counts the [`BoundSessionHandle`]s.
+    live_sessions: Gauge,
 }
 
 impl Registry {
-    pub(crate) fn new() -> Self {
-        Self { stripes: (0..STRIPE_COUNT).map(|_| Stripe::default()).collect() }
+    pub(crate) fn new(live_sessions: Gauge) -> Self {
+        Self { stripes: (0..STRIPE_COUNT).map(|_| Stripe::default()).collect(), live_sessions }
     }
 
     fn stripe(&self, shard: ShardId) -> &Stripe {
@@ -58,5 +63,43 @@ impl Registry {
             let sessions: Vec<_> = stripe.lock().values().cloned().collect();
             sessions.iter().for_each(&mut visit);
         }
+    }
+}
+
+/// A live session, held by its connection. Dropping it ends the session, or detaches one that can be resumed.
+pub(crate) struct BoundSessionHandle {
+    session: Arc<Session>,
+    registry: Arc<Registry>,
+}
+
+impl BoundSessionHandle {
+    pub(crate) fn new(session: Arc<Session>, registry: Arc<Registry>) -> Self {
+        registry.live_sessions.inc();
+        Self { session, registry }
+    }
+
+    /// The session that this handle keeps alive.
+    pub(crate) fn session(&self) -> &Arc<Session> {
+        &self.session
+    }
+
+    /// Tells the router why the session ends. Later calls have no effect.
+    pub(crate) fn end(&self, reason: EndReason) {
+        if self.session.end(reason) {
+            self.registry.remove(&self.session);
+        }
+    }
+}
+
+impl Drop for BoundSessionHandle {
+    fn drop(&mut self) {
+        self.end(EndReason::Lost);
+        self.registry.live_sessions.dec();
+    }
+}
+
+impl fmt::Debug for BoundSessionHandle {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.debug_tuple("BoundHandle").field(&self.session.id).finish()
     }
 }
