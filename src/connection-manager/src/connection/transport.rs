@@ -33,7 +33,7 @@ pub(super) fn framing_error(error: &io::Error) -> Option<StreamError> {
 pub(crate) enum Transport {
     Tcp(TcpStream),
     Tls(Box<TlsStream<TcpStream>>),
-    WebSocket(Box<WebSocket>),
+    WebSocket(Box<WebSocket<Transport>>),
     /// An in-memory pipe, for a BOSH session or a simulation.
     Memory(tokio::io::DuplexStream),
 }

@@ -10,24 +10,23 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tungstenite::protocol::frame::coding::CloseCode;
 
 use self::codec::Codec;
-use super::transport::Transport;
 
 /// A WebSocket after its HTTP handshake.
 #[derive(Debug)]
-pub(crate) struct WebSocket {
-    inner: Transport,
+pub(crate) struct WebSocket<T> {
+    inner: T,
     codec: Codec,
 }
 
-impl WebSocket {
+impl<T: AsyncWrite + Unpin> WebSocket<T> {
     /// Wraps an upgraded connection. `received` holds the bytes that the HTTP server has read beyond the request.
-    pub(crate) fn new(inner: Transport, received: &[u8], message_limit: usize) -> Self {
+    pub(crate) fn new(inner: T, received: &[u8], message_limit: usize) -> Self {
         let mut codec = Codec::new(message_limit);
         codec.receive(&mut received.to_vec());
         Self { inner, codec }
     }
 
-    pub(super) fn inner(&self) -> &Transport {
+    pub(super) fn inner(&self) -> &T {
         &self.inner
     }
 
@@ -48,7 +47,7 @@ impl WebSocket {
     }
 }
 
-impl AsyncRead for WebSocket {
+impl<T: AsyncRead + AsyncWrite + Unpin> AsyncRead for WebSocket<T> {
     fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         let this = self.get_mut();
         loop {
@@ -84,7 +83,7 @@ impl AsyncRead for WebSocket {
     }
 }
 
-impl AsyncWrite for WebSocket {
+impl<T: AsyncWrite + Unpin> AsyncWrite for WebSocket<T> {
     /// `bytes` must begin with a complete part of the XML stream: its start tag, an element, whitespace or its end tag.
     fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         ready!(self.poll_send(cx))?;
