@@ -4,19 +4,17 @@
 //! that leads the session's shard. It holds no database credentials and no password verifiers. It reaches routers only through
 //! [`vesta_wire::link::AttachDialer`] and the frames of [`vesta_wire::attach`].
 //!
+//! The modules in each row use only those in the rows below, and a test checks that no import cycle crosses a folder.
+//!
 //! | module | subject |
 //! |---|---|
+//! | `manager` | start and stop, listeners, draining and rebalancing |
+//! | [`web`], [`peers`] | HTTP: WebSocket, BOSH, discovery, files and pages; streams with other servers and components |
+//! | `connection`, `acme` | a client's connection from accept through binding to close; certificates from an ACME server |
+//! | `state` | the state that all of the above share |
+//! | `admission`, `uplink` | limits, login queues and [`reputation`]; links to routers, and the sessions on them |
 //! | [`config`] | start-up configuration |
-//! | [`metrics`] | metrics |
-//! | `listener`, `tls`, `connection` | a connection from accept through binding to close |
-//! | [`kerberos`] | Kerberos tickets, verified with a keytab |
-//! | [`web`] | the HTTP listener: WebSocket, BOSH, discovery, files, the chat page |
-//! | `bytestreams` | the SOCKS5 proxy for file transfers |
-//! | `acme`, `shared_state` | certificates from an ACME server; values and leases that all managers share |
-//! | [`reputation`] | failed logins and bans per address, local to one manager or shared by all |
-//! | `uplink` | links to routers, and the sessions on them |
-//! | `sweeper`, `drain`, `leaderless` | idle peers, draining, and clients whose routers are unreachable |
-//! | `rebalance` | moving sessions to new connection managers |
+//! | `tls`, [`kerberos`], [`metrics`], `clock`, `random` | certificates, Kerberos tickets, metrics, time and randomness |
 
 mod acme;
 mod admission;

@@ -9,6 +9,8 @@ use vesta_xmpp::stream_error::StreamCondition;
 
 pub(super) const STANZA_KINDS: [&str; 3] = ["message", "presence", "iq"];
 pub(crate) const STATUS_CLASSES: [&str; 5] = ["1xx", "2xx", "3xx", "4xx", "5xx"];
+const WEB_ROUTES: [&str; 10] =
+    ["websocket", "bosh", "host_meta", "upload", "download", "acme", "chat", "account", "module", "unknown"];
 
 /// Defines an enum of label values, with the list `ALL`.
 macro_rules! label_values {
@@ -103,7 +105,7 @@ label_set! {
 
     pub(crate) struct DirectionLabel { direction: &'static str = ["in", "out"] }
     pub(crate) struct WebRequestLabels {
-        route: &'static str = crate::web::route_labels(),
+        route: &'static str = WEB_ROUTES,
         status: &'static str = STATUS_CLASSES,
     }
     pub(super) struct StanzaLabels {

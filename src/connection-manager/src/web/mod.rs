@@ -21,4 +21,3 @@ mod tasks;
 
 pub use crate::config::web::{ChatConfig, FilesConfig, S3Config, Storage, WebConfig};
 pub use handlers::chat::is_installed as is_chat_installed;
-pub(crate) use routes::route_labels;

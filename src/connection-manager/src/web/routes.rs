@@ -34,13 +34,6 @@ enum Route {
     Unknown,
 }
 
-/// The metric labels of all routes.
-pub(crate) fn route_labels() -> [&'static str; 10] {
-    use Route::*;
-    [WebSocket, Bosh, HostMeta { is_json: false }, Upload, Download, AcmeChallenge, Chat, Account, Module, Unknown]
-        .map(|route| route.label_and_methods().0)
-}
-
 impl Route {
     fn from_request(request: &Request, scheme: Scheme) -> Self {
         let path = request.uri().path();
@@ -61,7 +54,7 @@ impl Route {
         }
     }
 
-    /// The route's metric label and its allowed methods.
+    /// The route's metric label, which must be one of `metrics::labels::WEB_ROUTES`, and its allowed methods.
     fn label_and_methods(self) -> (&'static str, &'static str) {
         match self {
             Route::WebSocket => ("websocket", "GET"),
