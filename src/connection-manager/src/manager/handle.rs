@@ -249,20 +249,13 @@ impl Handle {
     /// Opens an in-memory connection that counts as plaintext from localhost. If it is not admitted, it is closed immediately.
     #[cfg(feature = "testing")]
     pub fn connect_in_memory(&self) -> tokio::io::DuplexStream {
+        use crate::connection::{Encryption, Transport};
+        use crate::metrics::TransportLabel::Starttls;
         /// The buffer size in each direction.
         const PIPE_CAPACITY_BYTES: usize = 1024 * 1024;
         let (client_end, server_end) = tokio::io::duplex(PIPE_CAPACITY_BYTES);
-        let admitted = self.shared.admission.admit(
-            [127, 0, 0, 1].into(),
-            crate::metrics::TransportLabel::Starttls,
-            Instant::now(),
-        );
-        if let Some(admitted) = admitted {
-            self.shared.serve(
-                crate::connection::Transport::Memory(server_end),
-                admitted,
-                crate::connection::Encryption::Starttls,
-            );
+        if let Some(admitted) = self.shared.admission.admit([127, 0, 0, 1].into(), Starttls, Instant::now()) {
+            self.shared.serve(Transport::Memory(server_end), admitted, Encryption::Starttls);
         }
         client_end
     }
