@@ -1,80 +1,55 @@
 //! The commands that belong to no module, one file per subject. A new command needs one line in its file's `register`, and a place in
 //! `console/pages`.
 
-mod access;
-mod analytics;
+pub(crate) mod access;
 pub(crate) mod archive;
-mod audit;
-mod bans;
-mod certificates;
-mod checklist;
-mod cluster;
-mod devices;
-mod domain_status;
-mod domains;
-mod extensions;
-pub(crate) mod federation;
-mod identity;
-mod jwt;
-mod ldap;
-mod nodes;
-mod oidc;
-pub(crate) mod online_users;
-mod personal_data;
-mod problems;
-pub(crate) mod properties;
-mod property_secrets;
-pub(crate) mod room_services;
-mod rosters;
-mod secrets;
-pub(crate) mod sessions;
-mod setting_topics;
+pub(crate) mod cluster;
+pub(crate) mod configuration;
+pub(crate) mod connections;
+pub(crate) mod extensions;
+pub(crate) mod identity;
 mod time_range;
-mod user_import;
-mod user_list;
-mod user_rename;
-mod users;
+pub(crate) mod users;
 
 use vesta_xmpp::Element;
 
-use crate::registry::Registry;
-pub(crate) use crate::types::Nothing;
-use crate::types::{Domain, OneAccount, OneDomain};
+use crate::command_registry::Registry;
+use crate::types::Domain;
 
 pub(crate) fn builtin_registry() -> Registry {
     let mut registry = Registry::default();
     for register in [
-        user_list::register,
-        users::register,
-        user_rename::register,
-        user_import::register,
-        personal_data::register,
-        rosters::register,
-        devices::register,
-        crate::logins::commands::register,
-        sessions::register,
-        bans::register,
+        users::list::register,
+        users::accounts::register,
+        users::rename::register,
+        users::import::register,
+        users::personal_data::register,
+        users::rosters::register,
+        users::devices::register,
+        users::logins::register,
+        connections::sessions::register,
+        connections::bans::register,
         archive::register,
-        analytics::register,
-        cluster::register,
-        nodes::register,
-        problems::register,
-        secrets::register,
-        federation::register,
-        domains::register,
-        domain_status::register,
-        certificates::register,
-        checklist::register,
-        setting_topics::register,
-        properties::register,
-        room_services::register,
-        ldap::register,
-        oidc::register,
-        jwt::register,
+        cluster::analytics::register,
+        cluster::control::register,
+        cluster::nodes::register,
+        cluster::problems::register,
+        configuration::secrets::register,
+        connections::federation::register,
+        configuration::domains::register,
+        configuration::domain_status::register,
+        configuration::certificates::register,
+        configuration::checklist::register,
+        configuration::setting_topics::register,
+        configuration::properties::register,
+        configuration::room_services::register,
+        identity::ldap::register,
+        identity::oidc::register,
+        identity::jwt::register,
         extensions::register,
-        crate::account::commands::register,
-        crate::bridges::register,
-        access::register,
+        users::account_pages::register,
+        extensions::bridges::register,
+        access::roles::register,
     ] {
         register(&mut registry);
     }

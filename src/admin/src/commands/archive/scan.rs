@@ -10,8 +10,8 @@ use vesta_modules::xep0045_muc::administration::senders::by_occupant_id;
 use vesta_xmpp::BareJid;
 
 use super::{Message, Selection, message_row, rooms};
+use crate::command_registry::Call;
 use crate::error::{ErrorKind, Result};
-use crate::registry::Call;
 
 const BATCH_SIZE: u32 = 100;
 const BATCHES_MAX: u64 = 1_000;

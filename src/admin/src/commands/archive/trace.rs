@@ -5,13 +5,13 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::Admin;
-use crate::access::Role::Operator;
-use crate::commands::{OneAccount, users};
+use crate::command_registry::{Call, Registry};
+use crate::commands::users::accounts;
 use crate::error::{ErrorKind, Result, invalid_input};
-use crate::peers::Request;
-use crate::registry::{Call, Registry};
-use crate::types::{Account, Done, Page, Period, Time, done_response};
+use crate::services::access::Role::Operator;
+use crate::services::peers::requests::Request;
+use crate::state::Admin;
+use crate::types::{Account, Done, OneAccount, Page, Period, Time, done_response};
 
 const TRACE_DURATION_MAX: Duration = Duration::from_secs(3600);
 
@@ -35,7 +35,7 @@ struct StartTrace {
 }
 
 async fn start_trace(call: Call, StartTrace { account, duration }: StartTrace) -> Result<Done> {
-    users::require_account(&call, &account).await?;
+    accounts::require_account(&call, &account).await?;
     let duration = duration.map_or(Duration::from_secs(600), |period| period.0);
     if duration > TRACE_DURATION_MAX {
         return Err(invalid_input("a trace may last at most one hour"));

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 use vesta_xmpp::BareJid;
 
+use crate::command_registry::{Call, Input};
 use crate::error::{Result, invalid_input};
-use crate::registry::{Call, Input};
 
 /// Gives the default domain to the user names in `entry`. The addresses that `stored` has already keep their meaning.
 pub(super) async fn complete(call: &Call, entry: &mut Input, stored: &Input) -> Result<()> {

@@ -1,6 +1,7 @@
 //! Commands that manage plug-ins, webhooks and rules. Each is one row of the run-time settings, which reach all nodes within seconds.
 
 mod bare_names;
+pub mod bridges;
 mod plugins;
 mod rules;
 mod webhooks;
@@ -9,8 +10,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use crate::command_registry::{Call, Input, Registry};
 use crate::error::{Error, ErrorKind, Result, invalid_input, not_found_error};
-use crate::registry::{Call, Input, Registry};
 use crate::types::{Done, done_response};
 
 pub(super) fn register(registry: &mut Registry) {
@@ -21,7 +22,7 @@ pub(super) fn register(registry: &mut Registry) {
 
 /// One of the lists in `[plugins]`: gRPC plug-ins, webhooks or rules.
 trait ExtensionList {
-    /// One of [`crate::settings::PLUGIN_LIST_KEYS`].
+    /// One of [`crate::state::settings::PLUGIN_LIST_KEYS`].
     const SETTINGS_KEY: &str;
     const DISPLAY_NAME: &str;
 

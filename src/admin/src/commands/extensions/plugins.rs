@@ -8,12 +8,11 @@ use vesta_plugins::config::{OnFailure, Plugin};
 use vesta_plugins::hub::PluginStatus;
 
 use super::{ExtensionList, add, is_in_file, remove, replace, set_enabled};
-use crate::access::Role::{Administrator, Operator};
-use crate::commands::Nothing;
+use crate::command_registry::{Call, Registry};
 use crate::error::Result;
-use crate::peers::Request;
-use crate::registry::{Call, Registry};
-use crate::types::{Page, Password, Period, done_response};
+use crate::services::access::Role::{Administrator, Operator};
+use crate::services::peers::requests::Request;
+use crate::types::{Nothing, Page, Password, Period, done_response};
 
 pub(super) fn register(registry: &mut Registry) {
     registry.add("plugin.list", "GET /plugins", Operator, "Plug-ins", list);

@@ -8,11 +8,11 @@ use vesta_plugins::webhook::{Sender, new_secret};
 use vesta_storage::administration::webhooks::StoredDelivery;
 
 use super::{ExtensionList, Named, add, is_in_file, remove, replace, set_enabled, update};
-use crate::access::Role::Administrator;
-use crate::commands::federation::Step;
+use crate::command_registry::{Call, Registry};
+use crate::commands::connections::federation::Step;
 use crate::error::{Result, invalid_input, not_found_error};
-use crate::plugins::webhooks::{Queue, new_delivery_id};
-use crate::registry::{Call, Registry};
+use crate::services::access::Role::Administrator;
+use crate::services::plugins::webhooks::{Queue, new_delivery_id};
 use crate::types::{
     Done, Listing, Page, Paging, Password, Saved, Time, done_response, mark_fields_unchanged_if_omitted, now,
     print_only_first_field, saved_response,

@@ -1,0 +1,151 @@
+//! Reads the audit log.
+
+use std::collections::BTreeSet;
+
+use fluent_bundle::FluentArgs;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use vesta_management::list::fold;
+use vesta_storage::audit::{Filter, ListedEntry, SEARCH_TERMS_MAX, SearchTerm};
+
+use super::roles::List;
+use crate::command_registry::{Call, Effect, Registry, commands};
+use crate::commands::domain_or_empty;
+use crate::commands::time_range::TimeRange;
+use crate::error::{Result, invalid_input};
+use crate::services::access::Role::Administrator;
+use crate::support::pages::Language;
+use crate::types::{Page, Time};
+
+pub(crate) fn register(registry: &mut Registry) {
+    registry.add("audit.list", "GET /audit", Administrator, "Audit log", list_entries);
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct AuditSearch {
+    /// Text to look for in the actor, the command or its input.
+    search: Option<String>,
+    /// Searches word by word, and also in the console's sentences in this language, such as en.
+    language: Option<String>,
+    /// The start of the command's name, such as user or user.lock.
+    command: Option<String>,
+    /// Only entries with this outcome.
+    #[schemars(extend("enum" = ["done", "failed", "started", null]))]
+    outcome: Option<String>,
+    #[serde(flatten)]
+    range: TimeRange,
+    /// Begins with the oldest entry.
+    #[serde(default)]
+    oldest_first: bool,
+    /// Also counts the matching entries, which scans the log.
+    #[serde(default)]
+    with_total: bool,
+    #[serde(flatten)]
+    list: List,
+}
+
+#[derive(Serialize, JsonSchema)]
+struct Entry {
+    time: Time,
+    actor: String,
+    via: String,
+    command: String,
+    #[schemars(extend("format" = "json"))]
+    input: String,
+    /// `done`, `failed` with the cause, or `started` if the outcome is unknown.
+    outcome: String,
+    #[schemars(extend("x-column" = false))]
+    id: u64,
+}
+
+/// The names under which built-in actions are recorded.
+fn audited_names() -> impl Iterator<Item = &'static str> {
+    let audited = commands().iter().filter(|it| it.is_builtin && it.effect != Effect::Read).map(|it| it.name);
+    audited.chain(["console.login", "service.request", "trace"])
+}
+
+/// Recorded words that a sentence shows in translation, with their Fluent messages.
+const TRANSLATED_WORDS: [(&str, &str); 7] = [
+    ("viewer", "role.viewer"),
+    ("user-manager", "role.user-manager"),
+    ("operator", "role.operator"),
+    ("administrator", "role.administrator"),
+    ("the server", "audit-actor.the-server"),
+    ("set-up link", "audit-actor.set-up-link"),
+    ("shared secret", "audit-actor.shared-secret"),
+];
+
+/// The text as typed, in lower case, capitalised and in upper case, because a database may ignore the case of ASCII letters only.
+fn spellings(text: &str) -> Vec<String> {
+    let lower = text.to_lowercase();
+    let capitalised = lower.chars().take(1).flat_map(char::to_uppercase).chain(lower.chars().skip(1)).collect();
+    let all = [text.to_owned(), lower, capitalised, text.to_uppercase()];
+    Vec::from_iter(BTreeSet::from(all.map(|it| it.to_ascii_lowercase())))
+}
+
+/// One term per word. It must begin a word of a sentence, so that "locked" does not find "unlocked".
+fn sentence_terms(search: &str, language: Language) -> Result<Vec<SearchTerm<'_>>> {
+    if search.split_whitespace().count() > SEARCH_TERMS_MAX {
+        return Err(invalid_input(format!("the audit log can be searched for at most {SEARCH_TERMS_MAX} words")));
+    }
+    let sentence = |name: &str| fold(&language.searchable_text(&format!("audited-{}", name.replace('.', "-"))));
+    let sentences = Vec::from_iter(audited_names().map(|name| (name, format!(" {}", sentence(name)))));
+    let terms = search.split_whitespace().map(|word| {
+        let text = word.trim_end_matches(',');
+        let start = format!(" {}", fold(text));
+        let matching = sentences.iter().filter(|(_, sentence)| sentence.contains(&start));
+        let is_shown = |id| format!(" {}", fold(&language.text(id, &FluentArgs::new()))).contains(&start);
+        let mut texts = spellings(text);
+        texts.extend(TRANSLATED_WORDS.into_iter().filter(|(_, id)| is_shown(id)).map(|(word, _)| word.to_owned()));
+        SearchTerm { texts, commands: matching.map(|(name, _)| *name).collect() }
+    });
+    Ok(terms.collect())
+}
+
+async fn list_entries(call: Call, input: AuditSearch) -> Result<Page<Entry>> {
+    let AuditSearch { search, language, command, outcome, range, oldest_first, with_total, list } = input;
+    let List { domain, paging } = list;
+    let [text, command, outcome] = [&search, &command, &outcome].map(|it| it.as_deref().unwrap_or_default().trim());
+    if range.milliseconds().is_empty() {
+        return Err(invalid_input("the period ends before it begins"));
+    }
+    if !["", "done", "failed", "started"].contains(&outcome) {
+        return Err(invalid_input("outcome must be done, failed or started"));
+    }
+    let mut terms = match language {
+        _ if text.is_empty() => Vec::new(),
+        Some(tag) => sentence_terms(text, Language::negotiate(&tag))?,
+        None => vec![SearchTerm { texts: spellings(text), commands: Vec::new() }],
+    };
+    let terms = std::array::from_fn(|_| terms.pop());
+    let filter = Filter { domain: domain_or_empty(&domain), terms, command, outcome, time: range.milliseconds() };
+    let start = if oldest_first && paging.cursor.is_none() { 0 } else { paging.descending_cursor()? };
+    let rows = call.store.audit_page(&filter, start, oldest_first, paging.fetch_limit()).await?;
+    let total = if with_total {
+        Some(call.totals.get_or_count(&filter, call.store.count_audit_entries(&filter)).await?)
+    } else {
+        None
+    };
+    let entry = |ListedEntry { id, recorded_at, actor, interface: via, command, input, outcome }| Entry {
+        time: Time(recorded_at),
+        actor,
+        via,
+        command,
+        input,
+        outcome,
+        id,
+    };
+    let entries = rows.into_iter().map(entry).collect();
+    Ok(Page { total, ..paging.build_page(entries, |entry: &Entry| entry.id.to_string()) })
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn every_audited_command_has_a_sentence() {
+        let sentences = include_str!("../../../web/locales/en/audit-sentences.ftl");
+        let missing = super::audited_names()
+            .filter(|name| !sentences.contains(&format!("\naudited-{} =", name.replace('.', "-"))));
+        assert_eq!(Vec::from_iter(missing), [""; 0]);
+    }
+}

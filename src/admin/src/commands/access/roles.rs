@@ -1,0 +1,332 @@
+//! Commands that manage roles and API tokens.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use vesta_engine::login::RevocationCause;
+use vesta_management::people::{Named, Person, page_of_people};
+use vesta_storage::roles::StoredRole;
+use vesta_storage::tokens::StoredToken;
+use vesta_xmpp::BareJid;
+
+use crate::command_registry::back_end::TokenRole;
+use crate::command_registry::{Call, Effect, Registry};
+use crate::commands::domain_or_empty;
+use crate::commands::users::accounts;
+use crate::error::{ErrorKind, Result, invalid_input, not_found_error};
+use crate::services::access::Role::Administrator;
+use crate::services::access::{Grant, Role, tokens};
+use crate::state::settings::Source;
+use crate::types::{
+    Account, DAY_MS, Domain, Done, Listing, Nothing, OneAccount, Page, Paging, Period, Saved, Time, done_response,
+    saved_response,
+};
+
+/// The length of a token's id, which is a prefix of its hash.
+const TOKEN_ID_DIGITS: usize = 12;
+
+pub(crate) fn register(registry: &mut Registry) {
+    registry.add(
+        "role.list",
+        "GET /roles",
+        Administrator,
+        "Roles. Lists the accounts that have an administrative role.",
+        list_roles,
+    );
+    registry.add(
+        "role.grant",
+        "PUT /roles/{account}",
+        Administrator,
+        "Grant role. It replaces the account's current one, and the account must log in again.",
+        grant_role,
+    );
+    registry.add(
+        "role.get",
+        "GET /roles/{account}",
+        Administrator,
+        "Role. Shows one account's administrative role.",
+        get_role,
+    );
+    let text = "Edit role. Omitted fields keep their values. After a change, the account must log in again.";
+    registry.add("role.update", "PATCH /roles/{account}", Administrator, text, update_role);
+    registry.add("role.revoke", "DELETE /roles/{account}", Administrator, "Revoke role", revoke_role).effect =
+        Effect::Change;
+    registry.add("token.list", "GET /tokens", Administrator, "API tokens", list_tokens);
+    registry.add(
+        "token.create",
+        "POST /tokens",
+        Administrator,
+        "Create token. Its secret is shown only once.",
+        create_token,
+    );
+    registry.add(
+        "token.revoke",
+        "DELETE /tokens/{id}",
+        Administrator,
+        "Revoke token. The tokens that it has created end with it.",
+        revoke_token,
+    );
+    super::audit::register(registry);
+    registry.add(
+        "console.setup",
+        "POST /setup-links",
+        Administrator,
+        "Create set-up link. It creates the first administrator, and works once within a day.",
+        create_setup_link,
+    );
+}
+
+#[derive(Deserialize, JsonSchema)]
+pub(crate) struct List {
+    /// Only this domain's entries.
+    pub(crate) domain: Option<Domain>,
+    #[serde(flatten)]
+    pub(crate) paging: Paging,
+}
+
+#[derive(Serialize, JsonSchema)]
+struct Holder {
+    #[schemars(extend("format" = "account"))]
+    account: String,
+    role: Role,
+    /// Missing for all domains.
+    domain: Option<String>,
+    source: Source,
+    /// The provider whose groups give the role. Missing if it was granted.
+    #[schemars(extend("x-column" = false))]
+    provider: Option<String>,
+}
+
+impl Person for Holder {
+    fn address(&self) -> &str {
+        &self.account
+    }
+
+    fn key(&self) -> String {
+        format!("{} {}", self.account, self.provider.as_deref().unwrap_or_default())
+    }
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct RoleList {
+    /// Only this domain's entries.
+    domain: Option<Domain>,
+    #[serde(flatten)]
+    listing: Listing,
+}
+
+async fn list_role_assignments(call: &Call, account: Option<&BareJid>, domain: &Option<Domain>) -> Result<Vec<Holder>> {
+    let configured =
+        call.config.admins.iter().filter(|it| domain.is_none() && account.is_none_or(|account| account == *it));
+    let mut holders: Vec<_> = configured
+        .map(|it| Holder {
+            account: it.to_string(),
+            role: Administrator,
+            domain: None,
+            source: Source::File,
+            provider: None,
+        })
+        .collect();
+    for assignment in call.roles(account, domain_or_empty(domain)).await? {
+        if domain.is_some() || !call.config.admins.contains(&assignment.account) {
+            let (Grant { role, domain }, provider) =
+                (assignment.grant, Some(assignment.provider).filter(|it| !it.is_empty()));
+            holders.push(Holder {
+                account: assignment.account.to_string(),
+                role,
+                domain,
+                source: Source::Database,
+                provider,
+            });
+        }
+    }
+    Ok(holders)
+}
+
+async fn list_roles(call: Call, RoleList { domain, listing }: RoleList) -> Result<Page<Named<Holder>>> {
+    let holders = list_role_assignments(&call, None, &domain).await?;
+    page_of_people(&call.to_module_call(), &listing, holders).await
+}
+
+/// Returns the account's highest role among those that the caller may see.
+async fn get_role(call: Call, OneAccount { account }: OneAccount) -> Result<Holder> {
+    let is_visible = |it: &Holder| call.caller.grant.domain.is_none() || it.domain == call.caller.grant.domain;
+    let holders = list_role_assignments(&call, Some(&account), &None).await?.into_iter().filter(is_visible);
+    holders.max_by_key(|it| (it.role, it.domain.is_none())).ok_or_else(|| not_found_error(format!("role of {account}")))
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct NewRole {
+    /// The account, as user@domain.
+    account: Account,
+    /// The role. Each role includes the rights of the roles listed before it.
+    role: Role,
+    /// Limit the role to this domain.
+    domain: Option<Domain>,
+}
+
+fn check_role_changeable(call: &Call, account: &Account) -> Result<()> {
+    if call.config.admins.contains(account) {
+        return Err(
+            ErrorKind::Conflict.with_detail(format!("{account} is in administration.admins, which takes precedence"))
+        );
+    }
+    if call.caller.account.as_ref() == Some(account) {
+        Err(invalid_input("you cannot change your own role"))
+    } else {
+        Ok(())
+    }
+}
+
+async fn grant_role(call: Call, NewRole { account, role, domain }: NewRole) -> Result<Saved<Holder>> {
+    accounts::require_account(&call, &account).await?;
+    check_role_changeable(&call, &account)?;
+    domain.iter().try_for_each(|domain| call.check_host(domain.as_str()))?;
+    let domain = domain.map(|it| it.to_string());
+    call.change_role(&account, Some(&Grant { role, domain: domain.clone() }), "").await?;
+    let holder = Holder { account: account.to_string(), role, domain, source: Source::Database, provider: None };
+    saved_response(format!("{account} has the role {}.", role.name()), holder)
+}
+
+#[derive(Deserialize, JsonSchema)]
+#[schemars(transform = crate::types::mark_fields_unchanged_if_omitted)]
+struct RoleUpdate {
+    /// The account, as user@domain.
+    account: Account,
+    /// The role. Each role includes the rights of the roles listed before it.
+    role: Option<Role>,
+    /// Limit the role to this domain. Empty removes the limit.
+    #[schemars(extend("format" = "domain"))]
+    domain: Option<String>,
+}
+
+async fn update_role(call: Call, RoleUpdate { account, role, domain }: RoleUpdate) -> Result<Saved<Holder>> {
+    let old = get_role(
+        Call { admin: call.admin.clone(), caller: call.caller.clone() },
+        OneAccount { account: account.clone() },
+    )
+    .await?;
+    let domain = domain.or(old.domain.clone()).filter(|domain| !domain.trim().is_empty());
+    let domain: Option<Domain> =
+        serde_json::from_value(domain.into()).map_err(|error| invalid_input(error.to_string()))?;
+    let role = role.unwrap_or(old.role);
+    if role == old.role && domain.as_ref().map(|it| it.as_str()) == old.domain.as_deref() {
+        return saved_response(format!("{account} has the role {}.", role.name()), old);
+    }
+    grant_role(call, NewRole { account, role, domain }).await
+}
+
+async fn revoke_role(call: Call, OneAccount { account }: OneAccount) -> Result<Done> {
+    check_role_changeable(&call, &account)?;
+    let roles = call.store.roles(Some(&account), "").await?;
+    if roles.is_empty() {
+        return Err(not_found_error(format!("role of {account}")));
+    }
+    // Revoke logins first, so that a failure cannot leave a console session with a role that is no longer listed.
+    if call.store.sso_role(&account).await?.is_some() {
+        call.revoke_logins(&account, RevocationCause::Role).await?;
+        call.store.set_sso_role(&account, None).await?;
+    }
+    call.change_role(&account, None, "").await?;
+    done_response(match roles.iter().map(|(.., provider)| provider).find(|it| !it.is_empty()) {
+        Some(provider) => format!(
+            "{account} has no role. It comes back unless the user leaves their group at the provider {provider}."
+        ),
+        None => format!("{account} has no role."),
+    })
+}
+
+#[derive(Serialize, JsonSchema)]
+struct Token {
+    name: String,
+    id: String,
+    role: TokenRole,
+    /// Missing for all domains.
+    domain: Option<String>,
+    creator: Option<String>,
+    expires: Time,
+    last_used: Option<Time>,
+}
+
+async fn list_tokens(call: Call, List { domain, paging }: List) -> Result<Page<Token>> {
+    let token = |stored: StoredToken| {
+        let (role, Grant { domain, .. }) = Grant::of_api_token(&stored.role)?;
+        Ok(Token {
+            name: stored.name,
+            id: stored.hash.chars().take(TOKEN_ID_DIGITS).collect(),
+            role,
+            domain,
+            creator: stored.account.map(|account| account.to_string()),
+            expires: Time(stored.expires_at),
+            last_used: Some(stored.last_used_at).filter(|time| *time > 0).map(Time),
+        })
+    };
+    let tokens =
+        call.store.api_tokens(domain_or_empty(&domain)).await?.into_iter().map(token).collect::<Result<Vec<_>>>()?;
+    Ok(paging.sort_and_page(tokens, |token| format!("{} {}", token.name, token.id)))
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct NewToken {
+    /// What the token is for.
+    name: String,
+    /// The role that the token grants.
+    role: TokenRole,
+    /// Limit it to this domain.
+    domain: Option<Domain>,
+    /// How long it is valid, such as 12h. Default: 90d. A token that another token creates ends with that one at the latest.
+    lifetime: Option<Period>,
+}
+
+#[derive(Serialize, JsonSchema)]
+struct Issued {
+    id: String,
+    /// Send it as `Authorization: Bearer TOKEN`.
+    #[schemars(extend("format" = "secret"))]
+    token: String,
+}
+
+async fn create_token(call: Call, NewToken { name, role, domain, lifetime }: NewToken) -> Result<Issued> {
+    domain.iter().try_for_each(|domain| call.check_host(domain.as_str()))?;
+    if !(1..=100).contains(&name.trim().chars().count()) {
+        return Err(invalid_input("the name must have 1 to 100 characters"));
+    }
+    let grant = Grant { role: role.required_role(), domain: domain.map(|domain| domain.to_string()) };
+    // A token with more rights than its account's granted role would be refused at its first use.
+    if let Some(account) = &call.caller.account
+        && !call.grant_of(account).await?.is_some_and(|own| own.covers(&grant))
+    {
+        return Err(ErrorKind::Forbidden
+            .with_detail("a role from single sign-on does not apply to tokens; you need a granted role"));
+    }
+    let lifetime = lifetime.map_or(90 * DAY_MS, |period| period.as_millis() as u64);
+    let role = StoredRole { role: role.name().into(), ..grant.to_stored() };
+    let secret = call.issue_token_with_role(&call.caller, "api", name.trim(), role, lifetime).await?;
+    Ok(Issued { id: tokens::digest(&secret)[..TOKEN_ID_DIGITS].into(), token: secret })
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct OneToken {
+    /// The token's id.
+    id: String,
+    /// The domain that the token is limited to, if any.
+    domain: Option<Domain>,
+}
+
+async fn revoke_token(call: Call, OneToken { id, domain }: OneToken) -> Result<Done> {
+    let name = call.store.delete_api_token(&id, domain_or_empty(&domain)).await?;
+    call.store.delete_orphaned_tokens().await?;
+    done_response(format!("Revoked the token {:?}.", name.ok_or_else(|| not_found_error(format!("token {id:?}")))?))
+}
+
+#[derive(Serialize, JsonSchema)]
+struct SetupLink {
+    #[schemars(extend("format" = "secret"))]
+    link: String,
+}
+
+async fn create_setup_link(call: Call, _: Nothing) -> Result<SetupLink> {
+    let text = "there is an administrator already; to add one, run `vesta ctl user add` and `vesta ctl role grant`";
+    Ok(SetupLink {
+        link: call.setup_link_for(&call.caller).await?.ok_or_else(|| ErrorKind::Conflict.with_detail(text))?,
+    })
+}

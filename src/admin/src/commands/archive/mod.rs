@@ -1,0 +1,305 @@
+//! Commands that read users' content: message archives and live stanza traces. Every access is recorded in the audit log.
+
+mod conversations;
+mod scan;
+pub(crate) mod trace;
+mod transcript;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use vesta_engine::account_id::AccountId;
+use vesta_engine::message_store::{StoredId, StoredQuery, View};
+use vesta_engine::{Store, Timestamp, audit, retraction};
+use vesta_modules::xep0045_muc::administration as rooms;
+use vesta_modules::xep0045_muc::administration::senders::{Sender, Senders, is_local_occupant};
+use vesta_xmpp::{BareJid, Element, ns};
+
+use self::scan::Scan;
+use super::attribute_or_empty;
+use super::time_range::TimeRange;
+use crate::command_registry::{Call, Effect, Registry};
+use crate::error::{ErrorKind, Result, invalid_input, not_found_error};
+use crate::services::access::Role::{Administrator, Operator};
+use crate::state::Admin;
+use crate::types::{Account, Address, Domain, Done, Page, Paging, Room, Time, done_response};
+
+const ALL_ARCHIVED_QUERY: StoredQuery =
+    StoredQuery { view: View::Archived, peer: None, after: None, before: None, ids: None, limit: 500, backwards: true };
+
+pub(super) fn register(registry: &mut Registry) {
+    registry
+        .add(
+            "archive.search",
+            "GET /archive",
+            Administrator,
+            "Archive search. Each search is recorded with its reason.",
+            search,
+        )
+        .effect = Effect::AuditedRead;
+    conversations::register(registry);
+    transcript::register(registry);
+    registry.add(
+        "archive.reindex",
+        "POST /domains/{domain}/search-index",
+        Administrator,
+        "Index old messages. Adds the messages from before storage.search_index was set, in the background.",
+        reindex,
+    );
+    registry
+        .add(
+            "room.history",
+            "GET /rooms/{room}/history",
+            Operator,
+            "History. Lists the room's archived messages.",
+            list_room_history,
+        )
+        .effect = Effect::AuditedRead;
+    trace::register(registry);
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct Selection {
+    /// The domain whose archive is searched.
+    domain: Domain,
+    /// Why you search. It is recorded in the audit log.
+    reason: String,
+    /// Search this account's archive.
+    account: Option<Account>,
+    /// Search this room's archive.
+    room: Option<Room>,
+    /// The other participant of the account's conversation.
+    with: Option<Address>,
+    /// Only this user's messages in rooms, whatever their nickname. With `account`, their private messages to it through rooms.
+    sender: Option<Address>,
+    #[serde(flatten)]
+    range: TimeRange,
+}
+
+impl Selection {
+    /// Returns the archive's owner, or `None` for the whole domain, and the query for its messages.
+    fn validate(&self, call: &Call) -> Result<(Option<BareJid>, StoredQuery)> {
+        call.check_host(self.domain.as_str())?;
+        if self.reason.trim().is_empty() {
+            return Err(invalid_input("a search needs a reason"));
+        }
+        let owner = match (self.account.as_deref(), self.room.as_deref()) {
+            (Some(_), Some(_)) => return Err(invalid_input("specify either an account or a room")),
+            (None, None) if self.with.is_some() => return Err(invalid_input("`with` needs an account")),
+            (account, room) => account.or(room).cloned(),
+        };
+        let time = self.range.milliseconds();
+        let [first, before] = [time.start, time.end].map(|it| StoredId::first_at_or_after(Timestamp(it)));
+        let (peer, after) = (self.with.as_deref().cloned(), first.0.checked_sub(1).map(StoredId));
+        Ok((owner, StoredQuery { peer, after, before: Some(before), ..ALL_ARCHIVED_QUERY }))
+    }
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct ArchiveSearch {
+    #[serde(flatten)]
+    selection: Selection,
+    /// Words that the message must all contain.
+    text: Option<String>,
+    #[serde(flatten)]
+    paging: Paging,
+}
+
+#[derive(Serialize, JsonSchema)]
+struct Message {
+    time: Time,
+    from: String,
+    to: String,
+    body: String,
+    /// The account or room whose archive has this copy.
+    archive: String,
+    #[serde(flatten)]
+    sender: Sender,
+    #[schemars(extend("x-column" = false))]
+    subject: Option<String>,
+    /// Whether the message was retracted or removed. It has a body only if the server keeps such messages.
+    #[schemars(extend("x-column" = false))]
+    retracted: bool,
+    /// Names the message for its removal.
+    #[serde(serialize_with = "serialize_id")]
+    #[schemars(with = "String", extend("x-column" = false))]
+    id: StoredId,
+    #[serde(skip)]
+    author: Option<AccountId>,
+    #[serde(skip)]
+    occupant_id: Option<String>,
+}
+
+fn serialize_id<S: serde::Serializer>(id: &StoredId, serializer: S) -> std::result::Result<S::Ok, S::Error> {
+    serializer.collect_str(&id.0)
+}
+
+fn message_row(archive: &str, id: StoredId, stored: &[u8]) -> Message {
+    let stanza = Element::parse(stored).unwrap_or_else(|_| Element::new(ns::CLIENT, "message"));
+    let is_in_room = stanza.attribute("type") == Some("groupchat");
+    let sender = match retraction::author(&stanza) {
+        _ if is_in_room => {
+            stanza.child(ns::MUC_USER, "x").and_then(|it| it.child(ns::MUC_USER, "item")?.attribute("jid"))
+        }
+        (from, _) => (!from.is_empty() && stanza.child(ns::OCCUPANT_ID, "occupant-id").is_none()).then_some(from),
+    };
+    Message {
+        time: Time(id.arrival_time().0),
+        from: attribute_or_empty(&stanza, "from"),
+        to: stanza.attribute("to").unwrap_or(archive).into(),
+        body: audit::body(&stanza).unwrap_or_default(),
+        archive: archive.into(),
+        sender: Sender { sender: sender.map(Into::into), sender_removed: false },
+        retracted: retraction::is_tombstone(stored),
+        id,
+        author: audit::author(&stanza),
+        subject: stanza.child(ns::CLIENT, "subject").map(Element::text),
+        occupant_id: stanza.child(ns::OCCUPANT_ID, "occupant-id").and_then(|it| it.attribute("id")).map(Into::into),
+    }
+}
+
+async fn name_senders(call: &Call, mut messages: Vec<Message>) -> Result<Vec<Message>> {
+    let mut senders = Senders::default();
+    for message in &mut messages {
+        if message.author.is_some() && is_local_occupant(call.router.engine().routes(), &message.from) {
+            message.sender = senders.name(&*call.store, message.author.take()).await?;
+        }
+    }
+    Ok(messages)
+}
+
+/// Parses the cursor, `ID ARCHIVE`, which names the page's first message. Returns the exclusive upper bound just above that message.
+fn upper_bound_from_cursor(paging: &Paging, end: StoredId) -> Result<(StoredId, String)> {
+    let Some(cursor) = &paging.cursor else { return Ok((end, String::new())) };
+    let parsed =
+        cursor.split_once(' ').and_then(|(id, archive)| Some((StoredId(id.parse().ok()?), format!("{archive} "))));
+    parsed.ok_or_else(|| invalid_input("invalid cursor"))
+}
+
+async fn message_page(call: &Call, paging: &Paging, messages: Vec<Message>) -> Result<Page<Message>> {
+    Ok(paging
+        .build_page(name_senders(call, messages).await?, |message| format!("{} {}", message.id.0, message.archive)))
+}
+
+/// One user's messages in rooms, newest first. A page is short if the scan has reached its limit.
+async fn search_by_sender(call: &Call, selection: &Selection, text: &str, paging: &Paging) -> Result<Page<Message>> {
+    let ((owner, mut query), mut messages) = (selection.validate(call)?, Vec::new());
+    let end = upper_bound_from_cursor(paging, query.before.unwrap_or(StoredId(u64::MAX)))?;
+    query.before = Some(StoredId(end.0.0.saturating_add(1)));
+    let wanted = paging.fetch_limit() as usize;
+    let found = |message: Message| {
+        if (message.id, &message.archive) < (end.0, &end.1) {
+            let at = messages.partition_point(|it: &Message| (it.id, &it.archive) > (message.id, &message.archive));
+            messages.insert(at, message);
+            messages.truncate(wanted);
+        }
+        messages.get(wanted - 1).map(|it| it.id)
+    };
+    let stopped_at = Scan::new(call, query, text, found).run(selection, owner).await?;
+    messages.retain(|it| stopped_at.is_none_or(|id| it.id >= id));
+    let page = message_page(call, paging, messages).await?;
+    // The archive sorts after all others.
+    let rest = stopped_at.map(|id| format!("{} {}", id.0.saturating_sub(1), char::MAX));
+    Ok(Page { next: page.next.or(rest), ..page })
+}
+
+fn no_index_error() -> crate::error::Error {
+    invalid_input("a search for text needs storage.search_index; without it, specify an account or a room")
+}
+
+/// One archive's messages, newest first.
+async fn read_archive(
+    call: &Call,
+    owner: &BareJid,
+    mut query: StoredQuery,
+    text: Option<&str>,
+    paging: &Paging,
+) -> Result<Page<Message>> {
+    if paging.cursor.is_some() {
+        query.before = Some(StoredId(upper_bound_from_cursor(paging, StoredId(0))?.0.0.saturating_add(1)));
+    }
+    query.limit = paging.fetch_limit() as u32;
+    if let Some(text) = text {
+        query.ids = Some(call.store.log_search(owner, text, &query).await?.ok_or_else(no_index_error)?);
+    }
+    let messages = call.store.log_page(owner, &query).await?;
+    message_page(call, paging, messages.iter().rev().map(|it| message_row(owner.as_str(), it.id, &it.stanza)).collect())
+        .await
+}
+
+async fn search(call: Call, ArchiveSearch { selection, text, paging }: ArchiveSearch) -> Result<Page<Message>> {
+    if selection.sender.is_some() {
+        return search_by_sender(&call, &selection, text.as_deref().unwrap_or_default(), &paging).await;
+    }
+    let (owner, query) = selection.validate(&call)?;
+    let (domain, after, before) = (selection.domain, query.after, query.before);
+    match (owner, text) {
+        (Some(owner), text) => read_archive(&call, &owner, query, text.as_deref(), &paging).await,
+        (None, None) => Err(invalid_input("specify an account, a room or some text")),
+        _ if !call.store.has_search_index() => Err(no_index_error()),
+        (None, Some(text)) => {
+            let rooms = rooms::services(&call.to_module_call(), domain.as_str())?;
+            let (id, owner) = upper_bound_from_cursor(&paging, before.unwrap_or(StoredId(u64::MAX)))?;
+            let domains = Vec::from_iter(rooms.iter().chain([&domain.0]).map(|it| it.as_str()));
+            let found = call
+                .store
+                .search_domains(&domains, &text, after.unwrap_or_default(), (id, &owner), paging.fetch_limit() as u32)
+                .await?;
+            message_page(&call, &paging, found.iter().map(|it| message_row(&it.owner, it.id, &it.stanza)).collect())
+                .await
+        }
+    }
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct RoomHistoryQuery {
+    /// The room, as name@rooms.domain.
+    room: Room,
+    #[serde(flatten)]
+    paging: Paging,
+}
+
+async fn list_room_history(call: Call, RoomHistoryQuery { room, paging }: RoomHistoryQuery) -> Result<Page<Message>> {
+    rooms::check_room(&call.to_module_call(), &room)?;
+    if !call.store.account_exists(&room).await? {
+        return Err(not_found_error(format!("room {room}")));
+    }
+    let mut page = read_archive(&call, &room, ALL_ARCHIVED_QUERY, None, &paging).await?;
+    // Only a search, which needs a reason, shows what was retracted.
+    page.items.iter_mut().filter(|it| it.retracted).for_each(|it| it.body.clear());
+    Ok(page)
+}
+
+async fn reindex(call: Call, crate::types::OneDomain { domain }: crate::types::OneDomain) -> Result<Done> {
+    call.check_host(domain.as_str())?;
+    if !call.store.has_search_index() {
+        return Err(ErrorKind::Conflict.with_detail("storage.search_index is off"));
+    }
+    let (admin, rooms) = (call.admin.clone(), rooms::services(&call.to_module_call(), domain.as_str())?);
+    call.router.spawn(async move {
+        for domain in [domain.0].into_iter().chain(rooms) {
+            match index_domain(&admin, domain.as_str()).await {
+                Ok(messages) => tracing::info!(%domain, messages, "indexed the archived messages"),
+                Err(error) => tracing::warn!(%domain, %error, "cannot index the archived messages; start it again"),
+            }
+        }
+    });
+    done_response("Indexing has begun. The log says when it is complete.")
+}
+
+async fn index_domain(admin: &Admin, domain: &str) -> Result<usize> {
+    let (mut after, mut count) = (None, 0);
+    loop {
+        let accounts = admin.store.accounts(domain, after.as_ref(), 500).await?;
+        let Some(last) = accounts.last() else { return Ok(count) };
+        after = Some(last.account.clone());
+        for record in &accounts {
+            let mut query = ALL_ARCHIVED_QUERY;
+            while let messages = admin.store.log_page(&record.account, &query).await?
+                && let Some(first) = messages.first()
+            {
+                admin.store.index_messages(&record.account, &messages).await?;
+                (query.before, count) = (Some(first.id), count + messages.len());
+            }
+        }
+    }
+}

@@ -1,0 +1,132 @@
+//! Commands that report a domain's usage history, as recorded by `statistics`.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::command_registry::{Call, Registry};
+use crate::error::Result;
+use crate::services::access::Role::{Operator, Viewer};
+use crate::services::peers::requests::Request;
+use crate::services::statistics;
+use crate::types::{DAY_MS, Day, Domain, Done, OneDomain, Page, done_response, now};
+
+pub(crate) fn register(registry: &mut Registry) {
+    registry.add(
+        "analytics.daily",
+        "GET /domains/{domain}/analytics/daily",
+        Viewer,
+        "Daily figures",
+        list_daily_figures,
+    );
+    registry.add(
+        "analytics.rooms",
+        "GET /domains/{domain}/analytics/rooms",
+        Viewer,
+        "Busiest rooms",
+        list_room_activity,
+    );
+    registry.add(
+        "analytics.clients",
+        "GET /domains/{domain}/analytics/clients",
+        Viewer,
+        "Client software. Counts the users of the last 30 days by their last client.",
+        list_client_usage,
+    );
+    registry.add(
+        "analytics.refresh",
+        "POST /domains/{domain}/analytics/refresh",
+        Operator,
+        "Refresh. Updates today's figures now. Storage use is measured in the background, at most every 10 minutes.",
+        refresh_statistics,
+    );
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct DayRange {
+    /// The domain to report on.
+    domain: Domain,
+    /// How many days to include, at most 3660. Default: 30.
+    days: Option<u16>,
+}
+
+impl DayRange {
+    fn first_day(&self) -> u64 {
+        now() / DAY_MS + 1 - u64::from(self.days.unwrap_or(30).clamp(1, 3660))
+    }
+}
+
+#[derive(Serialize, JsonSchema)]
+struct DailyFigures {
+    day: Day,
+    daily_active: u64,
+    /// Accounts with a session in the 30 days up to this one.
+    monthly_active: u64,
+    /// Messages with a body that the domain's users have sent.
+    messages: u64,
+    logins: u64,
+    new_accounts: u64,
+    accounts: u64,
+    /// Stored messages, vCards and pubsub items, without indexes and uploaded files.
+    #[schemars(extend("format" = "bytes"))]
+    storage: u64,
+}
+
+async fn list_daily_figures(call: Call, range: DayRange) -> Result<Page<DailyFigures>> {
+    call.check_host(range.domain.as_str())?;
+    let first = range.first_day();
+    let values = call.store.daily_totals(range.domain.as_str(), first).await?;
+    let figures = |day| {
+        let value = |metric: &str| values.get(&(day, metric.to_owned())).copied().unwrap_or(0);
+        DailyFigures {
+            day: Day(day),
+            daily_active: value("daily_active"),
+            monthly_active: value("monthly_active"),
+            messages: value("messages"),
+            logins: value("logins"),
+            new_accounts: value("new_accounts"),
+            accounts: value("accounts"),
+            storage: value("storage"),
+        }
+    };
+    Ok((first..=now() / DAY_MS).rev().map(figures).collect())
+}
+
+#[derive(Serialize, JsonSchema)]
+struct RoomActivity {
+    #[schemars(extend("format" = "room"))]
+    room: String,
+    messages: u64,
+}
+
+async fn list_room_activity(call: Call, range: DayRange) -> Result<Page<RoomActivity>> {
+    call.check_host(range.domain.as_str())?;
+    let rooms = call.store.busiest_rooms(range.domain.as_str(), range.first_day()).await?;
+    Ok(rooms.into_iter().map(|(room, messages)| RoomActivity { room, messages }).collect())
+}
+
+#[derive(Serialize, JsonSchema)]
+struct ClientUsage {
+    client: String,
+    users: u64,
+}
+
+async fn list_client_usage(call: Call, OneDomain { domain }: OneDomain) -> Result<Page<ClientUsage>> {
+    call.check_host(domain.as_str())?;
+    let clients = call.store.client_counts(domain.as_str()).await?;
+    Ok(clients.into_iter().map(|(client, users)| ClientUsage { client, users }).collect())
+}
+
+async fn refresh_statistics(call: Call, OneDomain { domain }: OneDomain) -> Result<Done> {
+    call.check_host(domain.as_str())?;
+    call.query_all_routers::<()>(Request::FlushStatistics).await?;
+    statistics::roll_up(&call, domain.as_str()).await?;
+    if call.increment_counter(&format!("storage of {domain}"), 600).await? == 1 {
+        let admin = call.admin.clone();
+        call.router.spawn(async move {
+            if let Err(error) = statistics::measure_storage(&admin, &[domain.as_str().into()]).await {
+                tracing::warn!(%domain, %error, "cannot measure the domain's storage");
+            }
+        });
+    }
+    done_response("Updated today's figures.")
+}

@@ -1,0 +1,349 @@
+//! Commands that inspect and control the cluster: its load, nodes, shards and warnings.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use vesta_wire::NodeId;
+use vesta_wire::administration::{ClusterCommand, ClusterStatus, GroupStatus};
+
+use super::nodes::{LogFilter, all_warnings};
+use crate::command_registry::{Call, Effect, Registry};
+use crate::error::{ErrorKind, Result, not_found_error};
+use crate::services::access::Role::{Administrator, Operator, Viewer};
+use crate::state::nodes::{Load, Order, TimeRange, Warning};
+use crate::types::{Done, Nothing, Page, Paging, Time, done_response};
+
+pub(crate) fn register(registry: &mut Registry) {
+    registry.add(
+        "cluster.load",
+        "GET /cluster/load",
+        Viewer,
+        "Load. Shows the cluster's sessions, traffic and delivery latency.",
+        show_load,
+    );
+    registry.add(
+        "cluster.samples",
+        "GET /cluster/samples",
+        Viewer,
+        "Load history. A sample has its interval's mean rates, and its peak sessions and latency.",
+        list_load_samples,
+    );
+    registry.add(
+        "cluster.health",
+        "GET /cluster",
+        Viewer,
+        "Health. Shows the status of the cluster, its shards and its database.",
+        show_health,
+    );
+    registry.add("cluster.managers", "GET /cluster/managers", Viewer, "Connection managers", list_managers);
+    registry.add("cluster.routers", "GET /cluster/routers", Viewer, "Session routers", list_routers);
+    registry.add(
+        "cluster.shards",
+        "GET /cluster/shards",
+        Viewer,
+        "Shards. Lists each shard's leader, replicas and session count.",
+        list_shards,
+    );
+    registry.add("cluster.warnings", "GET /cluster/warnings", Operator, "Recent warnings", list_warnings);
+    registry.add(
+        "cluster.drain",
+        "DELETE /cluster/managers/{manager}",
+        Operator,
+        "Drain. The connection manager moves its clients to the others, and exits.",
+        drain_manager,
+    );
+    registry.add(
+        "cluster.decommission",
+        "DELETE /cluster/routers/{router}",
+        Operator,
+        "Decommission. The router's shards move to the others, and it leaves the cluster.",
+        decommission,
+    );
+    registry.add(
+        "cluster.clear-cache",
+        "POST /cluster/clear-cache",
+        Operator,
+        "Clear cache. Logins cause more database reads until the cache of offline accounts has refilled.",
+        clear_cache,
+    );
+    registry
+        .add(
+            "cluster.size",
+            "PUT /cluster/size",
+            Operator,
+            "Set size. Surplus routers are decommissioned.",
+            resize_cluster,
+        )
+        .effect = Effect::Destructive;
+    registry
+        .add(
+            "cluster.reshard",
+            "PUT /cluster/shards",
+            Administrator,
+            "Reshard. Changes the number of shards. All sessions end, and clients log in again.",
+            reshard,
+        )
+        .effect = Effect::Destructive;
+    registry
+        .add(
+            "cluster.restart",
+            "POST /cluster/restart",
+            Administrator,
+            "Restart. Restarts the single process, or all connection managers at once.",
+            restart,
+        )
+        .effect = Effect::Destructive;
+    registry
+        .add(
+            "cluster.shutdown",
+            "POST /cluster/shutdown",
+            Administrator,
+            "Shut down. Stops the single process, or all connection managers. A supervisor may start them again.",
+            shutdown,
+        )
+        .effect = Effect::Destructive;
+}
+
+async fn clear_cache(call: Call, _: Nothing) -> Result<Done> {
+    call.store.increment_cache_epoch().await?;
+    call.router.clear_caches();
+    done_response("All routers clear their caches within a second.")
+}
+
+async fn show_load(call: Call, _: Nothing) -> Result<Load> {
+    Ok(call.nodes.total_load())
+}
+
+#[derive(Serialize, JsonSchema)]
+struct LoadSample {
+    time: Time,
+    #[serde(flatten)]
+    load: Load,
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct SampleRange {
+    /// How far to look back. Default: 5m.
+    range: Option<TimeRange>,
+}
+
+async fn list_load_samples(call: Call, SampleRange { range }: SampleRange) -> Result<Page<LoadSample>> {
+    let samples = call.nodes.samples(range.unwrap_or_default());
+    Ok(samples.into_iter().rev().map(|(time, load)| LoadSample { time: Time(time), load }).collect())
+}
+
+#[derive(Serialize, JsonSchema)]
+struct Health {
+    /// `healthy`, `changing` while shards move, or `degraded`.
+    status: &'static str,
+    version: String,
+    feature_level: u32,
+    /// The maximum number of routers.
+    size: Option<u32>,
+    shards_moving: u32,
+    shards_without_leader: usize,
+    database: String,
+    /// The number of shards.
+    #[schemars(extend("x-column" = false))]
+    shards: usize,
+    /// The new number of shards, while the cluster is being resharded.
+    #[schemars(extend("x-column" = false))]
+    resharding_to: Option<u32>,
+    /// Whether one process is the whole server.
+    #[schemars(extend("x-column" = false))]
+    single: bool,
+    /// The share of failed messages in the last two minutes.
+    #[schemars(extend("x-column" = false))]
+    failed_messages_percent: f64,
+    /// The share of slow messages in the last two minutes.
+    #[schemars(extend("x-column" = false))]
+    slow_messages_percent: f64,
+    /// The share of failed logins in the last two minutes.
+    #[schemars(extend("x-column" = false))]
+    failed_logins_percent: f64,
+    /// The share of slow logins in the last two minutes.
+    #[schemars(extend("x-column" = false))]
+    slow_logins_percent: f64,
+}
+
+async fn show_health(call: Call, _: Nothing) -> Result<Health> {
+    let status = call.backend.cluster_status().await?;
+    let leaderless = status.groups.iter().filter(|group| working_leader(&status, group).is_none()).count();
+    let is_degraded =
+        leaderless > 0 || !status.database.reachable || status.routers.iter().any(|it| it.problem.is_some());
+    let (messages, logins) = call.nodes.total_outcomes();
+    Ok(Health {
+        status: match (is_degraded, status.is_stable()) {
+            (true, _) => "degraded",
+            (false, true) => "healthy",
+            (false, false) => "changing",
+        },
+        shards: shard_groups(&status).count(),
+        resharding_to: status.resharding.as_ref().map(|it| it.shards),
+        single: call.router.config.is_single_node(),
+        database: if status.database.reachable { status.database.description } else { "unavailable".into() },
+        version: status.version,
+        feature_level: status.feature_level,
+        size: status.max_routers,
+        shards_moving: status.rebalancing_shards,
+        shards_without_leader: leaderless,
+        failed_messages_percent: messages.percent(messages.failed),
+        slow_messages_percent: messages.percent(messages.slow),
+        failed_logins_percent: logins.percent(logins.failed),
+        slow_logins_percent: logins.percent(logins.slow),
+    })
+}
+
+#[derive(Serialize, JsonSchema)]
+struct Manager {
+    manager: String,
+    version: String,
+    #[serde(flatten)]
+    load: Load,
+    /// `balanced`, `waiting`, `moving`, `no_movable_sessions`, `ineffective` or `not_resuming`. Null if rebalancing is off.
+    #[schemars(extend("x-column" = false))]
+    rebalancing: Option<String>,
+}
+
+async fn list_managers(call: Call, _: Nothing) -> Result<Page<Manager>> {
+    Ok(call
+        .nodes
+        .reports()
+        .into_iter()
+        .map(|(manager, it)| Manager { manager, version: it.version, load: it.load, rebalancing: it.rebalancing })
+        .collect())
+}
+
+#[derive(Serialize, JsonSchema)]
+pub(crate) struct Router {
+    pub(crate) router: String,
+    /// `ready`, `leaving`, `not ready` or `unreachable`.
+    pub(crate) status: &'static str,
+    pub(crate) address: String,
+    pub(crate) zone: String,
+    pub(crate) replicas: usize,
+    pub(crate) leads: usize,
+    pub(crate) problem: Option<String>,
+}
+
+fn shard_groups(status: &ClusterStatus) -> impl Iterator<Item = &GroupStatus> {
+    status.groups.iter().filter(|group| group.shard.is_some())
+}
+
+/// A group's leader, unless the group has lost its quorum. No election can then replace the last known leader.
+pub(crate) fn working_leader(status: &ClusterStatus, group: &GroupStatus) -> Option<NodeId> {
+    let lost = status.routers.iter().filter(|it| !it.reachable && group.voters.contains(&it.node)).count();
+    group.leader.filter(|_| lost == 0 || 2 * lost < group.voters.len())
+}
+
+async fn list_routers(call: Call, _: Nothing) -> Result<Page<Router>> {
+    Ok(Page::from_iter(routers(&call.backend.cluster_status().await?)))
+}
+
+pub(crate) fn routers(status: &ClusterStatus) -> Vec<Router> {
+    let routers = status.routers.iter().map(|it| Router {
+        router: it.name.clone(),
+        status: match (it.reachable, it.is_leaving, &it.problem) {
+            (false, ..) => "unreachable",
+            (_, true, _) => "leaving",
+            (.., Some(_)) => "not ready",
+            _ => "ready",
+        },
+        address: it.address.clone(),
+        zone: it.zone.clone(),
+        replicas: shard_groups(status).filter(|group| group.voters.contains(&it.node)).count(),
+        leads: shard_groups(status).filter(|group| working_leader(status, group) == Some(it.node)).count(),
+        problem: it.problem.clone(),
+    });
+    routers.collect()
+}
+
+#[derive(Serialize, JsonSchema)]
+struct Shard {
+    shard: u32,
+    leader: Option<String>,
+    term: u64,
+    replicas: Vec<String>,
+    moving_to: Vec<String>,
+    /// Known only if the answering router has a replica.
+    sessions: Option<u64>,
+}
+
+async fn list_shards(call: Call, paging: Paging) -> Result<Page<Shard>> {
+    let status = call.backend.cluster_status().await?;
+    let name = |node: &NodeId| {
+        status.routers.iter().find(|it| it.node == *node).map_or_else(|| node.to_string(), |it| it.name.clone())
+    };
+    let shards = shard_groups(&status).map(|group| Shard {
+        shard: group.shard.map_or(0, |shard| shard.0),
+        leader: working_leader(&status, group).as_ref().map(name),
+        term: group.term.0,
+        replicas: group.voters.iter().map(name).collect(),
+        moving_to: group.next_voters.iter().map(name).collect(),
+        sessions: group.session_count,
+    });
+    Ok(paging.sort_and_page(shards, |it| format!("{:04}", it.shard)))
+}
+
+async fn list_warnings(call: Call, filter: LogFilter) -> Result<Page<Warning>> {
+    Ok(filter.select(all_warnings(&call).await?).into_iter().take(300).collect())
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct OneManager {
+    /// The connection manager's name.
+    manager: String,
+}
+
+async fn drain_manager(call: Call, OneManager { manager }: OneManager) -> Result<Done> {
+    if call.nodes.reports().iter().all(|(name, report)| *name == manager || report.is_draining) {
+        return Err(ErrorKind::Conflict.with_detail("no other connection manager could take the clients"));
+    }
+    match call.nodes.queue_order(Some(&manager), Order::Stop) {
+        0 => Err(not_found_error(format!("connection manager {manager:?}"))),
+        _ => done_response(format!("{manager} is being drained.")),
+    }
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct OneRouter {
+    /// The router's name.
+    router: String,
+}
+
+async fn decommission(call: Call, OneRouter { router }: OneRouter) -> Result<Done> {
+    call.backend.run_cluster_command(ClusterCommand::Decommission { router: router.clone() }).await?;
+    done_response(format!("{router} is handing over its shards."))
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct ClusterSize {
+    /// The maximum number of routers. If omitted, there is no maximum.
+    routers: Option<u32>,
+}
+
+async fn resize_cluster(call: Call, ClusterSize { routers }: ClusterSize) -> Result<Done> {
+    call.backend.run_cluster_command(ClusterCommand::Resize { size: routers }).await?;
+    done_response(routers.map_or_else(
+        || "The cluster has no maximum size.".into(),
+        |size| format!("The cluster has at most {size} routers."),
+    ))
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct ShardCount {
+    /// The new number of shards, from 1 to 4096.
+    shards: u32,
+}
+
+async fn reshard(call: Call, ShardCount { shards }: ShardCount) -> Result<Done> {
+    call.backend.run_cluster_command(ClusterCommand::Reshard { shards }).await?;
+    done_response(format!("The number of shards is set to {shards}."))
+}
+
+async fn restart(call: Call, _: Nothing) -> Result<Done> {
+    done_response(format!("Restarting {} nodes.", call.nodes.queue_order(None, Order::Restart)))
+}
+
+async fn shutdown(call: Call, _: Nothing) -> Result<Done> {
+    done_response(format!("Stopping {} nodes.", call.nodes.queue_order(None, Order::Stop)))
+}

@@ -1,0 +1,6 @@
+//! Commands for the cluster's nodes, problems and usage.
+
+pub(crate) mod analytics;
+pub(crate) mod control;
+pub(crate) mod nodes;
+pub(crate) mod problems;

@@ -1,0 +1,235 @@
+//! The command that lists what needs an administrator's attention. It runs other commands as the caller, and skips those that the
+//! caller's role does not allow.
+
+use std::time::Duration;
+
+use futures_util::FutureExt;
+use futures_util::future::join_all;
+use schemars::JsonSchema;
+use serde::Serialize;
+use serde_json::{Value, json};
+use vesta_engine::StoreError;
+
+use crate::command_registry::{Call, Registry, command, text_of};
+use crate::commands::configuration::checklist;
+use crate::error::Result;
+use crate::services::access::Role::Viewer;
+use crate::types::{Nothing, Page, Time, now};
+
+/// A check that takes longer is reported as failed, so that it cannot hide the other checks' results.
+const CHECK_TIMEOUT: Duration = Duration::from_secs(8);
+/// How long a logged error counts as a problem.
+const RECENT_ERROR_MS: u64 = 3_600_000;
+/// How long a rollback of the database counts as a problem.
+const RECENT_ROLLBACK_MS: u64 = 24 * 3_600_000;
+/// The age at which a daily backup has been missed, as in the alert `VestaBackupOverdue`.
+const BACKUP_OVERDUE_MS: u64 = 26 * 3_600_000;
+
+pub(crate) fn register(registry: &mut Registry) {
+    let text = "Problems. Lists what needs attention, most urgent first.";
+    registry.add("cluster.problems", "GET /cluster/problems", Viewer, text, list_problems);
+}
+
+// In the order of urgency.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+enum Kind {
+    Database,
+    ShardWithoutLeader,
+    NoManager,
+    Messages,
+    Logins,
+    CertificateExpired,
+    CertificateInvalid,
+    SecretsLost,
+    FileStore,
+    Plugin,
+    RouterUnreachable,
+    DatabaseRolledBack,
+    RouterNotReady,
+    ManagerLost,
+    CertificateExpiring,
+    CertificateOrder,
+    BackupOverdue,
+    DirectoryRemoval,
+    DirectorySync,
+    Federation,
+    Component,
+    Webhook,
+    RecentErrors,
+    CertificateSelfSigned,
+    CheckFailed,
+}
+
+#[derive(Serialize, JsonSchema)]
+struct Problem {
+    kind: Kind,
+    /// `critical` or `warning`.
+    severity: &'static str,
+    /// The affected node, shard, domain, plug-in or webhook, the failed check, or the time of a rollback or of the last backup.
+    subject: String,
+    /// The cause, if it is known.
+    detail: String,
+}
+
+impl Kind {
+    fn of(self, subject: impl Into<String>, detail: impl Into<String>) -> Problem {
+        let severity = if self <= Kind::Plugin { "critical" } else { "warning" };
+        Problem { kind: self, severity, subject: subject.into(), detail: detail.into() }
+    }
+}
+
+async fn list_problems(call: Call, _: Nothing) -> Result<Page<Problem>> {
+    let list = |name: &'static str, check: RowCheck| (name, check_rows(&call, name, check).boxed());
+    let checks = [
+        ("cluster.health", check_cluster(&call).boxed()),
+        ("cluster.health", check_outcomes(&call).boxed()),
+        ("cluster.health", check_rollback(&call).boxed()),
+        ("cluster.health", check_backup(&call).boxed()),
+        ("cluster.health", check_secrets(&call).boxed()),
+        ("cluster.warnings", check_log(&call).boxed()),
+        ("ldap.status", check_directories(&call).boxed()),
+        list("cluster.certificates", check_certificate),
+        list("domain.status", check_domain),
+        list("certificate.list", check_acme),
+        list("federation.list", check_peer),
+        list("plugin.list", check_plugin),
+        list("webhook.list", check_webhook),
+    ];
+    let mut running = Vec::new();
+    for (name, check) in checks {
+        if command(name)?.is_permitted_for(&call.caller) {
+            running.push(async move {
+                match tokio::time::timeout(CHECK_TIMEOUT, check).await {
+                    Ok(Ok(problems)) => problems,
+                    Ok(Err(error)) => vec![Kind::CheckFailed.of(name, error.detail)],
+                    Err(_) => vec![Kind::CheckFailed.of(name, "the check timed out")],
+                }
+            });
+        }
+    }
+    let mut problems = Vec::from_iter(join_all(running).await.into_iter().flatten());
+    problems.sort_by_cached_key(|it| (it.kind, it.subject.clone()));
+    problems.dedup_by(|a, b| a.kind == b.kind && a.subject == b.subject);
+    Ok(Page::from_iter(problems))
+}
+
+async fn check_cluster(call: &Call) -> Result<Vec<Problem>> {
+    let status = call.backend.cluster_status().await?;
+    let mut problems = Vec::from_iter(
+        (!status.database.reachable).then(|| Kind::Database.of("", status.database.description.as_str())),
+    );
+    for group in status.groups.iter().filter(|group| super::control::working_leader(&status, group).is_none()) {
+        problems
+            .push(Kind::ShardWithoutLeader.of(group.shard.map_or_else(|| "meta".into(), |it| it.0.to_string()), ""));
+    }
+    for router in status.routers {
+        if !router.reachable {
+            problems.push(Kind::RouterUnreachable.of(router.name, ""));
+        } else if let Some(problem) = router.problem.filter(|_| !router.is_leaving) {
+            problems.push(Kind::RouterNotReady.of(router.name, problem));
+        }
+    }
+    for (node, report) in call.nodes.reports() {
+        problems.extend(report.file_store_problem.map(|problem| Kind::FileStore.of(node, problem)));
+    }
+    if !call.router.config.is_single_node() {
+        problems.extend(status.managers.is_empty().then(|| Kind::NoManager.of("", "")));
+        problems.extend(call.nodes.lost_managers().into_iter().map(|name| Kind::ManagerLost.of(name, "")));
+    }
+    Ok(problems)
+}
+
+async fn check_outcomes(call: &Call) -> Result<Vec<Problem>> {
+    let (messages, logins) = call.nodes.total_outcomes();
+    let kinds = [(Kind::Messages, messages), (Kind::Logins, logins)];
+    Ok(kinds.into_iter().filter_map(|(kind, outcomes)| Some(kind.of("", outcomes.problem()?))).collect())
+}
+
+async fn check_rollback(call: &Call) -> Result<Vec<Problem>> {
+    let rollback = match call.store.last_rollback().await {
+        // `Kind::Database` reports an outage.
+        Err(StoreError::Unavailable(_)) => None,
+        outcome => outcome?,
+    };
+    let time = rollback.map(|it| Time(it.recorded_at.0)).filter(|time| time.0 + RECENT_ROLLBACK_MS > now());
+    Ok(Vec::from_iter(time.map(|time| Kind::DatabaseRolledBack.of(text_of(&json!(time)), ""))))
+}
+
+/// The first backup is a step of the checklist. Only later ones can be overdue.
+async fn check_backup(call: &Call) -> Result<Vec<Problem>> {
+    let Some(deployment) = call.configuration.deployment(&call.config.default_domain) else { return Ok(Vec::new()) };
+    let time = match checklist::last_backup(call, deployment.backup_record.as_deref()).await {
+        Err(StoreError::Unavailable(_)) => None,
+        outcome => outcome?,
+    };
+    let time =
+        time.filter(|time| now().saturating_sub(time.0) > BACKUP_OVERDUE_MS && !checklist::is_backup_skipped(call));
+    Ok(Vec::from_iter(time.map(|time| Kind::BackupOverdue.of(text_of(&json!(time)), ""))))
+}
+
+async fn check_secrets(call: &Call) -> Result<Vec<Problem>> {
+    let problem = match call.store.secrets_problem().await {
+        Err(StoreError::Unavailable(_)) => None,
+        outcome => outcome?,
+    };
+    Ok(Vec::from_iter(problem.map(|problem| Kind::SecretsLost.of(call.router.config.name.as_str(), problem))))
+}
+
+async fn check_log(call: &Call) -> Result<Vec<Problem>> {
+    let newest_first = super::nodes::all_warnings(call).await?.into_iter().rev();
+    let errors = newest_first.filter(|it| it.level == "error" && it.time.0 + RECENT_ERROR_MS > now());
+    // `Kind::FileStore` reports this error for as long as it lasts.
+    let errors = errors.filter(|it| !it.message.starts_with("the file store is failing"));
+    Ok(errors.map(|it| Kind::RecentErrors.of(it.node, it.message)).collect())
+}
+
+async fn check_directories(call: &Call) -> Result<Vec<Problem>> {
+    let mut problems = Vec::new();
+    for host in call.hosts_with_provider("ldap") {
+        let report = call.admin.call_with_json(&call.caller, "ldap.status", json!({ "domain": host })).await?;
+        let kind = if report["pending_removal"].is_null() { Kind::DirectorySync } else { Kind::DirectoryRemoval };
+        problems.extend(report["problems"][0].as_str().map(|first| kind.of(host, first)));
+    }
+    Ok(problems)
+}
+
+type RowCheck = fn(&Value) -> Option<Problem>;
+
+async fn check_rows(call: &Call, command: &str, check: RowCheck) -> Result<Vec<Problem>> {
+    let rows = call.admin.call_list_command(&call.caller, command, json!({}), usize::MAX).await?;
+    Ok(rows.iter().filter_map(check).collect())
+}
+
+fn check_certificate(row: &Value) -> Option<Problem> {
+    let kind = match row["status"].as_str()? {
+        "expired" => Kind::CertificateExpired,
+        "expiring" => Kind::CertificateExpiring,
+        _ if row["self_signed"] == true => Kind::CertificateSelfSigned,
+        _ => return None,
+    };
+    Some(kind.of(text_of(&row["name"]), ""))
+}
+
+fn check_domain(row: &Value) -> Option<Problem> {
+    matches!(row["certificate"].as_str()?, "wrong-name" | "not-yet-valid")
+        .then(|| Kind::CertificateInvalid.of(text_of(&row["name"]), ""))
+}
+
+fn check_acme(row: &Value) -> Option<Problem> {
+    (row["acme"] == "failed" && row["source"] != "upload")
+        .then(|| Kind::CertificateOrder.of(text_of(&row["name"]), text_of(&row["acme_error"])))
+}
+
+fn check_peer(row: &Value) -> Option<Problem> {
+    let kind = if row["local"].is_null() { Kind::Component } else { Kind::Federation };
+    (row["status"] == "failing").then(|| kind.of(text_of(&row["peer"]), text_of(&row["description"])))
+}
+
+fn check_plugin(row: &Value) -> Option<Problem> {
+    (row["status"] == "failing").then(|| Kind::Plugin.of(text_of(&row["name"]), text_of(&row["description"])))
+}
+
+fn check_webhook(row: &Value) -> Option<Problem> {
+    (row["enabled"] == true && row["failed"].as_u64()? > 0).then(|| Kind::Webhook.of(text_of(&row["name"]), ""))
+}

@@ -1,0 +1,203 @@
+//! Commands that show, upload, remove and order the certificates of the virtual hosts.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use vesta_xmpp::payload::date_time::DateTime;
+
+use crate::command_registry::{Call, Registry};
+use crate::error::{ErrorKind, Result, not_found_error};
+use crate::services::access::Role::{Administrator, Viewer};
+use crate::services::domains::upload;
+use crate::services::domains::upload::Upload;
+use crate::state::certificates::{AcmeState, Certificate, CertificateSource, EXPIRY_WARNING_MS, UPLOAD_KEY};
+use crate::state::deployment::ascii_name;
+use crate::state::nodes::REPORT_INTERVAL;
+use crate::types::{Domain, Done, File, Listing, OneDomain, Page, Paging, Time, done_response, now};
+
+/// All uploads reach a connection manager in one frame, with the other run-time settings.
+const ALL_UPLOADS_BYTES_MAX: usize = 4 << 20;
+const MANAGER_POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+pub(crate) fn register(registry: &mut Registry) {
+    let text = "Certificates. Lists the connection managers' certificates and when they expire.";
+    registry.add("cluster.certificates", "GET /cluster/certificates", Viewer, text, list_expiries);
+    let text = "Certificates. Lists each name's certificate with its issuer, source and ACME state.";
+    registry.add("certificate.list", "GET /certificates", Viewer, text, list_certificates);
+    let text = "Certificate. Shows the certificate that clients of a domain get.";
+    registry.add("certificate.get", "GET /certificates/{domain}", Viewer, text, get_certificate);
+    let text = "Upload certificate. New connections to all nodes get it within seconds.";
+    registry.add("certificate.upload", "PUT /certificates/{domain}", Administrator, text, upload_certificate);
+    let text = "Remove uploaded certificate. The domain returns to its certificate from ACME or a local CA.";
+    registry.add("certificate.remove", "DELETE /certificates/{domain}", Administrator, text, remove_certificate);
+    let text = "Retry ACME. Repeats the failed orders of a domain and its services, and asks the CA whether to renew the others.";
+    registry.add("certificate.retry", "POST /certificates/{domain}/retry", Administrator, text, retry_acme);
+}
+
+#[derive(Serialize, JsonSchema)]
+struct Expiry {
+    name: String,
+    manager: String,
+    /// `valid`, `expiring` within 14 days, or `expired`.
+    status: &'static str,
+    expires: Time,
+    /// Whether it is self-signed, or from a CA that Vesta has generated.
+    #[schemars(extend("x-column" = false))]
+    self_signed: bool,
+}
+
+async fn list_expiries(call: Call, paging: Paging) -> Result<Page<Expiry>> {
+    let mut expiries = Vec::new();
+    for (manager, report) in call.nodes.reports() {
+        let self_signed_names =
+            BTreeSet::from_iter(report.certificate_details.iter().filter(|it| it.is_self_signed).map(|it| &it.name));
+        let renewed_names = BTreeSet::from_iter(
+            report.certificate_details.iter().filter(|it| it.will_be_renewed(now())).map(|it| &it.name),
+        );
+        for (name, expires) in report.certificates {
+            let expires = u64::try_from(expires).unwrap_or(0) * 1000;
+            let status = match expires.checked_sub(now()) {
+                None => "expired",
+                Some(..EXPIRY_WARNING_MS) if !renewed_names.contains(&name) => "expiring",
+                Some(_) => "valid",
+            };
+            let self_signed = self_signed_names.contains(&name);
+            expiries.push(Expiry { name, manager: manager.clone(), status, expires: Time(expires), self_signed });
+        }
+    }
+    Ok(paging.sort_and_page(expiries, |it| format!("{} {}", it.name, it.manager)))
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct CertificateSearch {
+    /// Only the certificates of this domain and its services.
+    domain: Option<Domain>,
+    #[serde(flatten)]
+    listing: Listing,
+}
+
+async fn list_certificates(
+    call: Call,
+    CertificateSearch { domain, listing }: CertificateSearch,
+) -> Result<Page<Certificate>> {
+    domain.iter().try_for_each(|domain| call.check_host(domain.as_str()))?;
+    let host = domain.map(|domain| domain.to_string());
+    let certificates = call.certificates().into_values().filter(|it| host.is_none() || call.host_of(&it.name) == host);
+    listing.search_and_page(certificates, |it| it.name.clone())
+}
+
+async fn get_certificate(call: Call, OneDomain { domain }: OneDomain) -> Result<Certificate> {
+    call.certificates().remove(domain.as_str()).ok_or_else(|| not_found_error(format!("certificate for {domain}")))
+}
+
+// The files are plain strings, because the error for an invalid `File` quotes the value.
+#[derive(Deserialize, JsonSchema)]
+struct NewCertificate {
+    /// The domain.
+    domain: Domain,
+    /// A PEM or DER file with the certificate, and optionally its chain and key, in base64.
+    #[schemars(with = "File")]
+    certificate: String,
+    /// A file with the unencrypted private key, in base64.
+    #[schemars(with = "Option<File>")]
+    private_key: Option<String>,
+    /// A file with the intermediate certificates, in base64.
+    #[schemars(with = "Option<File>")]
+    chain: Option<String>,
+}
+
+async fn upload_certificate(
+    call: Call,
+    NewCertificate { domain, certificate, private_key, chain }: NewCertificate,
+) -> Result<Done> {
+    let host = domain.as_str();
+    check_may_change(&call, host)?;
+    // A cluster's routers need not have the managers' `hosts.certificate`.
+    if call.deployment(host)?.has_certificate_file
+        || call.certificates().get(host).is_some_and(|it| it.source == CertificateSource::File)
+    {
+        return Err(ErrorKind::Conflict.with_detail(format!(
+            "the configuration file names the certificate of {host}; replace its files, or remove hosts.certificate and hosts.key"
+        )));
+    }
+    let Upload { pem, unused_count } =
+        upload::prepare(host, &[("certificate", Some(certificate)), ("private_key", private_key), ("chain", chain)])?;
+    let entries = call.load_setting_entries().await?;
+    let others_bytes: usize =
+        entries.iter().filter(|it| it.key == UPLOAD_KEY && it.scope != host).map(|it| it.value.len()).sum();
+    if others_bytes + pem.len() > ALL_UPLOADS_BYTES_MAX {
+        return Err(ErrorKind::Conflict.with_detail("all uploaded certificates together can have at most 4 MiB"));
+    }
+    call.put_entry(host, UPLOAD_KEY, Some(&pem)).await?;
+    done_response(match (wait_for_managers(&call).await, unused_count) {
+        (false, _) => format!("Stored the certificate of {host}. Not all connection managers have confirmed it yet."),
+        (true, 0) => format!("{host} uses the new certificate."),
+        (true, _) => {
+            format!("{host} uses the new certificate. Certificates outside its chain were left out: {unused_count}.")
+        }
+    })
+}
+
+async fn remove_certificate(call: Call, OneDomain { domain }: OneDomain) -> Result<Done> {
+    let host = domain.as_str();
+    check_may_change(&call, host)?;
+    if !call.load_setting_entries().await?.iter().any(|it| it.key == UPLOAD_KEY && it.scope == host) {
+        return Err(not_found_error(format!("uploaded certificate for {host}")));
+    }
+    call.put_entry(host, UPLOAD_KEY, None).await?;
+    wait_for_managers(&call).await;
+    done_response(format!("The uploaded certificate of {host} is removed."))
+}
+
+async fn retry_acme(call: Call, OneDomain { domain }: OneDomain) -> Result<Done> {
+    let is_selected = |name: &str| name == domain.as_str() || call.host_of(name).as_deref() == Some(domain.as_str());
+    let certificates = Vec::from_iter(
+        call.certificates().into_values().filter(|it| it.acme != AcmeState::Off && is_selected(&it.name)),
+    );
+    if certificates.is_empty() {
+        return Err(ErrorKind::Conflict.with_detail(format!("{domain} does not get its certificate by ACME")));
+    }
+    let retries = certificates.iter().map(|it| (it.name.clone(), it.acme_failed_at.as_ref().map(|at| at.0)));
+    call.nodes.queue_acme_retries(&retries.collect());
+    let limited = certificates.iter().find_map(|it| Some((&it.name, it.acme_rate_limited_until.as_ref()?.0)));
+    done_response(match limited {
+        Some((name, until)) => {
+            format!("The CA's rate limit delays the order for {name} until {}.", DateTime::from_unix_ms(until))
+        }
+        None => format!("Contacting the CA for {domain} now."),
+    })
+}
+
+/// Refuses a domain's own administrator if other domains depend on its certificate. The first host's certificate is the default for
+/// unknown names, and the web listener and the console may have their names within a host's domain.
+fn check_may_change(call: &Call, host: &str) -> Result<()> {
+    let console_name = url::Url::parse(&call.config.console_url).ok().and_then(|url| url.domain().map(str::to_owned));
+    let mut shared_names = call.deployment(host)?.web_name.into_iter().chain(console_name);
+    let suffix = format!(".{}", ascii_name(host));
+    let is_shared =
+        host == call.config.default_domain || shared_names.any(|name| format!(".{name}").ends_with(&suffix));
+    if is_shared && call.caller.grant.domain.is_some() && call.hosts().len() > 1 {
+        return Err(ErrorKind::Forbidden.with_detail(format!(
+            "other domains depend on the certificate of {host}; ask an administrator of all domains"
+        )));
+    }
+    Ok(())
+}
+
+/// Returns whether all connection managers have confirmed the current settings in time. That takes two reports. A manager of an earlier
+/// release ignores uploads, and reports no details.
+async fn wait_for_managers(call: &Call) -> bool {
+    let is_confirmed = || {
+        let ((hash, _), reports) = (call.settings.get().unwrap_or_default(), call.nodes.reports());
+        !reports.is_empty()
+            && reports.iter().all(|(_, it)| it.settings_hash == hash && !it.certificate_details.is_empty())
+    };
+    let confirmation = async {
+        while !is_confirmed() {
+            tokio::time::sleep(MANAGER_POLL_INTERVAL).await;
+        }
+    };
+    tokio::time::timeout(REPORT_INTERVAL * 4, confirmation).await.is_ok()
+}

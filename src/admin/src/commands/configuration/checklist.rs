@@ -1,0 +1,143 @@
+//! The set-up checklist: the steps from a first start to a server in production.
+
+use std::path::Path;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use vesta_engine::StoreError;
+
+use crate::command_registry::{Call, Registry};
+use crate::error::Result;
+use crate::services::access::Role::{Administrator, Viewer};
+use crate::services::domains::dns_cache::Outcome;
+use crate::state::certificates::Status;
+use crate::state::deployment::is_local;
+use crate::types::{DAY_MS, Done, Nothing, Page, Time, done_response, now};
+
+/// The key of the settings row that lists the skipped steps, in JSON.
+const SKIPPED_KEY: &str = "checklist-skipped";
+/// An older backup reopens its step.
+const BACKUP_FRESH_MS: u64 = 30 * DAY_MS;
+
+pub(crate) fn register(registry: &mut Registry) {
+    let text = "Set-up checklist. Shows the state of the first domain that is not local, and of backups.";
+    registry.add("checklist.show", "GET /checklist", Viewer, text, show_checklist);
+    let text = "Skip steps. Replaces the list of steps that this server does not need.";
+    registry.add("checklist.skip", "PUT /checklist/skipped", Administrator, text, skip_steps);
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+enum Step {
+    Domain,
+    Dns,
+    Certificate,
+    Upload,
+    Federation,
+    Backup,
+}
+
+#[derive(Clone, Copy, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+enum State {
+    /// Nothing is left to do.
+    Done,
+    /// It is not set up.
+    Open,
+    /// It needs a domain that is not local.
+    Blocked,
+    /// The certificate or the backup is too old, DNS does not answer, or the file store is failing.
+    Attention,
+    /// DNS or the certificate is not checked yet, or backups are up to PostgreSQL.
+    Unknown,
+}
+
+#[derive(Serialize, JsonSchema)]
+struct Item {
+    step: Step,
+    state: State,
+    skipped: bool,
+    /// The domain that was checked.
+    domain: String,
+    /// The time of the last backup.
+    time: Option<Time>,
+}
+
+async fn show_checklist(call: Call, _: Nothing) -> Result<Page<Item>> {
+    let default = &call.config.default_domain;
+    let host = call.hosts().into_iter().min_by_key(|host| (is_local(host), host != default, host.clone()));
+    let host = host.unwrap_or_else(|| default.clone());
+    let (deployment, has_domain) = (call.deployment(&host)?, !is_local(&host));
+    let (backup, backup_time) = backup_state(&call, deployment.backup_record.as_deref()).await?;
+    let dns = match has_domain.then(|| call.admin.cached_dns_outcome(&host, &deployment)) {
+        None => State::Blocked,
+        Some(Outcome::Unchecked) => State::Unknown,
+        Some(Outcome::Complete) => State::Done,
+        Some(Outcome::Incomplete) => State::Open,
+        Some(Outcome::NoAnswer) => State::Attention,
+    };
+    let certificate = match call.certificates().get(&host).map(|it| it.status) {
+        None => State::Unknown,
+        Some(Status::Valid) => State::Done,
+        Some(Status::Expiring | Status::Expired) => State::Attention,
+        Some(Status::SelfSigned | Status::WrongName | Status::NotYetValid) => State::Open,
+    };
+    let done_if = |is_done| if is_done { State::Done } else { State::Open };
+    let upload = match deployment.offers_uploads {
+        true if call.nodes.reports().iter().any(|(_, report)| report.file_store_problem.is_some()) => State::Attention,
+        is_offered => done_if(is_offered),
+    };
+    let steps = [
+        (Step::Domain, done_if(has_domain), None),
+        (Step::Dns, dns, None),
+        (Step::Certificate, certificate, None),
+        (Step::Upload, upload, None),
+        (Step::Federation, done_if(call.router.engine().settings().peers.federation.is_some()), None),
+        (Step::Backup, backup, backup_time),
+    ];
+    let skipped = skipped_steps(&call);
+    let item = |(step, state, time)| Item { step, state, skipped: skipped.contains(&step), domain: host.clone(), time };
+    Ok(steps.into_iter().map(item).collect())
+}
+
+fn skipped_steps(call: &Call) -> Vec<Step> {
+    let (_, entries) = call.settings.get().unwrap_or_default();
+    let row = entries.iter().find(|it| it.key == SKIPPED_KEY);
+    row.and_then(|row| serde_json::from_str(&row.value).ok()).unwrap_or_default()
+}
+
+pub(crate) fn is_backup_skipped(call: &Call) -> bool {
+    skipped_steps(call).contains(&Step::Backup)
+}
+
+/// With SQLite, a `record` that is missing or unreadable counts as no backup.
+pub(crate) async fn last_backup(call: &Call, record: Option<&Path>) -> std::result::Result<Option<Time>, StoreError> {
+    let Some(record) = record else { return Ok(call.store.last_backup().await?.map(|at| Time(at.0))) };
+    let text = tokio::fs::read_to_string(record).await.unwrap_or_default();
+    Ok(serde_json::from_value(text.trim().into()).ok())
+}
+
+/// PostgreSQL may have backups that the server cannot see.
+async fn backup_state(call: &Call, record: Option<&Path>) -> Result<(State, Option<Time>)> {
+    let time = last_backup(call, record).await?;
+    let state = match &time {
+        None if record.is_none() => State::Unknown,
+        None => State::Open,
+        Some(time) if now().saturating_sub(time.0) > BACKUP_FRESH_MS => State::Attention,
+        Some(_) => State::Done,
+    };
+    Ok((state, time))
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct SkippedSteps {
+    /// Any of domain, dns, certificate, upload, federation and backup.
+    #[serde(default)]
+    steps: std::collections::BTreeSet<Step>,
+}
+
+async fn skip_steps(call: Call, SkippedSteps { steps }: SkippedSteps) -> Result<Done> {
+    let value = (!steps.is_empty()).then(|| serde_json::json!(steps).to_string());
+    call.put_entry("", SKIPPED_KEY, value.as_deref()).await?;
+    done_response("The checklist is saved.")
+}

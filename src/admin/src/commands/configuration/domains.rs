@@ -1,0 +1,268 @@
+//! Commands that manage virtual hosts and run-time settings.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use vesta_engine::Store;
+use vesta_modules::xep0045_muc::administration as rooms;
+use vesta_xmpp::BareJid;
+
+use crate::command_registry::{Call, Effect, Registry};
+use crate::commands::domain_or_empty;
+use crate::error::{ErrorKind, Result, invalid_input, not_found_error};
+use crate::services::access::Role::{Administrator, Viewer};
+use crate::state::setting_details::{HIDDEN, is_secret_key, is_url_key};
+use crate::state::settings::{HOST_KEY, Setting, Source, with_changes};
+use crate::types::{Domain, Done, Listing, Page, Paging, Prose, Saved, done_response, matches, saved_response};
+
+pub(crate) fn register(registry: &mut Registry) {
+    registry.add("domain.list", "GET /domains", Viewer, "Domains. Lists the hosted domains.", list_hosts);
+    registry.add(
+        "domain.add",
+        "POST /domains",
+        Administrator,
+        "Add domain. All nodes serve it within seconds, with a certificate from a local CA or by ACME.",
+        add_host,
+    );
+    registry.add(
+        "domain.get",
+        "GET /domains/{name}",
+        Viewer,
+        "Domain. Shows one hosted domain and where it is configured.",
+        get_host,
+    );
+    registry.add(
+        "domain.remove",
+        "DELETE /domains/{name}",
+        Administrator,
+        "Remove domain. It must have no accounts and no rooms.",
+        remove_host,
+    );
+    registry.add(
+        "setting.list",
+        "GET /settings",
+        Viewer,
+        "Settings. A key in the configuration file takes precedence.",
+        list_settings,
+    );
+    registry.add(
+        "setting.set",
+        "PUT /settings/{key}",
+        Administrator,
+        "Change. The new value reaches all nodes within seconds.",
+        set_setting,
+    );
+    registry
+        .add(
+            "setting.reset",
+            "DELETE /settings/{key}",
+            Administrator,
+            "Reset. Removes the setting's stored value, so that the inherited or default value applies.",
+            reset_setting,
+        )
+        .effect = Effect::Change;
+}
+
+#[derive(Serialize, JsonSchema)]
+struct Host {
+    name: String,
+    source: Source,
+}
+
+async fn host_rows(call: &Call) -> Result<Vec<Host>> {
+    let entries = call.load_setting_entries().await?;
+    let host = |name: String| {
+        let is_added = entries.iter().any(|entry| entry.key == HOST_KEY && entry.scope == name);
+        Host { name, source: if is_added { Source::Database } else { Source::File } }
+    };
+    Ok(call.hosts().into_iter().map(host).collect())
+}
+
+async fn list_hosts(call: Call, listing: Listing) -> Result<Page<Host>> {
+    listing.search_and_page(host_rows(&call).await?, |host| host.name.clone())
+}
+
+async fn get_host(call: Call, OneHost { name }: OneHost) -> Result<Host> {
+    host_rows(&call)
+        .await?
+        .into_iter()
+        .find(|host| host.name == name.as_str())
+        .ok_or_else(|| not_found_error(format!("domain {name}")))
+}
+
+/// Its field is not called `domain`, because a domain's own administrator may not run these commands.
+#[derive(Deserialize, JsonSchema)]
+struct OneHost {
+    /// The name of the hosted domain.
+    name: Domain,
+}
+
+async fn add_host(call: Call, OneHost { name }: OneHost) -> Result<Saved<Host>> {
+    if let Some(host) = call.host_of(name.as_str()) {
+        return Err(ErrorKind::Conflict.with_detail(format!("{name} is served already, by {host}")));
+    }
+    check_data_ownership(&call, name.as_str(), &[(HOST_KEY, Some(""))]).await?;
+    call.put_entry(name.as_str(), HOST_KEY, Some("")).await?;
+    saved_response(format!("Added {name}."), Host { name: name.to_string(), source: Source::Database })
+}
+
+/// Fails if writing or deleting these settings rows would give a virtual host the stored data of another host (threat T63). Data whose owner
+/// is unknown, because its host or service was removed, can be claimed by an administrator of all domains.
+pub(crate) async fn check_data_ownership(call: &Call, scope: &str, changes: &[(&str, Option<&str>)]) -> Result<()> {
+    let entries = call.load_setting_entries().await?;
+    // If the stored settings are invalid, it is unknown which host owns each domain's data. Allow the change, so that the settings can be
+    // corrected.
+    let Ok(before) = call.configuration.data_owners_by_domain(&entries) else { return Ok(()) };
+    let entries = with_changes(&entries, scope, changes);
+    for (domain, host) in call.configuration.data_owners_by_domain(&entries).map_err(invalid_input)? {
+        let cause = match before.get(&domain) {
+            Some(owner) if *owner == host => continue,
+            Some(owner) => format!("{domain} holds data of {owner}, so it cannot be assigned to {host}"),
+            None if call.caller.grant.domain.is_none() => continue,
+            None => format!("{domain} has stored data of an earlier service; ask an administrator of all domains"),
+        };
+        if !call.store.accounts(&domain, None, 1).await?.is_empty() {
+            return Err(ErrorKind::Conflict.with_detail(cause));
+        }
+    }
+    Ok(())
+}
+
+async fn remove_host(call: Call, OneHost { name }: OneHost) -> Result<Done> {
+    call.check_host(name.as_str())?;
+    if !call.load_setting_entries().await?.iter().any(|entry| entry.key == HOST_KEY && entry.scope == name.as_str()) {
+        return Err(ErrorKind::Conflict.with_detail(format!("{name} is in the configuration file; remove it there")));
+    }
+    let room_services = rooms::claimed_domains(&call.router.engine(), name.as_str());
+    for domain in [name.to_string()].into_iter().chain(room_services) {
+        // A room service's own record holds only its defaults.
+        let records = call.store.accounts(domain.as_str(), None, 2).await?;
+        if let Some(record) = records.iter().find(|record| record.account.as_str() != domain) {
+            return Err(ErrorKind::Conflict
+                .with_detail(format!("{name} still has accounts or rooms, such as {}", record.account)));
+        }
+    }
+    check_data_ownership(&call, name.as_str(), &[(HOST_KEY, None)]).await?;
+    let server = call.admin.unrestricted_module_call();
+    for service in rooms::services(&server, name.as_str())? {
+        rooms::remove_defaults(&server, &service).await?;
+    }
+    call.store.remove_host(name.as_str()).await?;
+    call.refresh_settings().await?;
+    done_response(format!("Removed {name}."))
+}
+
+pub(crate) async fn describe_settings(call: &Call, domain: &Option<Domain>) -> Result<Vec<Setting>> {
+    domain.iter().try_for_each(|domain| call.check_host(domain.as_str()))?;
+    let domain = domain.as_ref().map(|domain| domain.as_str());
+    let described = call.configuration.describe(&call.load_setting_entries().await?, domain);
+    // If the stored settings are invalid, list the keys as if nothing were stored, so that the invalid settings can still be reset.
+    described.or_else(|_| call.configuration.describe(&[], domain)).map_err(invalid_input)
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct SettingSearch {
+    /// The settings of this domain, instead of those for all.
+    domain: Option<Domain>,
+    /// Text to look for in the key or its description.
+    search: Option<String>,
+    #[serde(flatten)]
+    paging: Paging,
+}
+
+async fn list_settings(call: Call, SettingSearch { domain, search, paging }: SettingSearch) -> Result<Page<Setting>> {
+    let all = describe_settings(&call, &domain).await?.into_iter();
+    Ok(paging
+        .sort_and_page(all.filter(|it| matches(search.as_deref(), &format!("{} {}", it.key, it.description))), |it| {
+            it.key.clone()
+        }))
+}
+
+pub(crate) async fn change_setting(call: &Call, domain: &Option<Domain>, key: &str, value: Option<&str>) -> Result<()> {
+    check_setting_change(call, find_setting(&describe_settings(call, domain).await?, key)?, value)?;
+    check_data_ownership(call, domain_or_empty(domain), &[(key, value)]).await?;
+    call.put_entry(domain_or_empty(domain), key, value).await?;
+    // Not refused, because release 0.1.1 accepts it.
+    if let Some(Err(cause)) = value.map(|value| call.configuration.check_value(key, value)) {
+        tracing::warn!(%key, %cause, "a setting may not work as written; correct it");
+    }
+    Ok(())
+}
+
+pub(crate) fn find_setting<'a>(settings: &'a [Setting], key: &str) -> Result<&'a Setting> {
+    let setting = settings.iter().find(|setting| setting.key == key);
+    setting.ok_or_else(|| not_found_error(format!("setting {key:?} that can change at run time")))
+}
+
+/// Fails unless the caller may give the setting this value, or reset it if `value` is `None`.
+pub(crate) fn check_setting_change(call: &Call, setting: &Setting, value: Option<&str>) -> Result<()> {
+    let key = setting.key.as_str();
+    if key.starts_with("authentication.") {
+        crate::commands::identity::providers::require_all_domains(call)?;
+    }
+    // An account that is listed in an `.administrators` or `.notify` setting is shielded from its own domain's administrators, so another
+    // domain's administrator must not add it there.
+    let entries = value.filter(|_| key.ends_with(".administrators") || key.ends_with(".notify")).unwrap_or_default();
+    let mut accounts =
+        entries.split(|it: char| it.is_whitespace() || ",[]\"'".contains(it)).filter_map(|it| BareJid::parse(it).ok());
+    if let Some(own) = &call.caller.grant.domain
+        && let Some(other) = accounts.find(|it| {
+            it.domain() != own
+                && call.check_host(it.domain()).is_ok()
+                && !setting.value.split(", ").any(|known| known == it.as_str())
+        })
+    {
+        return Err(ErrorKind::Forbidden
+            .with_detail(format!("your role is limited to {own}, so you cannot give rights to {other}")));
+    }
+    let subdomains = value.filter(|_| key == rooms::ADDITIONAL_SERVICES_SETTING).unwrap_or_default();
+    let is_subdomain = |name: &str| {
+        BareJid::parse(&format!("{name}.host")).is_ok_and(|it| it.local().is_none())
+            && !name.split('.').any(str::is_empty)
+    };
+    if let Some(name) = subdomains.split([',', '\n']).map(str::trim).find(|it| !it.is_empty() && !is_subdomain(it)) {
+        return Err(invalid_input(format!("{name:?} is not a subdomain, such as \"conference\"")));
+    }
+    // A longer list, as from an import, may stay or shrink.
+    let count = |list: &str| list.split([',', '\n']).filter(|name| !name.trim().is_empty()).count();
+    if count(subdomains) > rooms::ADDITIONAL_SERVICES_MAX.max(count(&setting.value)) {
+        return Err(invalid_input(format!(
+            "a domain can have {} additional room services",
+            rooms::ADDITIONAL_SERVICES_MAX
+        )));
+    }
+    if setting.source == Source::File && value.is_some() {
+        return Err(
+            ErrorKind::Conflict.with_detail(format!("{key} is set in the configuration file, which takes precedence"))
+        );
+    }
+    if value.is_some_and(|it| it.contains(HIDDEN)) && (is_secret_key(key) || is_url_key(key)) {
+        return Err(invalid_input("the hidden part of the value must be entered again"));
+    }
+    Ok(())
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct OneSetting {
+    /// The setting's key.
+    key: String,
+    /// Only for this domain.
+    domain: Option<Domain>,
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct NewValue {
+    #[serde(flatten)]
+    target: OneSetting,
+    /// The new value. Separate a list by commas.
+    value: Prose,
+}
+
+async fn set_setting(call: Call, NewValue { target, value }: NewValue) -> Result<Done> {
+    change_setting(&call, &target.domain, &target.key, Some(&value)).await?;
+    done_response(format!("Changed {}.", target.key))
+}
+
+async fn reset_setting(call: Call, OneSetting { key, domain }: OneSetting) -> Result<Done> {
+    change_setting(&call, &domain, &key, None).await?;
+    done_response(format!("Reset {key}."))
+}

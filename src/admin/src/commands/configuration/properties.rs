@@ -1,0 +1,116 @@
+//! Commands for a domain's properties: values that scripts store, and that have no effect. They are rows of the run-time settings.
+
+use std::collections::BTreeMap;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::property_secrets::is_secret;
+use crate::command_registry::{Call, Registry};
+use crate::error::{Result, invalid_input, not_found_error};
+use crate::services::access::Role::Administrator;
+use crate::state::Admin;
+use crate::state::settings::PROPERTY_KEY_PREFIX;
+use crate::types::{Domain, Done, Listing, Page, done_response};
+
+/// Stands for a secret value.
+pub(crate) const HIDDEN: &str = "(hidden)";
+const PROPERTIES_PER_DOMAIN_MAX: usize = 1_000;
+const KEY_BYTES_MAX: usize = 255;
+const VALUE_BYTES_MAX: usize = 4_096;
+
+pub(crate) fn register(registry: &mut Registry) {
+    let text = "Properties. Lists the values that scripts have stored for a domain.";
+    registry.add("property.list", "GET /domains/{domain}/properties", Administrator, text, list);
+    let text = "Set property. It has no effect. Of a secret, only the key is stored.";
+    registry.add("property.set", "PUT /domains/{domain}/properties/{key}", Administrator, text, set);
+    registry.add(
+        "property.remove",
+        "DELETE /domains/{domain}/properties/{key}",
+        Administrator,
+        "Remove property",
+        remove,
+    );
+}
+
+/// The key of a room service's description. A description is never a secret, and viewers may read it.
+pub(crate) fn description_key(service: &str) -> String {
+    format!("chatservice.{service}.description")
+}
+
+fn described_service(key: &str) -> Option<&str> {
+    key.strip_prefix("chatservice.")?.strip_suffix(".description")
+}
+
+/// The descriptions of a domain's room services, by subdomain.
+pub(crate) async fn service_descriptions(admin: &Admin, domain: &str) -> Result<BTreeMap<String, String>> {
+    let entries = admin.load_setting_entries().await?.into_iter().filter(|entry| entry.scope == domain);
+    Ok(entries
+        .filter_map(|it| Some((described_service(it.key.strip_prefix(PROPERTY_KEY_PREFIX)?)?.to_owned(), it.value)))
+        .collect())
+}
+
+#[derive(Serialize, JsonSchema)]
+struct Property {
+    key: String,
+    value: String,
+}
+
+async fn load(call: &Call, domain: &Domain) -> Result<Vec<Property>> {
+    call.check_host(domain.as_str())?;
+    let entries = call.load_setting_entries().await?.into_iter().filter(|entry| entry.scope == domain.as_str());
+    Ok(entries
+        .filter_map(|it| Some(Property { key: it.key.strip_prefix(PROPERTY_KEY_PREFIX)?.into(), value: it.value }))
+        .collect())
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct PropertySearch {
+    /// The domain whose properties are listed.
+    domain: Domain,
+    #[serde(flatten)]
+    listing: Listing,
+}
+
+async fn list(call: Call, PropertySearch { domain, listing }: PropertySearch) -> Result<Page<Property>> {
+    listing.search_and_page(load(&call, &domain).await?, |it| it.key.clone())
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct OneProperty {
+    /// The property's domain.
+    domain: Domain,
+    /// The property's key.
+    key: String,
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct NewValue {
+    #[serde(flatten)]
+    target: OneProperty,
+    /// The new value.
+    value: String,
+}
+
+async fn set(call: Call, NewValue { target: OneProperty { domain, key }, value }: NewValue) -> Result<Done> {
+    if key.is_empty() || key.len() > KEY_BYTES_MAX || value.len() > VALUE_BYTES_MAX {
+        return Err(invalid_input(format!(
+            "a key has 1 to {KEY_BYTES_MAX} bytes, and a value at most {VALUE_BYTES_MAX}"
+        )));
+    }
+    if load(&call, &domain).await?.iter().filter(|it| it.key != key).count() >= PROPERTIES_PER_DOMAIN_MAX {
+        return Err(invalid_input(format!("a domain can have {PROPERTIES_PER_DOMAIN_MAX} properties")));
+    }
+    // Nothing would ever read a secret, so the database need not hold it.
+    let value = if described_service(&key).is_none() && is_secret(&key, &value) { HIDDEN } else { &value };
+    call.put_entry(domain.as_str(), &format!("{PROPERTY_KEY_PREFIX}{key}"), Some(value)).await?;
+    done_response(format!("Saved {key}."))
+}
+
+async fn remove(call: Call, OneProperty { domain, key }: OneProperty) -> Result<Done> {
+    if load(&call, &domain).await?.iter().all(|it| it.key != key) {
+        return Err(not_found_error(format!("property {key:?}")));
+    }
+    call.put_entry(domain.as_str(), &format!("{PROPERTY_KEY_PREFIX}{key}"), None).await?;
+    done_response(format!("Removed {key}."))
+}

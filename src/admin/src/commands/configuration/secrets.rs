@@ -1,0 +1,23 @@
+//! Commands that encrypt the stored secrets, and give up those whose key is lost.
+
+use crate::command_registry::{Call, Effect, Registry};
+use crate::error::Result;
+use crate::services::access::Role::Administrator;
+use crate::types::{Done, Nothing, done_response};
+
+pub(crate) fn register(registry: &mut Registry) {
+    let text = "Encrypt secrets. Every router needs the same key file. A single process creates its own.";
+    registry.add("secrets.encrypt", "POST /secrets/encryption", Administrator, text, encrypt);
+    let text = "Reset lost secrets. Gives up the secrets that this router's key file cannot decrypt.";
+    registry.add("secrets.reset", "POST /secrets/reset", Administrator, text, reset).effect = Effect::Destructive;
+}
+
+async fn encrypt(call: Call, _: Nothing) -> Result<Done> {
+    call.encrypt_secrets().await?;
+    done_response("The stored secrets are encrypted.")
+}
+
+async fn reset(call: Call, _: Nothing) -> Result<Done> {
+    call.reset_secrets().await?;
+    done_response("Restart all routers, and enter the secrets that the list of problems names.")
+}

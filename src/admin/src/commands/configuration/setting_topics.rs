@@ -1,0 +1,164 @@
+//! Commands that describe all configuration keys by topic, and change several settings at once.
+
+use std::collections::BTreeMap;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::domains;
+use crate::command_registry::{Call, Registry};
+use crate::commands::domain_or_empty;
+use crate::error::{Error, ErrorKind, Result, invalid_input, not_found_error};
+use crate::services::access::Role::{Administrator, Viewer};
+use crate::state::setting_details::{HIDDEN, SettingDetail};
+use crate::state::settings::{Entry, Source};
+use crate::types::{Domain, Done, Page, done_response};
+
+/// Replaces the cause for a role that is limited to one domain, because the cause may be about another.
+const CONFLICT_WITHOUT_CAUSE: &str = "the stored settings are invalid; ask an administrator of all domains";
+
+pub(crate) fn register(registry: &mut Registry) {
+    registry.add(
+        "setting.describe",
+        "GET /configuration",
+        Viewer,
+        "Configuration. Lists every key with its type, value and default, including those that only the file can set.",
+        describe,
+    );
+    registry.add(
+        "setting.update",
+        "PATCH /settings",
+        Administrator,
+        "Change settings. Checks the new values together, and stores all of them or none.",
+        update,
+    );
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct Selection {
+    /// The settings of this domain, instead of those for all.
+    domain: Option<Domain>,
+    /// Only this topic, such as `upload`.
+    topic: Option<String>,
+}
+
+#[derive(Serialize, JsonSchema)]
+struct Description {
+    #[serde(flatten)]
+    page: Page<SettingDetail>,
+    /// Why this router cannot apply the stored settings. The items then show the stored values, which may not be in effect.
+    conflict: Option<String>,
+}
+
+async fn describe(call: Call, Selection { domain, topic }: Selection) -> Result<Description> {
+    let domain = domain.as_ref().map(|domain| domain.as_str());
+    domain.iter().try_for_each(|domain| call.check_host(domain))?;
+    let entries = call.load_setting_entries().await?;
+    let mut conflict = call.configuration.describe(&entries, None).err();
+    let mut items = call.configuration.details(&entries, domain).map_err(invalid_input)?;
+    if let Some(topic) = topic {
+        items.retain(|it| it.topic == topic);
+        if items.is_empty() {
+            return Err(not_found_error(format!("topic {topic:?}")));
+        }
+    }
+    if call.caller.grant.domain.is_some() {
+        items = items.into_iter().filter_map(limit_to_own_domain).collect();
+        conflict = conflict.map(|_| CONFLICT_WITHOUT_CAUSE.into());
+    }
+    Ok(Description { page: Page::from_iter(items), conflict })
+}
+
+/// Removes the deployment's keys, the paths of its files, and the values that apply only to other domains.
+fn limit_to_own_domain(mut setting: SettingDetail) -> Option<SettingDetail> {
+    if setting.key.starts_with("authentication.") {
+        (setting.editable, setting.resettable) = (false, false);
+    }
+    if setting.source != Source::Inherited && setting.inherited.is_some() {
+        setting.inherited = Some(HIDDEN.into());
+    }
+    Some(setting).filter(|it| it.per_domain && !it.key.ends_with("_file"))
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct Update {
+    /// Only for this domain.
+    domain: Option<Domain>,
+    /// The new values, each as `KEY=VALUE`. A list has one item per line.
+    #[serde(default)]
+    set: Vec<String>,
+    /// The keys whose stored values are removed, so that the inherited or default value applies.
+    #[serde(default)]
+    reset: Vec<String>,
+}
+
+/// A key with its new value, or with `None` for a reset.
+type Change<'a> = (&'a str, Option<&'a str>);
+
+fn refusal(key: &str, cause: &Error) -> Error {
+    cause.kind.with_detail(format!("{key} is refused, so none of the settings was changed: {}", cause.detail))
+}
+
+async fn update(call: Call, update: Update) -> Result<Done> {
+    let values = checked_values(&call, &update).await?;
+    let changes = Vec::from_iter(values.iter().map(|(key, value)| (key.as_str(), value.as_deref())));
+    let (scope, before) = (domain_or_empty(&update.domain), call.load_setting_entries().await?);
+    if let Err(error) = check_together(&call, &before, scope, &changes).await {
+        return Err(attribute_error(&call, &before, scope, &changes, error).await);
+    }
+    call.put_entries(scope, &changes).await?;
+    done_response("Saved the settings.")
+}
+
+/// Checks each change on its own, and returns the values in their stored form.
+async fn checked_values(call: &Call, update: &Update) -> Result<BTreeMap<String, Option<String>>> {
+    let mut changes: Vec<Change> = update.reset.iter().map(|key| (key.trim(), None)).collect();
+    for assignment in &update.set {
+        let (key, value) = assignment.split_once('=').ok_or_else(|| invalid_input("set must list KEY=VALUE"))?;
+        changes.push((key.trim(), Some(value)));
+    }
+    if changes.is_empty() {
+        return Err(invalid_input("name at least one setting to set or reset"));
+    }
+    let settings = domains::describe_settings(call, &update.domain).await?;
+    let mut values = BTreeMap::new();
+    for (key, text) in changes {
+        let setting = domains::find_setting(&settings, key)?;
+        let value = text.map(|text| call.configuration.stored_form(key, text)).transpose();
+        let value = value.map_err(|cause| refusal(key, &invalid_input(cause)))?;
+        domains::check_setting_change(call, setting, value.as_deref()).map_err(|cause| refusal(key, &cause))?;
+        if let Some(value) = &value {
+            call.configuration.check_value(key, value).map_err(|cause| refusal(key, &invalid_input(cause)))?;
+        }
+        if values.insert(key.to_owned(), value).is_some() {
+            return Err(refusal(key, &invalid_input("a setting can be set or reset only once")));
+        }
+    }
+    Ok(values)
+}
+
+async fn check_together(call: &Call, before: &[Entry], scope: &str, changes: &[Change<'_>]) -> Result<()> {
+    call.check_entries(before, scope, changes)?;
+    domains::check_data_ownership(call, scope, changes).await
+}
+
+/// Finds the change that causes `error`: the one that it names, or else the first without which it does not occur.
+async fn attribute_error(call: &Call, before: &[Entry], scope: &str, changes: &[Change<'_>], error: Error) -> Error {
+    if call.caller.grant.domain.is_some() && call.configuration.describe(before, None).is_err() {
+        return ErrorKind::Conflict.with_detail(CONFLICT_WITHOUT_CAUSE);
+    }
+    for &(key, _) in changes {
+        if let Some(cause) = error.detail.strip_prefix(&format!("{key}: ")) {
+            return refusal(key, &error.kind.with_detail(cause.to_owned()));
+        }
+    }
+    for index in 0..changes.len() {
+        let others = [&changes[..index], &changes[index + 1..]].concat();
+        match check_together(call, before, scope, &others).await {
+            // A check takes milliseconds of CPU time, and may not have awaited anything.
+            Err(other) if other.detail == error.detail => tokio::task::yield_now().await,
+            _ => return refusal(changes[index].0, &error),
+        }
+    }
+    error
+}

@@ -1,0 +1,85 @@
+//! Commands that list, add and lift bans of IP addresses.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::command_registry::{Call, Effect, Registry};
+use crate::error::{Result, invalid_input};
+use crate::services::access::Role::{Operator, Viewer};
+use crate::state::settings::BAN_KEY;
+use crate::types::{Done, Page, Paging, Period, Time, done_response, now};
+
+pub(crate) fn register(registry: &mut Registry) {
+    registry.add("ban.list", "GET /bans", Viewer, "Banned addresses", list_bans);
+    registry.add(
+        "ban.add",
+        "POST /bans",
+        Operator,
+        "Ban address. New connections are refused, and open ones stay.",
+        ban_network,
+    );
+    registry.add("ban.lift", "DELETE /bans/{network}", Operator, "Lift", lift_ban).effect = Effect::Change;
+}
+
+#[derive(Serialize, JsonSchema)]
+struct Ban {
+    network: String,
+    until: Time,
+    /// `administrator`, or `automatic` after failed logins.
+    source: &'static str,
+}
+
+async fn list_bans(call: Call, paging: Paging) -> Result<Page<Ban>> {
+    let reported = call.nodes.reports().into_iter().flat_map(|(_, report)| report.bans);
+    let mut bans: BTreeMap<_, _> = reported.map(|(network, until)| (network, (until, "automatic"))).collect();
+    for entry in call.load_setting_entries().await?.into_iter().filter(|entry| entry.key == BAN_KEY) {
+        let until = entry.value.parse().unwrap_or(0);
+        // For 10 s a lifted ban still overrides the connection managers' reports, which lag behind.
+        if until > now() || entry.changed_at + 10_000 > now() {
+            bans.insert(entry.scope, (until, "administrator"));
+        }
+    }
+    let bans = bans.into_iter().filter(|(_, (until, _))| *until > now());
+    Ok(paging.sort_and_page(bans.map(|(network, (until, source))| Ban { network, until: Time(until), source }), |it| {
+        it.network.clone()
+    }))
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct Network {
+    /// An IPv4 address, or any address of an IPv6 /64 network.
+    network: String,
+}
+
+impl Network {
+    async fn ban_until(&self, call: &Call, until: u64) -> Result<IpAddr> {
+        let address: IpAddr = self
+            .network
+            .trim()
+            .parse()
+            .map_err(|_| invalid_input(format!("{:?} is not an IP address", self.network)))?;
+        let network = vesta_common::client_address::network_of(address);
+        call.put_entry(&network.to_string(), BAN_KEY, Some(&until.to_string())).await?;
+        Ok(network)
+    }
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct NewBan {
+    #[serde(flatten)]
+    network: Network,
+    /// How long the ban lasts, such as 12h. Default: one hour.
+    duration: Option<Period>,
+}
+
+async fn ban_network(call: Call, NewBan { network, duration }: NewBan) -> Result<Done> {
+    let until = now() + duration.map_or(3_600_000, |duration| duration.as_millis() as u64);
+    done_response(format!("Banned {} until {}.", network.ban_until(&call, until).await?, Time(until)))
+}
+
+async fn lift_ban(call: Call, network: Network) -> Result<Done> {
+    done_response(format!("{} is not banned.", network.ban_until(&call, now()).await?))
+}

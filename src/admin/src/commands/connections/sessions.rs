@@ -1,0 +1,207 @@
+//! Commands that list and close sessions, and send messages to users.
+
+use std::collections::BTreeMap;
+
+use schemars::JsonSchema;
+use serde::Deserialize;
+use vesta_management::people::{Named, with_names};
+use vesta_router::views::SessionView;
+use vesta_wire::administration::AccountAction;
+
+use crate::command_registry::{Call, Registry};
+use crate::commands::configuration::domains;
+use crate::commands::users::accounts;
+use crate::error::{ErrorKind, Result, not_found_error};
+use crate::services::access::Role::{Operator, UserManager, Viewer};
+use crate::services::peers::requests::Request;
+use crate::services::peers::session_query::{Count, SortedRow};
+pub(crate) use crate::services::peers::session_query::{Filter, SortOrder, local_session_count, local_session_page};
+use crate::services::peers::session_row::Row;
+use crate::state::Admin;
+use crate::types::{Account, Address, Domain, Done, Page, Paging, Prose, done_response};
+
+/// The protocol version from which routers sort sessions and know all filters.
+const FIRST_VERSION_WITH_QUERIES: u32 = 7;
+
+pub(crate) fn register(registry: &mut Registry) {
+    registry.add("session.list", "GET /sessions", Viewer, "Sessions", list);
+    registry.add("session.count", "GET /session-count", Viewer, "Count sessions", count_sessions);
+    registry.add(
+        "session.show",
+        "GET /sessions/{session}",
+        Viewer,
+        "Session. Shows one session's details.",
+        show_session,
+    );
+    registry.add(
+        "session.close",
+        "DELETE /sessions/{session}",
+        UserManager,
+        "Close. The client is disconnected, and may log in again.",
+        close,
+    );
+    registry.add(
+        "message.send",
+        "POST /messages",
+        UserManager,
+        "Send message. It comes from the user's domain, and waits if the user is offline.",
+        send_message,
+    );
+    registry.add(
+        "message.broadcast",
+        "POST /broadcasts",
+        Operator,
+        "Broadcast. Sends a message to everyone who is online.",
+        broadcast,
+    );
+    registry.add(
+        "message.motd",
+        "PUT /domains/{domain}/motd",
+        Operator,
+        "Message of the day. Each user gets it once, when they next come online.",
+        set_motd,
+    );
+    registry.add(
+        "message.welcome",
+        "PUT /domains/{domain}/welcome",
+        Operator,
+        "Welcome message. Users get it when they first come online.",
+        set_welcome_message,
+    );
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct ListSessions {
+    #[serde(flatten)]
+    filter: Filter,
+    #[serde(flatten)]
+    order: SortOrder,
+    #[serde(flatten)]
+    paging: Paging,
+}
+
+/// Refuses a query that some routers would answer wrongly, because they ignore parts of it.
+fn check_supported(call: &Call, filter: &Filter, order: SortOrder) -> Result<()> {
+    if call.router.feature_level() >= FIRST_VERSION_WITH_QUERIES || (filter.is_basic() && order == SortOrder::default())
+    {
+        return Ok(());
+    }
+    Err(ErrorKind::Conflict.with_detail("this search, filter or order works once all routers are upgraded"))
+}
+
+async fn list(call: Call, ListSessions { filter, order, paging }: ListSessions) -> Result<Page<Named<Row>>> {
+    check_supported(&call, &filter, order)?;
+    let (from, limit) = (paging.start_key().into(), paging.fetch_limit() as usize);
+    let pages =
+        call.query_all_routers::<Vec<SortedRow>>(Request::Sessions { filter: filter.clone(), order, from, limit });
+    let (pages, count) = tokio::try_join!(pages, count_in_cluster(&call, filter))?;
+    let mut rows = Vec::from_iter(pages.into_iter().flatten());
+    rows.sort_by_cached_key(SortedRow::cursor);
+    if order.descending {
+        rows.reverse();
+    }
+    let Page { items, next, .. } = paging.build_page(rows, SortedRow::cursor);
+    let rows = items.into_iter().map(|it| it.row).collect();
+    Ok(Page { items: with_names(&call.to_module_call(), rows).await, next, total: Some(count.sessions) })
+}
+
+pub(crate) async fn count_in_cluster(call: &Call, filter: Filter) -> Result<Count> {
+    let counts = call.query_all_routers::<Count>(Request::CountSessions(filter)).await?;
+    Ok(Count { sessions: counts.iter().map(|it| it.sessions).sum(), users: counts.iter().map(|it| it.users).sum() })
+}
+
+async fn count_sessions(call: Call, filter: Filter) -> Result<Count> {
+    check_supported(&call, &filter, SortOrder::default())?;
+    count_in_cluster(&call, filter).await
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct OneSession {
+    /// The session, as user@domain/resource. `session close` also takes user@domain, for all of the account's sessions.
+    session: Address,
+}
+
+async fn show_session(call: Call, OneSession { session }: OneSession) -> Result<Row> {
+    let filter = Filter { account: Some(Account(session.to_bare())), ..Filter::default() };
+    let request = Request::Sessions { filter, order: SortOrder::default(), from: session.to_string(), limit: 1 };
+    let rows = call.query_all_routers::<Vec<Row>>(request).await?;
+    rows.into_iter()
+        .flatten()
+        .find(|row| row.session == session.as_str())
+        .ok_or_else(|| not_found_error(format!("session {session}")))
+}
+
+async fn close(call: Call, OneSession { session }: OneSession) -> Result<Done> {
+    call.run_account_action(
+        &session.to_bare(),
+        AccountAction::CloseSessions { resource: session.resource().map(str::to_owned) },
+    )
+    .await?;
+    done_response(format!("Closed {session}."))
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct Message {
+    /// The account, or one of its sessions.
+    to: Address,
+    /// The text of the message.
+    body: Prose,
+}
+
+async fn send_message(call: Call, Message { to, body }: Message) -> Result<Done> {
+    accounts::require_account(&call, &Account(to.to_bare())).await?;
+    call.send_message(to.domain(), &body, &[to.to_string()]).await?;
+    done_response(format!("Sent the message to {to}."))
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct Broadcast {
+    /// The text of the message.
+    body: Prose,
+    /// Only to this domain's users.
+    domain: Option<Domain>,
+}
+
+pub(crate) async fn broadcast_locally(admin: &Admin, domain: Option<String>, body: &str) -> Result<usize> {
+    let mut by_host = BTreeMap::<String, Vec<String>>::new();
+    admin.router.visit_sessions(None, |SessionView { session, .. }| {
+        if session.available.is_some() && domain.as_ref().is_none_or(|domain| domain == session.jid.domain()) {
+            by_host.entry(session.jid.domain().into()).or_default().push(session.jid.to_string());
+        }
+    });
+    for (host, sessions) in &by_host {
+        for batch in sessions.chunks(2_000) {
+            admin.send_message(host, body, batch).await?;
+        }
+    }
+    Ok(by_host.values().map(Vec::len).sum())
+}
+
+async fn broadcast(call: Call, Broadcast { body, domain }: Broadcast) -> Result<Done> {
+    domain.iter().try_for_each(|domain| call.check_host(domain.as_str()))?;
+    let counts = call
+        .query_all_routers::<usize>(Request::Broadcast { domain: domain.map(|it| it.to_string()), body: body.0 })
+        .await?;
+    done_response(format!("Sent the message to {} sessions.", counts.iter().sum::<usize>()))
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct Announcement {
+    /// The domain that the announcement is for.
+    domain: Domain,
+    /// The text. Without one, the message is removed.
+    body: Option<Prose>,
+}
+
+async fn save_announcement(call: &Call, key: &str, Announcement { domain, body }: Announcement) -> Result<Done> {
+    domains::change_setting(call, &Some(domain), key, body.as_ref().map(|body| body.as_str())).await?;
+    done_response(if body.is_some() { "Saved the message." } else { "Removed the message." })
+}
+
+async fn set_motd(call: Call, announcement: Announcement) -> Result<Done> {
+    save_announcement(&call, "modules.announcements.motd", announcement).await
+}
+
+async fn set_welcome_message(call: Call, announcement: Announcement) -> Result<Done> {
+    save_announcement(&call, "modules.announcements.welcome", announcement).await
+}

@@ -1,0 +1,201 @@
+//! Commands for logins with an app's own tokens. The form's fields are keys of `[authentication.jwt]`.
+
+use std::time::Duration;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use vesta_engine::admin_requests::NAMESPACE;
+use vesta_engine::login::{Authenticator, Identity, Policy};
+use vesta_engine::{Store, Timestamp};
+use vesta_identity::jwt::{AppTokens, PROVIDER_NAME};
+use vesta_xmpp::{BareJid, Element};
+
+use super::providers::{Switch, configure_provider, numbered_steps, require_all_domains, show_provider};
+use crate::command_registry::{Call, Registry};
+use crate::commands::connections::federation::Step;
+use crate::commands::users::accounts::require_account;
+use crate::error::{ErrorKind, Result, invalid_input};
+use crate::services::access::Role::{Administrator, UserManager};
+use crate::types::{Account, Domain, Done, OneAccount, Page, Password, done_response, now};
+
+const NAME_CHARACTERS_MAX: usize = 256;
+
+type TestStep = std::result::Result<String, String>;
+
+pub(crate) fn register(registry: &mut Registry) {
+    registry.add("jwt.show", "GET /domains/{domain}/jwt", Administrator, "App tokens", |call, domain| {
+        show_provider::<JwtForm>(call, domain, PROVIDER_NAME)
+    });
+    registry.add(
+        "jwt.configure",
+        "PATCH /domains/{domain}/jwt",
+        Administrator,
+        "Edit app tokens. Omitted fields keep their values.",
+        configure,
+    );
+    registry.add(
+        "jwt.test",
+        "POST /domains/{domain}/jwt/tests",
+        Administrator,
+        "Test a token. Loads the keys, and says why a token is refused.",
+        test,
+    );
+    registry.add(
+        "jwt.add-user",
+        "PUT /users/{account}/jwt",
+        UserManager,
+        "Create app user. Creates an account without a password, unless it exists.",
+        add_user,
+    );
+    registry.add(
+        "jwt.revoke",
+        "POST /users/{account}/jwt/revocations",
+        UserManager,
+        "Revoke tokens. The account's sessions end, and it needs a newly issued token.",
+        revoke,
+    );
+}
+
+#[derive(Serialize, Deserialize, JsonSchema)]
+struct JwtForm {
+    /// Whether users log in with the app's tokens.
+    logins: Option<Switch>,
+    /// The URL of the app's key set.
+    jwks_url: Option<String>,
+    /// The issuer that tokens must name.
+    issuer: Option<String>,
+    /// The audiences of tokens. Default: the domain.
+    audiences: Option<Vec<String>>,
+    /// Refuses tokens without an audience.
+    require_audience: Option<Switch>,
+    /// The claim with the user name.
+    username_claim: Option<String>,
+    /// Claims that every token must have, such as chat=true.
+    required_claims: Option<Vec<String>>,
+}
+
+#[derive(Deserialize, JsonSchema)]
+#[schemars(transform = crate::types::mark_fields_unchanged_if_omitted)]
+struct JwtChange {
+    /// The app's domain.
+    domain: Domain,
+    #[serde(flatten)]
+    form: JwtForm,
+    /// The shared key, of at least 32 bytes.
+    secret: Option<Password>,
+}
+
+async fn configure(call: Call, JwtChange { domain, form, secret }: JwtChange) -> Result<Done> {
+    configure_provider(&call, domain, PROVIDER_NAME, json!(form), ("secret", secret)).await
+}
+
+/// The domain's login policy. Fails unless it accepts the app's tokens.
+fn require_provider(call: &Call, domain: &str) -> Result<Policy> {
+    call.check_host(domain)?;
+    let policy = call.router.engine().login_policy(domain).filter(|policy| policy.has(PROVIDER_NAME)).cloned();
+    policy.ok_or_else(|| {
+        invalid_input(format!("{domain} accepts no app tokens; add \"jwt\" to authentication.providers"))
+    })
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct JwtTest {
+    /// The app's domain.
+    domain: Domain,
+    /// A token to check.
+    token: Option<Password>,
+}
+
+async fn test(call: Call, JwtTest { domain, token }: JwtTest) -> Result<Page<Step>> {
+    require_all_domains(&call)?;
+    let provider = AppTokens::new(&call.jwt_settings(domain.as_str())?, domain.as_str()).map_err(invalid_input)?;
+    let (mut steps, identity) = provider.run_diagnostics(token.as_deref()).await;
+    if let Err(error) = require_provider(&call, domain.as_str()) {
+        steps.0.push(Err(error.detail));
+    } else if let Some((identity, token)) = identity.zip(token) {
+        steps.0.push(check_account(&call, &identity, provider.token_issued_at(&token)).await?);
+    }
+    Ok(numbered_steps(steps))
+}
+
+fn handover_remedy(account: &BareJid) -> String {
+    format!("if it is this user's, run `vesta ctl user set-provider {account} jwt`")
+}
+
+/// Whether the account admits a valid token.
+async fn check_account(call: &Call, identity: &Identity, issued_at: Option<Timestamp>) -> Result<TestStep> {
+    let account = &identity.account;
+    Ok(match call.store.access(account).await? {
+        None if call.router.engine().is_privileged(account) => Err(format!(
+            "a token cannot create {account}, which has privileges; if it is this user's, run `vesta ctl jwt add-user {account}`"
+        )),
+        None => Ok(format!("the first login will create {account}")),
+        Some(access) if access.is_locked => Err(format!("{account} is locked; run `vesta ctl user unlock {account}`")),
+        Some(access) if access.is_disabled() => Err(format!("{account} is disabled; enable the user in the directory")),
+        Some(access) if access.provider_link(PROVIDER_NAME).is_some_and(|link| !identity.matches_link(link)) => {
+            Err(format!(
+                "{account} belongs to another \"sub\", which may differ only in letter case; {}",
+                handover_remedy(account)
+            ))
+        }
+        Some(_) => check_login(call, account, issued_at).await?,
+    })
+}
+
+/// Asks the shard of an existing account about its owner and its revocations.
+async fn check_login(call: &Call, account: &BareJid, issued_at: Option<Timestamp>) -> Result<TestStep> {
+    let request = Element::new(NAMESPACE, "check-login")
+        .with("provider", PROVIDER_NAME)
+        .with_optional("issued", issued_at.map(|time| time.0.to_string()));
+    let answer = call.send_iq(account, false, request).await?;
+    Ok(match answer.name() {
+        "revoked" if issued_at == Some(Timestamp(0)) => {
+            Err(format!("the tokens of {account} were revoked, so a new one needs the claim \"iat\""))
+        }
+        "revoked" => Err(format!("the token was issued before the logins of {account} were revoked; get a new one")),
+        "foreign" => Err(format!("{account} refuses tokens, because {}; {}", answer.text(), handover_remedy(account))),
+        "takeover" => Ok(format!("{account} exists, and its first login with a token will delete its password")),
+        _ => Ok(format!("{account} exists")),
+    })
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct NewAppUser {
+    /// The account, as user@domain.
+    account: Account,
+    /// The full name, for a new account.
+    name: Option<String>,
+}
+
+async fn add_user(call: Call, NewAppUser { account, name }: NewAppUser) -> Result<Done> {
+    let policy = require_provider(&call, account.domain())?;
+    if name.as_ref().is_some_and(|name| name.chars().count() > NAME_CHARACTERS_MAX || name.contains(char::is_control)) {
+        return Err(invalid_input(format!("name must be one line of at most {NAME_CHARACTERS_MAX} characters")));
+    }
+    if call.store.access(&account).await?.is_none() {
+        call.check_may_assign_name(&call.caller, &account).await?;
+        call.end_retirement(&account).await?;
+        let profile = Vec::from_iter(name.map(|name| ("FN".to_owned(), name)));
+        let identity = Identity { profile, ..Identity::new(PROVIDER_NAME, BareJid::clone(&account)) };
+        let lookup = policy.look_up(&account).await;
+        let Err(error) = call.provision_account(&identity, lookup.as_ref()).await else {
+            return done_response(format!("Created {account}."));
+        };
+        // The user's first login may have created the account meanwhile.
+        if error.kind != ErrorKind::Forbidden || call.store.access(&account).await?.is_none() {
+            return Err(error);
+        }
+    }
+    let state = check_login(&call, &account, None).await?.map_err(|cause| ErrorKind::Conflict.with_detail(cause))?;
+    done_response(state + ".")
+}
+
+async fn revoke(call: Call, OneAccount { account }: OneAccount) -> Result<Done> {
+    require_provider(&call, account.domain())?;
+    require_account(&call, &account).await?;
+    // A revocation spares the tokens of its own second, so wait for the next one.
+    tokio::time::sleep(Duration::from_millis(1000 - now() % 1000)).await;
+    call.send_iq(&account, true, Element::new(NAMESPACE, "revoke-tokens")).await?;
+    done_response(format!("Ended the sessions of {account}, and revoked its tokens. A new one needs \"iat\"."))
+}

@@ -1,0 +1,162 @@
+//! Commands that set up, test and synchronize an LDAP directory. The form's fields are keys of `[authentication.ldap]`.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use vesta_identity::ldap::{self, Ldap, Preset};
+
+use super::providers::{Switch, configure_provider, numbered_steps, require_all_domains, show_provider};
+use crate::command_registry::{Call, Effect, Registry};
+use crate::commands::connections::federation::Step;
+use crate::error::{ErrorKind, Result, invalid_input};
+use crate::services::access::Role::{Administrator, Operator, Viewer};
+use crate::services::access::parse_login_name;
+use crate::services::directory;
+use crate::services::directory::Report;
+use crate::types::{Domain, Done, OneDomain, Page, Password};
+
+pub(crate) fn register(registry: &mut Registry) {
+    registry.add(
+        "ldap.show",
+        "GET /domains/{domain}/ldap",
+        Administrator,
+        "Directory. Shows the domain's LDAP settings.",
+        |call, domain| show_provider::<LdapForm>(call, domain, ldap::PROVIDER_NAME),
+    );
+    registry.add(
+        "ldap.configure",
+        "PATCH /domains/{domain}/ldap",
+        Administrator,
+        "Edit directory. Omitted fields keep their values.",
+        configure_ldap,
+    );
+    registry.add(
+        "ldap.test",
+        "POST /domains/{domain}/ldap/tests",
+        Administrator,
+        "Test directory. Connects with the saved settings, and reports each step.",
+        test_ldap,
+    );
+    registry.add(
+        "ldap.status",
+        "GET /domains/{domain}/ldap/synchronization",
+        Viewer,
+        "Last synchronization",
+        show_sync_status,
+    );
+    registry.add("ldap.sync", "POST /domains/{domain}/ldap/synchronization", Operator, "Synchronize now", synchronize);
+    let text = "Confirm removal. Applies the mass removal that the last synchronization has reported.";
+    registry
+        .add("ldap.confirm", "POST /domains/{domain}/ldap/confirmations", Administrator, text, confirm_removal)
+        .effect = Effect::Destructive;
+}
+
+#[derive(Serialize, Deserialize, JsonSchema)]
+struct LdapForm {
+    /// Whether users log in with the directory. It is asked before the other providers.
+    logins: Option<Switch>,
+    /// The servers, such as ldaps://dc1.example.com.
+    urls: Option<Vec<String>>,
+    /// StartTLS for ldap:// servers.
+    starttls: Option<Switch>,
+    /// The service account, such as cn=vesta,dc=example,dc=com.
+    bind_dn: Option<String>,
+    /// Where users are searched, such as dc=example,dc=com.
+    base_dn: Option<String>,
+    /// The LDAP filter for users. For Active Directory: (&(objectCategory=person)(objectClass=user)).
+    user_filter: Option<String>,
+    /// The attribute with the user name: uid, sAMAccountName or userPrincipalName.
+    username_attribute: Option<String>,
+    /// The groups to show in rosters, or * for all.
+    shared_groups: Option<Vec<String>>,
+    /// Groups to synchronize without showing them in rosters.
+    unshared_groups: Option<Vec<String>>,
+    /// Groups whose users become room members, each as ROOM=GROUP.
+    room_members: Option<Vec<String>>,
+    /// The groups whose members are administrators.
+    administrators: Option<Vec<String>>,
+    /// How often the directory is read, such as 5min.
+    sync_interval: Option<String>,
+    /// The product, which sets the filters and attributes that you have not set.
+    #[schemars(extend("x-column" = false))]
+    preset: Option<Preset>,
+}
+
+#[derive(Deserialize, JsonSchema)]
+#[schemars(transform = crate::types::mark_fields_unchanged_if_omitted)]
+struct LdapChange {
+    /// The domain that uses this directory.
+    domain: Domain,
+    #[serde(flatten)]
+    form: LdapForm,
+    /// The service account's password.
+    bind_password: Option<Password>,
+}
+
+async fn configure_ldap(call: Call, LdapChange { domain, form, bind_password }: LdapChange) -> Result<Done> {
+    configure_provider(&call, domain, ldap::PROVIDER_NAME, json!(form), ("bind_password", bind_password)).await
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct LdapTest {
+    /// The domain whose directory is tested.
+    domain: Domain,
+    /// A user name to look up.
+    user: Option<String>,
+    /// That user's password.
+    password: Option<Password>,
+}
+
+async fn test_ldap(call: Call, LdapTest { domain, user, password }: LdapTest) -> Result<Page<Step>> {
+    require_all_domains(&call)?;
+    let parse = |user: String| {
+        parse_login_name(&user, domain.as_str())
+            .map_err(|error| invalid_input(format!("{user:?} is not a user name: {error}")))
+    };
+    let account = user.map(|user| parse(user.trim().into())).transpose()?;
+    let ldap = Ldap::new(&call.identity_settings(domain.as_str())?.ldap, domain.as_str()).map_err(invalid_input)?;
+    Ok(numbered_steps(ldap.run_diagnostics(account.as_ref(), password.as_deref()).await))
+}
+
+async fn show_sync_status(call: Call, OneDomain { domain }: OneDomain) -> Result<Report> {
+    call.check_host(domain.as_str())?;
+    Ok(directory::load_state(&call, domain.as_str()).await?.report)
+}
+
+fn require_directory(call: &Call, domain: &Domain) -> Result<()> {
+    match call.hosts_with_provider(ldap::PROVIDER_NAME).contains(&domain.to_string()) {
+        true => Ok(()),
+        false => Err(ErrorKind::Conflict.with_detail(format!("\"ldap\" is not among the providers of {domain}"))),
+    }
+}
+
+async fn synchronize(call: Call, OneDomain { domain }: OneDomain) -> Result<Report> {
+    require_directory(&call, &domain)?;
+    directory::synchronize(&call.admin, domain.as_str(), None).await
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct Confirmation {
+    /// The domain whose directory has lost the entries.
+    domain: Domain,
+    /// The removal's id from `ldap status`. Default: the removal that waits now.
+    id: Option<String>,
+}
+
+async fn confirm_removal(call: Call, Confirmation { domain, id }: Confirmation) -> Result<Report> {
+    require_directory(&call, &domain)?;
+    // The removal may revoke roles that apply to all domains.
+    if call.role_scope(domain.as_str()).is_none() {
+        require_all_domains(&call)?;
+    }
+    let pending = directory::load_state(&call, domain.as_str()).await?.report.pending_removal;
+    let pending = pending.ok_or_else(|| ErrorKind::Conflict.with_detail("no removal waits for confirmation"))?;
+    let report = directory::synchronize(&call.admin, domain.as_str(), Some(&id.unwrap_or(pending.id))).await?;
+    match report.pending_removal {
+        None => Ok(report),
+        Some(_) => {
+            Err(ErrorKind::Conflict
+                .with_detail("the directory has changed or is unavailable; review the removal again"))
+        }
+    }
+}

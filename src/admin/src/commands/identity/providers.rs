@@ -1,0 +1,129 @@
+//! The code that the commands `ldap`, `oidc` and `jwt` share. A form's fields are the keys of `[authentication.PROVIDER]`.
+
+use schemars::JsonSchema;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use vesta_identity::DiagnosticSteps;
+use vesta_identity::{jwt, ldap};
+
+use crate::command_registry::{Call, text_of};
+use crate::commands::configuration::domains;
+use crate::commands::connections::federation::Step;
+use crate::error::{ErrorKind, Result};
+use crate::state::setting_details::redact_url;
+use crate::state::settings::Source;
+use crate::types::{Domain, Done, OneDomain, Page, Password, done_response};
+
+const PROVIDERS_KEY: &str = "authentication.providers";
+
+/// Refuses a caller whose role is limited to one domain. Identity settings decide where secrets are sent and who gets a role (threat T47).
+pub(crate) fn require_all_domains(call: &Call) -> Result<()> {
+    match call.caller.grant.domain {
+        Some(_) => Err(ErrorKind::Forbidden
+            .with_detail("only an administrator of all domains can change or test how users log in")),
+        None => Ok(()),
+    }
+}
+
+/// An on/off setting. Unlike a checkbox, a form can leave it unchanged.
+#[derive(Clone, Copy, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum Switch {
+    On,
+    Off,
+}
+
+/// Returns the provider's current settings as form values.
+fn provider_settings(call: &Call, domain: &Domain, provider: &str) -> Result<Value> {
+    let settings = call.identity_settings(domain.as_str())?;
+    let mut values = match provider {
+        ldap::PROVIDER_NAME => json!(settings.ldap),
+        jwt::PROVIDER_NAME => json!(call.jwt_settings(domain.as_str())?),
+        _ => json!(settings.oidc),
+    };
+    values["administrators"] = values["roles"]["administrator"].take();
+    values["logins"] = call.hosts_with_provider(provider).contains(&domain.to_string()).into();
+    for value in values.as_object_mut().into_iter().flat_map(|values| values.values_mut()) {
+        if let Value::Bool(is_on) = *value {
+            *value = json!(if is_on { Switch::On } else { Switch::Off });
+        }
+    }
+    Ok(values)
+}
+
+pub(crate) async fn show_provider<Form: DeserializeOwned>(
+    call: Call,
+    OneDomain { domain }: OneDomain,
+    provider: &str,
+) -> Result<Form> {
+    let mut values = provider_settings(&call, &domain, provider)?;
+    // A domain may inherit its URLs from the deployment, whose credentials its administrator must not see.
+    if call.caller.grant.domain.is_some() {
+        values["urls"] = text_of(&values["urls"]).lines().map(redact_url).collect();
+        for key in ["issuer", "jwks_url"] {
+            values[key] = values[key].as_str().map(redact_url).into();
+        }
+    }
+    serde_json::from_value(values).map_err(|error| ErrorKind::Unavailable.with_detail(error.to_string()))
+}
+
+/// Saves the fields that differ from the current values.
+pub(crate) async fn configure_provider(
+    call: &Call,
+    domain: Domain,
+    provider: &str,
+    form: Value,
+    secret: (&str, Option<Password>),
+) -> Result<Done> {
+    require_all_domains(call)?;
+    let (before, settings) =
+        (provider_settings(call, &domain, provider)?, domains::describe_settings(call, &Some(domain.clone())).await?);
+    let key = |name: &str| {
+        format!("authentication.{provider}.{}", if name == "administrators" { "roles.administrator" } else { name })
+    };
+    let mut changes =
+        Vec::from_iter(secret.1.map(|value| (key(secret.0), String::from_utf8_lossy(value.expose()).into_owned())));
+    // A new preset would replace a value that is given but not saved.
+    let has_new_preset = !form["preset"].is_null() && form["preset"] != before["preset"];
+    let overrides_preset = |name: &str| has_new_preset && ["user_filter", "username_attribute"].contains(&name);
+    for (name, value) in form
+        .as_object()
+        .into_iter()
+        .flatten()
+        .filter(|(name, value)| !value.is_null() && (**value != before[name] || overrides_preset(name)))
+    {
+        changes.push(match (name.as_str(), value) {
+            ("logins", _) => {
+                let listed = settings
+                    .iter()
+                    .filter(|it| it.key == PROVIDERS_KEY)
+                    .flat_map(|it| it.value.split(", "))
+                    .filter(|it| *it != provider);
+                let providers: Vec<_> = (value == "on").then_some(provider).into_iter().chain(listed).collect();
+                (PROVIDERS_KEY.into(), if providers.is_empty() { "internal".into() } else { providers.join(",") })
+            }
+            ("starttls" | "introspect" | "accept_id_tokens" | "require_audience", _) => {
+                (key(name), (value == "on").to_string())
+            }
+            (_, Value::Array(_)) => (key(name), text_of(value) + "\n"),
+            _ => (key(name), text_of(value).trim().into()),
+        });
+    }
+    if let Some(file_setting) =
+        settings.iter().find(|it| it.source == Source::File && changes.iter().any(|(key, _)| *key == it.key))
+    {
+        return Err(ErrorKind::Conflict
+            .with_detail(format!("{} is set in the configuration file, which takes precedence", file_setting.key)));
+    }
+    call.put_entries(
+        domain.as_str(),
+        &Vec::from_iter(changes.iter().map(|(key, value)| (key.as_str(), Some(value.as_str())))),
+    )
+    .await?;
+    done_response("Saved the settings. Test them next.")
+}
+
+pub(crate) fn numbered_steps(steps: DiagnosticSteps) -> Page<Step> {
+    (1..).zip(steps.0).map(Step::new).collect()
+}

@@ -1,0 +1,105 @@
+//! The administrators' commands for the account pages: reset links, the pages' state, and a test email.
+
+use fluent_bundle::FluentArgs;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::recovery;
+use super::recovery::require_access;
+use crate::command_registry::{Call, Registry};
+use crate::error::{ErrorKind, Result, invalid_input};
+use crate::front_ends::account::recovery::link_url;
+use crate::front_ends::account::sso::CALLBACK_PAGE;
+use crate::services::access::Role::{Administrator, UserManager, Viewer};
+use crate::services::access::user_tokens::ResetOrigin;
+use crate::support::pages::Language;
+use crate::types::{Done, OneAccount, OneDomain, Time, done_response};
+
+pub(crate) fn register(registry: &mut Registry) {
+    let text = "Create reset link. With it, the user can choose a new password once. Earlier links end.";
+    registry.add("user.reset-link", "POST /users/{account}/reset-link", UserManager, text, create_reset_link);
+    let text = "Account page. Shows its URL, and what the domain's users can do there.";
+    registry.add("domain.account-page", "GET /domains/{domain}/account-page", Viewer, text, show_account_page);
+    let text = "Send test email. It goes through the mail server that sends reset links.";
+    registry.add("mail.test", "POST /mail/test", Administrator, text, send_test_email);
+    recovery::register(registry);
+}
+
+#[derive(Serialize, JsonSchema)]
+struct Link {
+    /// The link, which is shown only once.
+    #[schemars(extend("format" = "secret"))]
+    link: String,
+    #[schemars(extend("x-column" = false))]
+    expires: Time,
+}
+
+async fn create_reset_link(call: Call, OneAccount { account }: OneAccount) -> Result<Link> {
+    let refused = |reason: &str| ErrorKind::Conflict.with_detail(format!("cannot create a reset link: {reason}"));
+    let access = require_access(&call, &account).await?;
+    if !call.manages_password(&account, &access) {
+        return Err(refused("an identity provider manages the password"));
+    }
+    if access.is_locked {
+        return Err(refused("the account is locked"));
+    }
+    let config = &call.account_pages.config;
+    let url = call.configuration.account_policy(account.domain()).url;
+    let url =
+        url.ok_or_else(|| refused(if config.is_enabled { "set web.public_url" } else { "set account_pages.enabled" }))?;
+    let (origin, lifetime_ms) =
+        (ResetOrigin::Administrator(&call.caller), config.reset_link_lifetime.as_millis() as u64);
+    let (secret, expires_at) = call.issue_reset_link(&account, access.generation, origin, lifetime_ms).await?;
+    Ok(Link { link: link_url(&url, &secret), expires: Time(expires_at) })
+}
+
+#[derive(Serialize, JsonSchema)]
+struct AccountPage {
+    /// Missing if the pages are disabled, or need `web.public_url`.
+    url: Option<String>,
+    password_change: bool,
+    reset_by_email: bool,
+    account_deletion: bool,
+    /// Whether the module for invitations is enabled.
+    invitations: bool,
+    registration_by_invitation: bool,
+    /// The redirect URI that an OpenID provider must allow.
+    sso_redirect_uri: Option<String>,
+}
+
+async fn show_account_page(call: Call, OneDomain { domain }: OneDomain) -> Result<AccountPage> {
+    let (domain, engine) = (domain.as_str(), call.router.engine().clone());
+    call.check_host(domain)?;
+    let policy = call.configuration.account_policy(domain);
+    Ok(AccountPage {
+        sso_redirect_uri: policy.url.clone().map(|url| url + CALLBACK_PAGE),
+        url: policy.url.map(|url| match domain == call.config.default_domain {
+            true => url,
+            false => crate::support::pages::url(&url, [("domain", domain)]),
+        }),
+        password_change: policy.allows_password_change,
+        reset_by_email: call.offers_email_reset(domain),
+        account_deletion: policy.allows_removal,
+        invitations: engine.hooks(domain).is_some_and(|hooks| hooks.has_module("invitations")),
+        registration_by_invitation: engine.accepts_invitations(domain),
+    })
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct TestEmail {
+    /// The recipient's email address.
+    recipient: String,
+}
+
+async fn send_test_email(call: Call, TestEmail { recipient }: TestEmail) -> Result<Done> {
+    let pages = &call.account_pages;
+    let address = recipient.trim().parse().map_err(|_| invalid_input("the recipient is not an email address"))?;
+    let smtp = pages.config.smtp.as_ref();
+    let smtp = smtp
+        .ok_or_else(|| ErrorKind::Conflict.with_detail("no mail server is configured; set smtp.host and smtp.from"))?;
+    let [subject, body] = ["mail-test-email.subject", "mail-test-email"].map(|id| {
+        Language::ENGLISH.text(id, &FluentArgs::from_iter([("name", pages.operator_name(&call.config.default_domain))]))
+    });
+    smtp.send(&address, &subject, &body).await?;
+    done_response(format!("The mail server has accepted an email to {address}."))
+}

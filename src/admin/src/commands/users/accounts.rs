@@ -1,0 +1,408 @@
+//! Commands that create, show, change, lock and remove accounts.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use vesta_engine::Store;
+use vesta_engine::admin_requests::NAMESPACE;
+use vesta_engine::login::{INTERNAL_PROVIDER, RevocationCause};
+use vesta_modules::xep0054_vcard::commands::{self as profiles, Profile};
+use vesta_storage::administration::users::StoredUser;
+use vesta_wire::administration::AccountAction;
+use vesta_xmpp::Element;
+
+use crate::command_registry::{Call, Effect, Registry};
+use crate::commands::connections::sessions;
+use crate::commands::connections::sessions::Filter;
+use crate::error::{Result, invalid_input, not_found_error};
+use crate::services::access::Role::{Administrator, UserManager, Viewer};
+use crate::services::access::{Grant, Role};
+use crate::types::{
+    Account, Done, OneAccount, OneDomain, Password, Properties, Saved, Time, done_response,
+    mark_fields_unchanged_if_omitted, saved_response,
+};
+
+pub(crate) fn register(registry: &mut Registry) {
+    registry.add("user.count", "GET /domains/{domain}/user-count", Viewer, "Count users", count_users);
+    registry.add("user.add", "POST /users", UserManager, "Create user", add);
+    registry.add("user.show", "GET /users/{account}", Viewer, "Account. Shows one account's details.", show_user);
+    registry.add(
+        "user.update",
+        "PATCH /users/{account}",
+        UserManager,
+        "Edit user. Omitted fields keep their values.",
+        update,
+    );
+    registry.add(
+        "user.properties",
+        "GET /users/{account}/properties",
+        Viewer,
+        "Properties. Shows the account's custom key-value pairs.",
+        show_properties,
+    );
+    registry.add(
+        "user.set-properties",
+        "PUT /users/{account}/properties",
+        UserManager,
+        "Edit properties. They are notes for administrators and scripts, and have no effect.",
+        set_properties,
+    );
+    registry.add(
+        "user.passwd",
+        "PUT /users/{account}/password",
+        UserManager,
+        "Set password. The account's sessions and tokens end.",
+        set_password,
+    );
+    registry.add(
+        "user.lock",
+        "PUT /users/{account}/lock",
+        UserManager,
+        "Lock. The account's sessions and tokens end, and it cannot log in.",
+        lock,
+    );
+    registry.add(
+        "user.set-provider",
+        "PUT /users/{account}/provider",
+        Administrator,
+        "Change provider. The account keeps its data. Its earlier password, sessions and tokens end.",
+        set_provider,
+    );
+    registry
+        .add(
+            "user.unlock",
+            "DELETE /users/{account}/lock",
+            UserManager,
+            "Unlock. Lets the account log in again.",
+            unlock,
+        )
+        .effect = Effect::Change;
+    registry.add(
+        "user.remove",
+        "DELETE /users/{account}",
+        UserManager,
+        "Remove. Deletes the account with its contacts, messages and files.",
+        remove,
+    );
+}
+
+#[derive(Serialize, JsonSchema)]
+pub(crate) struct User {
+    #[schemars(extend("format" = "account"))]
+    account: String,
+    /// `active` or `locked`.
+    status: &'static str,
+    created: Time,
+    /// When its last session began, or the last midnight at which it had a session, whichever is later.
+    last_seen: Option<Time>,
+    /// The software of that session.
+    client: Option<String>,
+}
+
+pub(crate) fn user_row(stored: StoredUser) -> User {
+    User {
+        account: stored.account,
+        status: if stored.is_locked { "locked" } else { "active" },
+        created: Time(stored.created_at),
+        last_seen: stored.last_seen_at.map(Time),
+        client: stored.client,
+    }
+}
+
+#[derive(Serialize, JsonSchema)]
+struct Count {
+    users: u64,
+    locked: u64,
+}
+
+async fn count_users(call: Call, OneDomain { domain }: OneDomain) -> Result<Count> {
+    call.check_host(domain.as_str())?;
+    let (users, locked) = call.store.count_users(domain.as_str()).await?;
+    Ok(Count { users, locked })
+}
+
+#[derive(Serialize, JsonSchema)]
+struct Details {
+    #[serde(flatten)]
+    user: User,
+    role: Option<Role>,
+    sessions: u64,
+    offline_messages: u64,
+    /// The provider that owns the account. Missing if no provider has authenticated it and it has no password.
+    #[schemars(extend("x-column" = false))]
+    provider: Option<String>,
+    #[schemars(extend("x-column" = false))]
+    name: Option<String>,
+    #[schemars(extend("x-column" = false))]
+    email: Option<String>,
+    #[schemars(extend("x-column" = false))]
+    locked: bool,
+    /// The domain that the role is limited to. Missing for all domains.
+    #[schemars(extend("x-column" = false))]
+    role_domain: Option<String>,
+    /// The providers that can own an account of this domain.
+    #[schemars(extend("x-column" = false))]
+    available_providers: Vec<&'static str>,
+}
+
+/// Returns the stored account, or fails if there is none. The host check excludes service entities, such as rooms, which are stored in the
+/// same table as accounts.
+pub(crate) async fn require_account(call: &Call, account: &Account) -> Result<StoredUser> {
+    let stored = call.store.user(account).await?;
+    stored
+        .filter(|_| call.check_host(account.domain()).is_ok())
+        .ok_or_else(|| not_found_error(format!("account {account}")))
+}
+
+async fn show_user(call: Call, OneAccount { account }: OneAccount) -> Result<Details> {
+    let stored = require_account(&call, &account).await?;
+    let (locked, user) = (stored.is_locked, user_row(stored));
+    let Profile { name, email, .. } = Profile::load_from_database(&call.to_module_call(), &account).await?;
+    let offline_messages = call.store.count_offline_messages(&account).await?;
+    let stored = call.roles(Some(&account), "").await?.into_iter().map(|assignment| assignment.grant);
+    let grants = stored.chain(call.config.admins.contains(&account).then_some(Grant::UNRESTRICTED));
+    let highest = grants.max_by_key(|grant| (grant.role, grant.domain.is_none()));
+    let (role, role_domain) = highest.map_or((None, None), |grant| (Some(grant.role), grant.domain));
+    let available_providers = providers_of(&call, account.domain());
+    let access = call.store.access(&account).await?.unwrap_or_default();
+    let kerberos = Some(Provider::Kerberos.name()).filter(|name| access.provider_link(name).is_some());
+    let provider =
+        access.owning_provider().or(access.has_password.then_some(INTERNAL_PROVIDER)).or(kerberos).map(str::to_owned);
+    let sessions =
+        sessions::count_in_cluster(&call, Filter { account: Some(account), ..Filter::default() }).await?.sessions;
+    Ok(Details {
+        user,
+        role,
+        sessions,
+        offline_messages,
+        provider,
+        name,
+        email,
+        locked,
+        role_domain,
+        available_providers,
+    })
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct NewUser {
+    /// The account, as user@domain.
+    account: Account,
+    /// The password.
+    password: Password,
+    /// The full name.
+    name: Option<String>,
+    /// The email address.
+    email: Option<String>,
+    /// Creates it locked.
+    #[serde(default)]
+    locked: bool,
+}
+
+async fn add(call: Call, NewUser { account, password, name, email, locked }: NewUser) -> Result<Saved<Details>> {
+    let profile = Profile { name, email, ..Profile::default() };
+    if profile != Profile::default() {
+        profiles::check_enabled(&call.to_module_call(), account.domain())?;
+    }
+    call.check_may_assign_name(&call.caller, &account).await?;
+    call.run_account_action(&account, AccountAction::Create { password: password.0 }).await?;
+    if let Err(error) = set_up_account(&call, &account, profile, locked).await {
+        call.run_account_action(&account, AccountAction::Remove).await.map_err(|cause| {
+            cause
+                .kind
+                .with_detail(format!("{account} is incomplete ({error}), and could not be removed again: {cause}"))
+        })?;
+        return Err(error);
+    }
+    saved_response(format!("Created {account}."), show_user(call, OneAccount { account }).await?)
+}
+
+async fn set_up_account(call: &Call, account: &Account, profile: Profile, locked: bool) -> Result<()> {
+    if locked {
+        set_locked(call, account, true).await?;
+    }
+    if profile != Profile::default() {
+        // The caller has chosen the password, so even a back end may choose the first recovery address.
+        profiles::save_profile(&call.admin.unrestricted_module_call(), account, profile).await?;
+    }
+    Ok(())
+}
+
+#[derive(Deserialize, JsonSchema)]
+#[schemars(transform = mark_fields_unchanged_if_omitted)]
+struct UserUpdate {
+    /// The account, as user@domain.
+    account: Account,
+    /// The full name. Empty removes it.
+    name: Option<String>,
+    /// The email address. Empty removes it.
+    email: Option<String>,
+    /// Whether it is locked. A lock ends the account's sessions and tokens.
+    locked: Option<bool>,
+    /// A new password. It ends the account's sessions and tokens.
+    password: Option<Password>,
+}
+
+async fn update(
+    call: Call,
+    UserUpdate { account, name, email, locked, password }: UserUpdate,
+) -> Result<Saved<Details>> {
+    let is_locked = require_account(&call, &account).await?.is_locked;
+    if locked == Some(false) {
+        call.check_may_unlock(&call.caller, &account).await?;
+    }
+    if let Some(password) = password {
+        call.run_account_action(&account, AccountAction::SetPassword { password: password.0 }).await?;
+    }
+    if let Some(locked) = locked.filter(|locked| *locked != is_locked) {
+        set_locked(&call, &account, locked).await?;
+    }
+    let old = Profile::load_from_database(&call.to_module_call(), &account).await?;
+    let merged =
+        |new: Option<String>, old: &Option<String>| new.map_or(old.clone(), |it| Some(it).filter(|it| !it.is_empty()));
+    let new = Profile { name: merged(name, &old.name), email: merged(email, &old.email), ..old.clone() };
+    if new != old {
+        profiles::save_profile(&call.to_module_call(), &account, new).await?;
+    }
+    saved_response(format!("Saved {account}."), show_user(call, OneAccount { account }).await?)
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct NewPassword {
+    /// The account, as user@domain.
+    account: Account,
+    /// The new password.
+    password: Password,
+}
+
+async fn set_password(call: Call, NewPassword { account, password }: NewPassword) -> Result<Done> {
+    call.run_account_action(&account, AccountAction::SetPassword { password: password.0 }).await?;
+    done_response(format!("{account} has a new password."))
+}
+
+/// A provider that an account can be handed to.
+#[derive(Clone, Copy, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+enum Provider {
+    Internal,
+    Ldap,
+    Oidc,
+    Plugin,
+    Kerberos,
+    Jwt,
+}
+
+impl Provider {
+    fn name(self) -> &'static str {
+        match self {
+            Self::Internal => INTERNAL_PROVIDER,
+            Self::Ldap => vesta_identity::ldap::PROVIDER_NAME,
+            Self::Oidc => vesta_identity::oidc::PROVIDER_NAME,
+            Self::Plugin => "plugin",
+            Self::Kerberos => "kerberos",
+            Self::Jwt => vesta_identity::jwt::PROVIDER_NAME,
+        }
+    }
+}
+
+fn providers_of(call: &Call, domain: &str) -> Vec<&'static str> {
+    let engine = call.router.engine();
+    let names =
+        [Provider::Internal, Provider::Ldap, Provider::Oidc, Provider::Plugin, Provider::Kerberos, Provider::Jwt]
+            .map(Provider::name);
+    names.into_iter().filter(|name| engine.login_policy(domain).is_some_and(|policy| policy.has(name))).collect()
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct NewProvider {
+    /// The account, as user@domain.
+    account: Account,
+    /// The account's new authentication provider. Its user with the same name takes over the account's data and granted role.
+    /// A role that came from the previous provider's groups is revoked.
+    provider: Provider,
+    /// The new password, for the provider internal.
+    password: Option<Password>,
+}
+
+async fn set_provider(call: Call, NewProvider { account, provider, password }: NewProvider) -> Result<Done> {
+    require_account(&call, &account).await?;
+    if call.caller.account.as_ref() == Some(&account) {
+        return Err(invalid_input("you cannot change the provider of your own account"));
+    }
+    let provider = provider.name();
+    if !providers_of(&call, account.domain()).contains(&provider) {
+        return Err(invalid_input(format!("{provider} is not among the providers of {}", account.domain())));
+    }
+    let password = match (provider, password) {
+        (INTERNAL_PROVIDER, None) => return Err(invalid_input("an internal account needs a new password")),
+        (INTERNAL_PROVIDER, Some(password)) => vesta_xmpp::sasl::encode_base64(password.expose()),
+        (_, None) => String::new(),
+        (_, Some(_)) => return Err(invalid_input(format!("{provider} manages the password, so leave it out"))),
+    };
+    let request = Element::new(NAMESPACE, "set-provider").with("provider", provider).with_text(password);
+    call.send_iq(&account, true, request).await?;
+    // Revoke the roles that came from the previous provider's groups.
+    call.store.set_sso_role(&account, None).await?;
+    if call.store.roles(Some(&account), "").await?.iter().any(|(.., source)| !source.is_empty() && source != provider) {
+        call.store.set_role(&account, None, "").await?;
+    }
+    done_response(format!("{account} belongs to the provider {provider}."))
+}
+
+async fn set_locked(call: &Call, account: &Account, locked: bool) -> Result<()> {
+    if locked {
+        if call.caller.account.as_ref() == Some(account) {
+            return Err(invalid_input("you cannot lock your own account"));
+        }
+        call.store_lock(&call.caller, account).await?;
+        call.revoke_logins(account, RevocationCause::Lock).await?;
+        // For `revoke_logins`, a shard leader of release 0.1.1 revokes only the tokens, so close the sessions explicitly.
+        call.run_account_action(account, AccountAction::CloseSessions { resource: None }).await?;
+    } else if call.store.is_locked(account).await? {
+        call.check_may_unlock(&call.caller, account).await?;
+        // An earlier release or an import may have locked the account without ending its sessions and tokens, so end them now.
+        call.revoke_logins(account, RevocationCause::Lock).await?;
+        call.delete_lock(account).await?;
+    }
+    Ok(())
+}
+
+async fn lock(call: Call, OneAccount { account }: OneAccount) -> Result<Done> {
+    require_account(&call, &account).await?;
+    set_locked(&call, &account, true).await?;
+    done_response(format!("Locked {account}."))
+}
+
+async fn unlock(call: Call, OneAccount { account }: OneAccount) -> Result<Done> {
+    require_account(&call, &account).await?;
+    set_locked(&call, &account, false).await?;
+    done_response(format!("Unlocked {account}."))
+}
+
+async fn remove(call: Call, OneAccount { account }: OneAccount) -> Result<Done> {
+    // In the console, "select all" includes the viewer.
+    if call.caller.front_end == "console" && call.caller.account.as_ref() == Some(&account) {
+        return Err(invalid_input("you cannot remove your own account; ask another administrator"));
+    }
+    call.check_may_unlock(&call.caller, &account).await?;
+    call.run_account_action(&account, AccountAction::Remove).await?;
+    done_response(format!("Removed {account}."))
+}
+
+async fn show_properties(call: Call, OneAccount { account }: OneAccount) -> Result<Properties> {
+    require_account(&call, &account).await?;
+    call.to_module_call().properties(&account).await
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct NewProperties {
+    /// The account, as user@domain.
+    account: Account,
+    #[serde(flatten)]
+    properties: Properties,
+}
+
+async fn set_properties(call: Call, NewProperties { account, properties }: NewProperties) -> Result<Done> {
+    require_account(&call, &account).await?;
+    call.to_module_call().set_properties(&account, &properties).await?;
+    done_response(format!("Saved the properties of {account}."))
+}

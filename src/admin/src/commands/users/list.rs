@@ -1,0 +1,102 @@
+//! The command that lists, searches and sorts a domain's accounts.
+
+use std::time::Duration;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use vesta_storage::administration::user_search::{FoundUser, UserQuery};
+
+use super::accounts::{User, user_row};
+use crate::command_registry::{Call, Registry};
+use crate::error::{ErrorKind, Result, invalid_input};
+use crate::services::access::Role::Viewer;
+use crate::services::peers::online_users;
+use crate::services::user_index;
+use crate::types::{Domain, Listing, Page};
+
+/// How long a list works on the index after an upgrade or an import, if the index decides its rows or their order.
+const SEARCH_INDEXING_TIME: Duration = Duration::from_secs(20);
+/// How long any other list works on the index. Accounts that remain are listed without their new names.
+const LIST_INDEXING_TIME: Duration = Duration::from_secs(3);
+/// Keeps a folded search below SQLite's limit for a pattern. It exceeds the length of any JID.
+const SEARCH_BYTES_MAX: usize = 2_048;
+
+pub(crate) fn register(registry: &mut Registry) {
+    let text = "Users. The search covers user names, full names and email addresses, and ignores case and accents.";
+    registry.add("user.list", "GET /users", Viewer, text, list);
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct ListUsers {
+    /// The domain whose accounts are listed.
+    domain: Domain,
+    /// Only locked accounts.
+    #[serde(default)]
+    locked: bool,
+    /// Only accounts that have a session, or only those that have none.
+    online: Option<bool>,
+    #[serde(flatten)]
+    listing: Listing,
+}
+
+#[derive(Serialize, JsonSchema)]
+struct ListedUser {
+    #[serde(flatten)]
+    user: User,
+    #[schemars(extend("x-column" = false))]
+    name: Option<String>,
+    #[schemars(extend("x-column" = false))]
+    email: Option<String>,
+    /// Whether it has a session. Missing if a router is too old or too slow to tell.
+    #[schemars(extend("x-column" = false))]
+    online: Option<bool>,
+}
+
+async fn list(call: Call, ListUsers { domain, locked, online, listing }: ListUsers) -> Result<Page<ListedUser>> {
+    let (domain, search) = (domain.as_str(), listing.search.as_deref().unwrap_or_default().trim());
+    call.check_host(domain)?;
+    if search.len() > SEARCH_BYTES_MAX {
+        return Err(invalid_input(format!("search must be at most {SEARCH_BYTES_MAX} bytes")));
+    }
+    let sort = listing.sort_field::<ListedUser>()?.unwrap_or("account");
+    update_index(&call, domain, !search.is_empty() || matches!(sort, "name" | "email")).await?;
+    let online_accounts =
+        if online.is_some() || sort == "online" { online_users::in_domain(&call, domain).await? } else { Vec::new() };
+    let query = UserQuery { domain, search, only_locked: locked, online, online_accounts: &online_accounts };
+    let paging = &listing.paging;
+    let Page { items, next, .. } = if listing.has_default_order() {
+        let found = call.store.users(query, paging.start_key(), paging.fetch_limit()).await?;
+        paging.build_page(found, |it| it.user.account.clone())
+    } else {
+        let found = call.store.sorted_users(query, (sort, listing.descending), paging.offset()?, paging.fetch_limit());
+        paging.page_at_offset(found.await?, 0)?
+    };
+    let total = if paging.start_key().is_empty() && next.is_none() {
+        items.len() as u64
+    } else {
+        call.totals
+            .get_or_count(UserQuery { online_accounts: &[], ..query }, call.store.count_matching_users(query))
+            .await?
+    };
+    Ok(Page { items: with_online_state(&call, items).await?, next, total: Some(total) })
+}
+
+async fn update_index(call: &Call, domain: &str, must_be_complete: bool) -> Result<()> {
+    let time_limit = if must_be_complete { SEARCH_INDEXING_TIME } else { LIST_INDEXING_TIME };
+    match user_index::update(call, domain, time_limit).await? || !must_be_complete {
+        true => Ok(()),
+        false => Err(ErrorKind::Unavailable.with_detail("the users' names are still being indexed; try again shortly")),
+    }
+}
+
+async fn with_online_state(call: &Call, found: Vec<FoundUser>) -> Result<Vec<ListedUser>> {
+    let accounts = found.iter().map(|it| it.user.account.clone()).collect();
+    let online = online_users::among(call, accounts).await?;
+    let row = |FoundUser { user, name, email }| ListedUser {
+        online: online.as_ref().map(|online| online.contains(&user.account)),
+        user: user_row(user),
+        name,
+        email,
+    };
+    Ok(found.into_iter().map(row).collect())
+}

@@ -1,0 +1,58 @@
+//! Commands that list an account's logins and explain their failures.
+
+use std::time::Duration;
+
+use vesta_engine::Store;
+use vesta_engine::login::{AccountAccess, Outcome, Policy};
+use vesta_xmpp::BareJid;
+
+use crate::command_registry::{Call, Registry};
+use crate::error::{Result, not_found_error};
+use crate::services::access::Role::Viewer;
+use crate::services::logins::diagnosis::{Evidence, Finding};
+use crate::services::logins::history;
+use crate::services::logins::history::Login;
+use crate::types::{OneAccount, Page, now};
+
+/// How long the diagnosis, and with it the user's page, waits for the directory.
+const DIRECTORY_TIMEOUT: Duration = Duration::from_secs(3);
+
+pub(crate) fn register(registry: &mut Registry) {
+    let text = "Recent logins. Lists successful and failed attempts, newest first.";
+    registry.add("user.logins", "GET /users/{account}/logins", Viewer, text, list_logins);
+    let text = "Login diagnosis. Explains why the user cannot log in, and what to do about it.";
+    registry.add("user.diagnose", "GET /users/{account}/login-diagnosis", Viewer, text, diagnose);
+}
+
+async fn load_account(call: &Call, account: &BareJid) -> Result<(AccountAccess, Policy)> {
+    let policy = call.router.engine().login_policy(account.domain()).cloned();
+    call.store.access(account).await?.zip(policy).ok_or_else(|| not_found_error(format!("account {account}")))
+}
+
+async fn list_logins(call: Call, OneAccount { account }: OneAccount) -> Result<Page<Login>> {
+    load_account(&call, &account).await?;
+    Ok(Page::from_iter(history::read(&call, &account).await?))
+}
+
+async fn diagnose(call: Call, OneAccount { account }: OneAccount) -> Result<Page<Finding>> {
+    let (access, policy) = load_account(&call, &account).await?;
+    let history = history::read(&call, &account).await?;
+    let directory_answer = ask_directory(&account, &access, &policy).await;
+    let evidence = Evidence {
+        access: &access,
+        policy: &policy,
+        directory_answer,
+        history: call.keeps_login_history().then_some(&history[..]),
+        banned: history.iter().find(|it| it.address.parse().is_ok_and(|address| call.is_banned(address))),
+        now: now(),
+    };
+    Ok(Page::from_iter(evidence.findings()))
+}
+
+async fn ask_directory(account: &BareJid, access: &AccountAccess, policy: &Policy) -> Option<Outcome> {
+    if access.owning_provider() != Some(vesta_identity::ldap::PROVIDER_NAME) {
+        return None;
+    }
+    let lookup = tokio::time::timeout(DIRECTORY_TIMEOUT, policy.look_up(account)).await;
+    lookup.map_or(Some(Outcome::Unavailable), |lookup| Some(lookup?.outcome))
+}

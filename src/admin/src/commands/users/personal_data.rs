@@ -1,0 +1,145 @@
+//! Exports and erases everything about one account.
+
+use std::io::{self, BufWriter, Write};
+use std::sync::Arc;
+
+use axum::body::Body;
+use axum::http::header;
+use axum::response::{IntoResponse, Response};
+use schemars::JsonSchema;
+use serde::Deserialize;
+use serde_json::{Value, json};
+use tokio::sync::mpsc;
+use vesta_management::personal_data::Erasure;
+use vesta_migration::personal;
+use vesta_migration::xep0227::{Dialect, Exporter};
+use vesta_xmpp::BareJid;
+
+use super::accounts;
+use crate::command_registry::{Call, Effect, Registry, text_of};
+use crate::error::{Result, invalid_input, not_found_error};
+use crate::services::access::Role::Administrator;
+use crate::services::audit::pseudonyms::ErasureScope;
+use crate::services::erasure;
+use crate::services::erasure::{Options, Report};
+use crate::state::Admin;
+use crate::types::{Account, Done, OneAccount, done_response};
+
+pub(crate) fn register(registry: &mut Registry) {
+    let text = "Export data. Downloads everything about the account, with its messages and files, as a ZIP archive.";
+    let command = registry.add("user.export", "GET /users/{account}/export", Administrator, text, export);
+    command.effect = Effect::AuditedRead;
+    command.download = Some(export_download_response);
+    let text = "Erase. Removes the account, and also its messages in rooms and in others' archives, its entries in rosters, and its name in the audit log.";
+    registry.add("user.erase", "DELETE /users/{account}/personal-data", Administrator, text, erase);
+}
+
+async fn export(call: Call, OneAccount { account }: OneAccount) -> Result<Value> {
+    accounts::require_account(&call, &account).await?;
+    Ok(json!({ "account": account }))
+}
+
+/// Writes to a response's body.
+struct BodyWriter(mpsc::Sender<io::Result<Vec<u8>>>);
+
+impl Write for BodyWriter {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.0.blocking_send(Ok(bytes.into())).map(|()| bytes.len()).map_err(|_| io::ErrorKind::BrokenPipe.into())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+fn export_download_response(admin: Arc<Admin>, output: Value) -> Response {
+    let Ok(account) = BareJid::parse(&text_of(&output["account"])) else {
+        return not_found_error("such account").into_response();
+    };
+    let name = account.as_str().replace(|it: char| !it.is_ascii_alphanumeric() && !".@-".contains(it), "_");
+    let ((sender, mut parts), runtime) = (mpsc::channel(4), tokio::runtime::Handle::current());
+    // The task ends when the response is dropped, because its next write to the channel then fails.
+    tokio::task::spawn_blocking(move || {
+        let exporter = Exporter { runtime: &runtime, store: &admin.store, dialect: Dialect::Personal };
+        match personal::export(
+            &exporter,
+            crate::command_registry::module_declarations(),
+            &admin.files,
+            &account,
+            BufWriter::with_capacity(1 << 16, BodyWriter(sender.clone())),
+        ) {
+            Ok(0) => {}
+            Ok(count) => {
+                tracing::warn!(%account, count, "an export lacks uploaded files; its missing-files.txt says why")
+            }
+            Err(error) => {
+                tracing::warn!(%account, %error, "an export has failed");
+                // The error aborts the download. Sending fails only if the client has disconnected.
+                let _ = sender.blocking_send(Err(io::Error::other(error)));
+            }
+        }
+    });
+    let headers = [
+        (header::CONTENT_TYPE, "application/zip".into()),
+        (header::CONTENT_DISPOSITION, format!("attachment; filename=\"{name}.zip\"")),
+    ];
+    (headers, Body::from_stream(futures_util::stream::poll_fn(move |context| parts.poll_recv(context)))).into_response()
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct EraseAccount {
+    /// The account, as user@domain. It may have been removed already.
+    account: Account,
+    /// Lets other users and rooms keep the messages that they have exchanged with the account.
+    #[serde(default)]
+    keep_conversations: bool,
+}
+
+async fn erase(call: Call, EraseAccount { account, keep_conversations }: EraseAccount) -> Result<Done> {
+    call.check_host(account.domain())?;
+    // Erasing the caller would remove their name from the audit log, including the entry for this erasure.
+    if call.caller.account.as_ref() == Some(&account) {
+        return Err(invalid_input("you cannot erase your own account; ask another administrator"));
+    }
+    let options = Options { keep_conversations, audit_scope: ErasureScope::for_caller(&call.caller) };
+    done_response(describe_erasure(&account, &erasure::erase(&call, &account, options).await?))
+}
+
+fn describe_erasure(account: &BareJid, report: &Report) -> String {
+    let Report {
+        erasure:
+            Erasure {
+                deleted_file_count: files,
+                remaining_file_count: files_left,
+                deleted_message_count: messages,
+                refused_request_count: refused,
+                ..
+            },
+        roster_entry_count: roster_entries,
+        remaining_audit_entry_count: audit_entries_left,
+        ..
+    } = report;
+    let start = match report.account_existed {
+        true => format!("Erased {account}"),
+        false => format!("There is no account {account}. Erased what was left"),
+    };
+    let mut text =
+        format!("{start}: {files} files, {roster_entries} roster entries, and {messages} messages elsewhere.");
+    if *files_left > 0 {
+        text += &format!(" A connection manager deletes {files_left} more files at its next sweep.");
+    }
+    if *refused > 0 {
+        text += &format!(
+            " {refused} deletions were refused: enable the modules or finish the upgrade, and run the command again."
+        );
+    }
+    if *audit_entries_left > 0 {
+        text += &format!(
+            " {audit_entries_left} audit entries keep the name until `vesta ctl user erase` runs, because they record the account's own actions or are outside your domain."
+        );
+    }
+    if !report.is_purged_from_disk {
+        text += " SQLite's write-ahead log is in use and still has the data: run the command again.";
+    }
+    text
+}

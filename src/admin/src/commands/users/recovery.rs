@@ -1,0 +1,86 @@
+//! The administrators' commands for users' recovery addresses.
+
+use std::time::Duration;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use vesta_engine::Store;
+use vesta_engine::login::AccountAccess;
+use vesta_storage::administration::recovery_emails::RecoveryEmail;
+
+use crate::command_registry::{Call, Registry};
+use crate::error::{ErrorKind, Result, invalid_input, not_found_error};
+use crate::front_ends::account::recovery::is_eligible;
+use crate::services::access::Role::{Administrator, UserManager};
+use crate::services::user_index;
+use crate::types::{Account, Done, OneAccount, OneDomain, done_response};
+
+const INDEXING_TIME: Duration = Duration::from_secs(10);
+
+pub(crate) fn register(registry: &mut Registry) {
+    let text = "Recovery email. Shows the address to which the user's password reset links go.";
+    registry.add("user.recovery-email", "GET /users/{account}/recovery-email", UserManager, text, show);
+    let text = "Set recovery email. It replaces an address that the user has confirmed.";
+    registry.add("user.set-recovery-email", "PUT /users/{account}/recovery-email", UserManager, text, set);
+    let text = "Adopt email addresses. Users without a recovery email get the address that is in their profile now.";
+    registry.add("domain.adopt-emails", "POST /domains/{domain}/adopt-emails", Administrator, text, adopt);
+}
+
+pub(crate) async fn require_access(call: &Call, account: &Account) -> Result<AccountAccess> {
+    let access = call.store.access(account).await?.filter(|_| call.check_host(account.domain()).is_ok());
+    access.ok_or_else(|| not_found_error(format!("account {account}")))
+}
+
+#[derive(Serialize, JsonSchema)]
+struct Recovery {
+    email: Option<String>,
+    /// Whether the user has confirmed the address. Otherwise an administrator has entered it.
+    confirmed: bool,
+    /// Whether the settings and the account's state allow a reset by email.
+    eligible: bool,
+}
+
+async fn show(call: Call, OneAccount { account }: OneAccount) -> Result<Recovery> {
+    let access = require_access(&call, &account).await?;
+    let stored = call.store.recovery_email(&account).await?;
+    Ok(Recovery {
+        confirmed: stored.as_ref().is_some_and(|it| it.is_confirmed),
+        email: stored.map(|it| it.email),
+        eligible: is_eligible(&call, &account, &access),
+    })
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct NewRecoveryEmail {
+    /// The account, as user@domain.
+    account: Account,
+    /// The email address. Without one, the user gets no reset links by email.
+    email: Option<String>,
+}
+
+async fn set(call: Call, NewRecoveryEmail { account, email }: NewRecoveryEmail) -> Result<Done> {
+    require_access(&call, &account).await?;
+    let email = email.map(|it| it.trim().to_owned()).filter(|it| !it.is_empty());
+    if email.as_ref().is_some_and(|it| it.parse::<lettre::Address>().is_err()) {
+        return Err(invalid_input("the recovery email is not an email address"));
+    }
+    if email != call.store.recovery_email(&account).await?.map(|it| it.email) {
+        call.replace_recovery_email(&account, email.map(|email| RecoveryEmail { email, is_confirmed: false })).await?;
+    }
+    done_response(format!("Saved the recovery email of {account}."))
+}
+
+async fn adopt(call: Call, OneDomain { domain }: OneDomain) -> Result<Done> {
+    call.check_host(domain.as_str())?;
+    if !user_index::update(&call, domain.as_str(), INDEXING_TIME).await? {
+        return Err(ErrorKind::Unavailable.with_detail("the users' names are still being indexed; try again shortly"));
+    }
+    let (mut count, mut after) = (0, String::new());
+    loop {
+        let accounts = call.store.adopt_profile_emails(domain.as_str(), &after).await?;
+        count += accounts.len();
+        let Some(last) = accounts.into_iter().max() else { break };
+        after = last;
+    }
+    done_response(format!("Users with a new recovery email: {count}."))
+}

@@ -1,0 +1,121 @@
+//! The command that renames an account, and its preconditions.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use vesta_engine::Store;
+use vesta_engine::rename::Rename;
+use vesta_engine::store::UNFINISHED_IMPORT_KEY;
+use vesta_xmpp::Jid;
+
+use super::accounts::require_account;
+use crate::command_registry::{Call, Registry};
+use crate::error::{ErrorKind, Result, invalid_input};
+use crate::services::access::Role::UserManager;
+use crate::services::rename;
+use crate::state::account_lists;
+use crate::types::{Account, Saved, saved_response};
+
+/// The first protocol version whose routers take part in a rename.
+const RENAME_FEATURE_LEVEL: u32 = 7;
+
+pub(crate) fn register(registry: &mut Registry) {
+    registry.add(
+        "user.rename",
+        "POST /users/{account}/rename",
+        UserManager,
+        "Rename. The account keeps its password, contacts, rooms and messages. Its sessions and tokens end.",
+        rename_user,
+    );
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct NewName {
+    /// The account, as user@domain.
+    account: Account,
+    /// The new user name, without the domain.
+    new_name: String,
+}
+
+#[derive(Serialize, JsonSchema)]
+struct Renamed {
+    /// The new address.
+    account: Account,
+}
+
+async fn rename_user(call: Call, NewName { account, new_name }: NewName) -> Result<Saved<Renamed>> {
+    let new = Jid::from_parts(Some(new_name.trim()), account.domain(), None)
+        .map_err(|error| invalid_input(format!("{new_name:?} is not a user name without a domain: {error}")))?;
+    let rename = Rename { old: account.0.clone(), new: new.to_bare() };
+    call.check_may_manage(&call.caller, &rename.new).await?;
+    if !rename::is_pending(&call, &rename).await? {
+        require_account(&call, &account).await?;
+        if rename.old == rename.new {
+            return saved_response(format!("{account} has this name already."), Renamed { account });
+        }
+        call.check_may_unlock(&call.caller, &account).await?;
+        check_names(&call, &rename).await?;
+        check_rules(&call, &rename)?;
+        check_account(&call, &account).await?;
+        rename::begin(&call, &rename).await?;
+    }
+    rename::complete(&call.admin, &rename).await.map_err(|error| {
+        let text = format!("{account} is now {new}, but the rename is incomplete and continues by itself: {error}");
+        ErrorKind::Unavailable.with_detail(text)
+    })?;
+    saved_response(format!("Renamed {account} to {new}."), Renamed { account: Account(rename.new) })
+}
+
+async fn check_names(call: &Call, Rename { old, new }: &Rename) -> Result<()> {
+    if call.store.account_exists(new).await? || call.store.pending_rename(new).await?.is_some() {
+        return Err(rename::name_taken_error(new));
+    }
+    call.check_may_assign_name(&call.caller, new).await?;
+    let privileges_follow = !call.is_listed_in_file(old) && call.is_listed_at_run_time(old).await?;
+    for (name, is_exempt) in [(old, privileges_follow), (new, false)] {
+        if call.config.admins.contains(name) || (!is_exempt && call.router.engine().is_privileged(name)) {
+            let text = format!("the configuration gives {name} privileges; remove the name there before the rename");
+            return Err(ErrorKind::Forbidden.with_detail(text));
+        }
+    }
+    Ok(())
+}
+
+/// Refuses a rename that would take the account out of a filter rule, or out of the configuration file's blocked addresses.
+fn check_rules(call: &Call, Rename { old, new }: &Rename) -> Result<()> {
+    let loses_account = |list: &[String]| account_lists::contains(list, old) && !account_lists::contains(list, new);
+    if loses_account(&call.configuration.file_items(account_lists::BLOCKED_KEY)) {
+        let key = account_lists::BLOCKED_KEY;
+        return Err(invalid_input(format!("the rule {key} names {old}; add {new} to it before the rename")));
+    }
+    for rule in call.configuration.plugins().rules {
+        let is_in_file = call.configuration.file_plugins().is_some_and(|file| file.rules.contains(&rule));
+        let follows = account_lists::is_permissive(&rule) && !is_in_file;
+        if !follows && (loses_account(&rule.senders) || loses_account(&rule.recipients)) {
+            return Err(invalid_input(format!(
+                "the rule {} names {old}; add {new} to it before the rename",
+                rule.name
+            )));
+        }
+    }
+    Ok(())
+}
+
+async fn check_account(call: &Call, account: &Account) -> Result<()> {
+    let access = call.store.access(account).await?.unwrap_or_default();
+    if access.is_external() || !access.has_password {
+        let provider = access.owning_provider().unwrap_or("its identity provider");
+        return Err(invalid_input(format!(
+            "{account} gets its name from {provider}; make it internal with `user set-provider` before the rename"
+        )));
+    }
+    let unfinished = if call.router.feature_level() < RENAME_FEATURE_LEVEL {
+        "the upgrade of all routers"
+    } else if call.store.data(account, UNFINISHED_IMPORT_KEY).await?.is_some() {
+        "its import"
+    } else if call.store.pending_renames().await?.iter().any(|pending| pending.rename.new == account.0) {
+        "its previous rename"
+    } else {
+        return Ok(());
+    };
+    Err(ErrorKind::Unavailable.with_detail(format!("{account} cannot be renamed until {unfinished} is complete")))
+}

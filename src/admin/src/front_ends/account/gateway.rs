@@ -1,0 +1,75 @@
+//! Answers the requests that connection managers forward: limits those in progress, and adds the security headers.
+
+use std::sync::Arc;
+
+use axum::body::HttpBody;
+use axum::http::{HeaderValue, StatusCode};
+use axum::response::{IntoResponse, Response};
+use bytes::Bytes;
+use vesta_wire::pages::{Header, Message, PageRequest, PageResponse};
+
+use super::routes;
+use super::visit::Visit;
+use crate::error::{Result, invalid_input};
+use crate::services::access::tokens::random_secret;
+use crate::state::Admin;
+
+/// The headers of a response that does not set them itself.
+const DEFAULT_HEADERS: [(&str, &str); 6] = [
+    (
+        "content-security-policy",
+        "default-src 'none'; style-src 'unsafe-inline'; frame-ancestors 'none'; sandbox allow-downloads",
+    ),
+    // The chat page has the same origin. This keeps its scripts out of an account page that they open in a window.
+    ("cross-origin-opener-policy", "same-origin"),
+    ("cross-origin-resource-policy", "same-origin"),
+    ("referrer-policy", "same-origin"),
+    ("cache-control", "no-store"),
+    ("x-robots-tag", "noindex"),
+];
+
+pub(crate) async fn answer(admin: Arc<Admin>, request: Bytes) -> Bytes {
+    let response = respond(&admin, request).await.unwrap_or_else(|error| {
+        tracing::warn!(%error, "cannot answer a request for the account pages");
+        PageResponse { status: 502, ..PageResponse::default() }
+    });
+    response.encode_to_vec().into()
+}
+
+async fn respond(admin: &Arc<Admin>, request: Bytes) -> Result<PageResponse> {
+    let (request, pages) =
+        (PageRequest::decode(request).map_err(|it| invalid_input(it.to_string()))?, &admin.account_pages);
+    if let Some(key) = &request.continuation {
+        return pages.downloads.next_part(key).await.ok_or_else(|| invalid_input("a download has failed or timed out"));
+    }
+    let visit = Visit::new(admin.clone(), request)?;
+    let response = match pages.requests.try_take(visit.limited_network(), 1) {
+        _ if !pages.config.is_enabled => (StatusCode::NOT_FOUND, "Not found.\n").into_response(),
+        Some(_permit) => Box::pin(routes::respond(visit)).await,
+        None => visit.error_page(super::error::PageError::THROTTLED),
+    };
+    to_first_part(admin, response).await
+}
+
+async fn to_first_part(admin: &Admin, mut response: Response) -> Result<PageResponse> {
+    for (name, value) in DEFAULT_HEADERS {
+        response.headers_mut().entry(name).or_insert(HeaderValue::from_static(value));
+    }
+    let headers = response
+        .headers()
+        .iter()
+        .map(|(name, value)| Header { name: name.as_str().into(), value: value.as_bytes().into() })
+        .collect();
+    let mut part = PageResponse { status: response.status().as_u16().into(), headers, ..PageResponse::default() };
+    if response.status() == StatusCode::TOO_MANY_REQUESTS {
+        admin.count_page_event("throttled");
+    }
+    if response.body().size_hint().exact().is_some() {
+        let body = axum::body::to_bytes(response.into_body(), vesta_wire::grpc::MESSAGE_BYTES_MAX / 2).await;
+        part.body = body.map_err(|error| invalid_input(error.to_string()))?;
+    } else {
+        let key = part.continuation.insert(random_secret()?).clone();
+        admin.router.spawn(admin.account_pages.downloads.begin(key, response));
+    }
+    Ok(part)
+}

@@ -1,0 +1,84 @@
+//! An invitation's landing page (XEP-0401), and registration in the browser.
+
+use axum::http::header::SET_COOKIE;
+use axum::response::{IntoResponse, Redirect};
+use serde_json::json;
+use vesta_modules::xep0401_invitations::landing::{self, OpenInvitation, RegisterInvited};
+use vesta_xmpp::{BareJid, Jid};
+
+use super::error::{PageError, PageResult};
+use super::login::start_session;
+use super::throttle::{LINK_FAILURES, Limit};
+use super::user::{User, own_caller};
+use super::visit::Visit;
+use crate::error::ErrorKind;
+use crate::services::audit;
+
+const UNUSABLE_INVITATION: PageError = PageError::new(ErrorKind::NotFound, "invitation");
+
+/// The first match counts: Android also names Linux, and iOS names Mac OS.
+fn platform(user_agent: &str) -> Option<&'static str> {
+    let platforms = [
+        ("Android", "android"),
+        ("CrOS", "android"),
+        ("iPhone", "ios"),
+        ("iPad", "ios"),
+        ("Mac OS", "macos"),
+        ("Windows", "windows"),
+        ("Linux", "linux"),
+    ];
+    platforms.into_iter().find(|(marker, _)| user_agent.contains(marker)).map(|(_, platform)| platform)
+}
+
+async fn find(visit: &Visit) -> PageResult<OpenInvitation> {
+    let found = landing::find(&visit.admin.unrestricted_module_call(), &visit.domain, visit.query("token")).await?;
+    found.ok_or(UNUSABLE_INVITATION)
+}
+
+pub(super) async fn show(visit: &Visit) -> PageResult {
+    let invitation = LINK_FAILURES.guard(visit, Result::is_err, find(visit)).await?;
+    visit.render("invitation", json!({ "invitation": invitation, "platform": platform(visit.header("user-agent")) }))
+}
+
+/// The page after a registration.
+pub(super) async fn show_welcome(visit: &mut Visit) -> PageResult {
+    let account = User::authenticate(visit).await?.account;
+    visit.domain = account.domain().into();
+    visit.render("welcome", json!({ "account": account.as_str(), "platform": platform(visit.header("user-agent")) }))
+}
+
+pub(super) async fn register(visit: &Visit) -> PageResult {
+    let (admin, config) = (&visit.admin, &visit.admin.account_pages.config);
+    let is_limited = config.limits_loopback_registrations || !visit.client.to_canonical().is_loopback();
+    let attempt = Box::pin(LINK_FAILURES.guard(visit, Result::is_err, create_account(visit)));
+    let account = match u64::from(config.registrations_per_hour) {
+        count @ 1.. if is_limited => {
+            Limit { name: "registration", count, seconds: 3600 }.guard(visit, Result::is_ok, attempt).await?
+        }
+        _ => attempt.await?,
+    };
+    let input = json!({ "account": account.as_str() });
+    audit::record_entry(admin, &own_caller(&account, "invitation"), "user.add", &visit.domain, &input, None).await;
+    admin.count_page_event("registered");
+    // The account exists now, even if the login is throttled or a directory claims the name.
+    let Ok(Some(generation)) = admin.log_in_user(&account, visit.field("new_password"), visit.client).await else {
+        return Ok(super::login::redirect_to_login(visit, "registered"));
+    };
+    let cookie = start_session(visit, &account, generation, false).await?;
+    Ok(([(SET_COOKIE, cookie)], Redirect::to("welcome")).into_response())
+}
+
+async fn create_account(visit: &Visit) -> PageResult<BareJid> {
+    let invitation = Some(find(visit).await?).filter(|it| it.can_register).ok_or(PageError::NOT_ALLOWED)?;
+    let name = invitation.user_name.as_deref().unwrap_or(visit.field("user_name").trim());
+    let name = name.split_once('@').filter(|(_, domain)| domain.to_lowercase() == visit.domain).map_or(name, |it| it.0);
+    let address = Jid::from_parts(Some(name), &visit.domain, None);
+    let account = address.map_err(|_| PageError::invalid("user_name", "user-name"))?.to_bare();
+    let request = RegisterInvited { token: visit.query("token").into(), password: visit.new_password()?.into() };
+    visit.admin.unrestricted_module_call().send(&account, request).await.map_err(|error| match error.kind {
+        ErrorKind::Conflict => PageError::invalid("user_name", "name-taken"),
+        ErrorKind::NotFound => UNUSABLE_INVITATION,
+        _ => PageError::from(error).at("new_password"),
+    })?;
+    Ok(account)
+}

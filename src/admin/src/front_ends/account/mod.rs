@@ -1,0 +1,42 @@
+//! The account pages, on which users manage their own accounts, accept invitations and reset passwords. Connection managers forward the
+//! requests below `/account/` to any router. The templates are in `web/templates/account`.
+//!
+//! | file | subject |
+//! |---|---|
+//! | `commands`, `recovery_commands` | the administrators' commands |
+//! | `gateway`, `downloads` | the connection managers' requests, and responses that come in parts |
+//! | `refusal` | the page for a request that a connection manager refuses |
+//! | `routes` | maps a request to its page and action |
+//! | `profile`, `password`, `devices`, `data` | the pages of a user who is logged in |
+//! | `reset`, `invitation`, `assets` | the public pages and files |
+//! | `recovery_email` | the choice and confirmation of the address for reset links |
+//! | `login`, `sso`, `user` | the two logins; the check of a session |
+//! | `recovery` | sends reset links by email |
+//! | `throttle` | rate limits |
+//! | `visit`, `error` | a request and its rendering; its failures |
+//! | `config` | the settings, and a router's state |
+//!
+//! All pages are in one folder and all links are relative, so they work under a proxy's path prefix.
+
+mod assets;
+mod data;
+mod devices;
+mod error;
+pub(crate) mod gateway;
+mod invitation;
+mod login;
+mod password;
+mod profile;
+pub(crate) mod recovery;
+mod recovery_email;
+mod refusal;
+mod reset;
+mod routes;
+pub(crate) mod sso;
+mod throttle;
+mod user;
+mod visit;
+
+pub use self::refusal::refusal_page;
+pub(crate) use crate::state::account_pages::AccountPages;
+pub use crate::state::account_pages::{Config, HostPolicy, Logo};

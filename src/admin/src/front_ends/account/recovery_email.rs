@@ -1,0 +1,109 @@
+//! The forms with which users choose and confirm the address for their reset links.
+
+use axum::http::header::SET_COOKIE;
+use axum::response::IntoResponse;
+use lettre::Address;
+use serde_json::{Value, json};
+use vesta_storage::administration::recovery_emails::RecoveryEmail;
+use vesta_xmpp::BareJid;
+
+use super::error::{PageError, PageResult};
+use super::login::start_session;
+use super::recovery::{self, LINK_LIFETIME};
+use super::throttle::{CONFIRMATION_EMAILS, CONFIRMATIONS_PER_MAILBOX, LINK_FAILURES, RESET_REQUESTS};
+use super::user::{User, own_caller};
+use super::visit::{Visit, redirect_with_notice};
+use crate::services::audit;
+
+pub(super) const CONFIRMATION_PAGE: &str = "confirm-email";
+const AUDITED_AS: &str = "user.set-recovery-email";
+
+/// The address for the templates. Null if the user cannot get reset links by email.
+pub(super) async fn to_view(visit: &Visit, user: &User) -> PageResult<Value> {
+    if !recovery::is_eligible(&visit.admin, &user.account, &user.access) {
+        return Ok(Value::Null);
+    }
+    Ok(json!({ "email": visit.admin.store.recovery_email(&user.account).await?.map(|it| it.email) }))
+}
+
+/// An empty field removes the address. A new one applies only after its confirmation.
+pub(super) async fn change(visit: &Visit, user: &User) -> PageResult {
+    let (admin, entered) = (&visit.admin, visit.field("recovery_email").trim());
+    if !recovery::is_eligible(admin, &user.account, &user.access) {
+        return Err(PageError::NOT_ALLOWED);
+    }
+    user.confirm_identity(visit).await?;
+    if entered == admin.store.recovery_email(&user.account).await?.map(|it| it.email).unwrap_or_default() {
+        return Ok(redirect_with_notice("password", "unchanged"));
+    }
+    if entered.is_empty() {
+        replace_and_notify(visit, &user.account, None).await?;
+        user.record_change(visit, AUDITED_AS, &["email"]).await;
+        return Ok(redirect_with_notice("password", "recovery-removed"));
+    }
+    let address: Address = entered.parse().map_err(|_| PageError::invalid("recovery_email", "email"))?;
+    RESET_REQUESTS.guard(visit, |_| true, Box::pin(send_confirmation(visit, user, &address))).await?;
+    Ok(redirect_with_notice("password", "recovery-sent"))
+}
+
+async fn send_confirmation(visit: &Visit, user: &User, address: &Address) -> PageResult<()> {
+    let (admin, account) = (&visit.admin, &user.account);
+    let (Some(smtp), Some(url)) = (&admin.account_pages.config.smtp, &user.policy.url) else {
+        return Err(PageError::NOT_ALLOWED);
+    };
+    CONFIRMATION_EMAILS.charge_account(admin, account).await?;
+    CONFIRMATIONS_PER_MAILBOX.charge_mailbox(admin, address).await?;
+    let lifetime_ms = LINK_LIFETIME.as_millis() as u64;
+    let secret = admin.issue_confirmation_link(account, user.access.generation, address.as_ref(), lifetime_ms).await?;
+    let link = format!("{url}{CONFIRMATION_PAGE}?token={secret}");
+    let [subject, body] =
+        recovery::compose(admin, "account-confirmation-email", visit.language, account, &link, lifetime_ms);
+    let outcome = smtp.send(address, &subject, &body).await;
+    admin.count_page_event(if outcome.is_ok() { "email_sent" } else { "email_failed" });
+    outcome.map_err(|error| {
+        tracing::warn!(%account, %error, "cannot send a confirmation link; run `vesta ctl mail test`");
+        PageError::invalid("recovery_email", "not-sent")
+    })
+}
+
+/// The notice to the previous address lets an owner learn that someone else has the password. A dead mailbox does not prevent the change.
+async fn replace_and_notify(visit: &Visit, account: &BareJid, email: Option<String>) -> PageResult<()> {
+    let admin = &visit.admin;
+    let previous = admin.store.recovery_email(account).await?.filter(|it| Some(&it.email) != email.as_ref());
+    admin.replace_recovery_email(account, email.map(|email| RecoveryEmail { email, is_confirmed: true })).await?;
+    if let (Some(smtp), Some(Ok(previous))) = (&admin.account_pages.config.smtp, previous.map(|it| it.email.parse())) {
+        let [subject, body] = recovery::compose(admin, "account-replaced-email", visit.language, account, "", 0);
+        let outcome = smtp.send(&previous, &subject, &body).await;
+        admin.count_page_event(if outcome.is_ok() { "email_sent" } else { "email_failed" });
+        if let Err(error) = outcome {
+            tracing::warn!(%account, %error, "cannot notify the previous recovery email of its replacement");
+        }
+    }
+    Ok(())
+}
+
+async fn find_link(visit: &Visit) -> PageResult<(BareJid, String)> {
+    visit.admin.confirmation_link(visit.query("token")).await.map_err(PageError::of_link)
+}
+
+/// Leaves the link valid, because mail filters fetch links.
+pub(super) async fn show_confirmation(visit: &mut Visit) -> PageResult {
+    let (account, email) = LINK_FAILURES.guard(visit, Result::is_err, find_link(visit)).await?;
+    visit.domain = account.domain().into();
+    visit.render(CONFIRMATION_PAGE, json!({ "account": account.as_str(), "email": email }))
+}
+
+/// Requires the password, or else the owner of a mistyped address could confirm it and then reset the password.
+pub(super) async fn confirm(visit: &Visit) -> PageResult {
+    let (admin, (account, email)) = (&visit.admin, LINK_FAILURES.guard(visit, Result::is_err, find_link(visit)).await?);
+    let generation = admin.log_in_user(&account, visit.field("password"), visit.client).await?;
+    let generation = generation.ok_or(PageError::invalid("password", "wrong-password"))?;
+    if !admin.revoke_token(visit.query("token")).await? {
+        return Err(PageError::UNUSABLE_LINK);
+    }
+    replace_and_notify(visit, &account, Some(email)).await?;
+    let input = json!({ "account": account.as_str(), "fields": ["email"] });
+    audit::record_entry(admin, &own_caller(&account, "account-page"), AUDITED_AS, account.domain(), &input, None).await;
+    let cookie = start_session(visit, &account, generation, false).await?;
+    Ok(([(SET_COOKIE, cookie)], redirect_with_notice("password", "recovery-confirmed")).into_response())
+}

@@ -1,0 +1,172 @@
+//! Serves a command's form, and runs the command when it is submitted. A command without `forms/NAME.html` gets a generated form.
+
+use std::collections::BTreeSet;
+
+use axum::extract::Path;
+use axum::http::StatusCode;
+use axum::response::Response;
+use fluent_bundle::FluentArgs;
+use serde_json::{Value, json};
+use vesta_xmpp::BareJid;
+
+use super::login::redirect_with_notice;
+use super::request::{ConsoleRequest, parameter_values};
+use super::submission::{Submission, SubmittedField};
+use super::view::Variables;
+use crate::command_registry::{Command, Input, command, text_of};
+use crate::error::{Error, ErrorKind, Result, invalid_input};
+use crate::support::pages::{ServerText, template_exists, to_value, url};
+
+/// The maximum number of rows in one bulk action.
+const BULK_ROWS_MAX: usize = 1_000;
+
+fn permitted_command(request: &ConsoleRequest, name: &str, selected: &[&str]) -> Result<&'static Command> {
+    let command = command(name)?;
+    if !command.is_permitted_for(&request.caller) {
+        return Err(ErrorKind::Forbidden.with_detail("your role does not allow this command"));
+    }
+    match selected.len() {
+        0 if request.parameter("_field").is_some() => Err(invalid_input("select at least one row first")),
+        count if count > BULK_ROWS_MAX => Err(invalid_input(format!("select at most {BULK_ROWS_MAX} rows"))),
+        _ => Ok(command),
+    }
+}
+
+/// Renders a command's template from `folder` as a whole page. The script shows its content in a dialog.
+async fn respond(
+    request: &ConsoleRequest,
+    status: StatusCode,
+    command: &Command,
+    folder: &str,
+    mut variables: Variables,
+) -> Response {
+    let own = Some(format!("{folder}/{}.html", command.name)).filter(|name| template_exists(name));
+    variables.push(("template", own.unwrap_or_else(|| format!("{folder}/generated.html")).into()));
+    request.respond(status, "command.html".into(), [request.form_variables(command), variables].concat()).await
+}
+
+pub(super) async fn show(Path(name): Path<String>, request: ConsoleRequest) -> Response {
+    match permitted_command(&request, &name, &parameter_values(&request.query, "_each")) {
+        Ok(command) => respond(&request, StatusCode::OK, command, "forms", Vec::new()).await,
+        Err(error) => request.error_page(&error),
+    }
+}
+
+pub(super) async fn submit(Path(name): Path<String>, request: ConsoleRequest) -> Response {
+    let mut selected = parameter_values(&request.form, "_each");
+    let command = match permitted_command(&request, &name, &selected) {
+        Ok(command) => command,
+        Err(error) => return request.error_page(&error),
+    };
+    let submission = Submission::parse(&request.form);
+    if submission.is_unchanged() {
+        return finish(&request, request.back_path(), &request.language.text("form-unchanged", &FluentArgs::new()));
+    }
+    let input = check_accounts(&request, &submission).await.and_then(|()| submission.input_for(command));
+    let outcome = match (input, request.parameter("_field")) {
+        (Ok(input), Some(field)) => run_for_each(&request, command, input, field, &mut selected).await,
+        (Ok(input), None) => run(&request, command, input).await,
+        (Err(error), _) => Err(error),
+    };
+    match outcome {
+        Ok(response) => response,
+        Err(error) => show_error(&request, command, &submission, &selected, &error).await,
+    }
+}
+
+/// Catches mistyped user names for the commands that accept any address.
+async fn check_accounts(request: &ConsoleRequest, submission: &Submission) -> Result<()> {
+    let addresses = BTreeSet::from_iter(submission.fields.values().flat_map(SubmittedField::required_accounts));
+    for address in addresses {
+        if let Ok(account) = BareJid::parse(&address)
+            && request.caller.grant.domain.as_ref().is_none_or(|own| own == account.domain())
+            && request.admin.store.user(&account).await?.is_none()
+        {
+            return Err(invalid_input(format!("{address} has no account; to use it anyway, enter the whole address")));
+        }
+    }
+    Ok(())
+}
+
+async fn run(request: &ConsoleRequest, command: &Command, input: Input) -> Result<Response> {
+    let output = request.admin.call(&request.caller, command.name, input.clone()).await?;
+    if let Some(download) = command.download {
+        return Ok(download(request.admin.clone(), output));
+    }
+    Ok(match output["message"].as_str().filter(|_| !template_exists(&format!("results/{}.html", command.name))) {
+        Some(message) => {
+            finish(request, &next_path(request, &input, &output), &ServerText::new(request.language, message).text)
+        }
+        None => {
+            let variables = vec![("input", to_value(&input)), ("output", to_value(&output))];
+            respond(request, StatusCode::OK, command, "results", variables).await
+        }
+    })
+}
+
+/// The page after a success. In `_next`, a parameter's value `{NAME}` stands for that field of the output or the input.
+/// `_next_if_deleted` is the page after an edit that returns only a message, because its object no longer exists.
+fn next_path(request: &ConsoleRequest, input: &Input, output: &Value) -> String {
+    let gone = request.parameter("_next_if_deleted").filter(|_| output.as_object().is_some_and(|it| it.len() == 1));
+    let Some(next) = gone.or(request.parameter("_next")) else { return request.back_path().into() };
+    let (path, query) = next.split_once('?').unwrap_or((next, ""));
+    let field = |value: &str| {
+        let name = value.strip_prefix('{')?.strip_suffix('}')?;
+        output.get(name).or(input.get(name)).map(text_of)
+    };
+    url(
+        path,
+        url::form_urlencoded::parse(query.as_bytes())
+            .map(|(name, value)| (name, field(&value).unwrap_or(value.into()))),
+    )
+}
+
+/// Runs the command for each selected row. After a failure, `selected` has the remaining rows.
+async fn run_for_each(
+    request: &ConsoleRequest,
+    command: &Command,
+    mut input: Input,
+    field: &str,
+    selected: &mut Vec<&str>,
+) -> Result<Response> {
+    let count = selected.len();
+    for done in 0..count {
+        input.extend(command.input_from_text([(field, selected[0])]));
+        let outcome = request.admin.call(&request.caller, command.name, input.clone()).await;
+        outcome.map_err(|error| {
+            error.kind.with_detail(format!("{done} of {count} succeeded; {} failed: {error}", selected[0]))
+        })?;
+        selected.remove(0);
+    }
+    let notice = request.language.text("form-bulk-done", &FluentArgs::from_iter([("count", count)]));
+    Ok(finish(request, request.back_path(), &notice))
+}
+
+/// Redirects. The script gets status 204 instead, because `fetch` would follow a redirection itself and use up the notice.
+fn finish(request: &ConsoleRequest, path: &str, notice: &str) -> Response {
+    let mut response = redirect_with_notice(path, notice);
+    if request.parameter("_script").is_some() {
+        *response.status_mut() = StatusCode::NO_CONTENT;
+    }
+    response
+}
+
+async fn show_error(
+    request: &ConsoleRequest,
+    command: &Command,
+    submission: &Submission,
+    selected: &[&str],
+    error: &Error,
+) -> Response {
+    let ServerText { text, fields } = ServerText::new(request.language, &error.detail);
+    let field = submission.field_of_error(&error.detail, &fields);
+    let entered = submission.fields.iter().map(|(name, field)| (name.clone(), field.text.clone()));
+    let pairs = submission.fields.iter().map(|(name, field)| (name.clone(), to_value(&field.pairs)));
+    let variables = vec![
+        ("error", to_value(&json!({ "text": text, "field": field }))),
+        ("submitted", minijinja::Value::from_pairs(request.form.iter().cloned().chain(entered))),
+        ("submitted_pairs", minijinja::Value::from_pairs(pairs)),
+        ("selected", to_value(&selected)),
+    ];
+    respond(request, error.kind.http_status(), command, "forms", variables).await
+}

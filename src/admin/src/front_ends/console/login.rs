@@ -1,0 +1,294 @@
+//! Handles console logins: the session cookie, request authentication (threats T44 to T46), and the set-up of the first administrator.
+
+use std::sync::Arc;
+
+use axum::Extension;
+use axum::extract::{FromRequest, RawQuery, Request, State};
+use axum::http::request::Parts;
+use axum::http::{HeaderMap, Method, StatusCode, header};
+use axum::response::{Html, IntoResponse, Redirect, Response};
+use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
+use serde_json::json;
+use vesta_xmpp::Secret;
+
+use super::request::{ConsoleRequest, local_path_or_root, parameter_value};
+use crate::error::{Error, ErrorKind, Result, invalid_input};
+use crate::front_ends::listener::{ClientAddress, header_text, parse_multipart, parse_urlencoded, read_body};
+use crate::services::access::Caller;
+use crate::services::audit;
+use crate::state::Admin;
+use crate::support::pages;
+use crate::support::pages::Language;
+
+const SESSION_COOKIE: &str = "vesta_session";
+/// The cookie that carries a command's result message to the page after the redirect.
+const NOTICE_COOKIE: &str = "vesta_notice";
+pub(super) const CLEAR_NOTICE_COOKIE: &str = "vesta_notice=; Path=/; Max-Age=0";
+
+pub(super) fn cookie<'a>(headers: &'a HeaderMap, name: &str) -> &'a str {
+    header_text(headers, header::COOKIE)
+        .split(';')
+        .find_map(|pair| pair.trim().strip_prefix(name)?.strip_prefix('='))
+        .unwrap_or_default()
+}
+
+/// Reads a request's form fields. Fails if the `Origin` header names another site.
+async fn read_same_origin_form(
+    admin: &Admin,
+    head: &Parts,
+    content: axum::body::Body,
+) -> Result<Vec<(String, String)>> {
+    let (origin, host) = (header_text(&head.headers, header::ORIGIN), header_text(&head.headers, header::HOST));
+    if !origin.is_empty()
+        && origin != admin.config.console_url
+        && origin.split_once("://").is_none_or(|(_, name)| name != host)
+    {
+        return Err(ErrorKind::Forbidden.with_detail("the request came from another site"));
+    }
+    let content = read_body(content).await?;
+    match multer::parse_boundary(header_text(&head.headers, header::CONTENT_TYPE)) {
+        Ok(boundary) => parse_multipart(content, boundary)
+            .await
+            .map_err(|error| invalid_input(format!("the form is malformed: {error}"))),
+        Err(_) => Ok(parse_urlencoded(&content)),
+    }
+}
+
+impl FromRequest<Arc<Admin>> for ConsoleRequest {
+    type Rejection = Response;
+
+    async fn from_request(request: Request, admin: &Arc<Admin>) -> std::result::Result<Self, Response> {
+        let (head, content) = request.into_parts();
+        let (session_secret, path_and_query) = (
+            cookie(&head.headers, SESSION_COOKIE).to_owned(),
+            head.uri.path_and_query().map_or("/", |it| it.as_str()).to_owned(),
+        );
+        let caller =
+            admin.caller_for_session(&session_secret, !path_and_query.starts_with("/live")).await.map_err(|error| {
+                let text = if error.kind == ErrorKind::Unauthenticated && head.method.is_safe() {
+                    String::new()
+                } else {
+                    error.detail.clone()
+                };
+                let next = if head.method == Method::GET && head.uri.path() != "/login" {
+                    path_and_query.clone()
+                } else {
+                    "/".into()
+                };
+                render(
+                    error.kind.http_status(),
+                    &LoginView { next, error: text, ..LoginView::new(admin, &head.headers) },
+                )
+            })?;
+        let mut console_request = Self {
+            admin: admin.clone(),
+            caller,
+            session_secret,
+            language: Language::of_request(&head.headers),
+            path: head.uri.path().into(),
+            query: parse_urlencoded(head.uri.query().unwrap_or_default().as_bytes()),
+            form: Vec::new(),
+            notice: percent_decode_str(cookie(&head.headers, NOTICE_COOKIE)).decode_utf8_lossy().into_owned(),
+        };
+        if !head.method.is_safe() {
+            console_request.form = read_same_origin_form(admin, &head, content)
+                .await
+                .map_err(|error| console_request.error_page(&error))?;
+            if !Secret::from(console_request.csrf_token().as_str())
+                .matches(parameter_value(&console_request.form, "_csrf").as_bytes())
+            {
+                return Err(console_request.error_page(
+                    &ErrorKind::Forbidden.with_detail("the form belongs to an earlier login; open it again"),
+                ));
+            }
+        }
+        Ok(console_request)
+    }
+}
+
+/// Redirects to a page that then shows a message.
+pub(super) fn redirect_with_notice(path: &str, notice: &str) -> Response {
+    let notice: String = notice.chars().take(300).collect();
+    let cookie = format!(
+        "{NOTICE_COOKIE}={}; Path=/; Max-Age=30; HttpOnly; SameSite=Strict",
+        utf8_percent_encode(&notice, NON_ALPHANUMERIC)
+    );
+    ([(header::SET_COOKIE, cookie)], Redirect::to(local_path_or_root(path))).into_response()
+}
+
+#[derive(Default, serde::Serialize)]
+pub(super) struct LoginView {
+    /// The set-up token, or empty for a normal login.
+    token: String,
+    account: String,
+    next: String,
+    error: String,
+    /// The hosts that offer single sign-on.
+    providers: Vec<String>,
+    #[serde(skip)]
+    language: Language,
+}
+
+impl LoginView {
+    pub(super) fn new(admin: &Admin, headers: &HeaderMap) -> Self {
+        Self {
+            providers: admin.hosts_with_provider(vesta_identity::oidc::PROVIDER_NAME),
+            language: Language::of_request(headers),
+            ..Self::default()
+        }
+    }
+}
+
+fn render(status: StatusCode, view: &LoginView) -> Response {
+    (status, pages::render("login.html", view.language, vec![("login", pages::to_value(view))]).map(Html))
+        .into_response()
+}
+
+pub(super) fn login_error_page(error: &Error, view: LoginView) -> Response {
+    render(error.kind.http_status(), &LoginView { error: error.detail.clone(), ..view })
+}
+
+/// Returns the session cookie's attributes. The cookie is `Secure` unless the browser uses loopback or a configured `http://` URL. The
+/// HTTPS listener makes every cookie `Secure`.
+pub(super) fn cookie_attributes(admin: &Admin, headers: &HeaderMap) -> Result<&'static str> {
+    let (origin, host) = (header_text(headers, header::ORIGIN), header_text(headers, header::HOST));
+    let name = host.rsplit_once(':').filter(|(_, port)| !port.contains(']')).map_or(host, |(name, _)| name);
+    let is_plain_http_allowed =
+        ["localhost", "127.0.0.1", "[::1]"].contains(&name) || admin.config.console_url == format!("http://{host}");
+    match origin {
+        _ if is_plain_http_allowed && !origin.starts_with("https:") => Ok("Path=/; HttpOnly; SameSite=Strict"),
+        _ if origin.starts_with("http:") => Err(invalid_input(
+            "the console needs HTTPS; set console.https, or to allow plain HTTP, set console.public_url to this address",
+        )),
+        _ => Ok("Path=/; HttpOnly; SameSite=Strict; Secure"),
+    }
+}
+
+async fn log_in_with_password(
+    admin: &Admin,
+    head: &Parts,
+    ClientAddress(client): ClientAddress,
+    form: &[(String, String)],
+) -> Result<Response> {
+    let attributes = cookie_attributes(admin, &head.headers)?;
+    let caller =
+        admin.log_in(parameter_value(form, "account"), parameter_value(form, "password"), client, "console").await?;
+    let cookie = start_session(admin, &caller, false, client, attributes).await?;
+    Ok(([(header::SET_COOKIE, cookie)], Redirect::to(local_path_or_root(parameter_value(form, "next"))))
+        .into_response())
+}
+
+/// Starts a console session and writes its audit entry. Returns the `Set-Cookie` value.
+pub(super) async fn start_session(
+    admin: &Admin,
+    caller: &Caller,
+    is_role_external: bool,
+    client: std::net::IpAddr,
+    attributes: &str,
+) -> Result<String> {
+    let cookie = format!("{SESSION_COOKIE}={}; {attributes}", admin.begin_session(caller, is_role_external).await?);
+    audit::record_entry(
+        admin,
+        caller,
+        "console.login",
+        caller.grant.domain.as_deref().unwrap_or_default(),
+        &json!({ "address": client }),
+        None,
+    )
+    .await;
+    Ok(cookie)
+}
+
+pub(super) async fn log_in(
+    State(admin): State<Arc<Admin>>,
+    Extension(client): Extension<ClientAddress>,
+    request: Request,
+) -> Response {
+    let (head, content) = request.into_parts();
+    match read_same_origin_form(&admin, &head, content).await {
+        Ok(form) => log_in_with_password(&admin, &head, client, &form).await.unwrap_or_else(|error| {
+            login_error_page(
+                &error,
+                LoginView {
+                    account: parameter_value(&form, "account").into(),
+                    next: parameter_value(&form, "next").into(),
+                    ..LoginView::new(&admin, &head.headers)
+                },
+            )
+        }),
+        Err(error) => login_error_page(&error, LoginView::new(&admin, &head.headers)),
+    }
+}
+
+pub(super) async fn log_out(console_request: ConsoleRequest) -> Response {
+    match console_request.admin.revoke_token(&console_request.session_secret).await {
+        Ok(_) => {
+            ([(header::SET_COOKIE, format!("{SESSION_COOKIE}=; Path=/; Max-Age=0"))], Redirect::to("/")).into_response()
+        }
+        Err(error) => console_request.error_page(&error),
+    }
+}
+
+fn expired_link_error() -> Error {
+    ErrorKind::Unauthenticated
+        .with_detail("the set-up link was used or has expired; log in, or run `vesta ctl console setup`")
+}
+
+pub(super) async fn show_setup(State(admin): State<Arc<Admin>>, RawQuery(query): RawQuery, head: Parts) -> Response {
+    let token = parameter_value(&parse_urlencoded(query.unwrap_or_default().as_bytes()), "token").to_owned();
+    match admin.check_setup_token(&token).await {
+        Ok(()) => render(
+            StatusCode::OK,
+            &LoginView {
+                token,
+                account: format!("admin@{}", admin.config.default_domain),
+                ..LoginView::new(&admin, &head.headers)
+            },
+        ),
+        Err(error) if error.kind == ErrorKind::Unauthenticated => {
+            login_error_page(&expired_link_error(), LoginView::new(&admin, &head.headers))
+        }
+        Err(error) => login_error_page(&error, LoginView::new(&admin, &head.headers)),
+    }
+}
+
+pub(super) async fn submit_setup(
+    State(admin): State<Arc<Admin>>,
+    Extension(client): Extension<ClientAddress>,
+    request: Request,
+) -> Response {
+    let (head, content) = request.into_parts();
+    let form = match read_same_origin_form(&admin, &head, content).await {
+        Ok(form) => form,
+        Err(error) => return login_error_page(&error, LoginView::new(&admin, &head.headers)),
+    };
+    let [token, account, password, repeated] =
+        ["token", "account", "password", "repeated"].map(|name| parameter_value(&form, name));
+    let outcome = async {
+        admin
+            .check_setup_token(token)
+            .await
+            .map_err(|error| if error.kind == ErrorKind::Unauthenticated { expired_link_error() } else { error })?;
+        cookie_attributes(&admin, &head.headers)?;
+        if password != repeated {
+            return Err(invalid_input("the two passwords differ"));
+        }
+        // As at the login, a name needs no domain. `user.add` explains what is wrong with an invalid one.
+        let parsed = crate::services::access::parse_login_name(account, &admin.config.default_domain);
+        let account = parsed.as_ref().map_or(account, |parsed| parsed.as_str());
+        let caller = Caller::unrestricted("set-up link", "console");
+        admin.call_with_json(&caller, "user.add", json!({ "account": account, "password": password })).await?;
+        // If two requests use the same set-up link, only the one that revokes the token gets the role.
+        if !admin.revoke_token(token).await? {
+            return Err(expired_link_error());
+        }
+        admin.call_with_json(&caller, "role.grant", json!({ "account": account, "role": "administrator" })).await?;
+        log_in_with_password(&admin, &head, client, &form).await
+    };
+    outcome.await.unwrap_or_else(|error| {
+        login_error_page(
+            &error,
+            LoginView { token: token.into(), account: account.into(), ..LoginView::new(&admin, &head.headers) },
+        )
+    })
+}

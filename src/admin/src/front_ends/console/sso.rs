@@ -1,0 +1,169 @@
+//! Logs administrators in to the console through an OpenID provider.
+
+use std::sync::Arc;
+
+use axum::Extension;
+use axum::extract::{RawQuery, State};
+use axum::http::{HeaderMap, header};
+use axum::response::{AppendHeaders, Html, IntoResponse, Redirect, Response};
+use vesta_common::logins::LoginOutcome;
+use vesta_engine::login::RevocationCause;
+use vesta_identity::oidc::{self, Failure, Oidc, User};
+
+use super::login::{LoginView, cookie, cookie_attributes, login_error_page, start_session};
+use super::request::{local_path_or_root, parameter_value};
+use crate::error::{Error, ErrorKind, Result, invalid_input, not_found_error};
+use crate::front_ends::listener::{ClientAddress, parse_urlencoded};
+use crate::services::access::tokens::random_secret;
+use crate::services::access::{Caller, Grant};
+use crate::services::logins::history::outcome_of_error;
+use crate::state::Admin;
+use crate::support::pages::{Language, render, url};
+
+pub(super) const CALLBACK_PATH: &str = "/login/oidc/callback";
+/// The cookie that holds a pending login's secret, domain and target page.
+const PENDING_LOGIN_COOKIE: &str = "vesta_sso";
+
+/// The URL that the provider sends browsers back to.
+pub(crate) fn redirect_uri(admin: &Admin) -> String {
+    format!("{}{CALLBACK_PATH}", admin.config.console_url)
+}
+
+fn login_error(failure: Failure) -> Error {
+    match failure {
+        Failure::Refused(reason) => ErrorKind::Unauthenticated.with_detail(reason),
+        Failure::Unavailable(cause) => {
+            tracing::warn!(cause, "a console login has failed; run `vesta ctl oidc test`");
+            ErrorKind::Unavailable.with_detail("the identity provider is unavailable; try again later")
+        }
+    }
+}
+
+async fn oidc_provider(admin: &Admin, domain: &str, ClientAddress(client): ClientAddress) -> Result<Oidc> {
+    admin.throttle_sso(client).await?;
+    if !admin.hosts_with_provider(oidc::PROVIDER_NAME).iter().any(|host| host == domain) {
+        return Err(not_found_error("single sign-on for this domain, or the login has expired"));
+    }
+    Oidc::new(&admin.identity_settings(domain)?.oidc, domain).map_err(invalid_input)
+}
+
+pub(super) async fn begin_login(
+    State(admin): State<Arc<Admin>>,
+    Extension(client): Extension<ClientAddress>,
+    RawQuery(query): RawQuery,
+    headers: HeaderMap,
+) -> Response {
+    let query = parse_urlencoded(query.unwrap_or_default().as_bytes());
+    let outcome = async {
+        let (domain, secret) = (parameter_value(&query, "domain"), random_secret()?);
+        let target = oidc_provider(&admin, domain, client)
+            .await?
+            .authorization_url(&redirect_uri(&admin), &secret)
+            .await
+            .map_err(login_error)?;
+        let pending =
+            url("", [("secret", secret.as_str()), ("domain", domain), ("next", parameter_value(&query, "next"))]);
+        // The browser returns from the provider's site, so it would not send a `SameSite=Strict` cookie.
+        let attributes = cookie_attributes(&admin, &headers)?.replace("Strict", "Lax");
+        Ok((
+            [(header::SET_COOKIE, format!("{PENDING_LOGIN_COOKIE}={}; Max-Age=600; {attributes}", &pending[1..]))],
+            Redirect::to(&target),
+        )
+            .into_response())
+    };
+    outcome.await.unwrap_or_else(|error| login_error_page(&error, LoginView::new(&admin, &headers)))
+}
+
+/// A page that forwards the browser to `next`. An HTTP redirect would still count as cross-site, and arrive without the session cookie.
+fn redirect_page(next: &str, headers: &HeaderMap) -> Result<Html<String>> {
+    render("onward.html", Language::of_request(headers), vec![("next", local_path_or_root(next).into())]).map(Html)
+}
+
+/// Returns the caller for an OpenID user, and whether the caller's role comes from the provider's groups.
+async fn caller_for_user(admin: &Admin, domain: &str, user: &User) -> Result<(Caller, bool)> {
+    let (account, engine) = (&user.identity.account, admin.router.engine().clone());
+    let role = user.role.clone().unwrap_or_default().and_then(|role| serde_json::from_value(role.into()).ok());
+    let group_grant = role.map(|role| Grant { role, domain: admin.role_scope(domain).map(Into::into) });
+    let stored_role = admin.store.sso_role(account).await?;
+    let no_role = || {
+        ErrorKind::Forbidden.with_detail(match &user.role {
+            Ok(_) => format!("{account} has no role in this console"),
+            Err(cause) => format!("the role of {account} is unknown: {cause}"),
+        })
+    };
+    // Unknown groups end a role too. They stay unknown at every later login, so a removal from the group would never take effect.
+    if let Err(cause) = &user.role {
+        tracing::warn!(%account, cause, "the user's groups are unknown, so they give no role in the console");
+    }
+    // A failed login creates no account.
+    if group_grant.is_none() && stored_role.is_none() && admin.grant_of(account).await?.is_none() {
+        return Err(no_role());
+    }
+    let lookup = engine.login_policy(domain).ok_or_else(|| not_found_error("such domain"))?.look_up(account).await;
+    let mut generation = admin.provision_account(&user.identity, lookup.as_ref()).await?;
+    let role = group_grant.as_ref().map(Grant::to_stored);
+    if role != stored_role {
+        // Only console sessions use a role from single sign-on, so no session has to end when the account gets such a role for the first
+        // time.
+        if stored_role.is_some() {
+            admin.revoke_logins(account, RevocationCause::Role).await?;
+            generation = admin.validate_credential_generation(account, None).await?.ok_or_else(no_role)?;
+        }
+        admin.store.set_sso_role(account, role.as_ref()).await?;
+    }
+    let own_grant = admin.grant_of(account).await?;
+    let group_grant =
+        group_grant.filter(|group_grant| own_grant.as_ref().is_none_or(|own_grant| !own_grant.covers(group_grant)));
+    let is_role_external = group_grant.is_some();
+    Ok((
+        Caller::for_account(account, group_grant.or(own_grant).ok_or_else(no_role)?, Some(generation), "console"),
+        is_role_external,
+    ))
+}
+
+pub(super) async fn finish_login(
+    State(admin): State<Arc<Admin>>,
+    Extension(client): Extension<ClientAddress>,
+    RawQuery(query): RawQuery,
+    headers: HeaderMap,
+) -> Response {
+    let (query, pending) = (
+        parse_urlencoded(query.unwrap_or_default().as_bytes()),
+        parse_urlencoded(cookie(&headers, PENDING_LOGIN_COOKIE).as_bytes()),
+    );
+    let outcome = async {
+        let domain = parameter_value(&pending, "domain");
+        let provider = oidc_provider(&admin, domain, client).await?;
+        if parameter_value(&query, "code").is_empty() {
+            let [error, description] =
+                ["error", "error_description"].map(|name| format!("{:.300}", parameter_value(&query, name)));
+            tracing::info!(?error, ?description, "the OpenID provider has not completed a console login");
+            return Err(ErrorKind::Unauthenticated.with_detail("the identity provider has not completed the login"));
+        }
+        let user = provider
+            .finish_login(
+                &redirect_uri(&admin),
+                parameter_value(&pending, "secret"),
+                parameter_value(&query, "state"),
+                parameter_value(&query, "code"),
+            )
+            .await
+            .map_err(login_error)?;
+        let (account, caller) = (&user.identity.account, caller_for_user(&admin, domain, &user).await);
+        let outcome = match &caller {
+            Ok(_) => LoginOutcome::Success,
+            Err(_) if !matches!(user.role, Ok(Some(_))) && matches!(admin.grant_of(account).await, Ok(None)) => {
+                LoginOutcome::NoRole
+            }
+            Err(error) => outcome_of_error(error),
+        };
+        admin.record_login(account, client.0, "console", outcome);
+        let (caller, is_role_external) = caller?;
+        let session =
+            start_session(&admin, &caller, is_role_external, client.0, cookie_attributes(&admin, &headers)?).await?;
+        let cookies =
+            [session, format!("{PENDING_LOGIN_COOKIE}=; Path=/; Max-Age=0")].map(|cookie| (header::SET_COOKIE, cookie));
+        Ok((AppendHeaders(cookies), redirect_page(parameter_value(&pending, "next"), &headers)?).into_response())
+    };
+    outcome.await.unwrap_or_else(|error| login_error_page(&error, LoginView::new(&admin, &headers)))
+}

@@ -1,0 +1,193 @@
+//! Turns a submitted form into a command's input. Parameters that begin with an underscore describe the others:
+//!
+//! | parameter | meaning |
+//! |---|---|
+//! | `_edit` | the form has loaded an object's current values |
+//! | `_was.NAME` | the value with which the field was shown |
+//! | `_switch.NAME` | the value of a checkbox that is off, which a browser omits. Default: `false` |
+//! | `_suffix.NAME` | appended to each line without `@`, such as a domain or a unit |
+//! | `_existing.NAME` | each bare user name in the field must have an account |
+//! | `_email.NAME` | a changed value must be an email address |
+//! | `_key.NAME`, `_value.NAME` | the rows of a list of `KEY=VALUE` |
+//! | `_assignments` | the input that gets, as `NAME=VALUE`, each changed field that is no input itself |
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::command_registry::{Command, Field, Input};
+use crate::error::{Result, invalid_input};
+
+#[derive(Default)]
+pub(super) struct SubmittedField {
+    /// The text as the user entered it. A list has one line per item.
+    pub(super) text: String,
+    /// The rows of a list of `KEY=VALUE`. A value may have several lines.
+    pub(super) pairs: Vec<String>,
+    was: Option<String>,
+    suffix: String,
+    must_exist: bool,
+    is_email: bool,
+}
+
+impl SubmittedField {
+    pub(super) fn is_changed(&self) -> bool {
+        self.was.as_ref().is_some_and(|was| *was != self.value())
+    }
+
+    /// The text with its suffix. A line that the form has loaded stays as it is.
+    pub(super) fn value(&self) -> String {
+        if self.suffix.is_empty() {
+            return self.text.clone();
+        }
+        let loaded = BTreeSet::from_iter(self.was.iter().flat_map(|was| was.lines()));
+        let complete =
+            |line: &str| [line, if line.contains('@') || loaded.contains(line) { "" } else { &self.suffix }].concat();
+        Vec::from_iter(self.text.lines().map(str::trim).filter(|line| !line.is_empty()).map(complete)).join("\n")
+    }
+
+    /// The addresses that must have an account. A full address is exempt, so that one can name an account before it is created.
+    pub(super) fn required_accounts(&self) -> Vec<String> {
+        if !self.must_exist {
+            return Vec::new();
+        }
+        let entered = BTreeSet::from_iter(self.text.lines().map(str::trim));
+        self.value().lines().filter(|line| !entered.contains(line)).map(str::to_owned).collect()
+    }
+
+    fn is_bad_email(&self) -> bool {
+        let text = self.text.trim();
+        self.is_email && self.is_changed() && !text.is_empty() && text.parse::<lettre::Address>().is_err()
+    }
+
+    fn add_line(&mut self, line: &str) {
+        self.text += if self.text.is_empty() || line.is_empty() { "" } else { "\n" };
+        self.text += line;
+    }
+}
+
+/// The longest suffix: `@` and a domain.
+const SUFFIX_BYTES_MAX: usize = 256;
+
+#[derive(Default)]
+pub(super) struct Submission {
+    pub(super) fields: BTreeMap<String, SubmittedField>,
+    is_edit: bool,
+    assignments_input: Option<String>,
+    /// The first field that has a key with `=`.
+    field_with_bad_key: Option<String>,
+}
+
+impl Submission {
+    pub(super) fn parse(form: &[(String, String)]) -> Self {
+        let (mut submission, mut key) = (Self::default(), String::new());
+        for (parameter, value) in form {
+            submission.is_edit |= parameter == "_edit";
+            if parameter == "_assignments" {
+                submission.assignments_input = Some(value.clone());
+            }
+            let described = parameter.strip_prefix('_').map_or(Some(("", parameter.as_str())), |it| it.split_once('.'));
+            let Some((kind, name)) = described else { continue };
+            let (field, value) = (submission.fields.entry(name.into()).or_default(), value.replace("\r\n", "\n"));
+            match kind {
+                "" => field.add_line(&value),
+                "was" => field.was = Some(value),
+                // It follows its checkbox.
+                "switch" if field.text.is_empty() => field.text = if value.is_empty() { "false".into() } else { value },
+                "suffix" if value.len() <= SUFFIX_BYTES_MAX => field.suffix = value,
+                "existing" => field.must_exist = true,
+                "email" => field.is_email = true,
+                "key" => key = value,
+                "value" if !(key.is_empty() && value.is_empty()) => {
+                    if key.is_empty() || key.contains('=') {
+                        submission.field_with_bad_key.get_or_insert(name.into());
+                    }
+                    let pair = format!("{}={value}", std::mem::take(&mut key));
+                    field.add_line(&pair);
+                    field.pairs.push(pair);
+                }
+                _ => {}
+            }
+        }
+        submission
+    }
+
+    /// Whether the form edits an object, and the user has changed no field.
+    pub(super) fn is_unchanged(&self) -> bool {
+        self.is_edit && !self.fields.values().any(SubmittedField::is_changed)
+    }
+
+    /// Omits the untouched fields that the command keeps, so that the form does not undo somebody else's change to them.
+    pub(super) fn input_for(&self, command: &Command) -> Result<Input> {
+        if let Some(name) = &self.field_with_bad_key {
+            return Err(invalid_input(format!("{name} must have a name without \"=\" in each row")));
+        }
+        if let Some((name, _)) = self.fields.iter().find(|(_, field)| field.is_bad_email()) {
+            return Err(invalid_input(format!("{name} is not an email address")));
+        }
+        let is_given = |(name, field): &(&String, &SubmittedField)| {
+            let may_be_omitted = (self.is_edit && field.was.is_some()) || field.text.trim().is_empty();
+            field.is_changed() || !may_be_omitted || !command.input(name).is_some_and(Field::is_kept_if_missing)
+        };
+        let given = self.fields.iter().filter(is_given).map(|(name, field)| (name, field.value()));
+        let mut input = command.input_from_text(given);
+        for (name, field) in self.fields.iter().filter(|(_, field)| !field.pairs.is_empty()) {
+            if let Some(list) = input.get_mut(name).filter(|it| it.is_array()) {
+                *list = field.pairs.iter().map(|pair| pair.trim()).collect();
+            }
+        }
+        if let Some(list) = &self.assignments_input {
+            let changed =
+                self.fields.iter().filter(|(name, field)| command.input(name).is_none() && field.is_changed());
+            input.retain(|name, _| command.input(name).is_some());
+            input.insert(list.clone(), changed.map(|(name, field)| format!("{name}={}", field.value())).collect());
+        }
+        Ok(input)
+    }
+
+    /// The visible field that an error is about: one of `candidates`, the one that it names first, or the one whose value it quotes.
+    pub(super) fn field_of_error(&self, detail: &str, candidates: &[String]) -> Option<&str> {
+        let visible = || self.fields.iter().filter(|(_, field)| field.was.is_some());
+        let subject = detail.trim_start_matches("the ").split([' ', ':']).next().unwrap_or_default();
+        let words = BTreeSet::from_iter(detail.split('"').chain(detail.split([' ', ',', ';'])));
+        let is_quoted = |field: &SubmittedField| field.value().lines().any(|it| !it.is_empty() && words.contains(it));
+        let mut names = candidates.iter().map(String::as_str).chain([subject]);
+        let named = names.find_map(|wanted| visible().find(|(name, _)| *name == wanted));
+        named
+            .or_else(|| visible().find(|(_, field)| field.is_changed() && is_quoted(field)))
+            .map(|(name, _)| name.as_str())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    fn parse(form: &str) -> Submission {
+        Submission::parse(&crate::front_ends::listener::parse_urlencoded(form.as_bytes()))
+    }
+
+    fn input(command: &str, form: &str) -> Value {
+        parse(form).input_for(crate::command_registry::command(command).unwrap()).unwrap().into()
+    }
+
+    #[test]
+    fn an_edit_sends_only_the_changed_fields() {
+        let form = "_edit=1&room=r@x&title=T&_was.title=T&subject=&_was.subject=S&_switch.public=&_was.public=true";
+        assert_eq!(input("room.update", form), json!({ "room": "r@x", "subject": "", "public": false }));
+    }
+
+    #[test]
+    fn bare_names_get_their_domain_and_count_as_unchanged() {
+        let form = "_edit=1&owner=ann%0D%0Abob@y%0D%0Az&_suffix.owner=@x&_was.owner=ann@x%0D%0Abob@y%0D%0Az";
+        assert!(parse(form).is_unchanged());
+        assert_eq!(input("user.lock", "account=+ann&_suffix.account=@x"), json!({ "account": "ann@x" }));
+    }
+
+    #[test]
+    fn an_error_belongs_to_the_field_that_it_names_or_quotes() {
+        let form = parse("account=a+b&_suffix.account=@x&_was.account=&password=p&_was.password=");
+        let errors = ["\"a b@x\" is not an account", "the password is too short", "no leader"];
+        assert_eq!(errors.map(|it| form.field_of_error(it, &[])), [Some("account"), Some("password"), None]);
+    }
+}

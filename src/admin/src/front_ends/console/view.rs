@@ -1,0 +1,205 @@
+//! Renders a template for a request. A template gets its data by running read-only commands as the caller, so a page cannot show more
+//! than the API would.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::http::StatusCode;
+use axum::response::{Html, IntoResponse, Response};
+use minijinja::Value;
+use minijinja::value::Kwargs;
+use serde_json::json;
+use tokio::runtime::Handle;
+use tokio::sync::Semaphore;
+use tokio::time::{Instant, timeout_at};
+
+use super::request::{ConsoleRequest, Parameters, parameter_values};
+use super::{list, navigation};
+use crate::command_registry::{Command, Effect, Field, command, commands};
+use crate::error::{Error, ErrorKind, Result, invalid_input};
+use crate::support::pages;
+use crate::support::pages::{ServerText, query_arguments, template_error, to_value};
+
+/// Each rendering takes a thread, because the template engine cannot await. Further requests wait.
+static RENDERING_THREADS: Semaphore = Semaphore::const_new(32);
+/// The time for all reads of one page.
+const READ_TIMEOUT: Duration = Duration::from_secs(100);
+
+pub(super) type Variables = Vec<(&'static str, Value)>;
+
+impl ConsoleRequest {
+    /// The variables that need no command.
+    fn variables(&self) -> Variables {
+        let grant = &self.caller.grant;
+        let domains = grant.domain.clone().map_or_else(|| self.admin.hosts(), |own| vec![own]);
+        vec![
+            ("path", self.path.clone().into()),
+            ("query", Value::from_pairs(self.query.iter().rev().cloned())),
+            ("here", self.path_and_query().into()),
+            ("domain", self.domain().into()),
+            ("domains", domains.into()),
+            (
+                "viewer",
+                to_value(&json!({ "name": self.caller.name, "role": grant.role.name(), "domain": grant.domain })),
+            ),
+            ("menu", to_value(&navigation::menu(self))),
+            ("sso_redirect_uri", super::redirect_uri(&self.admin).into()),
+            ("chat_url", self.admin.configuration.chat_page_url(&self.domain()).into()),
+            ("csrf", self.csrf_token().into()),
+            ("notice", self.notice.clone().into()),
+            ("now", crate::types::Time(crate::types::now()).to_string().into()),
+        ]
+    }
+
+    /// The variables of a command's form.
+    pub(super) fn form_variables(&self, command: &Command) -> Variables {
+        let query = self.query.iter().filter(|(name, _)| !matches!(name.as_str(), "_each" | "_back")).cloned();
+        let form = json!({
+            "action": pages::url(&format!("/run/{}", command.name), query),
+            "back": self.back_path(),
+            "bulk_field": self.parameter("_field"),
+        });
+        let selected = to_value(&parameter_values(&self.query, "_each"));
+        vec![("command", describe(command)), ("form", to_value(&form)), ("selected", selected)]
+    }
+
+    pub(super) async fn render(&self, template: String, variables: Variables) -> Result<String> {
+        let permit = RENDERING_THREADS.acquire().await;
+        let view = Arc::new(View { request: self.clone(), deadline: Instant::now() + READ_TIMEOUT });
+        let rendering = tokio::task::spawn_blocking(move || {
+            let _permit = permit;
+            view.render(&template, variables)
+        });
+        rendering
+            .await
+            .map_err(|error| ErrorKind::Unavailable.with_detail(format!("cannot render the page: {error}")))?
+    }
+
+    pub(super) async fn respond(&self, status: StatusCode, template: String, variables: Variables) -> Response {
+        match self.render(template, variables).await {
+            Ok(html) => (status, Html(html)).into_response(),
+            Err(error) => self.error_page(&error),
+        }
+    }
+
+    pub(super) fn error_page(&self, error: &Error) -> Response {
+        let variables = [self.variables(), vec![("error", to_value(error))]].concat();
+        (error.kind.http_status(), pages::render("error.html", self.language, variables).map(Html)).into_response()
+    }
+}
+
+/// One rendering, on a thread that may block.
+struct View {
+    request: ConsoleRequest,
+    deadline: Instant,
+}
+
+impl View {
+    fn render(self: Arc<Self>, template: &str, variables: Variables) -> Result<String> {
+        let function = |run: fn(&View, &str, Parameters) -> Result<Value>| {
+            let view = self.clone();
+            Value::from_function(move |name: &str, arguments: Kwargs| {
+                run(&view, name, query_arguments(&arguments)).map_err(template_error)
+            })
+        };
+        let functions = vec![
+            ("can", function(Self::can)),
+            ("has_module", function(|view, name, _| Ok(view.has_module(name).into()))),
+            ("has_provider", function(|view, name, _| Ok(view.has_provider(name).into()))),
+            ("read", function(Self::read)),
+            ("try_read", function(|view, name, input| Ok(view.error_as_value(view.read(name, input))))),
+            ("read_list", function(Self::read_list)),
+            ("embed_form", function(Self::embed_form)),
+            ("is_destructive", function(|_, name, _| Ok((command(name)?.effect == Effect::Destructive).into()))),
+            ("describe", function(|_, name, _| command(name).map(describe))),
+            ("chart", Value::from_function(super::chart::chart)),
+            ("command_names", Value::from_function(|| Value::from_iter(commands().iter().map(|it| it.name)))),
+        ];
+        pages::render(template, self.request.language, [self.request.variables(), functions, variables].concat())
+    }
+
+    fn wait<T>(&self, reading: impl Future<Output = Result<T>>) -> Result<T> {
+        let stop = self.request.admin.stop_token();
+        match Handle::current().block_on(stop.run_until_cancelled(timeout_at(self.deadline, reading))) {
+            Some(Ok(outcome)) => outcome,
+            Some(Err(_)) => Err(ErrorKind::Unavailable.with_detail("the page took too long to load")),
+            None => Err(ErrorKind::Unavailable.with_detail("the router is stopping")),
+        }
+    }
+
+    /// If the account's rights cannot be read, the action is offered, and the command reports the failure.
+    fn can(&self, name: &str, input: Parameters) -> Result<Value> {
+        let ConsoleRequest { admin, caller, .. } = &self.request;
+        let is_protected = |(_, address): &(String, String)| {
+            let check =
+                vesta_xmpp::Jid::parse(address).map(|it| self.wait(admin.check_may_manage(caller, &it.to_bare())));
+            matches!(check, Ok(Err(error)) if error.kind == ErrorKind::Forbidden)
+        };
+        Ok((self.request.may_run(name) && (command(name)?.is_read() || !input.iter().any(is_protected))).into())
+    }
+
+    /// Whether a module runs at the page's domain. `setting.describe` tells the same, but evaluates every key.
+    fn has_module(&self, name: &str) -> bool {
+        self.request.admin.router.engine().hooks(&self.request.domain()).is_some_and(|hooks| hooks.has_module(name))
+    }
+
+    /// Whether the page's domain has this login provider.
+    fn has_provider(&self, name: &str) -> bool {
+        self.request.admin.router.engine().login_policy(&self.request.domain()).is_some_and(|policy| policy.has(name))
+    }
+
+    fn read(&self, name: &str, input: Parameters) -> Result<Value> {
+        let input = read_only_command(name)?.input_from_text(input);
+        self.wait(self.request.admin.call(&self.request.caller, name, input)).map(|output| to_value(&output))
+    }
+
+    /// A list shows its own failure, so that the rest of the page and its filters stay usable.
+    fn read_list(&self, name: &str, input: Parameters) -> Result<Value> {
+        let mut list = list::List::new(&self.request, read_only_command(name)?, input);
+        let error = self.wait(list.load()).err();
+        list.error = error.map(|error| ServerText::new(self.request.language, &error.detail).text);
+        Ok(to_value(&list))
+    }
+
+    fn error_as_value(&self, outcome: Result<Value>) -> Value {
+        outcome.unwrap_or_else(|error| {
+            let text = ServerText::new(self.request.language, &error.detail).text;
+            to_value(&json!({ "error": text, "error_kind": error.kind }))
+        })
+    }
+
+    /// Renders a command's form within a page, as if it was opened with this query.
+    fn embed_form(&self, name: &str, mut query: Parameters) -> Result<Value> {
+        query.push(("_back".into(), self.request.path_and_query()));
+        if !self.request.path.starts_with("/run/") {
+            query.push(("_inline".into(), "1".into()));
+        }
+        let request = ConsoleRequest { query, ..self.request.clone() };
+        let variables = request.form_variables(command(name)?);
+        let view = Arc::new(View { request, deadline: self.deadline });
+        view.render(&format!("forms/{name}.html"), variables).map(Value::from_safe_string)
+    }
+}
+
+fn read_only_command(name: &str) -> Result<&'static Command> {
+    Some(command(name)?).filter(|it| it.is_read()).ok_or_else(|| invalid_input(format!("a page cannot run {name}")))
+}
+
+fn describe(command: &Command) -> Value {
+    let field = |it: &Field| {
+        json!({
+            "name": it.name, "label": it.label(), "description": it.description, "kind": format!("{:?}", it.kind).to_lowercase(),
+            "format": it.item_format(), "choices": it.choices, "is_required": it.is_required,
+            "is_kept_if_missing": it.is_kept_if_missing(), "is_deprecated": it.schema["deprecated"],
+            "is_in_path": command.path.contains(&format!("{{{}}}", it.name)),
+        })
+    };
+    let is_reader = |it: &&Command| it.effect == Effect::Read && it.path == command.path && !it.is_list;
+    let reader = commands().iter().find(is_reader).filter(|_| matches!(command.method, "PUT" | "PATCH"));
+    to_value(&json!({
+        "name": command.name, "id": command.name.replace('.', "-"), "title": command.title, "details": command.details,
+        "role": command.role.name(), "method": command.method, "path": command.path, "reader": reader.map(|it| it.name),
+        "is_builtin": command.is_builtin, "is_list": command.is_list, "is_download": command.download.is_some(),
+        "inputs": Vec::from_iter(command.inputs.iter().map(field)), "outputs": Vec::from_iter(command.outputs.iter().map(field)),
+    }))
+}

@@ -1,0 +1,28 @@
+//! Decides whether a client address is banned, from the same sources as `ban.list`.
+
+use std::net::IpAddr;
+
+use vesta_common::client_address::network_of;
+
+use crate::state::Admin;
+use crate::state::settings::BAN_KEY;
+use crate::types::now;
+
+/// The longest time for which connection managers may still report a ban after it is lifted.
+const BAN_REPORT_LAG_MS: u64 = 10_000;
+
+impl Admin {
+    /// Checks the stored bans, and then the connection managers' reports, which cover automatic bans and bans that are only in Redis.
+    pub(crate) fn is_banned(&self, client: IpAddr) -> bool {
+        if self.limits.is_exempt(client) {
+            return false;
+        }
+        let (network, now) = (network_of(client).to_string(), now());
+        let entries = self.settings.get().map(|(_, entries)| entries).unwrap_or_default();
+        match entries.iter().find(|entry| entry.key == BAN_KEY && entry.scope == network) {
+            Some(entry) if entry.value.parse().is_ok_and(|until: u64| until > now) => true,
+            Some(entry) if entry.changed_at + BAN_REPORT_LAG_MS > now => false,
+            _ => self.nodes.is_ban_reported(&network),
+        }
+    }
+}

@@ -1,0 +1,10 @@
+//! The front ends. Each parses a request, calls the registry and prints the result.
+
+pub mod account;
+pub(crate) mod console;
+pub mod grpc;
+pub mod listener;
+pub(crate) mod openfire;
+pub(crate) mod request;
+pub(crate) mod rest;
+pub mod xep0133;

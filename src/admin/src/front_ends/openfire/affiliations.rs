@@ -1,0 +1,266 @@
+//! The affiliations of users and groups with a room. A request computes the new state first, and then applies the differences.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::{Value, json};
+use vesta_xmpp::BareJid;
+
+use super::call::{Call, batches, strings};
+use super::failure::{Failure, Outcome};
+use super::{groups, invitations, services};
+use crate::command_registry::text_of;
+use crate::error::{Result, none_if_not_found};
+
+const AFFILIATIONS: [&str; 4] = ["owner", "admin", "member", "outcast"];
+
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+enum Holder {
+    /// A user, or a banned domain.
+    Address(String),
+    Group(String),
+}
+
+impl Holder {
+    async fn existing_group(call: &Call, name: &str) -> Result<Self> {
+        call.run("group.get", groups::input(call, name)).await?;
+        Ok(Self::Group(name.to_owned()))
+    }
+
+    fn name(&self) -> &str {
+        let (Self::Address(name) | Self::Group(name)) = self;
+        name
+    }
+
+    async fn users(&self, call: &Call) -> Result<BTreeSet<String>> {
+        match self {
+            Self::Address(address) => Ok([address.clone()].into()),
+            Self::Group(name) => Ok(none_if_not_found(groups::members(call, name).await)?.unwrap_or_default()),
+        }
+    }
+}
+
+/// A room's affiliations.
+#[derive(Clone, Default)]
+pub(super) struct Affiliations(BTreeMap<Holder, String>);
+
+impl Affiliations {
+    pub(super) async fn load(call: &Call, room: &str) -> Result<Self> {
+        let mut all = BTreeMap::new();
+        for row in call.list("room.affiliations", json!({ "room": room })).await? {
+            all.insert(Holder::Address(text_of(&row["member"])), text_of(&row["affiliation"]));
+        }
+        for row in call.list("room.groups", json!({ "room": room })).await? {
+            all.insert(Holder::Group(text_of(&row["group"])), text_of(&row["affiliation"]));
+        }
+        Ok(Self(all))
+    }
+
+    fn of(&self, holder: &Holder) -> &str {
+        self.0.get(holder).map_or("none", String::as_str)
+    }
+
+    fn holders(&self, affiliation: &str) -> Vec<&Holder> {
+        self.0.iter().filter(|(_, it)| *it == affiliation).map(|(holder, _)| holder).collect()
+    }
+
+    /// Makes the caller's account the owner, if there is no other and the account has no affiliation.
+    pub(super) fn add_default_owner(&mut self, call: &Call) {
+        if let Some(account) = call.caller.account.as_ref().filter(|_| self.holders("owner").is_empty()) {
+            self.0.entry(Holder::Address(account.to_string())).or_insert_with(|| "owner".into());
+        }
+    }
+
+    /// Adds the lists of users and groups to a room entity.
+    pub(super) async fn write_fields(&self, call: &Call, room: &mut Value) -> Result<()> {
+        for affiliation in AFFILIATIONS {
+            let (mut users, mut groups) = (BTreeSet::new(), Vec::new());
+            for holder in self.holders(affiliation) {
+                if let Holder::Group(name) = holder {
+                    groups.push(name);
+                }
+                if matches!(holder, Holder::Address(_)) || call.query.flag("expandGroups") {
+                    users.extend(holder.users(call).await?);
+                }
+            }
+            room[format!("{affiliation}s")] = json!(users);
+            room[format!("{affiliation}Groups")] = json!(groups);
+        }
+        Ok(())
+    }
+
+    /// Resolves a JID or a user name. A ban of a name like `spam.example` that no account has covers both the domain and that user.
+    async fn resolve_addresses(&self, call: &Call, name: &str, affiliation: &str) -> Result<Vec<Holder>> {
+        let account = call.account_jid(name);
+        let domain = BareJid::parse(name.trim()).ok().filter(|it| it.local().is_none()).map(|it| it.to_string());
+        let meanings = Vec::from_iter(account.iter().chain(&domain).cloned().map(Holder::Address));
+        let listed = Vec::from_iter(meanings.iter().filter(|it| self.of(it) == affiliation).cloned());
+        if !listed.is_empty() {
+            return Ok(listed);
+        }
+        let account = account?;
+        let may_be_domain = affiliation == "outcast" && domain.is_some_and(|it| it.contains('.'));
+        Ok(if may_be_domain && !call.account_exists(&account).await? {
+            meanings
+        } else {
+            vec![Holder::Address(account)]
+        })
+    }
+
+    /// The users and groups that an affiliation route names.
+    async fn named_holders(&self, call: &Call) -> Result<Vec<Holder>> {
+        if !call.path("groupname").is_empty() {
+            return Ok(vec![Holder::existing_group(call, call.path("groupname")).await?]);
+        }
+        let (mut holders, affiliation) = (Vec::new(), requested_affiliation(call));
+        for name in call.path_or_list("jid", call.path("affiliation")) {
+            let mut listed = vec![Holder::Group(name.clone()), Holder::Address(name.clone())];
+            listed.retain(|holder| self.of(holder) == affiliation);
+            let addresses = self.resolve_addresses(call, &name, affiliation).await;
+            if call.path("jid").is_empty() && !listed.is_empty() {
+                // A script may write back the list that it has read, whose entries must keep their meaning.
+                if listed.contains(&Holder::Address(name)) {
+                    holders.extend(addresses?);
+                }
+                holders.extend(listed);
+            } else if !addresses.iter().flatten().any(|it| self.0.contains_key(it))
+                && groups::is_meant_by(call, &name).await?
+            {
+                holders.push(Holder::Group(name));
+            } else {
+                holders.extend(addresses?);
+            }
+        }
+        Ok(holders)
+    }
+
+    /// These affiliations with the lists of a room entity. One with neither of its two lists stays, and so do owners without a successor.
+    pub(super) async fn with_fields(&self, call: &Call, room: &Value) -> Outcome<Self> {
+        let (mut new, mut given) = (self.clone(), BTreeMap::new());
+        for affiliation in AFFILIATIONS {
+            let (users, groups) = (&room[format!("{affiliation}s")], &room[format!("{affiliation}Groups")]);
+            let mut holders = BTreeSet::new();
+            for name in strings(users) {
+                holders.extend(self.resolve_addresses(call, &name, affiliation).await?);
+            }
+            for name in strings(groups) {
+                holders.insert(Holder::existing_group(call, &name).await?);
+            }
+            let is_kept = (users.is_null() && groups.is_null()) || (affiliation == "owner" && holders.is_empty());
+            new.0.retain(|_, it| is_kept || it != affiliation);
+            for holder in holders {
+                if let Some(other) = given.insert(holder.clone(), affiliation.to_owned()) {
+                    return Err(Failure::conflict(format!(
+                        "{} cannot be both {other} and {affiliation}",
+                        holder.name()
+                    )));
+                }
+            }
+        }
+        new.0.extend(given);
+        self.check_owner_remains(&new)?;
+        Ok(new)
+    }
+
+    fn check_owner_remains(&self, new: &Self) -> Outcome<()> {
+        let loses_owners = new.holders("owner").is_empty() && !self.holders("owner").is_empty();
+        if loses_owners { Err(Failure::conflict("a room needs an owner")) } else { Ok(()) }
+    }
+
+    /// The holders that have this affiliation in `new`, and another one now.
+    fn newly(&self, new: &Self, affiliation: &str) -> Vec<Holder> {
+        let candidates = if affiliation == "none" { self } else { new };
+        candidates.0.keys().filter(|it| new.of(it) == affiliation && self.of(it) != affiliation).cloned().collect()
+    }
+
+    /// Applies the differences, or none of them.
+    pub(super) async fn change_to(&self, new: &Self, call: &Call, room: &str) -> Outcome<()> {
+        self.check_owner_remains(new)?;
+        let Err(error) = self.apply_differences(new, call, room).await else { return Ok(()) };
+        Err(Failure::from(error).after_rollback(self.undo_change_to(new, call, room).await))
+    }
+
+    /// Undoes the part of a change to `new` that was applied. Concurrent changes to other holders stay.
+    pub(super) async fn undo_change_to(&self, new: &Self, call: &Call, room: &str) -> Result<()> {
+        let current = Self::load(call, room).await?;
+        let is_changed = |holder: &Holder| self.of(holder) != new.of(holder);
+        let kept = current.0.iter().filter(|(holder, _)| !is_changed(holder));
+        let restored = kept.chain(self.0.iter().filter(|(holder, _)| is_changed(holder)));
+        let restored = Self(restored.map(|(holder, it)| (holder.clone(), it.clone())).collect());
+        current.apply_differences(&restored, call, room).await
+    }
+
+    /// Grants come before removals, so that the room keeps an owner and no member is removed in between.
+    pub(super) async fn apply_differences(&self, new: &Self, call: &Call, room: &str) -> Result<()> {
+        for affiliation in ["owner", "admin", "member", "outcast", "none"] {
+            let (groups, users): (Vec<_>, Vec<_>) =
+                self.newly(new, affiliation).into_iter().partition(|it| matches!(it, Holder::Group(_)));
+            for users in batches(&Vec::from_iter(users.iter().map(Holder::name))) {
+                call.run("room.set-affiliations", json!({ "room": room, "users": users, "affiliation": affiliation }))
+                    .await?;
+            }
+            for group in groups {
+                let input = json!({ "room": room, "group": group.name(), "affiliation": affiliation });
+                call.run("room.group-affiliation", input).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Invites the new owners, admins and members, if the query asks for it.
+    pub(super) async fn invite_newcomers(&self, new: &Self, call: &Call, room: &str) -> Outcome<()> {
+        if !call.query.flag("sendInvitations") {
+            return Ok(());
+        }
+        let mut invited = BTreeSet::new();
+        for affiliation in ["owner", "admin", "member"] {
+            let mut users = BTreeSet::new();
+            for holder in self.newly(new, affiliation) {
+                users.extend(holder.users(call).await?);
+            }
+            let reason = format!("You were added to the {affiliation}s of {room}.");
+            invitations::send(call, room, &users - &invited, Some(&reason)).await?;
+            invited.extend(users);
+        }
+        Ok(())
+    }
+}
+
+fn requested_affiliation(call: &Call) -> &str {
+    call.path("affiliation").trim_end_matches('s')
+}
+
+pub(super) async fn list(call: &Call) -> Outcome<Value> {
+    let all = Affiliations::load(call, &services::requested_room(call)?).await?;
+    let names = Vec::from_iter(all.holders(requested_affiliation(call)).into_iter().map(Holder::name));
+    Ok(json!({ call.path("affiliation"): names }))
+}
+
+pub(super) async fn add(call: &Call) -> Outcome<()> {
+    grant(call, true).await
+}
+
+pub(super) async fn replace(call: &Call) -> Outcome<()> {
+    grant(call, false).await
+}
+
+async fn grant(call: &Call, keeps_others: bool) -> Outcome<()> {
+    let (room, affiliation) = (services::requested_room(call)?, requested_affiliation(call));
+    let old = Affiliations::load(call, &room).await?;
+    let mut new = old.clone();
+    new.0.retain(|_, it| keeps_others || it != affiliation);
+    new.0.extend(old.named_holders(call).await?.into_iter().map(|holder| (holder, affiliation.to_owned())));
+    old.change_to(&new, call, &room).await?;
+    old.invite_newcomers(&new, call, &room).await
+}
+
+pub(super) async fn remove(call: &Call) -> Outcome<()> {
+    let (room, affiliation) = (services::requested_room(call)?, requested_affiliation(call));
+    let old = Affiliations::load(call, &room).await?;
+    let mut new = old.clone();
+    for holder in old.named_holders(call).await? {
+        if new.0.remove(&holder).as_deref() != Some(affiliation) {
+            return Err(Failure::conflict(format!("{} is not in the room's list of {affiliation}s", holder.name())));
+        }
+    }
+    old.change_to(&new, call, &room).await
+}

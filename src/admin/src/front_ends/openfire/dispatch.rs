@@ -1,0 +1,131 @@
+//! Finds a request's route, runs its handler, and encodes the outcome.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use axum::extract::{Request, State};
+use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, header};
+use axum::response::{IntoResponse, Response};
+use axum::{Extension, Json};
+use futures_util::future::BoxFuture;
+use serde_json::{Value, json};
+
+use super::call::{Call, PublicCall, Query};
+use super::entities::{ERROR, Entity, Type};
+use super::failure::{Failure, Outcome};
+use super::routes::{Body, Handler, ROUTES, Route};
+use super::{BASE_PATH, authentication, format};
+use crate::command_registry;
+use crate::error::{ErrorKind, Result, invalid_input, not_found_error};
+use crate::front_ends::listener::{ClientAddress, header_text, parse_urlencoded, read_body};
+use crate::state::Admin;
+
+pub(super) async fn handle_request(
+    State(admin): State<Arc<Admin>>,
+    Extension(ClientAddress(client)): Extension<ClientAddress>,
+    request: Request,
+) -> Response {
+    let path = request.uri().path().strip_prefix(BASE_PATH).unwrap_or_default().trim_matches('/').split('/');
+    let path = Vec::from_iter(path.map(|it| percent_encoding::percent_decode_str(it).decode_utf8_lossy().into_owned()));
+    let method = if request.method() == Method::HEAD { Method::GET } else { request.method().clone() };
+    let is_json = accepts_json(request.headers())
+        .unwrap_or_else(|| header_text(request.headers(), header::CONTENT_TYPE).contains("json"));
+    let found =
+        ROUTES.iter().filter(|it| it.method == method.as_str()).find_map(|it| Some((it, it.match_path(&path)?)));
+    let outcome = match found {
+        Some((route, parameters)) => Box::pin(run_route(admin, client, request, route, parameters)).await,
+        None => list_allowed_methods(&method, &path),
+    };
+    outcome.unwrap_or_else(|failure| error_response(&failure, &path, is_json))
+}
+
+fn list_allowed_methods(method: &Method, path: &[String]) -> Outcome<Response> {
+    let allowed = Vec::from_iter(ROUTES.iter().filter(|it| it.match_path(path).is_some()).map(|it| it.method));
+    if allowed.is_empty() {
+        return Err(Failure::new("NotFoundException", not_found_error("such route")));
+    }
+    let status = if method == Method::OPTIONS { StatusCode::OK } else { StatusCode::METHOD_NOT_ALLOWED };
+    Ok((status, [(header::ALLOW, allowed.join(", "))]).into_response())
+}
+
+async fn run_route(
+    admin: Arc<Admin>,
+    client: IpAddr,
+    request: Request,
+    route: &'static Route,
+    path_parameters: Vec<(&'static str, String)>,
+) -> Outcome<Response> {
+    let (head, content) = request.into_parts();
+    let mut query = Query(parse_urlencoded(head.uri.query().unwrap_or_default().as_bytes()));
+    let (command, handler) = match route.handler {
+        Handler::Authenticated(command, handler) => (command, handler),
+        Handler::Public(handler) => {
+            if route.method == "POST" && admin.config.openfire_userservice {
+                query.0.extend(parse_urlencoded(&read_body(content).await?));
+            }
+            return Ok(run_to_completion(&admin, handler(PublicCall { admin: admin.clone(), client, query })).await?);
+        }
+    };
+    let caller = authentication::by_headers(&admin, &head.headers, client).await?;
+    command_registry::command(command)?.check_permitted_for(&caller)?;
+    let text =
+        String::from_utf8(read_body(content).await?.into()).map_err(|_| invalid_input("the body is not UTF-8"))?;
+    let mut call = Call { path_parameters, ..Call::new(admin.clone(), caller, query) };
+    call.body = match (&route.request, route.request.entity(call.path("affiliation"))) {
+        (_, Some(entity)) => format::parse_body(entity, &text)?,
+        (Body::Xml, _) => text.into(),
+        _ => Value::Null,
+    };
+    if route.method == "PUT" && call.body.is_null() {
+        return Err(invalid_input("the request needs a body").into());
+    }
+    let entity = route.response.entity(call.path("affiliation"));
+    let output =
+        if route.method == "GET" { handler(call).await? } else { run_to_completion(&admin, handler(call)).await?? };
+    Ok(match (entity, &route.response, output) {
+        (Some(entity), _, output) => entity_response(entity, &output, accepts_json(&head.headers) == Some(true)),
+        (_, Body::Xml, Value::String(text)) => xml_response(text),
+        (_, Body::Xml, _) => StatusCode::NO_CONTENT.into_response(),
+        _ => StatusCode::from_u16(route.status).expect("the table has valid statuses").into_response(),
+    })
+}
+
+/// Runs a handler in a task, so that a disconnect cannot cancel it between two commands.
+async fn run_to_completion<T: Send + 'static>(admin: &Admin, handler: BoxFuture<'static, T>) -> Result<T> {
+    let (sender, outcome) = tokio::sync::oneshot::channel();
+    admin.router.spawn(async move { drop(sender.send(handler.await)) });
+    outcome.await.map_err(|_| ErrorKind::Unavailable.with_detail("the router is stopping"))
+}
+
+/// Whether `Accept` gives JSON at least the weight of XML. `None` if it names neither.
+fn accepts_json(headers: &HeaderMap) -> Option<bool> {
+    let accept = header_text(headers, header::ACCEPT).to_lowercase();
+    let quality = |range: &str| range.split_once("q=").and_then(|(_, it)| it.trim().parse().ok()).unwrap_or(1.0_f32);
+    let weight = |format: &str| accept.split(',').filter(|range| range.contains(format)).map(quality).reduce(f32::max);
+    let (json, xml) = (weight("json"), weight("xml"));
+    json.or(xml).map(|_| json >= xml && json > Some(0.0))
+}
+
+fn xml_response(text: String) -> Response {
+    ([(header::CONTENT_TYPE, "application/xml")], text).into_response()
+}
+
+fn entity_response(entity: &'static Entity, value: &Value, is_json: bool) -> Response {
+    match is_json {
+        true => Json(format::to_json(&Type::Object(entity), value)).into_response(),
+        false => xml_response(format::xml_text(&format::to_xml(entity.0, &Type::Object(entity), value))),
+    }
+}
+
+fn error_response(failure: &Failure, path: &[String], is_json: bool) -> Response {
+    let subject = path.first().map_or("", String::as_str);
+    let resource = if matches!(subject, "system" | "clustering") { path.last() } else { path.get(1).or(path.first()) };
+    let resource = resource.filter(|name| command_registry::is_storable_text(name));
+    let body =
+        json!({ "resource": resource, "message": failure.error.detail, "exception": failure.exception(subject) });
+    let mut response = (failure.error.kind.http_status(), entity_response(&ERROR, &body, is_json)).into_response();
+    if failure.error.kind == ErrorKind::Unauthenticated {
+        response.headers_mut().insert(header::WWW_AUTHENTICATE, HeaderValue::from_static("Basic realm=\"Vesta\""));
+    }
+    response
+}

@@ -1,0 +1,163 @@
+//! Reads and writes entities as XML and JSON. Handlers see only JSON values of the declared types, with dates as in commands.
+
+use serde_json::{Map, Value, json};
+use vesta_xmpp::Element;
+
+use super::call::items;
+use super::entities::{Entity, Type};
+use crate::command_registry::{is_storable_text, text_of};
+use crate::error::{Result, invalid_input};
+use crate::types::{Time, parse_document};
+
+/// Converts a command's time value to milliseconds since 1970.
+pub(super) fn to_unix_millis(time: &Value) -> Option<u64> {
+    serde_json::from_value(time.clone()).ok().map(|time: Time| time.0)
+}
+
+pub(super) fn to_json(kind: &Type, value: &Value) -> Value {
+    match kind {
+        Type::Date => to_unix_millis(value).into(),
+        Type::Object(Entity(_, fields)) => {
+            let present = fields.iter().filter(|(name, _)| !value[name].is_null());
+            present.map(|(name, kind)| (*name, to_json(kind, &value[name]))).collect()
+        }
+        Type::List(_, item) | Type::Repeated(_, item) => items(value).iter().map(|it| to_json(item, it)).collect(),
+        _ => value.clone(),
+    }
+}
+
+pub(super) fn to_xml(name: &str, kind: &Type, value: &Value) -> Element {
+    add_content(Element::new("", name), kind, value)
+}
+
+fn add_content(element: Element, kind: &Type, value: &Value) -> Element {
+    match kind {
+        Type::Object(Entity(_, fields)) => {
+            fields.iter().fold(element, |element, (name, kind)| match (kind, &value[name]) {
+                (_, Value::Null) => element,
+                (Type::Attribute, value) => element.with(name, text_of(value)),
+                (Type::Repeated(..), value) => add_content(element, kind, value),
+                (_, value) => element.with_child(to_xml(name, kind, value)),
+            })
+        }
+        Type::List(name, item) | Type::Repeated(name, item) => {
+            element.with_children(items(value).iter().map(|it| to_xml(name, item, it)))
+        }
+        _ => element.with_text(text_of(value)),
+    }
+}
+
+pub(super) fn xml_text(element: &Element) -> String {
+    String::from_utf8_lossy(&element.to_bytes("")).into_owned()
+}
+
+/// Parses an XML or JSON body. The first character decides the format, because scripts often send the wrong `Content-Type`.
+pub(super) fn parse_body(entity: &'static Entity, text: &str) -> Result<Value> {
+    let value = match text.trim_start_matches('\u{feff}').trim() {
+        "" => Value::Null,
+        xml if xml.starts_with('<') => from_xml(&parse_xml(xml)?),
+        json => serde_json::from_str(json).map_err(|error| invalid_input(format!("invalid JSON: {error}")))?,
+    };
+    decode(entity.0, &Type::Object(entity), &value)
+}
+
+/// Parses an XML document. Unlike a stanza, it may have comments.
+pub(super) fn parse_xml(mut text: &str) -> Result<Element> {
+    let mut kept = String::new();
+    while let Some(start) = text.find("<!") {
+        let is_comment = text[start..].starts_with("<!--");
+        let terminator = if is_comment { "-->" } else { "]]>" };
+        let Some(length) = text[start..].find(terminator) else { break };
+        let end = start + length + terminator.len();
+        kept.push_str(&text[..if is_comment { start } else { end }]);
+        text = &text[end..];
+    }
+    parse_document(&(kept + text))
+}
+
+fn from_xml(element: &Element) -> Value {
+    let mut fields: Map<_, _> = element.attributes().map(|(_, name, value)| (name.to_owned(), value.into())).collect();
+    if fields.get("nil").is_some_and(|nil: &Value| *nil == "true") {
+        return Value::Null;
+    }
+    for child in element.children() {
+        match fields.entry(child.name()).or_insert(Value::Null) {
+            slot @ Value::Null => *slot = from_xml(child),
+            Value::Array(items) => items.push(from_xml(child)),
+            slot => *slot = json!([slot.take(), from_xml(child)]),
+        }
+    }
+    if fields.is_empty() { element.text().into() } else { fields.into() }
+}
+
+/// Converts a value to its declared type. It may come from XML, or from either of the plug-in's two generations of JSON.
+fn decode(name: &str, kind: &Type, value: &Value) -> Result<Value> {
+    let expected = |text: &str| invalid_input(format!("{name} must be {text}"));
+    let is_blank = value.as_str().is_some_and(|text| text.trim().is_empty()) || *value == json!({});
+    match (kind, value) {
+        // Dates are read-only.
+        (_, Value::Null) | (Type::Date, _) => Ok(Value::Null),
+        (Type::Object(_), _) if is_blank => Ok(json!({})),
+        (Type::Object(entity), Value::Object(given)) => decode_object(entity, given),
+        (Type::Object(_), _) => Err(expected("an object")),
+        (Type::List(item_name, item) | Type::Repeated(item_name, item), _) => match (value.get(item_name), value) {
+            _ if is_blank => Ok(json!([])),
+            (Some(Value::Null), _) => Ok(json!([])),
+            (Some(wrapped), _) => decode(name, kind, wrapped),
+            (None, Value::Array(items)) => items.iter().map(|it| decode(item_name, item, it)).collect(),
+            (None, single) => Ok(json!([decode(item_name, item, single)?])),
+        },
+        (_, Value::Array(_) | Value::Object(_)) => Err(expected("a single value")),
+        (Type::Flag | Type::Number, _) if is_blank => Ok(Value::Null),
+        (Type::Flag, _) => match text_of(value).trim().to_lowercase().as_str() {
+            "true" | "1" => Ok(true.into()),
+            "false" | "0" => Ok(false.into()),
+            _ => Err(expected("true or false")),
+        },
+        (Type::Number, _) => {
+            text_of(value).trim().parse::<i32>().map(Value::from).map_err(|_| expected("a whole number"))
+        }
+        (Type::Text | Type::Attribute, _) => {
+            let text = Some(text_of(value)).filter(|text| is_storable_text(text));
+            text.map(Value::from).ok_or_else(|| expected("at most 64 KiB, without control characters"))
+        }
+    }
+}
+
+fn decode_object(Entity(entity, fields): &Entity, given: &Map<String, Value>) -> Result<Value> {
+    let mut decoded = Map::new();
+    for (name, kind) in *fields {
+        let value = given.get(*name).or_else(|| match kind {
+            Type::Attribute => given.get(&format!("@{name}")),
+            Type::Repeated(item_name, _) => given.get(*item_name),
+            _ => None,
+        });
+        if let Some(value) = value {
+            decoded.insert((*name).to_owned(), decode(name, kind, value)?);
+        }
+    }
+    // Another route's entity must not read as an empty one, which could clear a list.
+    if decoded.is_empty() {
+        return Err(invalid_input(format!("the body has none of the fields of {entity}")));
+    }
+    Ok(decoded.into())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::entities::ROSTER_ITEM;
+    use super::*;
+
+    #[test]
+    fn lists_are_read_in_every_shape() {
+        for (body, expected) in [
+            (r#"{"groups":["a","b"]}"#, json!(["a", "b"])),
+            (r#"{"groups":{"group":["a","b"]}}"#, json!(["a", "b"])),
+            ("<?xml version='1.0'?>\n<x><groups>\n<group>a</group></groups></x>", json!(["a"])),
+            ("<x><groups>\n</groups></x>", json!([])),
+            (r#"{"groups":null}"#, Value::Null),
+        ] {
+            assert_eq!(parse_body(&ROSTER_ITEM, body).unwrap()["groups"], expected, "{body}");
+        }
+    }
+}

@@ -1,0 +1,210 @@
+//! The routes for groups. A group's description and administrators are among its properties.
+
+use std::collections::BTreeSet;
+
+use serde_json::{Value, json};
+
+use super::call::{Call, batches, required, strings};
+use super::failure::{Failure, Outcome};
+use crate::command_registry::text_of;
+use crate::error::{Result, invalid_input, none_if_not_found};
+
+/// A group's properties.
+#[derive(Clone, Default, PartialEq)]
+struct Notes {
+    description: Option<String>,
+    administrators: BTreeSet<String>,
+    other_lines: Vec<String>,
+}
+
+impl Notes {
+    async fn load(call: &Call, name: &str) -> Result<Self> {
+        let mut notes = Self::default();
+        for line in strings(&call.run("group.properties", input(call, name)).await?["properties"]) {
+            match line.split_once('=') {
+                Some(("description", text)) => notes.description = Some(text.to_owned()),
+                // The importer writes them on one line.
+                Some(("administrators", list)) => notes.administrators.extend(split_addresses(list)),
+                Some(("admin", account)) => drop(notes.administrators.insert(account.to_owned())),
+                _ => notes.other_lines.push(line),
+            }
+        }
+        Ok(notes)
+    }
+
+    async fn save(&self, call: &Call, name: &str) -> Result<()> {
+        let mut lines = self.other_lines.clone();
+        lines.extend(self.description.as_ref().map(|text| format!("description={text}")));
+        lines.extend(self.administrators.iter().map(|account| format!("admin={account}")));
+        call.run("group.set-properties", json!({ "domain": call.domain, "name": name, "properties": lines }))
+            .await
+            .map(drop)
+    }
+}
+
+/// Splits a list at the commas that follow a domain. A user name may contain commas.
+fn split_addresses(list: &str) -> impl Iterator<Item = String> {
+    let mut is_in_domain = false;
+    let is_separator = move |it: char| {
+        is_in_domain |= it == '@';
+        it == ',' && std::mem::take(&mut is_in_domain)
+    };
+    list.split_terminator(is_separator).map(|address| address.trim().to_owned())
+}
+
+#[derive(Clone, Default)]
+struct Group {
+    /// All members, including the administrators.
+    members: BTreeSet<String>,
+    is_shared: bool,
+    notes: Notes,
+}
+
+impl Group {
+    async fn load(call: &Call, name: &str) -> Result<Self> {
+        let is_shared = call.run("group.get", input(call, name)).await?["hidden"] == false;
+        Ok(Self { is_shared, members: members(call, name).await?, notes: Notes::load(call, name).await? })
+    }
+
+    fn administrators(&self) -> BTreeSet<String> {
+        &self.members & &self.notes.administrators
+    }
+
+    fn ordinary_members(&self) -> BTreeSet<String> {
+        &self.members - &self.notes.administrators
+    }
+
+    /// This group with the fields that the request's body has.
+    fn with_body(&self, call: &Call) -> Result<Self> {
+        let accounts = |list: &str, current: BTreeSet<String>| match &call.body[list] {
+            Value::Null => Ok(current),
+            names => strings(names).iter().map(|name| call.account_jid(name)).collect::<Result<_>>(),
+        };
+        let mut new = self.clone();
+        new.notes.administrators = accounts("admins", self.administrators())?;
+        new.members = &accounts("members", self.members.clone())? | &new.notes.administrators;
+        new.notes.description = call.body["description"].as_str().map(str::to_owned).or(new.notes.description);
+        new.is_shared = call.body["shared"].as_bool().unwrap_or(self.is_shared);
+        Ok(new)
+    }
+
+    /// Applies the differences. Sharing ends first and begins last, so that no roster shows a member who should stay unseen.
+    async fn change_to(&self, new: &Self, call: &Call, name: &str) -> Result<()> {
+        let sharing = json!({ "domain": call.domain, "name": name, "hidden": !new.is_shared });
+        if self.notes != new.notes {
+            new.notes.save(call, name).await?;
+        }
+        if self.is_shared && !new.is_shared {
+            call.run("group.update", sharing.clone()).await?;
+        }
+        change_members(call, "group.add", name, Vec::from_iter(&new.members - &self.members)).await?;
+        change_members(call, "group.remove", name, Vec::from_iter(&self.members - &new.members)).await?;
+        if new.is_shared && !self.is_shared {
+            call.run("group.update", sharing).await?;
+        }
+        Ok(())
+    }
+}
+
+/// The input of a command about one group.
+pub(super) fn input(call: &Call, name: &str) -> Value {
+    json!({ "domain": call.domain, "name": name })
+}
+
+pub(super) async fn exists(call: &Call, name: &str) -> Result<bool> {
+    Ok(none_if_not_found(call.run("group.get", input(call, name)).await)?.is_some())
+}
+
+/// Whether a name that may be a user's or a group's means the group. An account wins, or a user manager could capture its rights by
+/// creating a group.
+pub(super) async fn is_meant_by(call: &Call, name: &str) -> Result<bool> {
+    if name.contains('@') || !exists(call, name).await? {
+        return Ok(false);
+    }
+    let Ok(account) = call.account_jid(name) else { return Ok(true) };
+    Ok(!call.account_exists(&account).await?)
+}
+
+pub(super) async fn names(call: &Call) -> Result<Vec<String>> {
+    call.list_field("group.list", json!({ "domain": call.domain }), "name").await
+}
+
+pub(super) async fn members(call: &Call, name: &str) -> Result<BTreeSet<String>> {
+    call.list_field("group.show", input(call, name), "account").await.map(BTreeSet::from_iter)
+}
+
+/// Runs `group.add` or `group.remove`.
+pub(super) async fn change_members(call: &Call, command: &str, name: &str, accounts: Vec<String>) -> Result<()> {
+    for batch in batches(&accounts) {
+        call.run(command, json!({ "domain": call.domain, "name": name, "accounts": batch })).await?;
+    }
+    Ok(())
+}
+
+pub(super) async fn create_unshared(call: &Call, name: &str) -> Result<()> {
+    call.run("group.create", json!({ "domain": call.domain, "name": name, "hidden": true })).await.map(drop)
+}
+
+/// Removes an account from the group's administrators, if it is one.
+pub(super) async fn remove_administrator(call: &Call, name: &str, account: &str) -> Result<()> {
+    let mut notes = Notes::load(call, name).await?;
+    if notes.administrators.remove(account) {
+        notes.save(call, name).await?;
+    }
+    Ok(())
+}
+
+pub(super) async fn list(call: &Call) -> Outcome<Value> {
+    let mut groups = Vec::new();
+    for row in call.list("group.list", json!({ "domain": call.domain })).await? {
+        let name = text_of(&row["name"]);
+        let mut notes = Notes::load(call, &name).await?;
+        if !notes.administrators.is_empty() {
+            notes.administrators = &members(call, &name).await? & &notes.administrators;
+        }
+        // The plug-in's list has no administrators, but that of release 0.1.1 had.
+        let (is_shared, admins) = (row["hidden"] == false, notes.administrators);
+        groups.push(
+            json!({ "name": row["name"], "description": notes.description, "shared": is_shared, "admins": admins }),
+        );
+    }
+    Ok(json!({ "groups": groups }))
+}
+
+pub(super) async fn show(call: &Call) -> Outcome<Value> {
+    let group = Group::load(call, call.path("groupName")).await?;
+    Ok(json!({
+        "name": call.path("groupName"),
+        "description": group.notes.description,
+        "admins": group.administrators(),
+        "members": group.ordinary_members(),
+        "shared": group.is_shared,
+    }))
+}
+
+pub(super) async fn create(call: &Call) -> Outcome<()> {
+    let (name, empty) = (required(&call.body, "name")?, Group::default());
+    let new = empty.with_body(call)?;
+    create_unshared(call, name).await?;
+    let Err(error) = empty.change_to(&new, call, name).await else { return Ok(()) };
+    Err(Failure::from(error).after_rollback(call.run("group.delete", input(call, name)).await))
+}
+
+pub(super) async fn update(call: &Call) -> Outcome<()> {
+    let name = call.path("groupName");
+    if required(&call.body, "name").is_ok_and(|new| new != name) {
+        return Err(invalid_input("groups cannot be renamed").into());
+    }
+    let (old_sharing, old) = (call.run("group.get", input(call, name)).await?, Group::load(call, name).await?);
+    let Err(error) = old.change_to(&old.with_body(call)?, call, name).await else { return Ok(()) };
+    let rollback = async {
+        Group::load(call, name).await?.change_to(&old, call, name).await?;
+        call.run("group.update", old_sharing).await
+    };
+    Err(Failure::from(error).after_rollback(rollback.await))
+}
+
+pub(super) async fn delete(call: &Call) -> Outcome<()> {
+    call.run("group.delete", input(call, call.path("groupName"))).await?;
+    Ok(())
+}

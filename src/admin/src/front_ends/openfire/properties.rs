@@ -1,0 +1,168 @@
+//! The routes for system properties. One with a counterpart reads and changes that run-time setting. The others are only stored.
+
+use std::collections::BTreeMap;
+
+use serde_json::{Value, json};
+
+use super::call::{Call, required};
+use super::failure::{Failure, Outcome};
+use crate::command_registry::text_of;
+use crate::commands::configuration::properties::HIDDEN;
+use crate::error::{ErrorKind, Result, invalid_input, not_found_error};
+
+const DOMAIN_PROPERTY: &str = "xmpp.domain";
+/// Turns on sign-up, for which its module must be enabled too.
+const SIGN_UP_PROPERTY: &str = "register.inband";
+const SIGN_UP_MODULE_SETTING: &str = "modules.registration.enabled";
+const FILE_SIZE_PROPERTY: &str = "plugin.httpfileupload.maxFileSize";
+/// Stands for no limit. Clients are told the size, and this is the largest integer that JavaScript reads exactly.
+const UNLIMITED_FILE_SIZE: &str = "9007199254740991";
+
+/// The properties that are settings of the caller's domain.
+const DOMAIN_SETTINGS: [(&str, &str); 18] = [
+    (SIGN_UP_PROPERTY, "modules.registration.new_accounts"),
+    ("register.password", "modules.registration.password_change"),
+    ("conversation.messageArchiving", "modules.archive.enabled"),
+    ("conversation.maxAge", "modules.archive.retention_days"),
+    ("xmpp.privateStorageEnabled", "modules.private.enabled"),
+    ("xmpp.pep.enabled", "modules.pep.enabled"),
+    ("xmpp.pubsub.enabled", "modules.pubsub.enabled"),
+    ("plugin.search.serviceEnabled", "modules.search.enabled"),
+    (FILE_SIZE_PROPERTY, "modules.upload.file_bytes_max"),
+    ("ldap.baseDN", "authentication.ldap.base_dn"),
+    ("ldap.adminDN", "authentication.ldap.bind_dn"),
+    ("ldap.adminPassword", "authentication.ldap.bind_password"),
+    ("ldap.startTlsEnabled", "authentication.ldap.starttls"),
+    ("ldap.usernameField", "authentication.ldap.username_attribute"),
+    ("ldap.usernameSuffix", "authentication.ldap.username_suffix"),
+    ("ldap.nameField", "authentication.ldap.vcard.name"),
+    ("ldap.emailField", "authentication.ldap.vcard.email"),
+    ("ldap.pagedResultsSize", "authentication.ldap.page_size"),
+];
+/// The properties that are settings of the whole deployment.
+const GLOBAL_SETTINGS: [(&str, &str); 2] = [
+    ("xmpp.server.dialback.enabled", "federation.dialback"),
+    ("sasl.scram-sha-1.iteration-count", "authentication.scram_iterations"),
+];
+
+/// The values of `setting.list` or `property.list`, by key.
+pub(super) async fn load(call: &Call, command: &str, domain: Option<&str>) -> Result<BTreeMap<String, String>> {
+    let rows = call.list(command, json!({ "domain": domain })).await?;
+    Ok(rows.iter().map(|row| (text_of(&row["key"]), text_of(&row["value"]))).collect())
+}
+
+async fn load_all(call: &Call) -> Result<BTreeMap<String, String>> {
+    let mut all = load(call, "property.list", Some(&call.domain)).await?;
+    let mut settings = load(call, "setting.list", None).await?;
+    settings.extend(load(call, "setting.list", Some(&call.domain)).await?);
+    for (property, setting) in DOMAIN_SETTINGS.into_iter().chain(GLOBAL_SETTINGS) {
+        all.extend(
+            settings.remove(setting).filter(|value| !value.is_empty()).map(|value| (property.to_owned(), value)),
+        );
+    }
+    if settings.get(SIGN_UP_MODULE_SETTING).is_some_and(|value| value == "false") {
+        all.insert(SIGN_UP_PROPERTY.into(), "false".into());
+    }
+    if all.get(FILE_SIZE_PROPERTY).is_some_and(|size| size == UNLIMITED_FILE_SIZE) {
+        all.insert(FILE_SIZE_PROPERTY.into(), "-1".into());
+    }
+    all.insert(DOMAIN_PROPERTY.into(), call.domain.clone());
+    Ok(all)
+}
+
+pub(super) async fn list(call: &Call) -> Outcome<Value> {
+    let all = load_all(call).await?.into_iter().map(|(key, value)| json!({ "key": key, "value": value }));
+    Ok(json!({ "property": Value::from_iter(all) }))
+}
+
+pub(super) async fn show(call: &Call) -> Outcome<Value> {
+    let key = call.path("propertyKey");
+    let value = load_all(call).await?.remove(key).ok_or_else(|| not_found_error(format!("property {key:?}")))?;
+    Ok(json!({ "key": key, "value": value }))
+}
+
+pub(super) async fn set(call: &Call) -> Outcome<()> {
+    let (key, value) = (required(&call.body, "key")?, call.body["value"].as_str());
+    // A script may write back what it has read: a hidden secret, or a value from the configuration file.
+    if load_all(call).await?.get(key).map(String::as_str) == value {
+        return Ok(());
+    }
+    if value == Some(HIDDEN) {
+        return Err(invalid_input(format!("{HIDDEN} stands for a secret, and is not a value")).into());
+    }
+    // In Openfire, -1 turns a limit off. Vesta always reads a directory in pages, so it uses its default size.
+    let value = match (key, value.map(str::trim)) {
+        (FILE_SIZE_PROPERTY, Some("-1")) => Some(UNLIMITED_FILE_SIZE),
+        ("conversation.maxAge", Some("-1")) => Some("0"),
+        ("ldap.pagedResultsSize", Some("-1" | "0")) => None,
+        _ => value,
+    };
+    write(call, key, value).await.map_err(|mut failure| {
+        if failure.error.kind == ErrorKind::Invalid {
+            // The configuration's parser names the Rust type of a number.
+            let is_bad_number = ["u16", "u32", "u64"].iter().any(|name| failure.error.detail.contains(name));
+            let cause = if is_bad_number {
+                "it must be a whole number within the setting's range"
+            } else {
+                &failure.error.detail
+            };
+            failure.error.detail = format!("{key} is invalid: {cause}");
+        }
+        failure
+    })
+}
+
+pub(super) async fn update(call: &Call) -> Outcome<()> {
+    if show(call).await?["key"] != call.body["key"] {
+        return Err(invalid_input("the key in the body differs from that in the path").into());
+    }
+    set(call).await
+}
+
+pub(super) async fn delete(call: &Call) -> Outcome<()> {
+    show(call).await?;
+    write(call, call.path("propertyKey"), None).await
+}
+
+/// Sets a property. Without a value, removes it or resets its setting.
+async fn write(call: &Call, key: &str, value: Option<&str>) -> Outcome<()> {
+    let find = |table: &[(&str, &'static str)]| table.iter().find(|(property, _)| *property == key).map(|it| it.1);
+    match (find(&DOMAIN_SETTINGS), find(&GLOBAL_SETTINGS)) {
+        _ if key == DOMAIN_PROPERTY => Err(Failure::conflict("a domain cannot be renamed")),
+        (Some(setting), _) => {
+            if key == SIGN_UP_PROPERTY && value.is_none_or(|value| value.eq_ignore_ascii_case("true")) {
+                setting_change(call, Some(&call.domain), setting, value).await?;
+                write_setting(call, Some(&call.domain), SIGN_UP_MODULE_SETTING, value).await?;
+            }
+            write_setting(call, Some(&call.domain), setting, value).await
+        }
+        (_, Some(setting)) => write_setting(call, None, setting, value).await,
+        (None, None) => {
+            let command = if value.is_some() { "property.set" } else { "property.remove" };
+            call.run(command, json!({ "domain": call.domain, "key": key, "value": value })).await?;
+            Ok(())
+        }
+    }
+}
+
+async fn write_setting(call: &Call, domain: Option<&str>, key: &str, value: Option<&str>) -> Outcome<()> {
+    if let Some(input) = setting_change(call, domain, key, value).await? {
+        call.run(if value.is_some() { "setting.set" } else { "setting.reset" }, input).await?;
+    }
+    Ok(())
+}
+
+/// Checks that a setting can change, and returns the command's input. `None` if the configuration file has this value already.
+async fn setting_change(call: &Call, domain: Option<&str>, key: &str, value: Option<&str>) -> Outcome<Option<Value>> {
+    let rows = call.list("setting.list", json!({ "domain": domain, "search": key })).await?;
+    let Some(current) = rows.into_iter().find(|row| row["key"] == key) else {
+        return Err(ErrorKind::Forbidden.with_detail(format!("{key} needs a role for all domains")).into());
+    };
+    let is_flag = current["value"] == "true" || current["value"] == "false";
+    let value = value.map(|value| if is_flag { value.to_lowercase() } else { value.to_owned() });
+    let is_in_file = current["source"] == "file";
+    if is_in_file && current["value"].as_str() != value.as_deref() {
+        return Err(Failure::conflict(format!("{key} is set in the configuration file, which takes precedence")));
+    }
+    Ok((!is_in_file).then(|| json!({ "domain": domain, "key": key, "value": value })))
+}

@@ -1,0 +1,265 @@
+//! The routes for rooms, their occupants and their history.
+
+use futures_util::{StreamExt, TryStreamExt, stream};
+use serde_json::{Value, json};
+
+use super::affiliations::Affiliations;
+use super::call::{CONCURRENT_COMMANDS, Call, items, localpart, required, strings};
+use super::failure::{Failure, Outcome};
+use super::services::{self, requested_room, room_address};
+use crate::command_registry::text_of;
+use crate::error::{Result, invalid_input, none_if_not_found, not_found_error};
+use crate::types::matches;
+
+/// Openfire's fields, each with the room commands' field for the same value.
+const VALUE_FIELDS: [(&str, &str); 7] = [
+    ("naturalName", "title"),
+    ("description", "description"),
+    ("subject", "subject"),
+    ("maxUsers", "occupants_max"),
+    ("logEnabled", "archived"),
+    ("allowPM", "private_messages_from"),
+    ("broadcastPresenceRoles", "presence_of"),
+];
+/// Like [`VALUE_FIELDS`], for the fields that are false in a new room unless the request sets them.
+const FLAG_FIELDS: [(&str, &str); 8] = [
+    ("publicRoom", "public"),
+    ("registrationEnabled", "registration"),
+    ("canOccupantsChangeSubject", "participants_change_subject"),
+    ("canOccupantsInvite", "members_invite"),
+    ("canChangeNickname", "nickname_changes"),
+    ("loginRestrictedToNickname", "reserved_nickname_only"),
+    ("membersOnly", "members_only"),
+    ("moderated", "moderated"),
+];
+/// The XEP-0045 form fields that a room's refusal may name, each with Openfire's field.
+const FORM_FIELDS: [(&str, &str); 4] = [
+    ("muc#roomconfig_roomname", "naturalName"),
+    ("muc#roomconfig_roomdesc", "description"),
+    ("muc#roomconfig_roomsecret", "password"),
+    ("muc#roomconfig_maxusers", "maxUsers"),
+];
+/// The first protocol version whose rooms answer `room.join-history`.
+const JOIN_HISTORY_FEATURE_LEVEL: u32 = 7;
+/// The number of newest messages in a room's history.
+const HISTORY_LENGTH: usize = 100;
+
+pub(super) async fn list(call: &Call) -> Outcome<Value> {
+    let suffix = format!("@{}", services::requested(call)?);
+    let mut rows = call.list("room.list", json!({ "domain": call.domain })).await?;
+    rows.retain(|row| {
+        let (room, search) = (text_of(&row["room"]), call.query.text("search"));
+        room.ends_with(&suffix)
+            && (row["public"] == true || call.query.text("type") == Some("all"))
+            && (matches(search, localpart(&room)) || matches(search, &text_of(&row["title"])))
+    });
+    let rooms = stream::iter(rows).map(|row| async move { none_if_not_found(details(call, &row).await) });
+    let rooms: Vec<_> = rooms.buffered(CONCURRENT_COMMANDS).try_collect().await?;
+    Ok(json!({ "chatRooms": Value::from_iter(rooms.into_iter().flatten()) }))
+}
+
+/// The room's row in `room.list`, whose pages start at their cursor.
+async fn find(call: &Call, room: &str) -> Result<Option<Value>> {
+    let page = call.run("room.list", json!({ "domain": call.domain, "cursor": room, "limit": 1 })).await?;
+    Ok(items(&page["items"]).first().filter(|row| row["room"] == room).cloned())
+}
+
+async fn exists(call: &Call, room: &str) -> Result<bool> {
+    Ok(services::requested(call).is_ok()
+        && none_if_not_found(call.run("room.subject", json!({ "room": room })).await)?.is_some())
+}
+
+pub(super) async fn show(call: &Call) -> Outcome<Value> {
+    let room = requested_room(call)?;
+    let row = find(call, &room).await?.ok_or_else(|| not_found_error(format!("room {room}")))?;
+    Ok(details(call, &row).await?)
+}
+
+async fn details(call: &Call, row: &Value) -> Result<Value> {
+    let address = text_of(&row["room"]);
+    let settings = call.run("room.get", json!({ "room": address })).await?;
+    let mut room = json!({
+        "roomName": localpart(&address),
+        "creationDate": row["created"],
+        "modificationDate": row["created"],
+        "persistent": settings["persistent"],
+        "canAnyoneDiscoverJID": settings["real_addresses_for"] == "anyone",
+    });
+    for (field, name) in VALUE_FIELDS.into_iter().chain(FLAG_FIELDS) {
+        room[field] = settings[name].clone();
+    }
+    Affiliations::load(call, &address).await?.write_fields(call, &mut room).await?;
+    Ok(room)
+}
+
+/// Normalizes a field's value, which must be one of `choices` in any case.
+fn parse_choice(field: &str, value: &str, choices: &[&'static str]) -> Result<&'static str> {
+    let choice = choices.iter().copied().find(|choice| choice.eq_ignore_ascii_case(value.trim()));
+    choice.ok_or_else(|| invalid_input(format!("{field} must be one of {}", choices.join(", "))))
+}
+
+/// The input of `room.create` or `room.update` for a room entity.
+fn command_input(room: &str, fields: &Value, default_flag: Option<bool>) -> Result<Value> {
+    if fields["maxUsers"].as_i64().is_some_and(i64::is_negative) {
+        return Err(invalid_input("maxUsers must not be negative; 0 means the service's limit"));
+    }
+    let mut input = json!({ "room": room });
+    // Clients send an empty list of roles when their caller gives none.
+    for (field, name) in VALUE_FIELDS.into_iter().filter(|(field, _)| fields[field] != json!([])) {
+        input[name] = fields[field].clone();
+    }
+    for (field, name) in FLAG_FIELDS {
+        input[name] = fields[field].as_bool().or(default_flag).into();
+    }
+    let senders = ["anyone", "participants", "moderators", "none"];
+    input["private_messages_from"] =
+        required(fields, "allowPM").ok().map(|it| parse_choice("allowPM", it, &senders)).transpose()?.into();
+    for (index, role) in strings(&input["presence_of"]).iter().enumerate() {
+        input["presence_of"][index] =
+            parse_choice("broadcastPresenceRoles", role, &["moderator", "participant", "visitor"])?.into();
+    }
+    input["logging_notice"] = input["archived"].clone();
+    input["real_addresses_for"] = fields["canAnyoneDiscoverJID"]
+        .as_bool()
+        .map(|is_public| if is_public { "anyone" } else { "moderators" })
+        .into();
+    input["password_protected"] = fields["password"].as_str().map(|password| !password.is_empty()).into();
+    input["password"] = required(fields, "password").ok().into();
+    Ok(input)
+}
+
+/// Runs `room.create` or `room.update`. An error names the caller's field.
+async fn save(call: &Call, command: &str, input: Value) -> Result<Value> {
+    call.run(command, input).await.map_err(|mut error| {
+        for (name, field) in FORM_FIELDS {
+            error.detail = error.detail.replace(name, field);
+        }
+        error
+    })
+}
+
+async fn create_room(call: &Call, room: &str, fields: &Value) -> Outcome<()> {
+    let empty = Affiliations::default();
+    let mut affiliations = empty.with_fields(call, fields).await?;
+    affiliations.add_default_owner(call);
+    let input = command_input(room, fields, Some(false))?;
+    let is_new_service = services::create_requested(call).await?;
+    let steps = async {
+        save(call, "room.create", input).await?;
+        let Err(error) = empty.apply_differences(&affiliations, call, room).await else { return Outcome::Ok(()) };
+        Err(Failure::from(error).after_rollback(call.run("room.close", json!({ "room": room })).await))
+    };
+    match steps.await {
+        Ok(()) => empty.invite_newcomers(&affiliations, call, room).await,
+        Err(failure) if is_new_service => Err(failure.after_rollback(services::remove_requested(call).await)),
+        Err(failure) => Err(failure),
+    }
+}
+
+pub(super) async fn create(call: &Call) -> Outcome<()> {
+    create_room(call, &room_address(call, required(&call.body, "roomName")?)?, &call.body).await
+}
+
+async fn create_if_missing(call: &Call, fields: &Value) -> Outcome<&'static str> {
+    let room = room_address(call, required(fields, "roomName")?)?;
+    if exists(call, &room).await? {
+        return Ok("The room exists already, and was not changed.");
+    }
+    create_room(call, &room, fields).await.map(|()| "Created.")
+}
+
+pub(super) async fn create_many(call: &Call) -> Outcome<Value> {
+    let (mut successes, mut failures) = (Vec::new(), Vec::new());
+    for fields in items(&call.body["chatRooms"]) {
+        let (list, result, message) = match create_if_missing(call, fields).await {
+            Ok(message) => (&mut successes, "Success", message.to_owned()),
+            Err(failure) => (&mut failures, "Failure", failure.error.detail),
+        };
+        list.push(json!({ "roomName": fields["roomName"], "resultType": result, "message": message }));
+    }
+    Ok(json!({ "success": successes, "failure": failures, "other": [] }))
+}
+
+pub(super) async fn update(call: &Call) -> Outcome<()> {
+    let (room, fields) = (room_address(call, call.path("roomName"))?, &call.body);
+    if required(fields, "roomName").is_ok_and(|name| room_address(call, name).as_ref() != Ok(&room)) {
+        return Err(invalid_input("rooms cannot be renamed").into());
+    }
+    if !exists(call, &room).await? {
+        return create_room(call, &room, fields).await;
+    }
+    let old = Affiliations::load(call, &room).await?;
+    let new = old.with_fields(call, fields).await?;
+    let mut input = command_input(&room, fields, None)?;
+    input["persistent"] = fields["persistent"].as_bool().filter(|is_persistent| *is_persistent).into();
+    let mut previous = json!({ "room": room });
+    let saved = call.run("room.get", previous.clone()).await?;
+    // These come last. A room that closes before its new members are listed would remove them, and a password cannot be read to restore it.
+    let mut access = json!({ "room": room });
+    for name in ["members_only", "password_protected", "password"] {
+        access[name] = input[name].take();
+    }
+    for (name, value) in saved.as_object().into_iter().flatten().filter(|(name, _)| !input[name].is_null()) {
+        previous[name] = value.clone();
+    }
+    save(call, "room.update", input).await?;
+    let steps = async {
+        old.change_to(&new, call, &room).await?;
+        if access["password"].is_null()
+            && ["members_only", "password_protected"].iter().all(|it| access[it].is_null() || access[it] == saved[it])
+        {
+            return Ok(());
+        }
+        let Err(error) = save(call, "room.update", access).await else { return Outcome::Ok(()) };
+        Err(Failure::from(error).after_rollback(old.undo_change_to(&new, call, &room).await))
+    };
+    if let Err(failure) = steps.await {
+        return Err(failure.after_rollback(call.run("room.update", previous).await));
+    }
+    // An empty room that became temporary would be destroyed at once, with its archive.
+    if fields["persistent"] == false && saved["persistent"] == true && !occupant_rows(call).await?.is_empty() {
+        call.run("room.update", json!({ "room": room, "persistent": false })).await?;
+    }
+    old.invite_newcomers(&new, call, &room).await
+}
+
+pub(super) async fn delete(call: &Call) -> Outcome<()> {
+    call.run("room.close", json!({ "room": requested_room(call)? })).await?;
+    Ok(())
+}
+
+async fn occupant_rows(call: &Call) -> Outcome<Vec<Value>> {
+    let room = requested_room(call)?;
+    let mut rows = call.list("room.occupants", json!({ "room": room })).await?;
+    for row in &mut rows {
+        row["jid"] = format!("{room}/{}", text_of(&row["nick"])).into();
+        row["userAddress"] = row["address"].take();
+    }
+    Ok(rows)
+}
+
+pub(super) async fn occupants(call: &Call) -> Outcome<Value> {
+    let rows = occupant_rows(call).await?;
+    Ok(json!({ "occupants": rows }))
+}
+
+pub(super) async fn participants(call: &Call) -> Outcome<Value> {
+    let mut rows = occupant_rows(call).await?;
+    rows.retain(|row| row["role"] == "participant");
+    Ok(json!({ "participants": rows }))
+}
+
+pub(super) async fn history(call: &Call) -> Outcome<Value> {
+    let room = requested_room(call)?;
+    let input = json!({ "room": room });
+    let is_archived = call.run("room.get", input.clone()).await?["archived"] == true;
+    let newest = if is_archived || call.admin.router.feature_level() < JOIN_HISTORY_FEATURE_LEVEL {
+        call.admin.call_list_command(&call.caller, "room.history", input, HISTORY_LENGTH).await?
+    } else {
+        items(&call.run("room.join-history", input).await?["messages"]).to_vec()
+    };
+    let messages = newest.iter().rev().map(|it| {
+        json!({ "to": room, "from": it["from"], "type": "groupchat", "body": it["body"], "delay_stamp": it["time"], "delay_from": room })
+    });
+    Ok(json!({ "message": Value::from_iter(messages) }))
+}

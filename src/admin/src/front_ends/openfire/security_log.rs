@@ -1,0 +1,57 @@
+//! The route that shows the audit log as Openfire's security log.
+
+use serde_json::{Value, json};
+
+use super::call::{Call, LIST_ITEMS_MAX, items};
+use super::failure::Outcome;
+use super::format::to_unix_millis;
+use crate::command_registry::text_of;
+use crate::error::invalid_input;
+
+const DEFAULT_LIMIT: u64 = 100;
+/// The number of audit entries per query.
+const PAGE_SIZE: u64 = 1_000;
+
+/// An actor without the caller's domain.
+fn username<'a>(call: &Call, actor: &'a str) -> &'a str {
+    actor.rsplit_once('@').filter(|(_, domain)| *domain == call.domain).map_or(actor, |(name, _)| name)
+}
+
+/// Lists the matching entries, newest first. Times are seconds since 1970, and 0 means no bound.
+pub(super) async fn list(call: &Call) -> Outcome<Value> {
+    let (query, user) = (&call.query, call.query.text("username").map(|name| username(call, name)));
+    let (mut to_skip, limit) = (query.number("offset")?.unwrap_or(0), query.number("limit")?.unwrap_or(DEFAULT_LIMIT));
+    let start = query.number("startTime")?.unwrap_or(0);
+    let end = query.number("endTime")?.filter(|end| *end != 0).unwrap_or(u64::MAX);
+    let (mut logs, mut cursor) = (Vec::new(), Value::Null);
+    loop {
+        let mut page = call.run("audit.list", json!({ "search": user, "limit": PAGE_SIZE, "cursor": cursor })).await?;
+        for entry in items(&page["items"]) {
+            let (time, actor) = (to_unix_millis(&entry["time"]).unwrap_or(0) / 1000, text_of(&entry["actor"]));
+            if time < start || logs.len() as u64 == limit {
+                return Ok(json!({ "logs": logs }));
+            }
+            if time > end || user.is_some_and(|user| user != username(call, &actor)) {
+                continue;
+            }
+            match to_skip.checked_sub(1) {
+                Some(rest) => to_skip = rest,
+                None => logs.push(json!({
+                    "logId": entry["id"],
+                    "username": username(call, &actor),
+                    "timestamp": time,
+                    "summary": format!("{}: {}", text_of(&entry["command"]), text_of(&entry["outcome"])),
+                    "node": entry["via"],
+                    "details": entry["input"],
+                })),
+            }
+        }
+        if logs.len() > LIST_ITEMS_MAX {
+            return Err(invalid_input(format!("there are more than {LIST_ITEMS_MAX} entries; lower the limit")).into());
+        }
+        cursor = page["next"].take();
+        if cursor.is_null() {
+            return Ok(json!({ "logs": logs }));
+        }
+    }
+}

@@ -1,0 +1,85 @@
+//! The routes for room services, and the addresses of rooms.
+
+use serde_json::{Value, json};
+use vesta_modules::xep0045_muc::administration::{main_service, services};
+use vesta_xmpp::BareJid;
+
+use super::call::{Call, required};
+use super::failure::{Failure, Outcome};
+use crate::command_registry;
+use crate::commands::configuration::room_services;
+use crate::commands::configuration::room_services::address;
+use crate::error::{ErrorKind, Result, invalid_input, not_found_error};
+
+/// Openfire's default service. It means the main service, unless a service has this name.
+const DEFAULT_NAME: &str = "conference";
+
+fn command_call(call: &Call) -> command_registry::Call {
+    command_registry::Call { admin: call.admin.clone(), caller: call.caller.clone() }
+}
+
+fn find(call: &Call, name: &str) -> Result<Option<BareJid>> {
+    let (server, address) = (call.admin.unrestricted_module_call(), address(&call.domain, name)?);
+    let main = main_service(&server, &call.domain)?;
+    let is_served = services(&server, &call.domain)?.contains(&address);
+    Ok(is_served.then_some(address).or(name.eq_ignore_ascii_case(DEFAULT_NAME).then_some(main)))
+}
+
+fn requested_name(call: &Call) -> &str {
+    call.query.text("servicename").unwrap_or(DEFAULT_NAME)
+}
+
+/// The service that the query names.
+pub(super) fn requested(call: &Call) -> Outcome<BareJid> {
+    let name = requested_name(call);
+    find(call, name)?
+        .ok_or_else(|| Failure::new("MUCServiceNotFoundException", not_found_error(format!("room service {name:?}"))))
+}
+
+/// The address of a room at the service that the query names. Neither needs to exist.
+pub(super) fn room_address(call: &Call, name: &str) -> Result<String> {
+    let service = find(call, requested_name(call))?.unwrap_or(address(&call.domain, requested_name(call))?);
+    let room = BareJid::parse(&format!("{name}@{service}")).ok().filter(|room| room.domain() == service.as_str());
+    room.map(|room| room.to_string()).ok_or_else(|| invalid_input(format!("{name:?} is not a valid room name")))
+}
+
+/// The address of the room that the path names, at an existing service.
+pub(super) fn requested_room(call: &Call) -> Outcome<String> {
+    requested(call)?;
+    Ok(room_address(call, call.path("roomName"))?)
+}
+
+pub(super) async fn list(call: &Call) -> Outcome<Value> {
+    let rows = call.list("room.services", json!({ "domain": call.domain })).await?.into_iter().map(|row| {
+        let description = row["description"].as_str().or(row["name"].as_str());
+        json!({ "serviceName": row["name"], "description": description, "hidden": row["hidden"] })
+    });
+    Ok(json!({ "chatService": Value::from_iter(rows) }))
+}
+
+pub(super) async fn create(call: &Call) -> Outcome<()> {
+    let name = required(&call.body, "serviceName")?;
+    if find(call, name)?.is_some() {
+        let error = ErrorKind::Conflict.with_detail(format!("the room service {name:?} exists already"));
+        return Err(Failure::new("AlreadyExistsException", error));
+    }
+    add(call, name, call.body["description"].as_str(), call.body["hidden"] == true).await
+}
+
+/// Creates the service that the query names, unless it exists. Returns whether it is new.
+pub(super) async fn create_requested(call: &Call) -> Outcome<bool> {
+    match find(call, requested_name(call))? {
+        Some(_) => Ok(false),
+        None => add(call, requested_name(call), None, false).await.map(|()| true),
+    }
+}
+
+/// Undoes [`create_requested`], unless a concurrent request has created a room at the service.
+pub(super) async fn remove_requested(call: &Call) -> Result<()> {
+    let service = address(&call.domain, requested_name(call))?;
+    room_services::remove_if_empty(&command_call(call), &call.domain, &service).await.map(drop)
+}
+
+async fn add(call: &Call, name: &str, description: Option<&str>, is_hidden: bool) -> Outcome<()> {
+    Ok(room_services::create(&command_call(call), &call.domain, name, description, is_hidden).await?)
+}

@@ -1,0 +1,144 @@
+//! The routes for users and lockouts.
+
+use futures_util::{StreamExt, TryStreamExt, stream};
+use serde_json::{Value, json};
+use vesta_engine::login::INTERNAL_PROVIDER;
+use vesta_xmpp::Secret;
+
+use super::call::{CONCURRENT_COMMANDS, Call, items, localpart, required, strings};
+use super::failure::{Failure, Outcome};
+use crate::command_registry::{is_storable_text, text_of};
+use crate::error::{ErrorKind, Result, invalid_input, none_if_not_found};
+use crate::types::matches;
+
+async fn details(call: &Call, account: &str) -> Result<Value> {
+    let profile = call.run("user.profile", json!({ "account": account })).await?;
+    let lines = strings(&call.run("user.properties", json!({ "account": account })).await?["properties"]);
+    let pairs = lines.iter().filter_map(|it| it.split_once('='));
+    let properties = Value::from_iter(pairs.map(|(key, value)| json!({ "key": key, "value": value })));
+    Ok(
+        json!({ "username": localpart(account), "name": profile["name"], "email": profile["email"], "properties": properties }),
+    )
+}
+
+pub(super) async fn show(call: &Call) -> Outcome<Value> {
+    Ok(details(call, &call.account()?).await?)
+}
+
+pub(super) async fn list(call: &Call) -> Outcome<Value> {
+    let mut accounts = call.list_field("user.list", json!({ "domain": call.domain }), "account").await?;
+    accounts.retain(|account| matches(call.query.text("search"), localpart(account)));
+    let users = stream::iter(accounts).map(|account| async move { none_if_not_found(details(call, &account).await) });
+    let users: Vec<_> = users.buffered(CONCURRENT_COMMANDS).try_collect().await?;
+    let mut users = Vec::from_iter(users.into_iter().flatten());
+    if let Some(key) = call.query.text("propertyKey") {
+        let is_wanted =
+            |it: &Value| it["key"] == key && call.query.text("propertyValue").is_none_or(|value| it["value"] == value);
+        users.retain(|user| items(&user["properties"]).iter().any(is_wanted));
+    }
+    Ok(json!({ "users": users }))
+}
+
+/// The body's properties as `KEY=VALUE` lines. They are checked here, before the request changes anything.
+fn property_lines(body: &Value) -> Result<Option<Vec<String>>> {
+    let Some(properties) = body["properties"].as_array() else { return Ok(None) };
+    let line = |property: &Value| match required(property, "key")? {
+        key if key.contains('=') => Err(invalid_input(format!("the property key {key:?} contains an equals sign"))),
+        key => Ok(format!("{key}={}", text_of(&property["value"]))),
+    };
+    let lines = properties.iter().map(line).collect::<Result<Vec<_>>>()?;
+    if !is_storable_text(&lines.join("\n")) {
+        return Err(invalid_input("properties must be at most 64 KiB"));
+    }
+    Ok(Some(lines))
+}
+
+/// Runs `user.add` or `user.update` with the body's fields.
+async fn save(call: &Call, command: &str, account: &str, properties: Option<Vec<String>>) -> Outcome<()> {
+    let (body, password) = (&call.body, required(&call.body, "password").ok());
+    call.run(
+        command,
+        json!({ "account": account, "password": password, "name": body["name"], "email": body["email"] }),
+    )
+    .await?;
+    if let Some(properties) = properties {
+        call.run("user.set-properties", json!({ "account": account, "properties": properties })).await?;
+    }
+    Ok(())
+}
+
+pub(super) async fn create(call: &Call) -> Outcome<()> {
+    let account = call.account_jid(required(&call.body, "username")?)?;
+    required(&call.body, "password").map_err(|error| Failure::new("PasswordIsNull", error))?;
+    save(call, "user.add", &account, property_lines(&call.body)?).await
+}
+
+pub(super) async fn update(call: &Call) -> Outcome<()> {
+    let (old, properties) = (call.account()?, property_lines(&call.body)?);
+    let domain = old.rsplit('@').next().unwrap_or_default();
+    let new = match call.body["username"].as_str().unwrap_or_default() {
+        "" => old.clone(),
+        jid if jid.contains('@') => call.account_jid(jid)?,
+        name => call.account_jid(&format!("{name}@{domain}"))?,
+    };
+    if new.rsplit('@').next() != Some(domain) {
+        return Err(invalid_input("a user cannot move to another domain").into());
+    }
+    if new != old {
+        check_password(call, &old).await?;
+        rename(call, &old, &new).await?;
+    }
+    save(call, "user.update", &new, properties).await
+}
+
+/// Fails if the body has a password that the account cannot get. A request with several steps checks this before the first.
+pub(super) async fn check_password(call: &Call, account: &str) -> Result<()> {
+    let Ok(password) = required(&call.body, "password") else { return Ok(()) };
+    let user = call.run("user.show", json!({ "account": account })).await?;
+    let is_internal = user["provider"].as_str().is_none_or(|provider| provider == INTERNAL_PROVIDER);
+    let engine = call.admin.router.engine();
+    match engine.login_policy(account.rsplit('@').next().unwrap_or_default()) {
+        Some(policy) if is_internal && policy.has(INTERNAL_PROVIDER) => {
+            policy.passwords.check_usable(&Secret::from(password)).map_err(invalid_input)
+        }
+        _ => Err(invalid_input(format!("an identity provider manages the password of {account}"))),
+    }
+}
+
+/// Saves the body's name and email address first, because they may be refused, and a rename ends sessions and tokens permanently.
+async fn rename(call: &Call, old: &str, new: &str) -> Outcome<()> {
+    let user = call.run("user.show", json!({ "account": old })).await?;
+    let recovery = call.run("user.recovery-email", json!({ "account": old })).await?;
+    call.run("user.update", json!({ "account": old, "name": call.body["name"], "email": call.body["email"] })).await?;
+    match call.run("user.rename", json!({ "account": old, "new_name": localpart(new) })).await {
+        // An interrupted rename continues by itself.
+        Err(error) if error.kind != ErrorKind::Unavailable => {
+            let profile = json!({ "account": old, "name": text_of(&user["name"]), "email": text_of(&user["email"]) });
+            let mut rollback = call.run("user.update", profile).await;
+            // A client may have written the restored address, so it must not get the reset links.
+            if rollback.is_ok() && recovery["email"] != user["email"] {
+                let input = json!({ "account": old, "email": recovery["email"] });
+                rollback = call.run("user.set-recovery-email", input).await;
+            }
+            Err(Failure::from(error).after_rollback(rollback))
+        }
+        outcome => Ok(outcome.map(drop)?),
+    }
+}
+
+async fn run_on_account(call: &Call, command: &str) -> Outcome<()> {
+    call.run(command, json!({ "account": call.account()? })).await?;
+    Ok(())
+}
+
+pub(super) async fn delete(call: &Call) -> Outcome<()> {
+    run_on_account(call, "user.remove").await
+}
+
+pub(super) async fn lock(call: &Call) -> Outcome<()> {
+    run_on_account(call, "user.lock").await
+}
+
+pub(super) async fn unlock(call: &Call) -> Outcome<()> {
+    run_on_account(call, "user.unlock").await
+}

@@ -1,0 +1,75 @@
+//! The OpenAPI 3.1 document, generated from the registry.
+
+use serde_json::{Map, Value, json};
+
+use crate::command_registry::{Command, Effect, Field, back_end, commands};
+
+pub(super) fn openapi_document() -> Value {
+    let mut paths = json!({});
+    for command in commands() {
+        paths[command.path][command.method.to_lowercase()] = openapi_operation(command);
+    }
+    let text = json!({ "type": "string" });
+    let problem = json!({
+        "type": "object",
+        "required": ["title", "status", "detail"],
+        "properties": { "type": text, "title": text, "status": { "type": "integer" }, "detail": text },
+    });
+    json!({
+        "openapi": "3.1.0",
+        "info": { "title": "Vesta administration API", "version": env!("CARGO_PKG_VERSION") },
+        "servers": [{ "url": super::BASE_PATH }],
+        "security": [{ "token": [] }],
+        "paths": paths,
+        "components": {
+            "securitySchemes": { "token": { "type": "http", "scheme": "bearer" } },
+            "responses": {
+                "Problem": {
+                    "description": "An error, as RFC 9457 defines it.",
+                    "content": { "application/problem+json": { "schema": problem } },
+                },
+            },
+        },
+    })
+}
+
+fn openapi_operation(command: &Command) -> Value {
+    let is_in_path = |field: &Field| command.path.contains(&format!("{{{}}}", field.name));
+    // The server fills in a missing domain.
+    let is_required = |field: &Field| is_in_path(field) || (field.is_required && field.name != "domain");
+    let has_body = !matches!(command.method, "GET" | "DELETE");
+    let (parameters, body): (Vec<_>, Vec<_>) = command.inputs.iter().partition(|field| !has_body || is_in_path(field));
+    let parameter = |field: &Field| {
+        let place = if is_in_path(field) { "path" } else { "query" };
+        json!({ "name": field.name, "in": place, "required": is_required(field), "description": field.description, "schema": field.schema })
+    };
+    let headers = command.inputs.iter().filter_map(|field| {
+    Some(json!({ "name": field.header()?, "in": "header", "required": false, "description": field.description, "schema": { "type": "string" } }))
+});
+    let mut operation = json!({
+        "operationId": command.name,
+        "tags": [command.name.split('.').next()],
+        "summary": command.title,
+        "description": format!("{} Minimum role: {}.", command.details, command.role.name()).trim(),
+        "x-role": command.role,
+        "x-back-end": back_end::COMMANDS.contains(&command.name),
+        "x-audited": command.effect != Effect::Read,
+        "parameters": parameters.into_iter().map(parameter).chain(headers).collect::<Value>(),
+        "responses": {
+            "200": { "description": "Success.", "content": { "application/json": { "schema": command.output_schema } } },
+            "default": { "$ref": "#/components/responses/Problem" },
+        },
+    });
+    if command.download.is_some() {
+        operation["responses"]["200"]["content"] = json!({ "application/zip": {} });
+    }
+    if !body.is_empty() {
+        let properties: Map<_, _> = body.iter().map(|field| (field.name.clone(), field.schema.clone())).collect();
+        let required: Vec<_> = body.iter().filter(|field| is_required(field)).map(|field| &field.name).collect();
+        let schema =
+            json!({ "type": "object", "properties": properties, "required": required, "additionalProperties": false });
+        operation["requestBody"] =
+            json!({ "required": !required.is_empty(), "content": { "application/json": { "schema": schema } } });
+    }
+    operation
+}

@@ -1,0 +1,187 @@
+//! Checks administrators' passwords.
+
+use std::net::IpAddr;
+
+use vesta_common::logins::LoginOutcome;
+use vesta_engine::login::{CredentialGeneration, DirectoryLookup, Identity, Outcome};
+use vesta_engine::store::Verifier;
+use vesta_engine::{Store, verify_password};
+use vesta_xmpp::jid::{JidError, escape_local};
+use vesta_xmpp::sasl::Hash;
+use vesta_xmpp::{BareJid, Secret};
+
+use super::Caller;
+use super::throttle::LoginAttempt;
+use super::tokens::digest;
+use crate::error::{ErrorKind, Result};
+use crate::services::logins::history::{ACCOUNT_PAGE, outcome_of_error};
+use crate::state::Admin;
+
+/// The account of a user name or an address that a person has typed. A name such as `ann lee` is escaped (XEP-0106).
+pub(crate) fn parse_login_name(name: &str, default_domain: &str) -> std::result::Result<BareJid, JidError> {
+    let (local, domain) = name.trim().rsplit_once('@').unwrap_or((name.trim(), default_domain));
+    BareJid::parse(&format!("{local}@{domain}"))
+        .or_else(|_| BareJid::parse(&format!("{}@{domain}", escape_local(local))))
+}
+
+impl Admin {
+    /// Logs an administrator in. The error is the same for a missing account, a wrong password and an account without a role.
+    pub(crate) async fn log_in(&self, name: &str, password: &str, client: IpAddr, via: &'static str) -> Result<Caller> {
+        let refused =
+            || ErrorKind::Unauthenticated.with_detail("the account or password is wrong, or the account has no role");
+        let account = parse_login_name(name, &self.config.default_domain).map_err(|_| refused())?;
+        let (attempt, generation) = self.attempt_login(&account, password, client, via).await?;
+        let Some((generation, grant)) = generation.zip(self.grant_of(&account).await?) else {
+            tracing::warn!(%account, %client, via, "an administrator's login has failed");
+            if generation.is_some() {
+                self.record_login(&account, client, via, LoginOutcome::NoRole);
+            }
+            return Err(refused());
+        };
+        self.record_login_success(attempt).await?;
+        self.record_login(&account, client, via, LoginOutcome::Success);
+        Ok(Caller::for_account(&account, grant, Some(generation), via))
+    }
+
+    /// Checks a user's password for the account pages. On success, returns the account's credential generation.
+    pub(crate) async fn log_in_user(
+        &self,
+        account: &BareJid,
+        password: &str,
+        client: IpAddr,
+    ) -> Result<Option<CredentialGeneration>> {
+        let (attempt, generation) = self.attempt_login(account, password, client, ACCOUNT_PAGE).await?;
+        if generation.is_some() {
+            self.record_login_success(attempt).await?;
+            self.record_login(account, client, ACCOUNT_PAGE, LoginOutcome::Success);
+        }
+        Ok(generation)
+    }
+
+    /// Checks a password under the throttle, and adds a failure to the login history.
+    async fn attempt_login(
+        &self,
+        account: &BareJid,
+        password: &str,
+        client: IpAddr,
+        via: &'static str,
+    ) -> Result<(LoginAttempt, Option<CredentialGeneration>)> {
+        let record_error =
+            |error: &crate::error::Error| self.record_login(account, client, via, outcome_of_error(error));
+        let attempt = self.begin_login(client, Some(account)).await.inspect_err(record_error)?;
+        let generation = self.verify_with_providers(account, password.into()).await.inspect_err(record_error)?;
+        if generation.is_none() {
+            self.record_login(account, client, via, LoginOutcome::WrongPassword);
+        }
+        Ok((attempt, generation))
+    }
+
+    /// Compares a shared secret, with the same throttle as for passwords.
+    pub(crate) async fn check_secret(&self, expected: &Secret, given: &str, client: IpAddr) -> Result<()> {
+        let attempt = self.begin_login(client, None).await?;
+        if !expected.matches(given.as_bytes()) {
+            return Err(ErrorKind::Unauthenticated.with_detail("the secret is wrong"));
+        }
+        self.record_login_success(attempt).await
+    }
+
+    /// Checks a password with the host's authentication providers, as an XMPP login does. On success, returns the account's credential
+    /// generation, which rises whenever its logins are revoked.
+    async fn verify_with_providers(&self, account: &BareJid, password: Secret) -> Result<Option<CredentialGeneration>> {
+        let engine = self.router.engine().clone();
+        let (internal, generation) = self.verify_stored_password(account, password.clone()).await?;
+        let Some(policy) = engine.login_policy(account.domain()) else { return Ok(None) };
+        let access = self.store.access(account).await?;
+        let owner =
+            access.as_ref().and_then(|access| policy.sole_password_provider(access, engine.is_privileged(account)));
+        match policy.check_password_with_providers(owner, account, &password, internal).await.0 {
+            Outcome::Accepted(None) => self.validate_credential_generation(account, generation).await,
+            Outcome::Accepted(Some(identity)) => match self.provision_account(&identity, None).await {
+                Err(error) if error.kind == ErrorKind::Forbidden => Ok(None),
+                admitted => admitted.map(Some),
+            },
+            Outcome::Rejected | Outcome::Unknown => Ok(None),
+            Outcome::Unavailable => {
+                Err(ErrorKind::Unavailable.with_detail("the identity provider is unavailable; try again later"))
+            }
+        }
+    }
+
+    /// Creates, updates or takes over the local account of an identity provider's user, and returns its credential generation.
+    pub(crate) async fn provision_account(
+        &self,
+        identity: &Identity,
+        lookup: Option<&DirectoryLookup>,
+    ) -> Result<CredentialGeneration> {
+        let account = &identity.account;
+        if self.store.is_locked(account).await? {
+            return Err(ErrorKind::Forbidden.with_detail(format!("{account} is locked")));
+        }
+        if let Some(DirectoryLookup { outcome: Outcome::Accepted(Some(listed)), .. }) = lookup {
+            // A conflict means that the LDAP directory does not own the account. Ignore it, because the provider that authenticated this
+            // login may still be allowed to open the account.
+            match self.send_iq(account, true, listed.to_request()).await {
+                Err(error) if error.kind != ErrorKind::Conflict => return Err(error),
+                _ => {}
+            }
+        }
+        let request = lookup.iter().fold(identity.to_request(), |request, lookup| lookup.add_to(request));
+        self.send_iq(account, true, request).await.map_err(|error| match error.kind {
+            ErrorKind::Conflict => {
+                let reason = error.detail.trim_start_matches("conflict: ");
+                tracing::warn!(%account, provider = identity.provider, reason, "refused a console login; if the account is this user's, run `vesta ctl user set-provider`");
+                ErrorKind::Forbidden.with_detail(format!("you cannot log in as {account}: {reason}"))
+            }
+            _ => error,
+        })?;
+        self.validate_credential_generation(account, None)
+            .await?
+            .ok_or_else(|| ErrorKind::Forbidden.with_detail(format!("{account} is disabled")))
+    }
+
+    /// Returns any SCRAM verifier of the account; an imported account may have only one. It reads the verifiers of all hash functions, so
+    /// that timing does not reveal whether the account exists.
+    async fn find_scram_verifier(&self, account: &BareJid) -> Result<Option<(Hash, (Verifier, CredentialGeneration))>> {
+        let mut found = None;
+        for hash in [Hash::Sha1, Hash::Sha512, Hash::Sha256] {
+            found = self.store.login_verifier(account, hash).await?.map(|verifier| (hash, verifier)).or(found);
+        }
+        Ok(found)
+    }
+
+    /// Checks a password against the stored SCRAM verifiers. Also returns the credential generation that they belong to.
+    pub(super) async fn verify_stored_password(
+        &self,
+        account: &BareJid,
+        password: Secret,
+    ) -> Result<(Outcome, Option<CredentialGeneration>)> {
+        let found = self.find_scram_verifier(account).await?;
+        let (verifier, generation) = found.map(|(hash, (verifier, generation))| ((hash, verifier), generation)).unzip();
+        let iterations = self.router.engine().settings().scram_iterations;
+        // For a missing account, verify against a decoy, so that the check takes the same time.
+        let key = || Secret::new([0; 32]);
+        let decoy = || Verifier {
+            salt: vec![0; 16],
+            iterations,
+            stored_key: key(),
+            server_key: key(),
+            alternatives: Vec::new(),
+        };
+        let (hash, verifier) = verifier.unwrap_or_else(|| (Hash::Sha256, decoy()));
+        let is_correct = tokio::task::spawn_blocking(move || verify_password(hash, verifier, password)).await;
+        let outcome = match is_correct.map_err(|error| ErrorKind::Unavailable.with_detail(error.to_string()))? {
+            _ if generation.is_none() => Outcome::Unknown,
+            true => Outcome::Accepted(None),
+            false => Outcome::Rejected,
+        };
+        Ok((outcome, generation))
+    }
+
+    /// The password fingerprint that routers of release 0.1.1 expect in a console session's name, during a rolling upgrade.
+    pub(super) async fn password_fingerprint(&self, account: &BareJid) -> Result<String> {
+        Ok(self
+            .find_scram_verifier(account)
+            .await?
+            .map_or_else(|| "external".into(), |(_, (verifier, _))| digest(&verifier.salt)))
+    }
+}

@@ -1,0 +1,153 @@
+//! An account's rights, from all their sources: the role table, the configuration and identity providers' groups (threat T49).
+
+use std::sync::Arc;
+
+use vesta_engine::hooks::{Hooks, Privilege};
+use vesta_engine::login::RevocationCause;
+use vesta_engine::module::{Module, Spec};
+use vesta_identity::oidc;
+use vesta_xmpp::BareJid;
+
+use super::{Caller, Grant, Role};
+use crate::error::{ErrorKind, Result};
+use crate::state::{Admin, account_lists};
+
+/// Registers `administration.admins` with the engine, so that nobody can register those names or take them over through a login.
+pub struct ConfiguredAdministrators(pub Vec<BareJid>);
+
+impl Module for ConfiguredAdministrators {
+    fn name(&self) -> &'static str {
+        "administrators"
+    }
+
+    fn specs(&self) -> &'static [Spec] {
+        &[]
+    }
+
+    fn register(self: Arc<Self>, hooks: &mut Hooks) {
+        let host = hooks.host().domain.clone();
+        for account in self.0.iter().filter(|account| account.domain() == host) {
+            hooks.grant_privilege(account.clone(), Privilege::Administrator);
+        }
+    }
+}
+
+/// A role that is stored for an account.
+pub(crate) struct RoleAssignment {
+    pub(crate) account: BareJid,
+    pub(crate) grant: Grant,
+    /// The identity provider whose groups grant the role. Empty if an administrator granted it.
+    pub(crate) provider: String,
+}
+
+impl Admin {
+    /// The role with which an account runs commands.
+    pub(crate) async fn grant_of(&self, account: &BareJid) -> Result<Option<Grant>> {
+        if self.config.admins.contains(account) {
+            return Ok(Some(Grant::UNRESTRICTED));
+        }
+        // A role from single sign-on applies only to the console session of that login.
+        let granted = self
+            .roles(Some(account), "")
+            .await?
+            .into_iter()
+            .find(|assignment| assignment.provider != oidc::PROVIDER_NAME);
+        Ok(granted.map(|assignment| assignment.grant))
+    }
+
+    /// Whether the account's virtual host has enabled the authentication provider `provider`.
+    pub(super) fn has_provider(&self, account: &BareJid, provider: &str) -> bool {
+        self.router.engine().login_policy(account.domain()).is_some_and(|policy| policy.has(provider))
+    }
+
+    /// The stored roles of one account or of all, in one domain or in all. Omits roles from providers that the host no longer enables.
+    pub(crate) async fn roles(&self, account: Option<&BareJid>, domain: &str) -> Result<Vec<RoleAssignment>> {
+        let (stored, mut roles) = (self.store.roles(account, domain).await?, Vec::new());
+        for (account, role, provider) in stored {
+            if provider.is_empty() || self.has_provider(&account, &provider) {
+                roles.push(RoleAssignment { account, grant: Grant::from_stored(&role)?, provider });
+            }
+        }
+        Ok(roles)
+    }
+
+    /// All privileges of the account, each expressed as the role with equivalent rights.
+    pub(super) async fn effective_grants(&self, account: &BareJid) -> Result<Vec<Grant>> {
+        let as_grant = |(host, privilege): &(String, Privilege)| {
+            let role = match privilege {
+                Privilege::UserManager => Role::UserManager,
+                Privilege::Operator => Role::Operator,
+                _ => Role::Administrator,
+            };
+            Grant { role, domain: Some(host.clone()) }
+        };
+        let mut rights: Vec<_> = self.router.engine().privileges(account).iter().map(as_grant).collect();
+        rights.extend(self.config.admins.contains(account).then_some(Grant::UNRESTRICTED));
+        // Include roles from providers that the host has disabled, because they may be enabled again.
+        for (_, role, _) in self.store.roles(Some(account), "").await? {
+            rights.push(Grant::from_stored(&role)?);
+        }
+        Ok(rights)
+    }
+
+    /// Fails if `account` has more rights than the caller. A caller must not change or create such an account.
+    pub(crate) async fn check_may_manage(&self, caller: &Caller, account: &BareJid) -> Result<()> {
+        if caller.is_back_end {
+            let refusal = || {
+                ErrorKind::Forbidden.with_detail(format!("a back-end token cannot act on {account}, who has a role"))
+            };
+            return self.effective_grants(account).await?.is_empty().then_some(()).ok_or_else(refusal);
+        }
+        if caller.grant == Grant::UNRESTRICTED {
+            return Ok(());
+        }
+        // A caller gains no rights by changing its own account, unless it acts through a token, which may have a lesser role.
+        let is_own = caller.account.as_ref() == Some(account) && caller.token.is_none();
+        match is_own || self.effective_grants(account).await?.iter().all(|grant| caller.grant.covers(grant)) {
+            true => Ok(()),
+            false => Err(ErrorKind::Forbidden.with_detail(format!("{account} has more rights than you"))),
+        }
+    }
+
+    /// Fails if a rule sends other users' messages to the account, unless the caller is an administrator. A back end cannot obtain a login.
+    pub(crate) fn check_may_take_over(&self, caller: &Caller, account: &BareJid) -> Result<()> {
+        let is_notified =
+            || self.configuration.plugins().rules.iter().any(|it| account_lists::contains(&it.notify, account));
+        match caller.grant.role < Role::Administrator && caller.account.as_ref() != Some(account) && is_notified() {
+            true => Err(ErrorKind::Forbidden.with_detail(format!("{account} has more rights than you"))),
+            false => Ok(()),
+        }
+    }
+
+    /// Whether the caller could change each setting and filter rule that names a group.
+    pub(crate) fn controls_settings_of_group(&self, caller: &Caller, host: &str, group: &str) -> Result<bool> {
+        let is_administrator = caller.rank() == Role::Administrator;
+        let mut plugins = self.configuration.plugins();
+        // A disabled rule may be enabled again.
+        plugins.rules.iter_mut().for_each(|rule| rule.enabled = true);
+        if plugins.referenced_groups().contains(&format!("{group}@{host}")) {
+            return Ok(is_administrator && caller.grant.domain.is_none());
+        }
+        if is_administrator {
+            return Ok(true);
+        }
+        // The list cannot be split, because a group's name may contain the separator.
+        let creators = self.applied_value(host, "modules.muc.creator_groups")?;
+        Ok(group.is_empty() || !format!(", {creators}, ").contains(&format!(", {group}, ")))
+    }
+
+    /// Replaces or revokes an account's role, and ends its earlier logins. `source` is the provider that manages the role, or empty.
+    pub(crate) async fn change_role(&self, account: &BareJid, grant: Option<&Grant>, source: &str) -> Result<()> {
+        let role = grant.map(Grant::to_stored);
+        if self.store.role(account).await? == role {
+            return Ok(self.store.set_role(account, role.as_ref(), source).await?);
+        }
+        // Revoke logins before granting, so that no earlier login gains the role even if a later step fails.
+        if role.is_some() {
+            self.revoke_logins(account, RevocationCause::Role).await?;
+            return Ok(self.store.set_role(account, role.as_ref(), source).await?);
+        }
+        self.store.set_role(account, None, source).await?;
+        self.revoke_logins(account, RevocationCause::Role).await
+    }
+}

@@ -1,0 +1,63 @@
+//! Throttles guesses of administrators' passwords and secrets. The counters are in the database, so all routers share them (threat T46).
+//! An address is an IPv4 address or an IPv6 /64, as at the client listeners.
+
+use std::net::IpAddr;
+
+use vesta_common::client_address::network_of;
+use vesta_xmpp::BareJid;
+
+use super::tokens::digest;
+use crate::error::{ErrorKind, Result};
+use crate::state::Admin;
+
+const THROTTLE_WINDOW_SECONDS: u64 = 300;
+const FAILURES_PER_ACCOUNT_MAX: u64 = 10;
+const FAILURES_PER_ADDRESS_MAX: u64 = 100;
+/// The limit on single sign-on requests per address and window. Each request makes this router call the identity provider.
+const SSO_REQUESTS_PER_ADDRESS_MAX: u64 = 200;
+
+/// A login that counts as failed until it has succeeded.
+pub(super) struct LoginAttempt {
+    counter_names: Vec<String>,
+}
+
+impl Admin {
+    /// Counts a login as failed before checking it, so that parallel guesses cannot exceed the limit.
+    pub(super) async fn begin_login(&self, client: IpAddr, account: Option<&BareJid>) -> Result<LoginAttempt> {
+        let (network, limits) = (network_of(client), &self.limits);
+        // An exempt address is still throttled per account, and for guesses of the shared secret, which has no account.
+        let address_counter = (account.is_none() || !limits.is_exempt(client)).then(|| {
+            (format!("login {network}"), FAILURES_PER_ADDRESS_MAX.min(limits.failed_logins_max.max(1).into()))
+        });
+        let account_counter =
+            account.map(|account| (format!("login {network} {}", digest(account.as_str())), FAILURES_PER_ACCOUNT_MAX));
+        let mut counter_names = Vec::new();
+        for (counter, limit) in address_counter.into_iter().chain(account_counter) {
+            if self.increment_counter(&counter, THROTTLE_WINDOW_SECONDS).await? > limit {
+                return Err(ErrorKind::Throttled.with_detail("too many failed logins; try again in five minutes"));
+            }
+            counter_names.push(counter);
+        }
+        Ok(LoginAttempt { counter_names })
+    }
+
+    /// Counts a request of the single sign-on flow.
+    pub(crate) async fn throttle_sso(&self, client: IpAddr) -> Result<()> {
+        if self.limits.is_exempt(client) {
+            return Ok(());
+        }
+        match self.increment_counter(&format!("sso {}", network_of(client)), THROTTLE_WINDOW_SECONDS).await?
+            > SSO_REQUESTS_PER_ADDRESS_MAX
+        {
+            true => Err(ErrorKind::Throttled.with_detail("too many logins; try again in five minutes")),
+            false => Ok(()),
+        }
+    }
+
+    pub(super) async fn record_login_success(&self, attempt: LoginAttempt) -> Result<()> {
+        for counter in &attempt.counter_names {
+            self.store.decrement_counter(counter).await?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,214 @@
+//! Bearer secrets: API tokens, console sessions and set-up links. The database has only their hashes.
+//!
+//! Each bearer secret has a parent, and never exceeds its parent's rights or lifetime. For a secret created after a login, the parent is
+//! the account in its current credential generation, which ends when the account's logins are revoked. For a secret created with a token,
+//! the parent is that token.
+
+use vesta_identity::oidc;
+use vesta_storage::roles::StoredRole;
+use vesta_storage::tokens::StoredToken;
+use vesta_xmpp::sasl::Hash;
+
+use super::rights::RoleAssignment;
+use super::{Caller, Grant};
+use crate::command_registry::back_end::TokenRole;
+use crate::error::{ErrorKind, Result, invalid_input};
+use crate::state::Admin;
+use crate::types::{DAY_MS, now};
+
+/// The name prefix of a console session whose role comes from single sign-on and is stored with the session.
+const EXTERNAL_ROLE_PREFIX: &str = "sso ";
+pub(super) const SESSION_LIFETIME_MS: u64 = DAY_MS / 2;
+pub(super) const SESSION_IDLE_TIMEOUT_MS: u64 = 30 * 60 * 1000;
+/// `last_used_at` is updated at most this often.
+const LAST_USED_UPDATE_INTERVAL_MS: u64 = 60 * 1000;
+/// The maximum length of a chain of tokens created by tokens. Each use of a token checks its whole chain.
+const TOKEN_CHAIN_DEPTH_MAX: usize = 8;
+
+/// The token that a caller presented. It becomes the parent of any token that the caller creates.
+#[derive(Clone, Debug)]
+pub(crate) struct ParentToken {
+    pub(crate) hash: String,
+    pub(crate) expires_at: u64,
+    /// The token's position in its chain: 1 if it has no parent token.
+    pub(crate) depth: usize,
+}
+
+/// The SHA-256 digest of `bytes`, in hexadecimal.
+pub(crate) fn digest(bytes: impl AsRef<[u8]>) -> String {
+    Hash::Sha256.compute_digest(bytes.as_ref()).iter().map(|byte| format!("{byte:02x}")).collect()
+}
+
+pub(crate) fn random_secret() -> Result<String> {
+    let mut random = [0; 32];
+    aws_lc_rs::rand::fill(&mut random).map_err(|_| ErrorKind::Unavailable.with_detail("no randomness is available"))?;
+    Ok(format!("vesta_{}", digest(random)))
+}
+
+pub(super) fn expired_error() -> crate::error::Error {
+    ErrorKind::Unauthenticated.with_detail("the token or session is missing, invalid or expired")
+}
+
+impl Admin {
+    /// Creates and stores a token, and returns its random secret. The token ends when the caller's own token does, or when the logins of
+    /// the caller's account are revoked.
+    pub(crate) async fn issue_token(
+        &self,
+        caller: &Caller,
+        kind: &str,
+        name: &str,
+        grant: &Grant,
+        lifetime_ms: u64,
+    ) -> Result<String> {
+        self.issue_token_with_role(caller, kind, name, grant.to_stored(), lifetime_ms).await
+    }
+
+    /// Like [`Admin::issue_token`], for any [`TokenRole`].
+    pub(crate) async fn issue_token_with_role(
+        &self,
+        caller: &Caller,
+        kind: &str,
+        name: &str,
+        role: StoredRole,
+        lifetime_ms: u64,
+    ) -> Result<String> {
+        let (secret, now, parent) = (random_secret()?, now(), caller.token.as_ref());
+        if parent.is_some_and(|parent| parent.depth >= TOKEN_CHAIN_DEPTH_MAX) {
+            return Err(invalid_input(format!(
+                "at most {TOKEN_CHAIN_DEPTH_MAX} tokens can descend from one another; use the console or `vesta ctl`"
+            )));
+        }
+        let token = StoredToken {
+            hash: digest(&secret),
+            kind: kind.into(),
+            name: name.into(),
+            account: caller.account.clone(),
+            generation: caller.credential_generation,
+            parent: parent.map(|parent| parent.hash.clone()),
+            role,
+            expires_at: (now + lifetime_ms).min(parent.map_or(u64::MAX, |parent| parent.expires_at)),
+            last_used_at: if kind == "session" { now } else { 0 },
+        };
+        self.store.insert_token(&token).await?;
+        Ok(secret)
+    }
+
+    /// Looks up the token for `secret`, and returns it with its chain depth. Fails if it has expired or an ancestor was revoked.
+    pub(super) async fn find_valid_token(&self, kind: &str, secret: &str) -> Result<(StoredToken, usize)> {
+        let token = self.store.token(&digest(secret)).await?;
+        let token = token.filter(|token| token.kind == kind && token.expires_at > now()).ok_or_else(expired_error)?;
+        let mut next = token.parent.clone();
+        for depth in 1..=TOKEN_CHAIN_DEPTH_MAX {
+            let Some(hash) = next else { return Ok((token, depth)) };
+            next = self.store.token(&hash).await?.ok_or_else(expired_error)?.parent;
+        }
+        Err(expired_error())
+    }
+
+    pub(super) async fn update_last_used(&self, token: &StoredToken) -> Result<()> {
+        if token.last_used_at + LAST_USED_UPDATE_INTERVAL_MS < now() {
+            self.store.touch_token(&token.hash, now()).await?;
+        }
+        Ok(())
+    }
+
+    /// Deletes the token that has this secret. Returns whether the token existed.
+    pub(crate) async fn revoke_token(&self, secret: &str) -> Result<bool> {
+        Ok(self.store.delete_token(&digest(secret)).await?)
+    }
+
+    /// Authenticates an API token. An account's token is valid only until the account's logins are revoked, and while the account still has
+    /// the token's role.
+    pub(crate) async fn caller_for_token(&self, secret: &str, front_end: &'static str) -> Result<Caller> {
+        let (token, depth) = self.find_valid_token("api", secret).await?;
+        let ((role, grant), mut credential_generation) = (Grant::of_api_token(&token.role)?, None);
+        let is_back_end = role == TokenRole::BackEnd;
+        if is_back_end && front_end != "rest" {
+            return Err(ErrorKind::Forbidden.with_detail("a back-end token is valid only for /api/v1"));
+        }
+        if let Some(account) = &token.account {
+            self.grant_of(account).await?.filter(|own| own.covers(&grant)).ok_or_else(expired_error)?;
+            credential_generation =
+                Some(self.validate_credential_generation(account, token.generation).await?.ok_or_else(expired_error)?);
+        }
+        self.update_last_used(&token).await?;
+        let StoredToken { hash, name, account, expires_at, .. } = token;
+        let owner = account.as_ref().map(|account| format!(" of {account}")).unwrap_or_default();
+        let token = Some(ParentToken { hash, expires_at, depth });
+        Ok(Caller {
+            name: format!("token {name:?}{owner}"),
+            account,
+            grant,
+            front_end,
+            credential_generation,
+            token,
+            is_back_end,
+        })
+    }
+
+    /// Creates a console session and returns its secret. `is_role_external` means that the role comes from an OpenID provider's groups.
+    pub(crate) async fn begin_session(&self, caller: &Caller, is_role_external: bool) -> Result<String> {
+        let fingerprint = self.password_fingerprint(caller.account.as_ref().ok_or_else(expired_error)?).await?;
+        let name = [if is_role_external { EXTERNAL_ROLE_PREFIX } else { "" }, &fingerprint].concat();
+        self.issue_token(caller, "session", &name, &caller.grant, SESSION_LIFETIME_MS).await
+    }
+
+    /// Authenticates a console session, which is valid only until the account's logins are revoked. Only a user action resets the session's
+    /// idle timer.
+    pub(crate) async fn caller_for_session(&self, secret: &str, is_user_action: bool) -> Result<Caller> {
+        let (session, _) = self.find_valid_token("session", secret).await?;
+        let account = session
+            .account
+            .as_ref()
+            .filter(|_| session.last_used_at + SESSION_IDLE_TIMEOUT_MS >= now())
+            .ok_or_else(expired_error)?;
+        let generation =
+            self.validate_credential_generation(account, session.generation).await?.ok_or_else(expired_error)?;
+        // Compare the password's fingerprint too, because a router of release 0.1.1 changes a password without raising the credential
+        // generation, which would end this session.
+        if self.password_fingerprint(account).await? != session.name.trim_start_matches(EXTERNAL_ROLE_PREFIX) {
+            return Err(expired_error());
+        }
+        if is_user_action {
+            self.update_last_used(&session).await?;
+        }
+        let grant = match session.name.starts_with(EXTERNAL_ROLE_PREFIX) {
+            true if self.has_provider(account, oidc::PROVIDER_NAME) => Some(Grant::from_stored(&session.role)?),
+            true => None,
+            false => self.grant_of(account).await?,
+        };
+        Ok(Caller::for_account(account, grant.ok_or_else(expired_error)?, Some(generation), "console"))
+    }
+
+    /// Whether any account administers all domains.
+    ///
+    /// # Errors
+    /// The database is unavailable.
+    pub async fn has_administrator(&self) -> Result<bool> {
+        let is_administrator = |assignment: &RoleAssignment| {
+            assignment.grant == Grant::UNRESTRICTED && assignment.provider != oidc::PROVIDER_NAME
+        };
+        Ok(!self.config.admins.is_empty() || self.roles(None, "").await?.iter().any(is_administrator))
+    }
+
+    /// A new link that creates the first administrator, valid for a day. `None` if there is an administrator.
+    ///
+    /// # Errors
+    /// The database is unavailable.
+    pub async fn setup_link(&self) -> Result<Option<String>> {
+        self.setup_link_for(&Caller::ctl()).await
+    }
+
+    pub(crate) async fn setup_link_for(&self, caller: &Caller) -> Result<Option<String>> {
+        if self.has_administrator().await? {
+            return Ok(None);
+        }
+        let secret = self.issue_token(caller, "setup", "", &Grant::UNRESTRICTED, DAY_MS).await?;
+        Ok(Some(format!("{}/setup?token={secret}", self.config.console_url)))
+    }
+
+    pub(crate) async fn check_setup_token(&self, secret: &str) -> Result<()> {
+        self.find_valid_token("setup", secret).await?;
+        if self.has_administrator().await? { Err(expired_error()) } else { Ok(()) }
+    }
+}

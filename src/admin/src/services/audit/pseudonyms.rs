@@ -1,0 +1,216 @@
+//! Replaces an erased account with a pseudonym in the audit entries that name it. Each entry keeps its actor, command and target.
+//!
+//! A pseudonym is random. If it were derived from the account's name, even with a secret key, someone could find the name by erasing
+//! guessed names and comparing their pseudonyms.
+
+use serde_json::{Value, json};
+use vesta_storage::audit::Entry;
+use vesta_xmpp::BareJid;
+
+use super::subjects::{self, Subject, strings_mut};
+use crate::command_registry::Input;
+use crate::error::{ErrorKind, Result};
+use crate::services::access::Caller;
+use crate::state::Admin;
+use crate::support::mentions;
+use crate::support::mentions::PSEUDONYM_PREFIX;
+use crate::types::now;
+
+/// The placeholder for erased personal data other than the address.
+const ERASED_PLACEHOLDER: &str = "(erased)";
+/// The maximum number of attempts to rewrite a batch of audit entries when another command changes one of them concurrently.
+const REWRITE_ATTEMPTS_MAX: usize = 10;
+
+/// The input fields that hold personal data, as (command, field that names the account, fields with that account's data).
+const PERSONAL_FIELDS: [(&str, &str, &[&str]); 9] = [
+    ("user.update", "account", &["name", "email"]),
+    ("user.add", "account", &["name", "email"]),
+    ("user.set-profile", "account", &["name", "nickname", "email", "phone", "organisation", "title"]),
+    ("user.set-recovery-email", "account", &["email"]),
+    ("user.reset-link", "account", &["address"]),
+    ("user.set-vcard", "account", &["vcard"]),
+    ("user.set-properties", "account", &["properties"]),
+    ("user.set-contact", "account", &["name", "groups"]),
+    ("user.set-contact", "contact", &["name"]),
+];
+
+/// The audit entries that an account's erasure may change.
+#[derive(Clone, Copy)]
+pub(crate) struct ErasureScope<'a> {
+    /// If set, only the entries of this domain.
+    domain: Option<&'a str>,
+    /// Whether entries in which the erased account is the actor are included.
+    includes_actor: bool,
+}
+
+impl<'a> ErasureScope<'a> {
+    /// The audit entries that `caller` may pseudonymize. A caller with an account must not pseudonymize an entry's actor, because the
+    /// caller could be the erased administrator's second account.
+    pub(crate) fn for_caller(caller: &'a Caller) -> Self {
+        Self { domain: caller.grant.domain.as_deref(), includes_actor: caller.account.is_none() }
+    }
+
+    fn permits_rewrite(self, old: &Entry, new: &Entry) -> bool {
+        self.domain.is_none_or(|domain| domain == old.domain) && (self.includes_actor || old.actor == new.actor)
+    }
+}
+
+/// Pseudonymizes an account in the entries within `scope`. Returns how many entries outside the scope still name it.
+pub(crate) async fn pseudonymize_account(admin: &Admin, account: &BareJid, scope: ErasureScope<'_>) -> Result<u64> {
+    let mut random = [0; 8];
+    aws_lc_rs::rand::fill(&mut random).map_err(|_| ErrorKind::Unavailable.with_detail("no randomness is available"))?;
+    let new_pseudonym = format!("{PSEUDONYM_PREFIX}{:016x}@{}", u64::from_be_bytes(random), account.domain());
+    let pseudonym = admin.store.begin_erasure(account, &new_pseudonym, now()).await?;
+    let erasure = Erasure { account, pseudonym: &pseudonym, default_domain: &admin.config.default_domain };
+    let (mut next, mut remaining) = (Some(0), 0);
+    while let Some(after) = next {
+        let skipped;
+        (skipped, next) = pseudonymize_batch(admin, &erasure, scope, after).await?;
+        remaining += skipped;
+    }
+    if remaining == 0 {
+        admin.store.finish_erasure(account).await?;
+    }
+    Ok(remaining)
+}
+
+/// Pseudonymizes one batch of entries. Returns how many were out of scope, and the cursor of the next batch.
+async fn pseudonymize_batch(
+    admin: &Admin,
+    erasure: &Erasure<'_>,
+    scope: ErasureScope<'_>,
+    after: u64,
+) -> Result<(u64, Option<u64>)> {
+    for _ in 0..REWRITE_ATTEMPTS_MAX {
+        let (entries, next) = admin.store.audit_entries_about(erasure.account, after).await?;
+        let (mut skipped, mut is_complete) = (0, true);
+        for (id, old) in entries {
+            let Some(new) = erasure.rewrite(&old) else { continue };
+            match scope.permits_rewrite(&old, &new) {
+                true => is_complete &= admin.store.replace_audit_entry(id, &old, &new).await?,
+                false => skipped += 1,
+            }
+        }
+        if is_complete {
+            return Ok((skipped, next));
+        }
+    }
+    Err(ErrorKind::Conflict
+        .with_detail("other commands keep changing the account's audit entries; run the command again"))
+}
+
+struct Erasure<'a> {
+    account: &'a BareJid,
+    pseudonym: &'a str,
+    default_domain: &'a str,
+}
+
+impl Erasure<'_> {
+    /// Returns the audit entry with the erased account replaced by its pseudonym. `None` if the entry does not name the account as its
+    /// actor or in an address field.
+    fn rewrite(&self, old: &Entry) -> Option<Entry> {
+        let recorded = old.mentioned_accounts.as_deref().and_then(|subjects| serde_json::from_str(subjects).ok());
+        let mut subjects: Vec<Subject> = recorded.unwrap_or_else(|| subjects::find_subjects(old, self.default_domain));
+        let matching =
+            Vec::from_iter((0..subjects.len()).filter(|index| subjects[*index].account == self.account.as_str()));
+        if matching.is_empty() {
+            return None;
+        }
+        let (mut entry, mut input) = (old.clone(), serde_json::from_str::<Input>(&old.input).unwrap_or_default());
+        for index in matching {
+            let field = subjects[index].field.clone();
+            if let Some(original_text) = self.replace_subject(&mut entry.actor, &mut input, &mut subjects, index) {
+                replace_quoted(&mut entry.outcome, &original_text, self.pseudonym);
+            }
+            match field {
+                Some(field) => erase_personal_fields(&mut entry, &mut input, &subjects, &field),
+                None => self.erase_token_names(&mut entry, &mut input, &mut subjects[index]),
+            }
+        }
+        // If the account's address stayed elsewhere in the same audit entry, it would reveal whom the pseudonym stands for.
+        for (field, value) in &mut input {
+            for text in strings_without_subjects(field, value, &subjects) {
+                mentions::replace(text, self.account, self.pseudonym);
+            }
+        }
+        mentions::replace(&mut entry.outcome, self.account, self.pseudonym);
+        let escaped = self.account.as_str().escape_debug().to_string();
+        if escaped != self.account.as_str() {
+            entry.outcome = entry.outcome.replace(&escaped, self.pseudonym);
+        }
+        if !input.is_empty() {
+            entry.input = Value::Object(input).to_string();
+        }
+        Some(Entry { mentioned_accounts: Some(json!(subjects).to_string()), ..entry })
+    }
+
+    /// Replaces the address that `subjects[index]` points to with the pseudonym, and returns the original text. `None` if release 0.1.1
+    /// already erased that text.
+    fn replace_subject(
+        &self,
+        actor: &mut String,
+        input: &mut Input,
+        subjects: &mut [Subject],
+        index: usize,
+    ) -> Option<String> {
+        subjects[index].account = self.pseudonym.into();
+        let Subject { field, item, bytes, .. } = subjects[index].clone();
+        let text = match &field {
+            Some(field) => strings_mut(input.get_mut(field)?).into_iter().nth(item)?,
+            None => Some(actor).filter(|actor| *actor != ERASED_PLACEHOLDER)?,
+        };
+        let original_text = text.get(bytes.clone())?.to_owned();
+        let new = if original_text.contains('/') {
+            format!("{}/{ERASED_PLACEHOLDER}", self.pseudonym)
+        } else {
+            self.pseudonym.into()
+        };
+        text.replace_range(bytes.clone(), &new);
+        let shift_offset = |offset: usize| if offset >= bytes.end { offset - bytes.len() + new.len() } else { offset };
+        for other in subjects.iter_mut().filter(|other| other.field == field && other.item == item) {
+            other.bytes = shift_offset(other.bytes.start)..shift_offset(other.bytes.end);
+        }
+        Some(original_text)
+    }
+
+    /// Erases a token's name from the entry if it contains the account's user name.
+    fn erase_token_names(&self, entry: &mut Entry, input: &mut Input, actor: &mut Subject) {
+        let has_user_name = |name: &str| self.account.local().is_some_and(|user| name.to_lowercase().contains(user));
+        let token = entry.actor.get(..actor.bytes.start).and_then(|it| it.strip_prefix("token ")?.strip_suffix(" of "));
+        if token.is_some_and(has_user_name) {
+            entry.actor = format!("token {ERASED_PLACEHOLDER:?} of {}", self.pseudonym);
+            actor.bytes = entry.actor.len() - self.pseudonym.len()..entry.actor.len();
+        }
+        if entry.command == "token.create" && input.get("name").and_then(Value::as_str).is_some_and(has_user_name) {
+            input.insert("name".into(), ERASED_PLACEHOLDER.into());
+        }
+    }
+}
+
+/// Erases the personal data of the account named in `subject_field`. Field names and property keys are kept.
+fn erase_personal_fields(entry: &mut Entry, input: &mut Input, subjects: &[Subject], subject_field: &str) {
+    let rows =
+        PERSONAL_FIELDS.iter().filter(|(command, subject, _)| *command == entry.command && *subject == subject_field);
+    for field in rows.flat_map(|(.., fields)| *fields) {
+        for text in
+            input.get_mut(*field).map(|value| strings_without_subjects(field, value, subjects)).unwrap_or_default()
+        {
+            replace_quoted(&mut entry.outcome, text, ERASED_PLACEHOLDER);
+            let key = text.find('=').filter(|_| *field == "properties").map_or(0, |index| index + 1);
+            text.replace_range(key.., ERASED_PLACEHOLDER);
+        }
+    }
+}
+
+/// The strings of an input field, except those that contain the address of one of the audit entry's subjects (the accounts that it names).
+fn strings_without_subjects<'v>(field: &str, value: &'v mut Value, subjects: &[Subject]) -> Vec<&'v mut String> {
+    let in_field = subjects.iter().filter(|subject| subject.field.as_deref() == Some(field));
+    let taken = std::collections::BTreeSet::from_iter(in_field.map(|subject| subject.item));
+    strings_mut(value).into_iter().enumerate().filter(|(item, _)| !taken.contains(item)).map(|(_, text)| text).collect()
+}
+
+/// Replaces a quoted value in an audit entry's error text. The stored text was escaped a second time, so the search text is too.
+fn replace_quoted(outcome: &mut String, value: &str, replacement: &str) {
+    let quoted = |text: &str| format!("{text:?}").escape_debug().to_string();
+    *outcome = outcome.replace(&quoted(value), &quoted(replacement));
+}

@@ -1,0 +1,57 @@
+//! Omits the audit entries for a back end's repeated calls. It runs some commands at the rate of its chat, and each entry costs two commits.
+//! A call is omitted only if an entry of the same hour shows that the token has run the command for the same addresses (T77).
+
+use std::collections::HashSet;
+
+use parking_lot::Mutex;
+use serde_json::json;
+use vesta_xmpp::hash::digest128;
+
+use crate::command_registry::Input;
+use crate::services::access::Caller;
+
+const CHAT_COMMANDS: [&str; 4] = ["message.send-as", "room.send", "inbox.list", "inbox.mark-read"];
+const ADDRESS_FIELDS: [&str; 5] = ["account", "to", "room", "from", "jid"];
+/// At this many keys all are forgotten, which only causes further entries.
+const KEYS_MAX: usize = 100_000;
+const HOUR_MS: u64 = 3_600_000;
+
+/// The key that a call shares with its repeats. `None` if each such call gets an entry.
+pub(crate) fn key(caller: &Caller, command: &str, input: &Input, now: u64) -> Option<u128> {
+    let token = caller.token.as_ref().filter(|_| caller.is_back_end && CHAT_COMMANDS.contains(&command))?;
+    let addresses = ADDRESS_FIELDS.map(|name| input.get(name));
+    Some(digest128(&[json!([token.hash, command, now / HOUR_MS, addresses]).to_string().as_bytes()]))
+}
+
+/// The keys of the successful calls that this router has recorded.
+#[derive(Default)]
+pub(crate) struct AuditedCalls(Mutex<HashSet<u128>>);
+
+impl AuditedCalls {
+    pub(crate) fn contains(&self, key: u128) -> bool {
+        self.0.lock().contains(&key)
+    }
+
+    pub(crate) fn insert(&self, key: u128) {
+        let mut keys = self.0.lock();
+        if keys.len() >= KEYS_MAX {
+            keys.clear();
+        }
+        keys.insert(key);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::services::access::tokens::ParentToken;
+
+    #[test]
+    fn only_a_back_ends_chat_commands_repeat_and_only_within_an_hour() {
+        let token = Caller { token: Some(ParentToken { hash: "a".into(), expires_at: 0, depth: 1 }), ..Caller::ctl() };
+        let (back_end, input) = (Caller { is_back_end: true, ..token.clone() }, Input::new());
+        let [first, second, late] = [0, 1, HOUR_MS].map(|now| key(&back_end, "inbox.list", &input, now));
+        assert!(first == second && first != late);
+        assert_eq!([key(&token, "inbox.list", &input, 0), key(&back_end, "user.add", &input, 0)], [None, None]);
+    }
+}

@@ -1,0 +1,102 @@
+//! Updates accounts to match the directory. An account's data is never deleted, so a user who is enabled again has lost nothing.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use bytes::Bytes;
+use futures_util::{StreamExt, stream};
+use vesta_engine::admin_requests;
+use vesta_engine::login::Identity;
+use vesta_identity::ldap::{self, DirectoryListing};
+use vesta_xmpp::{BareJid, Element};
+
+use super::state::Report;
+use crate::error::{ErrorKind, Result};
+use crate::state::Admin;
+
+const PAGE_SIZE: u32 = 2_000;
+const CONCURRENT_UPDATES: usize = 64;
+
+/// A host's accounts. If the directory owns an account, the value is its stored identity record.
+pub(super) type IdentityRecordsByAccount = BTreeMap<BareJid, Option<Bytes>>;
+
+pub(super) async fn read_accounts(admin: &Admin, host: &str) -> Result<IdentityRecordsByAccount> {
+    let (mut accounts, mut after) = (IdentityRecordsByAccount::new(), None);
+    loop {
+        let page = admin.store.access_by_account(host, after.as_ref(), PAGE_SIZE).await?;
+        after = page.get(PAGE_SIZE as usize - 1).map(|(account, _)| account.clone());
+        for (account, access) in page {
+            accounts.insert(
+                account,
+                access
+                    .provider_link(ldap::PROVIDER_NAME)
+                    .filter(|_| access.owning_provider() == Some(ldap::PROVIDER_NAME))
+                    .cloned(),
+            );
+        }
+        if after.is_none() {
+            return Ok(accounts);
+        }
+    }
+}
+
+/// Creates, updates and disables accounts to match the LDAP directory. The directory takes over the existing accounts of its users,
+/// including disabled users, so that a stored password cannot bypass the directory. `to_create` lists the accounts to create before their
+/// first login. With `keeps_missing`, only the users whom the directory marks as disabled lose their access.
+///
+/// Returns the directory users whose accounts the directory does not own.
+pub(super) async fn synchronize_accounts<'a>(
+    admin: &Admin,
+    listing: &'a DirectoryListing,
+    accounts: &'a IdentityRecordsByAccount,
+    to_create: &BTreeSet<&BareJid>,
+    keeps_missing: bool,
+    report: &mut Report,
+) -> BTreeSet<&'a BareJid> {
+    let to_disable = accounts.iter().filter(|(account, link)| match link {
+        _ if listing.users.contains_key(*account) => false,
+        Some(link) => !Identity::is_disabled(link) && (!keeps_missing || listing.disabled_accounts.contains(*account)),
+        None => listing.disabled_accounts.contains(*account),
+    });
+    let changed = listing.users.iter().filter(|(account, user)| match accounts.get(*account) {
+        Some(link) => !link.as_ref().is_some_and(|link| user.identity.is_stored_as(link)),
+        None => to_create.contains(account),
+    });
+    let updates = to_disable
+        .map(|(account, _)| (account, None))
+        .chain(changed.map(|(account, user)| (account, Some(&user.identity))));
+    let updates: Vec<_> = updates.map(|(account, identity)| update_account(admin, account, identity)).collect();
+    let (mut outcomes, mut unowned) = (stream::iter(updates).buffered(CONCURRENT_UPDATES), BTreeSet::new());
+    while let Some((account, outcome)) = outcomes.next().await {
+        match report.record_failure(account, outcome) {
+            Some(true) => report.updated += 1,
+            Some(false) => report.disabled += 1,
+            None if accounts.get(account).is_some_and(Option::is_some) => {}
+            None => _ = unowned.insert(account),
+        }
+    }
+    unowned
+}
+
+/// Applies `identity` to the account, or disables the account if it is `None`. Returns whether the account is enabled.
+async fn update_account<'a>(
+    admin: &Admin,
+    account: &'a BareJid,
+    identity: Option<&Identity>,
+) -> (&'a BareJid, Result<bool>) {
+    let disable = || Element::new(admin_requests::NAMESPACE, "disable").with("provider", ldap::PROVIDER_NAME);
+    let outcome = match admin.send_iq(account, true, identity.map_or_else(disable, Identity::to_request)).await {
+        Ok(_) if identity.is_some() => Ok(true),
+        Ok(_) => {
+            tracing::info!(%account, "ended the access of a user who is disabled or missing in the directory");
+            Ok(false)
+        }
+        Err(error) if error.kind == ErrorKind::Conflict => {
+            let reason = error.detail.trim_start_matches("conflict: ");
+            Err(error.kind.with_detail(format!(
+                "{reason}; if it is the directory user's, run `vesta ctl user set-provider {account} ldap`"
+            )))
+        }
+        Err(error) => Err(error),
+    };
+    (account, outcome)
+}

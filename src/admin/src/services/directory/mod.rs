@@ -1,0 +1,193 @@
+//! Synchronizes each virtual host with its LDAP directory. In each interval only one router synchronizes, and every step is idempotent.
+//!
+//! | file | subject |
+//! |---|---|
+//! | `state` | the report, and the state between synchronizations |
+//! | `plan` | the groups, room members and roles that should exist |
+//! | `preview`, `removal` | what the plan would remove, and whether that waits for confirmation |
+//! | `accounts` | creates, updates and disables accounts |
+//! | `roles`, `groups`, `rooms` | apply the plan |
+
+mod accounts;
+mod groups;
+mod plan;
+mod preview;
+mod removal;
+mod roles;
+mod rooms;
+mod state;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use vesta_identity::ldap::{self, Ldap};
+use vesta_xmpp::BareJid;
+
+use self::groups::GroupWriter;
+use self::plan::Plan;
+use self::preview::{Preview, directory_size};
+use self::removal::PendingRemoval;
+use self::rooms::{RoomWriter, has_groups_module};
+pub(crate) use self::state::{Report, load_state};
+use self::state::{SyncState, save_state};
+use crate::error::{ErrorKind, Result, not_found_error};
+use crate::state::Admin;
+use crate::types::{Domain, Time, now};
+
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// The feature level from which rooms can refer to groups.
+const GROUP_REFERENCES_LEVEL: u32 = 7;
+
+pub(crate) async fn run(admin: Arc<Admin>) {
+    // When this router last tried to take each host's synchronization lease.
+    let mut last_lease_attempt = BTreeMap::<String, u64>::new();
+    loop {
+        tokio::time::sleep(POLL_INTERVAL).await;
+        let mut due = Vec::new();
+        for host in
+            admin.hosts_with_provider(ldap::PROVIDER_NAME).into_iter().filter(|_| admin.router.feature_level() > 0)
+        {
+            let Ok(settings) = admin.identity_settings(&host) else { continue };
+            let interval = settings.ldap.sync_interval.0;
+            if last_lease_attempt.get(&host).is_none_or(|at| at + interval.as_millis() as u64 / 20 < now()) {
+                last_lease_attempt.insert(host.clone(), now());
+                due.push(synchronize_if_due(&admin, host, interval));
+            }
+        }
+        if !join_all(due).await.is_empty() || admin.hosts_with_provider(ldap::PROVIDER_NAME).is_empty() {
+            update_metric(&admin).await;
+        }
+    }
+}
+
+/// Reads the pending removals from the database, because another router may have synchronized.
+async fn update_metric(admin: &Admin) {
+    let mut count = 0;
+    for host in admin.hosts_with_provider(ldap::PROVIDER_NAME) {
+        match load_state(admin, &host).await {
+            Ok(state) => count += state.report.pending_removal.as_ref().map_or(0, PendingRemoval::count),
+            Err(error) => {
+                tracing::debug!(host, %error, "cannot read the directory's pending removals");
+                return;
+            }
+        }
+    }
+    vesta_identity::metrics::set_pending_removals(count);
+}
+
+async fn synchronize_if_due(admin: &Arc<Admin>, host: String, interval: Duration) {
+    // The lease is 10% shorter than the synchronization interval, because routers poll for the lease and so take it a little late.
+    let seconds = (interval.as_secs() * 9 / 10).max(1);
+    if admin.increment_counter(&format!("directory {host} {seconds}"), seconds).await == Ok(1)
+        && let Err(error) = synchronize(admin, &host, None).await
+    {
+        tracing::warn!(host, %error, "cannot synchronize with the directory; retrying");
+    }
+}
+
+/// Synchronizes one host with its directory. A mass removal is applied only if its id is `confirmed`.
+pub(crate) async fn synchronize(admin: &Arc<Admin>, host: &str, confirmed: Option<&str>) -> Result<Report> {
+    let config = &admin.identity_settings(host)?.ldap;
+    let domain = &Domain(BareJid::parse(host).map_err(|_| not_found_error(format!("domain {host}")))?);
+    // Read the accounts before the directory, so that a user created after the listing is not mistaken for a removed one.
+    let existing = accounts::read_accounts(admin, host).await?;
+    let names = Vec::from_iter(existing.keys().cloned());
+    let listing = async { Ldap::new(config, host)?.list_including(&names).await }
+        .await
+        .map_err(|cause| ErrorKind::Unavailable.with_detail(cause));
+    let (mut state, mut report) = (load_state(admin, host).await?, Report::default());
+    let mut pending = state.report.pending_removal.take();
+    if let Some(listing) = &report.record_failure("the directory", listing) {
+        listing.problems.iter().for_each(|problem| report.record_problem(problem.clone()));
+        let mut plan =
+            if listing.has_partial_groups { Plan::default() } else { Plan::new(config, listing, &state, &mut report) };
+        // Unreadable groups must not keep a removed user's access open.
+        let preview = Preview { admin, domain, config, listing, plan: &plan, state: &state };
+        let mut removal = preview.missing_users(&existing);
+        let are_groups_known = !listing.has_partial_groups
+            && report.record_failure("the groups", preview.add_groups_and_roles(&mut removal).await).is_some();
+        let allows_role_changes = removal.allows_role_changes();
+        pending = removal
+            .into_pending(config.removal_percent_max, pending.as_ref())
+            .filter(|it| Some(it.id.as_str()) != confirmed);
+        let keeps_missing = pending.as_ref().is_some_and(|it| it.users > 0);
+        let to_create = if config.create_accounts { listing.users.keys().collect() } else { plan.accounts() };
+        report.users = listing.users.len();
+        plan.exclude_accounts(
+            &accounts::synchronize_accounts(admin, listing, &existing, &to_create, keeps_missing, &mut report).await,
+        );
+        // Updating the accounts can take minutes, in which another synchronization may have created groups.
+        state = load_state(admin, host).await?;
+        state.directory_size =
+            directory_size(listing).filter(|_| !keeps_missing).or(state.directory_size).or(Some(state.report.users));
+        if (pending.is_none() || allows_role_changes) && are_groups_known {
+            let may_change = |account: &BareJid| pending.is_none() || listing.users.contains_key(account);
+            report.record_failure("the roles", roles::apply_roles(admin, host, &plan, may_change).await);
+        }
+        if pending.is_none() && are_groups_known {
+            state.directory_group_count = listing.group_names().len();
+            apply_groups(admin, domain, &plan, &mut state, &mut report).await?;
+        }
+    }
+    if let Some(pending) = &pending {
+        report.problems.insert(0, pending.describe(host));
+    }
+    if !report.problems.is_empty() && report.problems != state.report.problems {
+        tracing::warn!(host, problems = ?report.problems, "the directory synchronization is incomplete; run `vesta ctl ldap test`");
+    }
+    state.report = Report { finished: Some(Time(now())), pending_removal: pending, ..report };
+    save_state(admin, host, &state).await?;
+    update_metric(admin).await;
+    Ok(state.report)
+}
+
+async fn apply_groups(
+    admin: &Arc<Admin>,
+    domain: &Domain,
+    plan: &Plan<'_>,
+    state: &mut SyncState,
+    report: &mut Report,
+) -> Result<()> {
+    let (call, host) = (&admin.unrestricted_module_call(), domain.as_str());
+    let supports_references = admin.router.feature_level() >= GROUP_REFERENCES_LEVEL && has_groups_module(call, host);
+    let groups = GroupWriter { call, domain: domain.clone(), plan, supports_references };
+    let claimed = groups.claim(state, report).await;
+    // After an interruption, the new groups must not be mistaken for local ones.
+    save_state(admin, host, state).await?;
+    let current = groups.update(&claimed, state, report).await;
+    let usable_groups = if supports_references { current } else { BTreeSet::new() };
+    RoomWriter { call, host, plan, usable_groups }.update(state, report).await;
+    groups.remove_unplanned(state, report).await;
+    Ok(())
+}
+
+/// Refuses a change that the next synchronization would undo: to a group's members, or the group's removal from `room`.
+pub(crate) async fn check_not_synchronized(
+    admin: &Admin,
+    host: &str,
+    group: &str,
+    room: Option<&vesta_xmpp::BareJid>,
+) -> Result<()> {
+    if !admin.hosts_with_provider(ldap::PROVIDER_NAME).iter().any(|it| it == host) {
+        return Ok(());
+    }
+    let state = load_state(admin, host).await?;
+    let text = match room {
+        None if state.groups.contains(group) => {
+            format!("the directory decides the members of {group:?}; change them there")
+        }
+        Some(room) if state.references.get(room.as_str()).is_some_and(|groups| groups.contains(group)) => {
+            format!("authentication.ldap.room_members puts {group:?} into {room}; remove it there")
+        }
+        _ => return Ok(()),
+    };
+    Err(crate::error::invalid_input(text))
+}
+
+/// The names of a host's groups whose members the directory decides.
+pub(crate) async fn synchronized_groups(admin: &Admin, host: &str) -> Result<std::collections::BTreeSet<String>> {
+    let has_directory = admin.hosts_with_provider(ldap::PROVIDER_NAME).iter().any(|it| it == host);
+    Ok(if has_directory { load_state(admin, host).await?.groups } else { Default::default() })
+}

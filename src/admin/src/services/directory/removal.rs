@@ -1,0 +1,166 @@
+//! Decides whether a synchronization removes so much that it must wait for confirmation. An unfilled replica, a wrong filter and a lost
+//! permission all look like a mass removal.
+
+use std::collections::BTreeSet;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::services::access::tokens::digest;
+
+/// Below this number, a removal waits only if it takes most users or all roles.
+const MASS_REMOVAL_MIN: usize = 5;
+const EXAMPLES_MAX: usize = 10;
+
+/// The items of one kind that would be removed.
+#[derive(Default)]
+pub(super) struct Loss {
+    pub(super) items: BTreeSet<String>,
+    /// The number of items before the removal.
+    pub(super) total: usize,
+}
+
+impl Loss {
+    pub(super) fn count(&mut self, item: impl std::fmt::Display, is_lost: bool) {
+        self.total += 1;
+        self.items.extend(is_lost.then(|| item.to_string()));
+    }
+}
+
+/// Everything that a synchronization would remove, apart from the users whom the directory marks as disabled.
+#[derive(Default)]
+pub(super) struct Removal {
+    pub(super) users: Loss,
+    pub(super) groups: Loss,
+    /// Memberships of groups and rooms.
+    pub(super) memberships: Loss,
+    pub(super) roles: Loss,
+    /// The lost roles of users who stay in the directory. `None` if a missing group could be the cause.
+    pub(super) revoked_roles: Option<BTreeSet<String>>,
+    /// The users who stay in the directory, but lose a membership.
+    pub(super) leaving_members: BTreeSet<String>,
+    /// The number of groups that confer a role, that the directory lacks, and that are not among `groups`.
+    pub(super) missing_role_groups: usize,
+    /// The number of users in the directory, at the last accepted listing and now. It includes users without an account.
+    pub(super) directory_sizes: Option<(usize, usize)>,
+    /// The same for groups. It includes groups that the configuration does not name.
+    pub(super) directory_group_counts: (usize, usize),
+}
+
+/// A mass removal that waits for confirmation.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct PendingRemoval {
+    /// Identifies exactly these removals.
+    pub(crate) id: String,
+    /// Accounts that would lose their access.
+    pub(super) users: usize,
+    /// Groups that are missing from the directory.
+    groups: usize,
+    /// Memberships of groups and rooms that would end.
+    memberships: usize,
+    /// Roles that would be revoked.
+    roles: usize,
+    /// Some of the affected items.
+    examples: Vec<String>,
+}
+
+impl PendingRemoval {
+    pub(super) fn count(&self) -> usize {
+        self.users + self.groups + self.memberships + self.roles
+    }
+
+    pub(super) fn describe(&self, host: &str) -> String {
+        let Self { id, users, groups, memberships, roles, .. } = self;
+        format!(
+            "a mass removal waits for confirmation (users: {users}, groups: {groups}, memberships: {memberships}, roles: {roles}); \
+             repair the directory, or run `vesta ctl ldap confirm {host} --id {id}`"
+        )
+    }
+}
+
+impl Removal {
+    /// Whether the roles of the users who stay in the directory may change while the rest waits.
+    pub(super) fn allows_role_changes(&self) -> bool {
+        let is_few = |count: usize| count <= 1 || count < MASS_REMOVAL_MIN.min(self.roles.total);
+        self.revoked_roles.as_ref().is_some_and(|roles| is_few(roles.len()))
+    }
+
+    /// Returns the part that must wait, if any. A `previous` removal keeps waiting while it shrinks, because a replica fills gradually.
+    pub(super) fn into_pending(mut self, percent_max: u8, previous: Option<&PendingRemoval>) -> Option<PendingRemoval> {
+        if percent_max >= 100 {
+            return None;
+        }
+        if let Some(revoked) = self.revoked_roles.as_ref().filter(|_| self.allows_role_changes()) {
+            self.roles.items = &self.roles.items - revoked;
+        }
+        let exceeds = |lost: usize, total: usize| lost > 1 && lost * 100 > total * usize::from(percent_max);
+        let is_mass = |loss: &Loss| loss.items.len() >= MASS_REMOVAL_MIN && exceeds(loss.items.len(), loss.total);
+        let [users, groups, roles] = [&self.users, &self.groups, &self.roles].map(|loss| loss.items.len());
+        let missing_groups = groups + self.missing_role_groups;
+        let has_shrunk = self.directory_sizes.is_some_and(|(before, now)| {
+            let lost = before.saturating_sub(now).max(users);
+            (exceeds(lost, lost + now) && (lost >= MASS_REMOVAL_MIN || lost > now)) || (now == 0 && missing_groups > 0)
+        });
+        let holds_users =
+            (users > 0 && has_shrunk) || is_mass(&self.users) || (users > 1 && previous.is_some_and(|it| it.users > 0));
+        let (groups_before, groups_now) = self.directory_group_counts;
+        let holds_groups = is_mass(&self.groups)
+            || (is_mass(&self.memberships) && self.leaving_members.len() >= MASS_REMOVAL_MIN)
+            || is_mass(&self.roles)
+            || (roles > 1 && roles == self.roles.total)
+            || (roles > 0 && groups > 0 && missing_groups > 1)
+            || (roles > 0 && exceeds(groups_before.saturating_sub(groups_now), groups_before))
+            || (previous.is_some() && (groups > 0 || self.leaving_members.len() > 1))
+            || (previous.is_some() && roles > 0 && self.missing_role_groups > 0);
+        if !holds_users {
+            self.users.items.clear();
+        }
+        (holds_users || holds_groups).then(|| self.summarize())
+    }
+
+    fn summarize(&self) -> PendingRemoval {
+        let kinds = [&self.roles, &self.groups, &self.users, &self.memberships].map(|loss| &loss.items);
+        let [roles, groups, users, memberships] = kinds.map(BTreeSet::len);
+        let id = digest(serde_json::json!(kinds).to_string()).chars().take(12).collect();
+        let examples = kinds.into_iter().flatten().take(EXAMPLES_MAX).cloned().collect();
+        PendingRemoval { id, users, groups, memberships, roles, examples }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn missing_users(lost: usize, accounts: usize, sizes: (usize, usize)) -> Removal {
+        let users = Loss { items: (0..lost).map(|it| it.to_string()).collect(), total: accounts };
+        Removal { users, directory_sizes: Some(sizes), ..Removal::default() }
+    }
+
+    #[test]
+    fn only_a_large_share_of_users_waits() {
+        for (lost, accounts, sizes, waits) in [
+            (1, 1, (1, 0), false),
+            (2, 2, (503, 501), false),
+            (2, 4, (4, 2), false),
+            (20, 100, (100, 80), false),
+            (21, 100, (100, 79), true),
+            (2, 2, (2, 0), true),
+            (1, 1, (503, 100), true),
+            (50, 50, (5000, 5000), true),
+        ] {
+            assert_eq!(
+                missing_users(lost, accounts, sizes).into_pending(20, None).is_some(),
+                waits,
+                "{lost} {sizes:?}"
+            );
+            assert!(missing_users(lost, accounts, sizes).into_pending(100, None).is_none());
+        }
+    }
+
+    #[test]
+    fn removal_keeps_waiting_while_a_replica_fills() {
+        let first = missing_users(100, 100, (100, 0)).into_pending(20, None);
+        assert!(missing_users(10, 100, (100, 90)).into_pending(20, first.as_ref()).is_some());
+        assert!(missing_users(0, 100, (100, 100)).into_pending(20, first.as_ref()).is_none());
+    }
+}

@@ -1,0 +1,43 @@
+//! Turns directory groups into roles.
+
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
+
+use vesta_identity::ldap::PROVIDER_NAME;
+use vesta_storage::roles::StoredRole;
+use vesta_xmpp::BareJid;
+
+use super::plan::Plan;
+use crate::error::Result;
+use crate::services::access::Grant;
+use crate::state::Admin;
+
+/// Grants and revokes the roles that come from directory groups. A role that an administrator has granted is not changed.
+pub(super) async fn apply_roles(
+    admin: &Admin,
+    host: &str,
+    plan: &Plan<'_>,
+    may_change: impl Fn(&BareJid) -> bool,
+) -> Result<()> {
+    let (domain, mut changes) = (admin.role_scope(host).unwrap_or_default(), BTreeMap::new());
+    for (account, role) in &plan.roles {
+        changes.insert((*account).clone(), Some(StoredRole { role: (*role).into(), domain: domain.into() }));
+    }
+    for (account, role, source) in admin.store.roles_of_host(host).await? {
+        match changes.entry(account) {
+            Entry::Occupied(wanted) if source != PROVIDER_NAME || *wanted.get() == Some(role) => drop(wanted.remove()),
+            Entry::Vacant(unwanted) if source == PROVIDER_NAME => _ = unwanted.insert(None),
+            _ => {}
+        }
+    }
+    changes.retain(|account, _| may_change(account));
+    let mut outcome = Ok(());
+    for (account, role) in changes {
+        let grant = role.as_ref().map(Grant::from_stored).transpose()?;
+        match admin.change_role(&account, grant.as_ref(), PROVIDER_NAME).await {
+            Ok(()) => tracing::info!(%account, role = role.map(|it| it.role), "the directory has changed a role"),
+            Err(error) => outcome = Err(error),
+        }
+    }
+    outcome
+}

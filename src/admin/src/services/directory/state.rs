@@ -1,0 +1,92 @@
+//! The report of a synchronization, and the state that the next one needs.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::removal::PendingRemoval;
+use crate::error::{Result, invalid_input};
+use crate::state::Admin;
+use crate::types::Time;
+
+const REPORTED_PROBLEMS_MAX: usize = 20;
+
+/// The outcome of a synchronization.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct Report {
+    /// When the last attempt ended.
+    pub(super) finished: Option<Time>,
+    /// Enabled users in the directory.
+    pub(super) users: usize,
+    /// Accounts that were created or updated.
+    pub(super) updated: usize,
+    /// Accounts that have lost their access.
+    pub(super) disabled: usize,
+    /// Groups that match the directory.
+    pub(super) groups: usize,
+    /// The errors of the last attempt.
+    pub(super) problems: Vec<String>,
+    /// Groups that are kept without members, in case they return to the directory.
+    #[serde(default)]
+    pub(super) missing_groups: Vec<String>,
+    /// A mass removal that waits for confirmation.
+    #[schemars(extend("x-column" = false))]
+    pub(crate) pending_removal: Option<PendingRemoval>,
+}
+
+impl Report {
+    /// Adds an error to `problems` and returns `None`, so that the synchronization can continue.
+    pub(super) fn record_failure<T>(&mut self, subject: impl std::fmt::Display, outcome: Result<T>) -> Option<T> {
+        outcome.map_err(|error| self.record_problem(format!("{subject}: {error}"))).ok()
+    }
+
+    pub(super) fn record_problem(&mut self, problem: String) {
+        match self.problems.len() {
+            _ if self.problems.contains(&problem) => {}
+            ..REPORTED_PROBLEMS_MAX => self.problems.push(problem),
+            REPORTED_PROBLEMS_MAX => self.problems.push("more problems are listed once these are solved".into()),
+            _ => {}
+        }
+    }
+}
+
+/// Lists the groups and affiliations that synchronization has added, so that only those are ever removed.
+///
+/// A router before protocol version 7 drops `sources` and `references`, and deletes those of `groups` that are not in `shared_groups`.
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct SyncState {
+    pub(crate) report: Report,
+    /// The number of users in the last complete listing whose removals were applied.
+    pub(super) directory_size: Option<usize>,
+    /// The number of groups in the last listing whose roles were applied, including those that the configuration does not name.
+    pub(super) directory_group_count: usize,
+    /// The groups whose members the directory decides.
+    pub(super) groups: BTreeSet<String>,
+    /// The origin of each of `groups`.
+    pub(super) sources: BTreeMap<String, GroupSource>,
+    /// The personal affiliations in each room.
+    pub(super) rooms: BTreeMap<String, BTreeSet<String>>,
+    /// The groups that each room refers to.
+    pub(super) references: BTreeMap<String, BTreeSet<String>>,
+}
+
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct GroupSource {
+    /// The directory group's normalized DN.
+    pub(super) dn: String,
+    /// Whether the configuration shared the group when it was last applied. `None` before the first time.
+    pub(super) was_shared: Option<bool>,
+}
+
+pub(crate) async fn load_state(admin: &Admin, host: &str) -> Result<SyncState> {
+    let text = admin.store.directory_sync_state(host).await?.unwrap_or_else(|| "{}".into());
+    serde_json::from_str(&text)
+        .map_err(|error| invalid_input(format!("the stored state of the directory is corrupt: {error}")))
+}
+
+pub(super) async fn save_state(admin: &Admin, host: &str, state: &SyncState) -> Result<()> {
+    Ok(admin.store.put_directory_sync_state(host, &serde_json::json!(state).to_string()).await?)
+}

@@ -1,0 +1,222 @@
+//! Checks the DNS records by which clients and servers find a virtual host (RFC 6120 §3.2, XEP-0368). It connects to none of the targets.
+
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use schemars::JsonSchema;
+use serde::Serialize;
+use tokio::time::{Instant, timeout_at};
+use vesta_dns::Resolver;
+
+use crate::state::deployment::{Deployment, Service, ascii_name, is_local};
+
+/// The time for all of a host's lookups.
+const CHECK_TIMEOUT: Duration = Duration::from_secs(5);
+/// The part of that time that unanswered SRV lookups leave for the addresses.
+const ADDRESS_LOOKUP_RESERVE: Duration = Duration::from_secs(1);
+const QUERY_TIMEOUT: Duration = Duration::from_secs(3);
+const CONCURRENT_LOOKUPS_MAX: usize = 8;
+const TARGETS_MAX: usize = 16;
+
+/// Looks up records. Each check has a new one, so that no cache hides a correction.
+pub struct Checker(Resolver);
+
+/// What DNS has for a service.
+#[derive(Debug)]
+pub enum Finding {
+    /// SRV records with these hosts and ports. Each host has an address.
+    Targets(Vec<(String, u16)>),
+    /// SRV records with these hosts and ports, and one with this target, which cannot be resolved.
+    SomeTargets(Vec<(String, u16)>, String),
+    /// No SRV record, but the domain has an address and the port is the default.
+    Fallback,
+    /// No SRV record.
+    Absent,
+    /// An SRV record with the target `.`.
+    Disabled,
+    /// An SRV record with this target, which has no address. No other target has one either.
+    TargetWithoutAddress(String),
+}
+
+impl Checker {
+    /// Uses these DNS servers, or the system's if there is none.
+    ///
+    /// # Errors
+    /// The system's DNS configuration is missing or invalid.
+    pub fn new(servers: &[SocketAddr]) -> Result<Self, String> {
+        Resolver::new(servers, QUERY_TIMEOUT).map(Self)
+    }
+
+    /// Looks up a service's SRV records and the addresses of their targets.
+    ///
+    /// # Errors
+    /// DNS does not answer.
+    pub async fn find(&self, service: &Service) -> Result<Finding, String> {
+        let domain = ascii_name(&service.domain);
+        let mut records = self.0.srv_records(service.name, &domain).await.map_err(|error| error.to_string())?;
+        if records.is_empty() {
+            return Ok(if self.has_fallback(service, &domain).await? { Finding::Fallback } else { Finding::Absent });
+        }
+        records.retain(|record| !record.host.is_empty());
+        records.sort_by_key(|record| record.priority);
+        records.truncate(TARGETS_MAX);
+        let answers = join_all(records.iter().map(|record| self.addresses(&record.host))).await;
+        let (mut targets, mut unresolved) = (Vec::new(), None);
+        for (record, answer) in records.into_iter().zip(answers) {
+            match answer {
+                Ok(addresses) if !addresses.is_empty() => targets.push((record.host, record.port)),
+                answer => unresolved = unresolved.or(Some((record.host, answer.err()))),
+            }
+        }
+        match (targets.is_empty(), unresolved) {
+            (false, None) => Ok(Finding::Targets(targets)),
+            (false, Some((host, _))) => Ok(Finding::SomeTargets(targets, host)),
+            (true, None) => Ok(Finding::Disabled),
+            (true, Some((host, None))) => Ok(Finding::TargetWithoutAddress(host)),
+            (true, Some((_, Some(error)))) => Err(error),
+        }
+    }
+
+    /// Whether the domain's address makes up for an absent SRV record.
+    async fn has_fallback(&self, service: &Service, domain: &str) -> Result<bool, String> {
+        let role = match (service.name, service.port) {
+            ("xmpp-client", 5222) => "client",
+            ("xmpp-server", 5269) => "server",
+            _ => return Ok(false),
+        };
+        let (found, addresses) = tokio::join!(self.0.service_records(role, domain), self.addresses(domain));
+        Ok((found.uses_fallback || !found.targets.is_empty()) && !addresses?.is_empty())
+    }
+
+    async fn addresses(&self, name: &str) -> Result<Vec<String>, String> {
+        let addresses = self.0.addresses(&format!("{name}.")).await.map_err(|error| error.to_string())?;
+        Ok(addresses.iter().map(ToString::to_string).collect())
+    }
+}
+
+impl Service {
+    /// The name of the SRV record, without a final dot.
+    pub fn record_name(&self) -> String {
+        format!("_{}._tcp.{}", self.name, ascii_name(&self.domain))
+    }
+
+    /// Whether the listener expects TLS at once.
+    pub fn is_direct_tls(&self) -> bool {
+        self.name.starts_with("xmpps")
+    }
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum RecordStatus {
+    /// The record exists.
+    Ok,
+    /// The record names a port that must be forwarded to the listener's.
+    OtherPort,
+    /// The domain has an address, and the port is the default.
+    NotNeeded,
+    /// The record is absent, and connections work without it.
+    Optional,
+    /// The record is absent.
+    Missing,
+    /// The target `.` says that there is no such service.
+    Disabled,
+    /// The record's target has no address.
+    NoAddress,
+    /// One target cannot be resolved, and connections use the others.
+    Partial,
+    /// The lookup failed or timed out.
+    NoAnswer,
+}
+
+#[derive(Serialize, JsonSchema)]
+pub(crate) struct Record {
+    pub(crate) status: RecordStatus,
+    /// The SRV service, `address` or `web`.
+    purpose: &'static str,
+    name: String,
+    found: Vec<String>,
+    /// The record to add, as a line of a zone file. ADDRESS stands for the server's public address.
+    add: Option<String>,
+    /// The listener's port.
+    port: Option<u16>,
+    error: Option<String>,
+}
+
+/// Checks all records of a host. A local host has none.
+pub(crate) async fn check_host(host: &str, deployment: &Deployment) -> Result<Vec<Record>, String> {
+    if is_local(host) {
+        return Ok(Vec::new());
+    }
+    let (checker, deadline) = (Checker::new(&deployment.dns_servers)?, Instant::now() + CHECK_TIMEOUT);
+    let mut findings = Vec::new();
+    for services in deployment.services.chunks(CONCURRENT_LOOKUPS_MAX) {
+        let deadline = deadline - ADDRESS_LOOKUP_RESERVE;
+        findings.extend(join_all(services.iter().map(|service| before(deadline, checker.find(service)))).await);
+    }
+    let target = suggested_target(host, &findings);
+    let mut records = vec![address_record("address", &target, before(deadline, checker.addresses(&target)).await)];
+    if let Some(name) = deployment.web_name.as_ref().filter(|name| **name != target && !is_local(name)) {
+        records.push(address_record("web", name, before(deadline, checker.addresses(name)).await));
+    }
+    for (service, finding) in deployment.services.iter().zip(findings) {
+        let starttls = service.name.replace("xmpps", "xmpp");
+        let is_optional = service.is_direct_tls() && deployment.services.iter().any(|it| it.name == starttls);
+        records.push(service_record(service, finding, &target, is_optional));
+    }
+    Ok(records)
+}
+
+/// The target for new SRV records: that of the existing ones, because the domain's own address may be a web site's.
+pub fn suggested_target(host: &str, findings: &[Result<Finding, String>]) -> String {
+    let known_target = findings.iter().find_map(|finding| match finding {
+        Ok(Finding::Targets(targets) | Finding::SomeTargets(targets, _)) => {
+            targets.first().map(|(target, _)| target.clone())
+        }
+        _ => None,
+    });
+    known_target.unwrap_or_else(|| ascii_name(host))
+}
+
+async fn before<T>(deadline: Instant, lookup: impl Future<Output = Result<T, String>>) -> Result<T, String> {
+    timeout_at(deadline, lookup).await.unwrap_or_else(|_| Err("the DNS server did not answer in time".into()))
+}
+
+fn address_line(name: &str) -> String {
+    format!("{name}. IN A ADDRESS")
+}
+
+fn address_record(purpose: &'static str, name: &str, addresses: Result<Vec<String>, String>) -> Record {
+    let (status, add, error) = match &addresses {
+        Ok(addresses) if addresses.is_empty() => (RecordStatus::Missing, Some(address_line(name)), None),
+        Ok(_) => (RecordStatus::Ok, None, None),
+        Err(error) => (RecordStatus::NoAnswer, None, Some(error.clone())),
+    };
+    Record { status, purpose, name: name.into(), found: addresses.unwrap_or_default(), add, port: None, error }
+}
+
+fn service_record(service: &Service, finding: Result<Finding, String>, target: &str, is_optional: bool) -> Record {
+    let (name, error) = (service.record_name(), finding.as_ref().err().cloned());
+    let line = Some(format!("{name}. IN SRV 0 0 {} {target}.", service.port));
+    let (status, found, add) = match finding {
+        Ok(Finding::Targets(targets)) => {
+            let found = Vec::from_iter(targets.iter().map(|(host, port)| format!("{host}:{port}")));
+            let has_same_port = targets.iter().all(|(_, port)| *port == service.port);
+            (if has_same_port { RecordStatus::Ok } else { RecordStatus::OtherPort }, found, None)
+        }
+        Ok(Finding::SomeTargets(targets, unresolved)) => {
+            let found = Vec::from_iter(targets.iter().map(|(host, port)| format!("{host}:{port}")));
+            (RecordStatus::Partial, found, Some(address_line(&unresolved)))
+        }
+        Ok(Finding::Fallback) => (RecordStatus::NotNeeded, Vec::new(), None),
+        Ok(Finding::Absent) if is_optional => (RecordStatus::Optional, Vec::new(), line),
+        Ok(Finding::Absent) => (RecordStatus::Missing, Vec::new(), line),
+        Ok(Finding::Disabled) => (RecordStatus::Disabled, vec![".".into()], line),
+        Ok(Finding::TargetWithoutAddress(host)) => {
+            (RecordStatus::NoAddress, vec![host.clone()], Some(address_line(&host)))
+        }
+        Err(_) => (RecordStatus::NoAnswer, Vec::new(), None),
+    };
+    Record { status, purpose: service.name, name, found, add, port: Some(service.port), error }
+}

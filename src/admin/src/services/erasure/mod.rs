@@ -1,0 +1,92 @@
+//! Erases an account: removes it, and deletes its traces everywhere else. Every step is idempotent, so a second run completes an
+//! erasure that was interrupted. `docs/operators/personal-data.md` lists what stays. Modules erase their own data.
+//!
+//! | file | subject |
+//! |---|---|
+//! | `messages` | its messages in other accounts |
+//! | `queues` | its messages in the queues of sessions |
+//! | `rosters` | its entries in other accounts' rosters |
+//! | `records` | the administration layer's tables |
+
+mod messages;
+mod records;
+mod rosters;
+
+use vesta_engine::Store;
+use vesta_engine::message_store::StoredId;
+use vesta_management::personal_data::Erasure;
+use vesta_wire::administration::AccountAction;
+use vesta_xmpp::BareJid;
+
+use super::audit;
+use crate::command_registry;
+use crate::command_registry::Call;
+use crate::error::{Result, none_if_not_found};
+
+/// The maximum number of messages of removed accounts that one SQL statement deletes.
+const PRUNE_BATCH_SIZE: u32 = 2_000;
+
+/// The options that limit an erasure.
+#[derive(Clone, Copy)]
+pub(crate) struct Options<'a> {
+    /// Whether other accounts, rooms and nodes keep the account's messages and items.
+    pub(crate) keep_conversations: bool,
+    pub(crate) audit_scope: audit::pseudonyms::ErasureScope<'a>,
+}
+
+/// Counts of the data that an erasure deleted, and of the data that it had to keep.
+pub(crate) struct Report {
+    pub(crate) account_existed: bool,
+    pub(crate) erasure: Erasure,
+    pub(crate) roster_entry_count: usize,
+    pub(crate) remaining_audit_entry_count: u64,
+    /// Whether the deleted rows are gone from SQLite's files too.
+    pub(crate) is_purged_from_disk: bool,
+}
+
+pub(crate) async fn erase(admin: &Call, account: &BareJid, options: Options<'_>) -> Result<Report> {
+    // During a rename, the account's data is spread over two names.
+    for pending in admin.store.pending_renames().await? {
+        if [&pending.rename.old, &pending.rename.new].contains(&account) {
+            super::rename::complete(&admin.admin, &pending.rename).await?;
+        }
+    }
+    let (call, modules) = (admin.to_module_call(), &command_registry::module_declarations().personal_data);
+    let mut erasure = Erasure::new(account.clone(), options.keep_conversations);
+    for module in modules {
+        module.prepare_erasure(&call, &mut erasure).await?;
+    }
+    admin.store.mark_ids_for_erasure(account).await?;
+    let account_existed = admin.store.account_exists(account).await?;
+    if account_existed {
+        admin.run_account_action(account, AccountAction::Remove).await?;
+    }
+    // A router of an older release refuses the request to finish the account's removal now, and completes the removal later.
+    erasure.refused_request_count +=
+        u64::from(none_if_not_found(admin.finish_account_removal(account).await)?.is_none());
+    // With a cutoff of zero, this deletes only the stored messages of removed accounts.
+    while admin.store.log_prune("", StoredId(0), PRUNE_BATCH_SIZE).await? > 0 {}
+    let roster_entry_count = rosters::erase(admin, account).await?;
+    for module in modules {
+        module.erase(&call, &mut erasure).await?;
+    }
+    if !options.keep_conversations {
+        admin
+            .query_all_routers::<()>(super::peers::requests::Request::EraseQueued(crate::types::Account(
+                account.clone(),
+            )))
+            .await?;
+        messages::erase(admin, &call, &mut erasure).await?;
+    }
+    records::erase(admin, account).await?;
+    admin.store.delete_erased_ids(account).await?;
+    let remaining_audit_entry_count =
+        audit::pseudonyms::pseudonymize_account(admin, account, options.audit_scope).await?;
+    Ok(Report {
+        account_existed,
+        erasure,
+        roster_entry_count,
+        remaining_audit_entry_count,
+        is_purged_from_disk: admin.store.purge_deleted().await?,
+    })
+}

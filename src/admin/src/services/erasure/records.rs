@@ -1,0 +1,76 @@
+//! Removes an erased account from the administration layer's tables, except the audit log.
+
+use serde_json::Value;
+use vesta_storage::traces::{DocumentTable, WebhookDelivery};
+use vesta_xmpp::{BareJid, Jid};
+
+use crate::error::{ErrorKind, Result};
+use crate::services::access::tokens::digest;
+use crate::services::statistics;
+use crate::state::Admin;
+use crate::support::mentions;
+use crate::types::{DAY_MS, now};
+
+pub(super) async fn erase(admin: &Admin, account: &BareJid) -> Result<()> {
+    erase_deliveries(admin, account).await?;
+    for table in [DocumentTable::Properties, DocumentTable::DirectoryStates] {
+        erase_from_documents(admin, table, account).await?;
+    }
+    // The statistics hold client names, which may come from a resource that the user chose.
+    statistics::roll_up(admin, account.domain()).await?;
+    admin.store.delete_unused_client_names(account.domain(), now() / DAY_MS).await?;
+    // Failed-login counters are keyed by a hash of the JID, which anyone who guesses the JID could confirm.
+    Ok(admin.store.delete_counters_ending_with(&digest(account.as_str())).await?)
+}
+
+async fn erase_deliveries(admin: &Admin, account: &BareJid) -> Result<()> {
+    let mut after = WebhookDelivery::default();
+    loop {
+        let mut deliveries = admin.store.deliveries_after(&after).await?;
+        for delivery in deliveries.iter().filter(|delivery| event_involves(&delivery.body, account)) {
+            admin.store.delete_delivery(delivery).await?;
+        }
+        let Some(last) = deliveries.pop() else { return Ok(()) };
+        after = last;
+    }
+}
+
+/// Whether a webhook event names the account in one of its fields. A mention in the body of someone else's message does not count.
+fn event_involves(body: &str, account: &BareJid) -> bool {
+    let Ok(event) = serde_json::from_str::<Value>(body) else { return false };
+    let fields = event["data"].as_object().into_iter().flatten().filter(|(name, _)| *name != "body");
+    fields.filter_map(|(_, value)| Jid::parse(value.as_str()?).ok()).any(|jid| jid.bare_str() == account.as_str())
+}
+
+async fn erase_from_documents(admin: &Admin, table: DocumentTable, account: &BareJid) -> Result<()> {
+    let mut after = String::new();
+    loop {
+        let mut documents = admin.store.documents_after(table, &after).await?;
+        for (key, old) in &documents {
+            if let Ok(mut document) = serde_json::from_str(old)
+                && remove_mentions(&mut document, account)
+                && !admin.store.replace_document(table, key, old, &document.to_string()).await?
+            {
+                let text = format!("the data of {key} has changed during the erasure; run the command again");
+                return Err(ErrorKind::Conflict.with_detail(text));
+            }
+        }
+        let Some((last, _)) = documents.pop() else { return Ok(()) };
+        after = last;
+    }
+}
+
+/// Removes the strings that mention the account from every array in `value`. Returns whether any were removed.
+fn remove_mentions(value: &mut Value, account: &BareJid) -> bool {
+    match value {
+        Value::Array(items) => {
+            let count = items.len();
+            items.retain(|item| !item.as_str().is_some_and(|text| mentions::contains(text, account)));
+            items.len() < count
+        }
+        Value::Object(fields) => {
+            fields.values_mut().map(|it| usize::from(remove_mentions(it, account))).sum::<usize>() > 0
+        }
+        _ => false,
+    }
+}

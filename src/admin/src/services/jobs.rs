@@ -1,0 +1,40 @@
+//! Runs the modules' periodic jobs, for the virtual hosts whose shards this router leads.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use vesta_management::job::Job;
+use vesta_xmpp::BareJid;
+
+use crate::command_registry;
+use crate::state::Admin;
+
+const JOB_INTERVAL_MIN: Duration = Duration::from_secs(1);
+
+pub(crate) fn start(admin: &Arc<Admin>) {
+    command_registry::module_declarations()
+        .jobs
+        .iter()
+        .for_each(|job| admin.router.spawn(run_periodically(admin.clone(), job)));
+}
+
+async fn run_periodically(admin: Arc<Admin>, job: &'static Job) {
+    admin.router.metrics.declare_module_events(job.module, &["job_done", "job_failed"]);
+    loop {
+        tokio::time::sleep(job.interval.max(JOB_INTERVAL_MIN)).await;
+        for host in admin.hosts().iter().filter_map(|host| BareJid::parse(host).ok()) {
+            let is_enabled = admin.router.engine().hooks(host.as_str()).is_some_and(|it| it.has_module(job.module));
+            if is_enabled && admin.router.leads_shard_of(&host) {
+                let outcome = (job.run)(admin.unrestricted_module_call(), host.clone()).await;
+                admin.router.metrics.count_module_event(
+                    job.module,
+                    if outcome.is_ok() { "job_done" } else { "job_failed" },
+                    1,
+                );
+                if let Err(error) = outcome {
+                    tracing::warn!(module = job.module, %host, %error, "a module's periodic job has failed; it runs again later");
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,141 @@
+//! Gives a module's commands, jobs and erasure code access to the router and the caller.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use futures_util::TryStreamExt;
+use object_store::ObjectStoreExt;
+use object_store::path::Path;
+use vesta_engine::login::CredentialGeneration;
+use vesta_engine::{Engine, Timestamp};
+use vesta_management::call::Server;
+use vesta_management::{Database, Result};
+use vesta_wire::administration::AccountAction;
+use vesta_xmpp::{BareJid, Element};
+
+use super::access::{Caller, tokens};
+use crate::command_registry::Call;
+use crate::state::Admin;
+
+impl Call {
+    /// Converts this call to the type that modules' functions take.
+    pub(crate) fn to_module_call(&self) -> vesta_management::CommandContext {
+        vesta_management::CommandContext(Arc::new(ModulePort {
+            admin: self.admin.clone(),
+            caller: self.caller.clone(),
+        }))
+    }
+}
+
+impl Admin {
+    /// Returns a context for calling modules' functions, in which the caller is the server itself, with unrestricted rights.
+    pub(crate) fn unrestricted_module_call(self: &Arc<Self>) -> vesta_management::CommandContext {
+        Call { admin: self.clone(), caller: Caller::unrestricted("the server", "server") }.to_module_call()
+    }
+}
+
+struct ModulePort {
+    admin: Arc<Admin>,
+    caller: Caller,
+}
+
+#[async_trait]
+impl Server for ModulePort {
+    fn engine(&self) -> Arc<Engine> {
+        self.admin.router.engine().clone()
+    }
+
+    fn database(&self) -> &dyn Database {
+        &*self.admin.store
+    }
+
+    fn now(&self) -> Timestamp {
+        Timestamp(crate::types::now())
+    }
+
+    fn random_id(&self) -> Result<String> {
+        Ok(tokens::digest(tokens::random_secret()?)[..32].to_owned())
+    }
+
+    fn count_event(&self, module: &'static str, event: &'static str) {
+        self.admin.router.metrics.count_module_event(module, event, 1);
+    }
+
+    fn is_cli_caller(&self) -> bool {
+        self.caller.front_end == Caller::ctl().front_end
+    }
+
+    fn caller_has_role(&self, role: vesta_management::Role) -> bool {
+        self.caller.grant.role >= role
+    }
+
+    fn is_back_end_caller(&self) -> bool {
+        self.caller.is_back_end
+    }
+
+    fn caller_domain(&self) -> Option<&str> {
+        self.caller.grant.domain.as_deref()
+    }
+
+    fn caller_identity(&self) -> Option<(&BareJid, CredentialGeneration)> {
+        self.caller.account.as_ref().zip(self.caller.credential_generation)
+    }
+
+    fn caller_token(&self) -> Option<(&str, Timestamp)> {
+        self.caller.token.as_ref().map(|token| (token.hash.as_str(), Timestamp(token.expires_at)))
+    }
+
+    async fn check_may_manage(&self, account: &BareJid) -> Result<()> {
+        self.admin.check_may_manage(&self.caller, account).await
+    }
+
+    async fn send_iq(&self, to: &BareJid, is_set: bool, payload: Element) -> Result<Element> {
+        self.admin.send_iq(to, is_set, payload).await
+    }
+
+    async fn check_not_synchronized(&self, host: &str, group: &str, room: Option<&BareJid>) -> Result<()> {
+        super::directory::check_not_synchronized(&self.admin, host, group, room).await
+    }
+
+    fn controls_settings_of_group(&self, host: &str, group: &str) -> Result<bool> {
+        self.admin.controls_settings_of_group(&self.caller, host, group)
+    }
+
+    async fn synchronized_groups(&self, host: &str) -> Result<BTreeSet<String>> {
+        super::directory::synchronized_groups(&self.admin, host).await
+    }
+
+    async fn full_names(&self, accounts: &[String]) -> BTreeMap<String, String> {
+        let own_domain = self.caller.grant.domain.as_deref();
+        let mut visible = BTreeSet::from_iter(accounts.iter().map(String::as_str));
+        visible.retain(|account| own_domain.is_none() || account.split('@').nth(1) == own_domain);
+        super::user_index::names(&self.admin, visible).await
+    }
+
+    async fn remove_account(&self, account: &BareJid) -> Result<()> {
+        self.admin.run_account_action(account, AccountAction::Remove).await.map(drop)
+    }
+
+    /// Deletes the uploaded files in `folder`, and returns their number. The connection managers' periodic cleanup deletes any that this
+    /// router cannot.
+    async fn delete_files(&self, folder: &[String]) -> usize {
+        let (Ok(files), false) = (&self.admin.files, folder.is_empty()) else { return 0 };
+        let (folder, mut deleted) = (Path::from_iter(folder.iter().map(String::as_str)), 0);
+        let deleting = async {
+            let mut outcome = object_store::Result::<()>::Ok(());
+            // The upload quota limits the number of files, so the whole list fits in memory.
+            for file in files.list(Some(&folder)).try_collect::<Vec<_>>().await? {
+                match files.delete(&file.location).await {
+                    Ok(()) => deleted += 1,
+                    Err(error) => outcome = outcome.and(Err(error)),
+                }
+            }
+            outcome
+        };
+        if let Err(error) = deleting.await {
+            tracing::warn!(%error, "cannot delete an erased account's files; the next sweep retries");
+        }
+        deleted
+    }
+}

@@ -1,0 +1,45 @@
+//! Drops an erased account's messages from the queues of this router's sessions. A resumption would find only the archived ones.
+
+use std::collections::BTreeMap;
+
+use vesta_engine::feed::is_authored_by;
+use vesta_engine::retraction::{author, inner_message};
+use vesta_modules::xep0045_muc::administration::senders::by_occupant_id;
+use vesta_xmpp::{BareJid, Element, Jid, ns};
+
+use crate::error::Result;
+use crate::state::Admin;
+
+pub(crate) async fn erase_locally(admin: &Admin, account: &BareJid) -> Result<()> {
+    let (ids, mut sessions, mut rooms) = (admin.store.ids_of_name(account, true).await?, Vec::new(), BTreeMap::new());
+    admin.router.visit_sessions(None, |it| sessions.push((it.shard, it.session.key)));
+    for (shard, session) in sessions {
+        let mut erased = Vec::new();
+        for stanza in admin.router.unacked_stanzas(shard, session) {
+            let Some(message) = inner_message(&stanza) else { continue };
+            let (from, occupant) = author(&message);
+            if !occupant.is_empty()
+                && !rooms.contains_key(from)
+                && let Ok(room) = BareJid::parse(from)
+            {
+                rooms.insert(from.to_owned(), by_occupant_id(&*admin.store, &room, &ids).await?);
+            }
+            if names(&message, account)
+                || is_authored_by(&stanza, account)
+                || rooms.get(from).is_some_and(|it| it.contains_key(occupant))
+            {
+                erased.push(stanza);
+            }
+            tokio::task::consume_budget().await;
+        }
+        admin.router.withdraw_stanzas(shard, session, &erased);
+    }
+    Ok(())
+}
+
+/// Whether the message, or the invitation in it, is from or to the account.
+fn names(message: &Element, account: &BareJid) -> bool {
+    let elements = message.child(ns::MUC_USER, "x").into_iter().flat_map(Element::children).chain([message]);
+    let addresses = elements.flat_map(|it| [it.attribute("from"), it.attribute("to")]).flatten();
+    addresses.filter_map(|it| Jid::parse(it).ok()).any(|it| it.bare_str() == account.as_str())
+}

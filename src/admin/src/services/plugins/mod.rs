@@ -1,0 +1,132 @@
+//! Runs the background tasks of plug-ins, webhooks and rules, and restarts them when their configuration changes.
+
+mod rooms;
+mod webhook_delivery;
+mod webhook_withdrawal;
+pub(crate) mod webhooks;
+
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde_json::json;
+use tokio::task::JoinSet;
+use vesta_plugins::Config;
+use vesta_plugins::config::Plugin;
+use vesta_plugins::grpc::Client;
+use vesta_xmpp::Jid;
+
+use self::webhooks::{Queue, Wakers};
+use super::access::Caller;
+use crate::command_registry::text_of;
+use crate::error::{Result, none_if_not_found};
+use crate::state::Admin;
+
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
+/// How often the members of the groups that rules name are reloaded.
+const GROUPS_REFRESH_INTERVAL: Duration = Duration::from_secs(10);
+
+pub(crate) fn start(admin: &Arc<Admin>) {
+    admin.plugin_hub.set_occupant_resolver(Box::new(rooms::ClusterRooms(Arc::downgrade(admin))));
+    let wakers = Wakers::default();
+    admin.router.spawn(watch_config(admin.clone(), wakers.clone()));
+    admin.router.spawn(route_outbox(admin.clone()));
+    admin.router.spawn(webhooks::enqueue_events(admin.clone(), admin.plugin_hub.subscribe(), wakers.clone()));
+    admin.router.spawn(webhooks::enqueue_messages(admin.clone(), wakers));
+}
+
+async fn watch_config(admin: Arc<Admin>, wakers: Wakers) {
+    let (mut current, mut streams, mut senders, mut groups) =
+        (Config::default(), PluginStreams::default(), JoinSet::new(), JoinSet::new());
+    loop {
+        let config = admin.configuration.plugins();
+        if config != current {
+            vesta_plugins::metrics::declare_series(&config);
+        }
+        if config.grpc != current.grpc {
+            update_streams(&admin, &config, &mut streams);
+        }
+        if config.webhooks != current.webhooks {
+            senders.shutdown().await;
+            for webhook in config.webhooks.iter().filter(|it| it.enabled) {
+                for queue in [Queue::General, Queue::Messages] {
+                    let (admin, webhook) = (admin.clone(), webhook.clone());
+                    senders.spawn(webhook_delivery::deliver(admin, webhook, queue, config.clone(), wakers.clone()));
+                }
+            }
+        }
+        if config.rules != current.rules {
+            groups.shutdown().await;
+            groups.spawn(refresh_groups(admin.clone(), config.referenced_groups().into_iter().collect()));
+        }
+        current = config;
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+}
+
+/// Each enabled plug-in's configuration, with the task that keeps its gRPC stream open.
+type PluginStreams = Vec<(Plugin, JoinSet<()>)>;
+
+/// Restarts only the gRPC streams of the plug-ins whose configuration has changed, because ending a stream can lose the events that are in
+/// flight to the plug-in.
+fn update_streams(admin: &Admin, config: &Config, streams: &mut PluginStreams) {
+    let enabled = || config.grpc.iter().filter(|it| it.enabled);
+    streams.retain(|(running, _)| enabled().any(|plugin| plugin == running));
+    for plugin in enabled() {
+        if streams.iter().any(|(running, _)| running == plugin) {
+            continue;
+        }
+        match Client::new(plugin, config.ca_file.as_deref(), admin.plugin_hub.clone()) {
+            Ok(client) => drop(streams.push_mut((plugin.clone(), JoinSet::new())).1.spawn(client.maintain_stream())),
+            Err(error) => tracing::error!(error, "cannot attach a plug-in; correct its entry"),
+        }
+    }
+}
+
+async fn refresh_groups(admin: Arc<Admin>, groups: Vec<String>) {
+    while !groups.is_empty() {
+        let pause = match load_group_members(&admin, &groups).await {
+            Ok(members) => {
+                admin.plugin_hub.set_groups(members);
+                GROUPS_REFRESH_INTERVAL
+            }
+            Err(error) => {
+                tracing::debug!(%error, "cannot read the groups that rules name; retrying");
+                POLL_INTERVAL
+            }
+        };
+        tokio::time::sleep(pause).await;
+    }
+}
+
+/// Returns the members of each group. A group that does not exist has no members.
+async fn load_group_members(admin: &Arc<Admin>, groups: &[String]) -> Result<HashMap<String, HashSet<String>>> {
+    let mut all = HashMap::new();
+    for (name, domain) in groups.iter().filter_map(|it| it.rsplit_once('@')) {
+        let members = none_if_not_found(
+            admin
+                .call_list_command(&Caller::ctl(), "group.show", json!({ "domain": domain, "name": name }), usize::MAX)
+                .await,
+        )?;
+        all.insert(format!("{name}@{domain}"), members.iter().flatten().map(|it| text_of(&it["account"])).collect());
+    }
+    Ok(all)
+}
+
+/// Routes the stanzas that plug-ins and rules send.
+async fn route_outbox(admin: Arc<Admin>) {
+    let (Some(mut outbox), Ok(default_sender)) =
+        (admin.plugin_hub.take_outbox(), Jid::parse(&admin.config.default_domain))
+    else {
+        return;
+    };
+    admin.router.wait_until_bootstrapped().await;
+    while let Some(mut stanza) = outbox.recv().await {
+        let from = stanza.from.get_or_insert_with(|| default_sender.clone());
+        if admin.check_host(from.domain()).is_ok() {
+            admin.router.send_generated(stanza.into());
+        } else {
+            tracing::warn!(%from, "dropped a plug-in's stanza, because its sender is not at a virtual host");
+        }
+    }
+}

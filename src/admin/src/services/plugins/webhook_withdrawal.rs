@@ -1,0 +1,47 @@
+//! Takes the content out of a waiting webhook event whose message has been retracted or deleted meanwhile.
+
+use serde_json::Value;
+use vesta_engine::message_store::{StoredId, StoredQuery, View};
+use vesta_engine::retraction::is_tombstone;
+use vesta_engine::{Store, StoreError, Timestamp};
+use vesta_xmpp::{BareJid, Element};
+
+use crate::state::Admin;
+use crate::types::now;
+
+/// An event that is sent within this time costs no query.
+const UNCHECKED_MS: u64 = 1_000;
+
+/// The body to send now, for an event that happened at `time`.
+pub(super) async fn current_body(admin: &Admin, body: String, time: u64) -> Result<String, StoreError> {
+    let event = (time + UNCHECKED_MS <= now()).then(|| serde_json::from_str::<Value>(&body).ok()).flatten();
+    let Some(mut event) = event else { return Ok(body) };
+    if is_withdrawn(admin, &event["data"], time).await?
+        && let Some(data) = event["data"].as_object_mut()
+    {
+        data.retain(|name, _| !["body", "payload", "truncated"].contains(&name.as_str()));
+        return Ok(event.to_string());
+    }
+    Ok(body)
+}
+
+async fn is_withdrawn(admin: &Admin, data: &Value, time: u64) -> Result<bool, StoreError> {
+    let has = |name| data.get(name).is_some();
+    let mut addresses = ["to", "from"].into_iter().filter_map(|name| BareJid::parse(data[name].as_str()?).ok());
+    let owner = addresses.find(|it| admin.router.engine().routes().is_local(it.domain()));
+    let Some(owner) = owner.filter(|_| has("stanza_id") && (has("body") || has("payload"))) else { return Ok(false) };
+    // The event has the time of its archive entry.
+    let [first, end] = [time, time + 1].map(|it| StoredId::first_at_or_after(Timestamp(it)));
+    let (after, before) = (first.0.checked_sub(1).map(StoredId), Some(end));
+    let query =
+        StoredQuery { view: View::Archived, peer: None, after, before, ids: None, limit: u32::MAX, backwards: false };
+    let is_intact = |stanza: &[u8]| {
+        let has_id = |id| Element::parse(stanza).is_ok_and(|it| it.attribute("id") == Some(id));
+        !is_tombstone(stanza) && data["id"].as_str().is_none_or(has_id)
+    };
+    if admin.store.log_page(&owner, &query).await?.iter().any(|it| is_intact(&it.stanza)) {
+        return Ok(false);
+    }
+    // A rename or a room's destruction withdraws nothing.
+    Ok(admin.store.name_owner(&owner).await?.is_some_and(|it| it.since.0 <= time))
+}

@@ -1,0 +1,149 @@
+//! Runs the steps of a rename.
+//!
+//! One transaction moves the account and records the rename as pending. Every later step is idempotent, so any router can complete it:
+//!
+//! 1. Rosters, grants, bans, blocks and conversations get the new address. Until then the account cannot log in, so it escapes no ban.
+//! 2. The modules do the work that needs a scan, such as the account's messages in rooms.
+//! 3. The old name is removed like an account, which frees it.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use vesta_engine::message_store::StoredMessage;
+use vesta_engine::rename::{PendingRename, Rename, RenameStep};
+use vesta_engine::{Store, admin_requests};
+use vesta_management::CommandContext;
+use vesta_storage::traces::MessageCursor;
+use vesta_xmpp::{BareJid, Element};
+
+use crate::command_registry;
+use crate::error::{Error, ErrorKind, Result};
+use crate::state::Admin;
+
+const RETRY_INTERVAL: Duration = Duration::from_secs(5);
+const DRAIN_INTERVAL: Duration = Duration::from_millis(50);
+/// After this many attempts the account moves anyway, so that a client cannot prevent its rename by reconnecting.
+const DRAIN_ATTEMPTS: usize = 100;
+
+pub(crate) fn name_taken_error(name: &BareJid) -> Error {
+    ErrorKind::Conflict.with_detail(format!("the account {name} exists already"))
+}
+
+async fn read_pending(admin: &Admin, rename: &Rename) -> Result<Option<PendingRename>> {
+    Ok(admin.store.pending_rename(&rename.old).await?.filter(|pending| pending.rename == *rename))
+}
+
+pub(crate) async fn is_pending(admin: &Admin, rename: &Rename) -> Result<bool> {
+    Ok(read_pending(admin, rename).await?.is_some())
+}
+
+/// Ends the account's sessions, and moves it to its new name.
+pub(crate) async fn begin(admin: &Admin, rename: &Rename) -> Result<()> {
+    finish_removal(admin, &rename.new).await?;
+    for _ in 0..DRAIN_ATTEMPTS {
+        if admin.send_iq(&rename.old, true, rename.request(RenameStep::Drain)).await?.name() != "busy" {
+            break;
+        }
+        tokio::time::sleep(DRAIN_INTERVAL).await;
+    }
+    admin.send_iq(&rename.old, true, rename.request(RenameStep::Move)).await?;
+    if admin.store.account_exists(&rename.old).await? { Err(name_taken_error(&rename.new)) } else { Ok(()) }
+}
+
+/// Runs the remaining steps of a rename, if it is pending.
+pub(crate) async fn complete(admin: &Arc<Admin>, rename: &Rename) -> Result<()> {
+    // An attempt fails if another rename rewrites the same messages, or another router completes this one first.
+    if let Err(error) = run_remaining_steps(admin, rename).await {
+        tracing::debug!(account = %rename.new, %error, "a step of a rename has failed; retrying");
+        run_remaining_steps(admin, rename).await?;
+    }
+    finish_removal(admin, &rename.old).await
+}
+
+async fn run_remaining_steps(admin: &Arc<Admin>, rename: &Rename) -> Result<()> {
+    let Some(pending) = read_pending(admin, rename).await? else { return Ok(()) };
+    let call = admin.unrestricted_module_call();
+    admin.store.keep_id_after_rename(rename).await?;
+    if pending.blocks_login {
+        admin.send_iq(&rename.new, true, rename.request(RenameStep::Adopt)).await?;
+        update_holders(admin, &call, rename).await?;
+        admin.replace_in_settings(&rename.old, Some(&rename.new)).await?;
+        admin.store.readdress_conversations(rename, &admin.hosts()).await?;
+        admin.send_iq(&rename.new, true, rename.request(RenameStep::Resubscribe)).await?;
+        admin.store.allow_login_after_rename(rename).await?;
+    }
+    call.reload_after_rename(&rename.new, rename).await?;
+    for module in &command_registry::module_declarations().personal_data {
+        module.rename(&call, rename).await?;
+    }
+    update_relayed_messages(admin, &call, rename).await?;
+    Ok(admin.store.finish_rename(rename).await?)
+}
+
+/// Attributes to the new name the messages that modules relayed to other accounts, so that an erasure finds them.
+async fn update_relayed_messages(admin: &Admin, call: &CommandContext, rename: &Rename) -> Result<()> {
+    let (hosts, mut next) = (admin.hosts(), Some(MessageCursor::default()));
+    while let Some(after) = next {
+        let messages;
+        (messages, next) = admin.store.scan_messages_for_mentions(&hosts, &rename.old, after).await?;
+        for message in messages {
+            for module in &command_registry::module_declarations().personal_data {
+                if let Some(new) = module.rename_in_relayed_message(call, &message.stanza, rename).await?
+                    && let Ok(owner) = BareJid::from_prepared(&message.owner)
+                {
+                    let old = StoredMessage { id: message.id, archived: false, stanza: message.stanza.into() };
+                    call.database().rewrite_messages(rename, &owner, &[(old, new)]).await?;
+                    break;
+                }
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Updates each account and service entity that has the old address. The search repeats, because a holder may be renamed meanwhile.
+async fn update_holders(admin: &Admin, call: &CommandContext, rename: &Rename) -> Result<()> {
+    let (engine, mut keys) = (call.engine(), BTreeSet::new());
+    for host in admin.hosts() {
+        keys.extend(engine.hooks(&host).into_iter().flat_map(|hooks| hooks.keys_searched_by_renames()));
+    }
+    let (mut holders, mut updated) = (BTreeSet::from([rename.old.clone(), rename.new.clone()]), BTreeSet::new());
+    while !holders.is_empty() {
+        for holder in holders {
+            let outcome = call.update_renamed_address(&holder, rename).await;
+            outcome.map_err(|error| error.kind.with_detail(format!("{holder}: {error}")))?;
+            updated.insert(holder);
+        }
+        holders = &admin.store.holders_of_address(&rename.old, &keys).await? - &updated;
+    }
+    Ok(())
+}
+
+pub(crate) async fn finish_removal(admin: &Admin, name: &BareJid) -> Result<()> {
+    admin.send_iq(name, true, Element::new(admin_requests::NAMESPACE, "finish-removal")).await.map(drop)
+}
+
+/// Completes the renames of this router's accounts that have been pending for a whole interval. Runs until the router stops.
+pub(crate) async fn complete_interrupted(admin: Arc<Admin>) {
+    let mut previous: Vec<PendingRename> = Vec::new();
+    loop {
+        tokio::time::sleep(RETRY_INTERVAL).await;
+        let current = admin.store.pending_renames().await.unwrap_or_else(|error| {
+            // The store logs a database outage itself.
+            tracing::debug!(%error, "cannot list the pending renames; retrying");
+            Vec::new()
+        });
+        for pending in &current {
+            let account = &pending.rename.new;
+            if previous.contains(pending)
+                && admin.check_host(account.domain()).is_ok()
+                && admin.router.leads_shard_of(account)
+                && let Err(error) = complete(&admin, &pending.rename).await
+            {
+                tracing::warn!(%account, %error, "could not complete an account's rename; will retry");
+            }
+        }
+        previous = current;
+    }
+}

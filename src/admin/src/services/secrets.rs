@@ -1,0 +1,105 @@
+//! Decides when the stored secrets may be encrypted, and logs a lost key. [`vesta_storage::secrets`] does the encryption.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde_json::json;
+use tokio::time::sleep;
+use vesta_storage::secrets::SecretsError;
+
+use super::audit::without_path;
+use crate::error::{Error, ErrorKind, Result};
+use crate::state::Admin;
+use crate::state::setting_details::redact_url;
+
+/// The first protocol version whose routers read encrypted secrets.
+const ENCRYPTION_FEATURE_LEVEL: u32 = 10;
+const START_POLL_INTERVAL: Duration = Duration::from_millis(100);
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
+/// Another router's lost key reaches the list of problems as a recent error, so the error is logged repeatedly.
+const CHECK_INTERVAL: Duration = Duration::from_secs(60);
+
+impl Admin {
+    /// Turns encryption on in a new installation, and watches the key. Call it before the router joins its cluster.
+    pub async fn watch_secrets(self: &Arc<Self>) {
+        // The task asks again if the database is unavailable.
+        let is_new = self.store.is_new_installation().await.ok();
+        if is_new == Some(true)
+            && self.can_encrypt_secrets()
+            && let Err(error) = self.encrypt_secrets().await
+        {
+            tracing::debug!(%error, "cannot encrypt the stored secrets; retrying");
+        }
+        self.router.spawn(watch(self.clone(), is_new));
+    }
+
+    fn can_encrypt_secrets(&self) -> bool {
+        self.router.config.is_single_node() || self.router.feature_level() >= ENCRYPTION_FEATURE_LEVEL
+    }
+
+    pub(crate) async fn encrypt_secrets(&self) -> Result<()> {
+        if !self.can_encrypt_secrets() {
+            return Err(
+                ErrorKind::Conflict.with_detail("upgrade all routers first; older ones cannot read encrypted secrets")
+            );
+        }
+        let count = self.store.encrypt_secrets(self.router.config.is_single_node()).await.map_err(command_error)?;
+        // Earlier releases have recorded the paths of these URLs.
+        for webhook in self.configuration.plugins().webhooks {
+            let [old, new] = [redact_url, without_path].map(|redact| json!(redact(&webhook.url)).to_string());
+            self.store.replace_in_audit_inputs("webhook.", &old, &new).await?;
+        }
+        if count > 0 && !self.store.purge_deleted().await? {
+            tracing::warn!("plaintext secrets stay in the write-ahead log while another process reads the database");
+        }
+        Ok(())
+    }
+
+    pub(crate) async fn reset_secrets(&self) -> Result<()> {
+        self.store.reset_secrets(self.router.config.is_single_node()).await.map_err(command_error)
+    }
+}
+
+fn command_error(error: SecretsError) -> Error {
+    match error {
+        SecretsError::Store(error) => error.into(),
+        other => ErrorKind::Conflict.with_detail(other.to_string()),
+    }
+}
+
+async fn watch(admin: Arc<Admin>, mut is_new: Option<bool>) {
+    while is_new.is_none() {
+        sleep(START_POLL_INTERVAL).await;
+        // The store logs an outage itself.
+        is_new = admin.store.is_new_installation().await.ok();
+    }
+    if is_new == Some(true) {
+        encrypt_new_installation(&admin).await;
+    } else if admin.store.encrypts_secrets().await == Ok(false) {
+        tracing::warn!(
+            "the stored secrets are not encrypted; once all routers are upgraded, run `vesta ctl secrets encrypt`"
+        );
+    }
+    loop {
+        match admin.store.secrets_problem().await {
+            Ok(Some(problem)) => tracing::error!("{problem}"),
+            Ok(None) => {}
+            Err(error) => tracing::debug!(%error, "cannot check the key of the stored secrets; retrying"),
+        }
+        sleep(CHECK_INTERVAL).await;
+    }
+}
+
+async fn encrypt_new_installation(admin: &Admin) {
+    while !admin.can_encrypt_secrets() {
+        sleep(START_POLL_INTERVAL).await;
+    }
+    while let Err(error) = admin.encrypt_secrets().await {
+        if !matches!(error.kind, ErrorKind::Unavailable) {
+            tracing::warn!(%error, "cannot encrypt the stored secrets; correct this and run `vesta ctl secrets encrypt`");
+            return;
+        }
+        tracing::debug!(%error, "cannot encrypt the stored secrets; retrying");
+        sleep(RETRY_INTERVAL).await;
+    }
+}

@@ -1,0 +1,153 @@
+//! Records daily usage statistics per domain. Each router adds its own counts. The totals that need a query are computed by whichever
+//! router gets the lease. The same periodic job deletes expired rows.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use vesta_engine::Session;
+use vesta_storage::ArchiveSample;
+use vesta_xmpp::{BareJid, Jid};
+
+use crate::error::Result;
+use crate::state::Admin;
+use crate::types::{DAY_MS, now};
+
+const FLUSH_INTERVAL: Duration = Duration::from_secs(10);
+const ROLL_UP_INTERVAL_SECONDS: u64 = 300;
+/// The pause between the SQL queries that measure storage use.
+const STORAGE_SCAN_PAUSE: Duration = Duration::from_millis(20);
+/// How much of a large archive is read to estimate its size by domain.
+const ARCHIVE_SAMPLE_BYTES: u64 = 64 << 20;
+
+pub(crate) async fn run(admin: Arc<Admin>) {
+    let log_failure = |outcome: Result<()>| {
+        if let Err(error) = outcome {
+            tracing::debug!(%error, "cannot update the statistics; some counts may be missing");
+        }
+    };
+    let flush_loop = async {
+        let mut day = now() / DAY_MS;
+        loop {
+            tokio::time::sleep(FLUSH_INTERVAL).await;
+            log_failure(flush(&admin).await);
+            // A session that stays open past midnight marks its account as active on the new day.
+            if std::mem::replace(&mut day, now() / DAY_MS) != day {
+                let mut online = BTreeMap::new();
+                admin.router.visit_sessions(None, |it| {
+                    drop(online.insert(it.session.jid.bare_str().into(), client_name(it.session)))
+                });
+                log_failure(mark_active(&admin, online).await);
+            }
+        }
+    };
+    let roll_up_loop = async {
+        loop {
+            if let Err(error) = super::audit::retention::delete_expired_entries(&admin).await {
+                tracing::warn!(%error, "cannot delete expired audit entries; retrying in a minute");
+            }
+            tokio::time::sleep(Duration::from_secs(60)).await;
+            log_failure(roll_up_and_prune(&admin).await);
+        }
+    };
+    tokio::join!(flush_loop, roll_up_loop);
+}
+
+async fn roll_up_and_prune(admin: &Admin) -> Result<()> {
+    if admin.increment_counter("roll-up", ROLL_UP_INTERVAL_SECONDS).await? > 1 {
+        return Ok(());
+    }
+    for host in admin.hosts() {
+        roll_up(admin, &host).await?;
+    }
+    let cutoff = now() - DAY_MS;
+    admin.store.delete_counters_before(cutoff).await?;
+    admin.store.delete_tokens_before(cutoff).await?;
+    admin.store.delete_bans_before(cutoff).await?;
+    if admin.increment_counter(&format!("storage {}", now() / DAY_MS), DAY_MS / 1000).await? == 1 {
+        measure_storage(admin, &admin.hosts()).await?;
+    }
+    Ok(())
+}
+
+/// Returns the client software's name: the node URL of its entity capabilities, or else its resource up to the first dot.
+pub(crate) fn client_name(session: &Session) -> String {
+    let presence = session.available.as_ref().and_then(|available| available.stanza.to_element().ok());
+    let node = presence.as_ref().and_then(|it| it.child("http://jabber.org/protocol/caps", "c")?.attribute("node"));
+    let site =
+        node.map(|node| node.rsplit("://").next().unwrap_or(node).trim_start_matches("www.").trim_end_matches('/'));
+    let prefix = || Some(session.jid.resource().split_once('.')?.0);
+    site.or_else(prefix).unwrap_or("unknown").chars().take(60).collect()
+}
+
+/// Adds this router's counts to the database.
+pub(crate) async fn flush(admin: &Admin) -> Result<()> {
+    let (mut sums, mut active) = (BTreeMap::<(String, &str, String), u64>::new(), BTreeMap::new());
+    for counts in admin.router.inspection.usage.take_counts() {
+        let mut add = |domain: &str, metric, subject: &str, count| {
+            if let Some(host) = admin.host_of(domain) {
+                *sums.entry((host, metric, subject.into())).or_default() += count;
+            }
+        };
+        counts.messages_by_domain.iter().for_each(|(domain, count)| add(domain, "messages", "", *count));
+        for (room, count) in
+            counts.messages_by_room.iter().filter_map(|(room, count)| Some((Jid::parse(room).ok()?, *count)))
+        {
+            add(room.domain(), "room", room.as_str(), count);
+        }
+        for (account, count) in counts.logins.iter().filter_map(|(it, count)| Some((BareJid::parse(it).ok()?, *count)))
+        {
+            add(account.domain(), "logins", "", count);
+            let mut newest = (0, "unknown".to_owned());
+            admin.router.visit_sessions(Some(&account), |it| {
+                newest = newest.clone().max((it.session.bound_at.0, client_name(it.session)))
+            });
+            active.insert(account.to_string(), newest.1);
+        }
+    }
+
+    let counts = sums.into_iter().map(|((host, metric, subject), count)| (host, metric, subject, count));
+    admin.store.add_daily_counts(now() / DAY_MS, &Vec::from_iter(counts)).await?;
+    mark_active(admin, active).await
+}
+
+/// Marks accounts as active now. `clients` maps each account to its client's name.
+async fn mark_active(admin: &Admin, clients: BTreeMap<String, String>) -> Result<()> {
+    Ok(admin.store.mark_active(&Vec::from_iter(clients), now()).await?)
+}
+
+/// Computes today's totals of a virtual host.
+pub(crate) async fn roll_up(admin: &Admin, host: &str) -> Result<()> {
+    Ok(admin.store.roll_up_statistics(host, now() / DAY_MS).await?)
+}
+
+/// Records today's storage use of these virtual hosts.
+pub(crate) async fn measure_storage(admin: &Admin, hosts: &[String]) -> Result<()> {
+    let sample = admin.store.sample_archive(ARCHIVE_SAMPLE_BYTES).await?;
+    for host in hosts {
+        measure_host(admin, host, sample.as_ref()).await?;
+    }
+    Ok(())
+}
+
+/// Sums the size of the stored messages, key-value data (such as vCards) and pubsub items of a virtual host and its services, a few
+/// accounts at a time.
+async fn measure_host(admin: &Admin, host: &str, sample: Option<&ArchiveSample>) -> Result<()> {
+    let services: BTreeSet<_> =
+        admin.router.engine().routes().domains(vesta_engine::DomainKind::Service).map(str::to_owned).collect();
+    let mut bytes = 0;
+    for domain in services
+        .iter()
+        .map(String::as_str)
+        .filter(|it| admin.host_of(it).as_deref() == Some(host))
+        .chain([host])
+        .collect::<Vec<_>>()
+    {
+        let mut after = String::new();
+        while let Some((last, sum)) = admin.store.estimated_bytes_after(domain, &after, sample).await? {
+            (after, bytes) = (last, bytes + sum);
+            tokio::time::sleep(STORAGE_SCAN_PAUSE).await;
+        }
+    }
+    Ok(admin.store.set_daily_storage_bytes(host, now() / DAY_MS, bytes).await?)
+}

@@ -1,0 +1,91 @@
+//! Keeps the index of users' names up to date. A list updates it before reading it, and a background task keeps that backlog short.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::Instant;
+use vesta_modules::xep0054_vcard::summary::Summary;
+use vesta_storage::administration::user_index::{IndexedProfile, StaleEntry};
+use vesta_xmpp::BareJid;
+
+use crate::error::{ErrorKind, Result};
+use crate::state::Admin;
+
+const UPDATE_INTERVAL: Duration = Duration::from_secs(20);
+/// The number of accounts per query for names.
+const LOOKUP_BATCH_SIZE: usize = 2_000;
+/// How long an unresponsive database may delay a list that needs it only for names.
+const LOOKUP_TIMEOUT: Duration = Duration::from_secs(3);
+/// How long a lookup works on the index first.
+const LOOKUP_INDEXING_TIME: Duration = Duration::from_millis(200);
+
+pub(crate) async fn update_periodically(admin: Arc<Admin>) {
+    loop {
+        tokio::time::sleep(UPDATE_INTERVAL).await;
+        for host in admin.hosts() {
+            if BareJid::parse(&host).is_ok_and(|host| admin.router.leads_shard_of(&host))
+                && let Err(error) = update(&admin, &host, UPDATE_INTERVAL).await
+            {
+                tracing::warn!(host, %error, "cannot update the index of users; trying again later");
+            }
+        }
+    }
+}
+
+/// Fills in a domain's stale entries. Returns `false` if some remain after `time_limit`.
+pub(crate) async fn update(admin: &Admin, domain: &str, time_limit: Duration) -> Result<bool> {
+    let (mut after, deadline) = (String::new(), Instant::now() + time_limit);
+    loop {
+        let stale = admin.store.stale_user_entries(domain, &after).await?;
+        let Some(last) = stale.last() else { return Ok(true) };
+        if Instant::now() > deadline {
+            return Ok(false);
+        }
+        after.clone_from(&last.account);
+        let entries = tokio::task::spawn_blocking(move || Vec::from_iter(stale.into_iter().map(with_profile)))
+            .await
+            .map_err(|error| ErrorKind::Unavailable.with_detail(format!("cannot read the vCards: {error}")))?;
+        admin.store.update_user_entries(&entries).await?;
+    }
+}
+
+/// The full names of those accounts that have one. Names are missing if the database fails, so that sessions and occupants can be listed
+/// during an outage.
+pub(crate) async fn names(admin: &Admin, accounts: BTreeSet<&str>) -> BTreeMap<String, String> {
+    let mut names = BTreeMap::new();
+    let indexing_deadline = Instant::now() + LOOKUP_INDEXING_TIME;
+    let accounts = Vec::from_iter(accounts);
+    for batch in accounts.chunks(LOOKUP_BATCH_SIZE) {
+        let outcome = tokio::time::timeout(LOOKUP_TIMEOUT, look_up(admin, batch, indexing_deadline)).await;
+        match outcome.unwrap_or_else(|_| Err(ErrorKind::Unavailable.with_detail("the database timed out"))) {
+            Ok(found) => names.extend(found),
+            Err(error) => {
+                tracing::warn!(%error, "listing users without their full names");
+                break;
+            }
+        }
+    }
+    names
+}
+
+async fn look_up(admin: &Admin, accounts: &[&str], indexing_deadline: Instant) -> Result<Vec<(String, String)>> {
+    let domains = BTreeSet::from_iter(accounts.iter().filter_map(|it| it.split('@').nth(1)));
+    for host in admin.hosts() {
+        if domains.contains(host.as_str())
+            && let Some(time_left) = indexing_deadline.checked_duration_since(Instant::now())
+        {
+            update(admin, &host, time_left).await?;
+        }
+    }
+    Ok(admin.store.user_names(accounts).await?)
+}
+
+fn with_profile(entry: StaleEntry) -> (StaleEntry, IndexedProfile) {
+    let summary = Summary::from_stored(&entry.vcard, &entry.vcard4_item);
+    let Summary { name, email, aliases } = summary.unwrap_or_else(|error| {
+        tracing::warn!(account = entry.account, %error, "stored vCard is corrupt; searches find only the user name");
+        Summary::default()
+    });
+    (entry, IndexedProfile { name, email, aliases })
+}

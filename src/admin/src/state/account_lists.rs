@@ -1,0 +1,127 @@
+//! Finds and replaces an account in the lists of settings and filter rules.
+
+use serde_json::Value;
+use vesta_plugins::config::{Action, Rule};
+use vesta_xmpp::BareJid;
+
+use super::settings::Entry;
+use crate::error::{Result, invalid_input};
+
+const ALLOWED_KEY: &str = "modules.access_lists.allowed";
+/// A block follows a rename, and outlives a removal as a ban does.
+pub(crate) const BLOCKED_KEY: &str = "modules.access_lists.blocked";
+/// Replaces the last allowed address, because an empty list allows everyone.
+const NOBODY: &str = "nobody.invalid";
+
+/// The settings that grant or send something to the accounts that they list.
+pub(crate) const GRANTING_KEYS: &[&str] = &[
+    "administration.admins",
+    ALLOWED_KEY,
+    "modules.contact_addresses.abuse",
+    "modules.contact_addresses.admin",
+    "modules.contact_addresses.feedback",
+    "modules.contact_addresses.sales",
+    "modules.contact_addresses.security",
+    "modules.contact_addresses.status",
+    "modules.contact_addresses.support",
+    "modules.invitations.administrators",
+    "modules.muc.administrators",
+    "modules.muc.creators",
+    "modules.pubsub.administrators",
+    "modules.spam_reports.notify",
+];
+
+/// The address in a list's item, which may be an `xmpp:` URI.
+fn address_of(item: &str) -> &str {
+    item.trim().strip_prefix("xmpp:").and_then(|uri| uri.split('?').next()).unwrap_or(item.trim())
+}
+
+fn is_account(item: &str, account: &BareJid) -> bool {
+    BareJid::parse(address_of(item)).is_ok_and(|address| address == *account)
+}
+
+pub(crate) fn contains(list: &[String], account: &BareJid) -> bool {
+    list.iter().any(|item| is_account(item, account))
+}
+
+fn replace(list: &[String], old: &BareJid, new: Option<&BareJid>) -> Vec<String> {
+    let new = new.filter(|new| !contains(list, new));
+    let replace_item = |item: &String| match is_account(item, old) {
+        true => new.map(|new| item.replacen(address_of(item), new.as_str(), 1)),
+        false => Some(item.clone()),
+    };
+    list.iter().filter_map(replace_item).collect()
+}
+
+/// Whether a rule favours its senders and recipients. Other rules restrict them, and stay with the name as bans do.
+pub(crate) fn is_permissive(rule: &Rule) -> bool {
+    matches!(rule.action, Action::Allow | Action::AutoAccept)
+}
+
+/// The fields in which a rule grants or sends something to the account, with their lists.
+pub(crate) fn granting_fields<'a>(rule: &'a Rule, account: &BareJid) -> Vec<(&'static str, &'a Vec<String>)> {
+    let mut fields = vec![("notify", &rule.notify), ("senders", &rule.senders), ("recipients", &rule.recipients)];
+    fields.retain(|(field, list)| (*field == "notify" || is_permissive(rule)) && contains(list, account));
+    fields
+}
+
+/// The value of a settings row with `new`, or nobody, in place of `old`. `None` if the row stays as it is.
+pub(crate) fn rewrite(entry: &Entry, old: &BareJid, new: Option<&BareJid>) -> Result<Option<String>> {
+    if entry.key == "rules" {
+        return rewrite_rule(&entry.value, old, new)
+            .map_err(|error| invalid_input(format!("{} is corrupt: {error}", entry.scope)));
+    }
+    let moves_block = entry.key == BLOCKED_KEY && new.is_some();
+    if !moves_block && !GRANTING_KEYS.contains(&entry.key.as_str()) {
+        return Ok(None);
+    }
+    let items = entry.value.split(if entry.value.contains('\n') { '\n' } else { ',' });
+    let list = Vec::from_iter(items.map(str::trim).filter(|item| !item.is_empty()).map(str::to_owned));
+    let mut updated = replace(&list, old, new);
+    if updated.is_empty() && entry.key == ALLOWED_KEY {
+        updated.push(NOBODY.into());
+    }
+    // The final line break keeps a single name with a comma from being read as two.
+    Ok(contains(&list, old).then(|| updated.into_iter().map(|item| item + "\n").collect()))
+}
+
+fn rewrite_rule(text: &str, old: &BareJid, new: Option<&BareJid>) -> serde_json::Result<Option<String>> {
+    let (rule, mut stored): (Rule, serde_json::Map<String, Value>) =
+        (serde_json::from_str(text)?, serde_json::from_str(text)?);
+    let fields = granting_fields(&rule, old);
+    for &(field, list) in &fields {
+        let list = replace(list, old, new);
+        // Without senders or recipients, the rule would apply to everyone.
+        if list.is_empty() && field != "notify" {
+            stored.insert("enabled".into(), false.into());
+        }
+        stored.insert(field.into(), list.into());
+    }
+    Ok((!fields.is_empty()).then(|| Value::Object(stored).to_string()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn lists_follow_a_rename_and_never_open_up() {
+        let [old, new] = ["a@x.example", "b@x.example"].map(|name| BareJid::parse(name).unwrap());
+        for (key, value, new, expected) in [
+            ("modules.muc.creators", "A@x.example, aa@x.example", None, Some("aa@x.example\n")),
+            (
+                "modules.contact_addresses.abuse",
+                "xmpp:a@x.example?message",
+                Some(&new),
+                Some("xmpp:b@x.example?message\n"),
+            ),
+            ("modules.contact_addresses.abuse", "mailto:a@x.example", None, None),
+            (ALLOWED_KEY, "a@x.example", None, Some("nobody.invalid\n")),
+            (BLOCKED_KEY, "a@x.example", None, None),
+            (BLOCKED_KEY, "a@x.example", Some(&new), Some("b@x.example\n")),
+        ] {
+            let entry = Entry { scope: String::new(), key: key.into(), value: value.into(), changed_at: 0 };
+            assert_eq!(rewrite(&entry, &old, new).unwrap().as_deref(), expected, "{key}");
+        }
+    }
+}

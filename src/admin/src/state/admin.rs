@@ -1,0 +1,211 @@
+//! A router's administration layer, with the methods through which commands reach accounts and services.
+
+use std::sync::{Arc, OnceLock, Weak};
+
+use tokio_util::sync::CancellationToken;
+use vesta_engine::admin_requests;
+use vesta_router::router::Router;
+use vesta_storage::SqlStore;
+use vesta_wire::administration::{AccountAction, AccountCommand, Administration, CommandOutcome};
+use vesta_xmpp::{BareJid, Element, Secret};
+
+use super::nodes::{Nodes, Warning};
+use super::settings::{AppliedSettings, Configuration};
+use crate::error::{ErrorKind, Result, not_found_error};
+
+/// The settings of the administration layer.
+#[derive(Clone, Debug, Default)]
+pub struct Config {
+    /// Accounts that are administrators of all domains.
+    pub admins: Vec<BareJid>,
+    /// The domain that applies when a command specifies none.
+    pub default_domain: String,
+    /// The URL at which people reach the console, without a final slash.
+    pub console_url: String,
+    /// The proxies whose `X-Forwarded-For` header is trusted.
+    pub trusted_proxies: Vec<ipnet::IpNet>,
+    /// The shared secret of scripts written for Openfire's REST API.
+    pub openfire_secret: Option<Secret>,
+    /// Whether that API's `/userservice` is enabled.
+    pub openfire_userservice: bool,
+}
+
+/// The dependencies of the administration layer.
+pub struct Parts {
+    /// The administration layer's settings.
+    pub config: Config,
+    /// This node's router.
+    pub router: Arc<Router>,
+    /// The router's interface for account and cluster commands.
+    pub backend: Arc<dyn Administration>,
+    /// The database.
+    pub store: Arc<SqlStore>,
+    /// The server's configuration.
+    pub configuration: Arc<dyn Configuration>,
+    /// Lists this process's recent warnings.
+    pub warnings: fn() -> Vec<Warning>,
+    /// The state of plug-ins, webhooks and rules.
+    pub hub: Arc<vesta_plugins::PluginHub>,
+    /// The storage of uploaded files.
+    pub files: vesta_migration::personal::FileStoreResult,
+}
+
+/// A router's administration layer.
+pub struct Admin {
+    pub(crate) config: Config,
+    pub(crate) limits: crate::front_ends::listener::Limits,
+    pub(crate) router: Arc<Router>,
+    pub(crate) backend: Arc<dyn Administration>,
+    pub(crate) store: Arc<SqlStore>,
+    pub(crate) configuration: Arc<dyn Configuration>,
+    pub(crate) warnings: fn() -> Vec<Warning>,
+    pub(crate) settings: AppliedSettings,
+    pub(crate) nodes: Nodes,
+    health: OnceLock<crate::support::health::Health>,
+    pub(crate) account_pages: crate::front_ends::account::AccountPages,
+    pub(crate) dns_cache: crate::services::domains::dns_cache::DnsCache,
+    pub(crate) audited_calls: crate::services::audit::repeats::AuditedCalls,
+    pub(crate) totals: super::total_cache::TotalCache,
+    pub(crate) login_buffer: vesta_common::logins::LoginBuffer,
+    /// When this router started, in milliseconds since 1970.
+    pub(crate) started_at: u64,
+    pub(crate) plugin_hub: Arc<vesta_plugins::PluginHub>,
+    pub(crate) files: vesta_migration::personal::FileStoreResult,
+}
+
+impl Admin {
+    /// Starts the background tasks, which end with the router.
+    pub fn start(parts: Parts) -> Arc<Self> {
+        let Parts { config, router, backend, store, configuration, warnings, hub, files } = parts;
+        let ((settings, nodes), limits) = (Default::default(), configuration.listener_limits());
+        let (account_pages, reset_requests) =
+            crate::front_ends::account::AccountPages::new(configuration.account_pages());
+        let admin = Arc::new(Self {
+            config,
+            limits,
+            router,
+            backend,
+            store,
+            configuration,
+            warnings,
+            settings,
+            nodes,
+            health: OnceLock::new(),
+            account_pages,
+            dns_cache: Default::default(),
+            audited_calls: Default::default(),
+            totals: Default::default(),
+            login_buffer: Default::default(),
+            started_at: crate::types::now(),
+            plugin_hub: hub,
+            files,
+        });
+        let handler: Weak<Self> = Arc::downgrade(&admin);
+        admin.router.inspection.set_handler(handler);
+        admin.router.spawn(super::settings::poll_settings(admin.clone()));
+        admin.router.spawn(crate::services::cache_epoch::poll_cache_epoch(admin.clone()));
+        admin.router.spawn(crate::services::statistics::run(admin.clone()));
+        admin.router.spawn(crate::services::directory::run(admin.clone()));
+        admin.router.spawn(crate::services::rename::complete_interrupted(admin.clone()));
+        admin.router.spawn(crate::services::user_index::update_periodically(admin.clone()));
+        admin.router.spawn(crate::front_ends::account::recovery::run(admin.clone(), reset_requests));
+        admin.router.spawn(crate::services::logins::history::store_batches(admin.clone()));
+        admin.router.spawn(crate::services::logins::history::delete_expired_periodically(admin.clone()));
+        admin.router.spawn(crate::services::audit::record_automatic_resharding(admin.clone()));
+        crate::services::jobs::start(&admin);
+        crate::services::plugins::start(&admin);
+        admin
+    }
+
+    /// Sets this node's readiness checks, once. Connection managers rebalance their sessions only while these pass.
+    pub fn set_health(&self, health: crate::support::health::Health) {
+        self.health.get_or_init(|| health);
+    }
+
+    pub(crate) fn is_router_stable(&self) -> bool {
+        self.health.get().is_some_and(crate::support::health::Health::is_ready) && !self.router.has_moving_shards()
+    }
+
+    pub(crate) fn stop_token(&self) -> CancellationToken {
+        self.router.cancel.clone()
+    }
+
+    /// The virtual host that owns `domain`, which is either the host's own domain or that of one of its services.
+    pub(crate) fn host_of(&self, domain: &str) -> Option<String> {
+        self.router.engine().host_of(domain).map(str::to_owned)
+    }
+
+    pub(crate) fn hosts(&self) -> Vec<String> {
+        self.router.engine().routes().domains(vesta_engine::DomainKind::Host).map(str::to_owned).collect()
+    }
+
+    /// The virtual hosts that have enabled the authentication provider `provider`.
+    pub(crate) fn hosts_with_provider(&self, provider: &str) -> Vec<String> {
+        let engine = self.router.engine();
+        engine
+            .settings()
+            .logins
+            .iter()
+            .filter(|(_, policy)| policy.has(provider))
+            .map(|(host, _)| host.clone())
+            .collect()
+    }
+
+    pub(crate) fn identity_settings(&self, host: &str) -> Result<super::settings::IdentitySettings> {
+        self.configuration.identity(host).ok_or_else(|| not_found_error(format!("domain {host}")))
+    }
+
+    pub(crate) fn jwt_settings(&self, host: &str) -> Result<vesta_identity::jwt::Config> {
+        self.configuration.jwt(host).ok_or_else(|| not_found_error(format!("domain {host}")))
+    }
+
+    pub(crate) fn check_host(&self, domain: &str) -> Result<()> {
+        self.router
+            .engine()
+            .routes()
+            .is_host(domain)
+            .then_some(())
+            .ok_or_else(|| not_found_error(format!("domain {domain}")))
+    }
+
+    pub(crate) async fn run_account_action(&self, account: &BareJid, action: AccountAction) -> Result<CommandOutcome> {
+        Ok(self.backend.run_account_command(AccountCommand { account: account.clone(), action }).await?)
+    }
+
+    /// Revokes everything that was granted to a removed account, such as room affiliations and roster items, now instead of in the next
+    /// pass over pending removals.
+    pub(crate) async fn finish_account_removal(&self, account: &BareJid) -> Result<()> {
+        self.store.mark_removal_pending(account).await?;
+        self.send_iq(account, true, Element::new(admin_requests::NAMESPACE, "finish-removal")).await.map(drop)
+    }
+
+    /// Sends an IQ with all rights to an account, a service, or a service entity such as a room. A result without a payload is returned as
+    /// an empty element.
+    pub async fn send_iq(&self, to: &BareJid, is_set: bool, payload: Element) -> Result<Element> {
+        match self.run_account_action(to, AccountAction::SendIq { is_set, payload }).await {
+            Ok(CommandOutcome::Answered(answer)) => Ok(answer),
+            Ok(CommandOutcome::Done) => Ok(Element::new("", "empty")),
+            Err(error) if error.kind == ErrorKind::NotFound => Err(not_found_error(format!("such item at {to}"))),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// The former name of `send_iq`.
+    #[deprecated(note = "renamed to `send_iq`")]
+    pub async fn ask(&self, to: &BareJid, is_set: bool, payload: Element) -> Result<Element> {
+        self.send_iq(to, is_set, payload).await
+    }
+
+    /// Sends an IQ to an account on behalf of the account's own user.
+    pub(crate) async fn send_iq_as_owner(&self, account: &BareJid, is_set: bool, payload: Element) -> Result<Element> {
+        self.send_iq(account, is_set, Element::new(admin_requests::NAMESPACE, "as-owner").with_child(payload)).await
+    }
+
+    /// Sends a message from a virtual host.
+    pub async fn send_message(&self, host: &str, body: &str, to: &[String]) -> Result<()> {
+        let element = |name, text: &str| Element::new(admin_requests::NAMESPACE, name).with_text(text);
+        let message = Element::new(admin_requests::NAMESPACE, "message").with_child(element("body", body));
+        let host = BareJid::parse(host).map_err(|_| not_found_error(format!("domain {host}")))?;
+        self.send_iq(&host, true, message.with_children(to.iter().map(|to| element("to", to)))).await.map(drop)
+    }
+}

@@ -1,0 +1,251 @@
+//! Stores the status reports that each connection manager sends to every router, and defines the routers' responses.
+
+mod history;
+pub mod outcomes;
+pub mod process;
+
+use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use self::history::LoadHistory;
+pub(crate) use self::history::TimeRange;
+use self::outcomes::Outcomes;
+use self::process::Process;
+use super::settings::Entry;
+use crate::types::{Time, now};
+
+/// How often a connection manager reports.
+pub const REPORT_INTERVAL: Duration = Duration::from_secs(2);
+/// A connection manager's status report expires after this time.
+const REPORT_LIFETIME_MS: u64 = 7_000;
+/// How long, and how many, connection managers are remembered after they stopped reporting without a drain.
+const LOST_LIFETIME_MS: u64 = 600_000;
+const LOST_MANAGERS_MAX: usize = 100;
+
+/// A line of any level from a node's log.
+pub type LogLine = Warning;
+
+/// A warning or error from a node's log.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct Warning {
+    /// When it was logged.
+    pub time: Time,
+    /// `warn` or `error`. `cluster.log` also has `info`.
+    pub level: String,
+    /// The node that logged it. The code that collects the warnings fills this in.
+    pub node: String,
+    /// The message and its fields.
+    pub message: String,
+}
+
+/// The load of a connection manager, or of all of them. Rates are for the last report interval.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+pub struct Load {
+    /// Bound sessions.
+    pub sessions: u64,
+    /// Messages from clients.
+    pub messages_per_second: f64,
+    /// New and resumed sessions.
+    pub logins_per_second: f64,
+    /// Error stanzas to clients.
+    pub errors_per_second: f64,
+    /// The 99th percentile of delivery latency, in milliseconds. For the cluster, that of the slowest connection manager.
+    pub latency_ms: f64,
+}
+
+impl Load {
+    /// Adds the sessions and rates, and keeps the higher latency.
+    fn plus(&self, other: &Load) -> Load {
+        Load {
+            sessions: self.sessions + other.sessions,
+            messages_per_second: self.messages_per_second + other.messages_per_second,
+            logins_per_second: self.logins_per_second + other.logins_per_second,
+            errors_per_second: self.errors_per_second + other.errors_per_second,
+            latency_ms: self.latency_ms.max(other.latency_ms),
+        }
+    }
+}
+
+/// A connection manager's periodic status report.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Report {
+    /// Vesta's version.
+    pub version: String,
+    /// The [`Directive::settings_hash`] of the settings that the connection manager has.
+    pub settings_hash: String,
+    /// The connection manager's load.
+    pub load: Load,
+    /// The outcomes of messages in the last [`outcomes::WINDOW`]. Zero from an earlier release.
+    pub messages: Outcomes,
+    /// The outcomes of logins in the same period.
+    pub logins: Outcomes,
+    /// Each certificate's name and expiry, in seconds since 1970.
+    pub certificates: Vec<(String, i64)>,
+    /// Each certificate's contents and source. A manager of an earlier release omits them.
+    pub certificate_details: Vec<super::certificates::CertificateReport>,
+    /// The cause and the remedy, while the store of uploaded files fails.
+    #[serde(default)]
+    pub file_store_problem: Option<String>,
+    /// Banned addresses, with the ban's end in milliseconds since 1970.
+    pub bans: Vec<(String, u64)>,
+    /// The most recent warnings. Empty if the connection manager shares a process with the router.
+    pub warnings: Vec<Warning>,
+    /// The connection manager's process. Empty if it shares that with the router.
+    pub process: Process,
+    /// Whether it is moving its clients away, or has been ordered to.
+    pub is_draining: bool,
+    /// The state of its rebalancing. `None` if that is off.
+    pub rebalancing: Option<String>,
+    /// Its load report for the other connection managers, which routers do not read. Null from an earlier release.
+    pub load_report: serde_json::Value,
+}
+
+/// An administrator's order to stop or restart a connection manager.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Order {
+    /// Shut down gracefully, as on SIGTERM.
+    Stop,
+    /// Shut down gracefully, and then start again.
+    Restart,
+}
+
+/// A router's answer to a connection manager's status report.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Directive {
+    /// A hash of the run-time settings. Empty while the router has not read them.
+    pub settings_hash: String,
+    /// The run-time settings, included only if the report's settings hash differs from the router's.
+    pub settings: Option<Vec<Entry>>,
+    /// A pending order to stop or restart.
+    pub order: Option<Order>,
+    /// Pending requests of `certificate.retry`.
+    pub acme_retries: AcmeRetries,
+    /// Whether the router is ready and knows of no moving shard. False from an earlier release, and if rebalancing is off.
+    pub is_router_stable: bool,
+    /// The [`Report::load_report`] of each other connection manager, if this one has rebalancing on.
+    pub load_reports: Vec<serde_json::Value>,
+}
+
+/// Names of certificates, each with the time of the failed order to repeat, in milliseconds since 1970.
+pub type AcmeRetries = BTreeMap<String, Option<u64>>;
+
+#[derive(Default)]
+pub(crate) struct Nodes(Mutex<State>);
+
+#[derive(Default)]
+struct State {
+    reports: BTreeMap<String, (u64, Report, Option<Order>)>,
+    acme_retries_by_manager: BTreeMap<String, AcmeRetries>,
+    history: LoadHistory,
+    /// The connection managers that stopped reporting while they had sessions, with the time of their last report.
+    lost: VecDeque<(String, u64)>,
+}
+
+impl State {
+    fn remove_expired(&mut self) {
+        let now = now();
+        self.reports.retain(|name, (at, report, _)| {
+            let is_current = *at + REPORT_LIFETIME_MS > now;
+            if !is_current && !report.is_draining && report.load.sessions > 0 {
+                self.lost.push_front((name.clone(), *at));
+            }
+            is_current
+        });
+        self.lost.retain(|(name, at)| at + LOST_LIFETIME_MS > now && !self.reports.contains_key(name));
+        self.lost.truncate(LOST_MANAGERS_MAX);
+        self.acme_retries_by_manager.retain(|name, _| self.reports.contains_key(name));
+    }
+
+    fn total_load(&self) -> Load {
+        self.reports.values().fold(Load::default(), |total, (_, report, _)| total.plus(&report.load))
+    }
+}
+
+impl Nodes {
+    /// Stores a report, and returns the pending order for that connection manager, if any.
+    pub(crate) fn receive_report(&self, manager: &str, report: Report) -> Option<Order> {
+        let (mut state, now) = (self.0.lock(), now());
+        let order = state.reports.get(manager).and_then(|(.., order)| *order);
+        let report = Report { is_draining: report.is_draining || order.is_some(), ..report };
+        state.reports.insert(manager.to_owned(), (now, report, None));
+        state.remove_expired();
+        let total = state.total_load();
+        state.history.record(now, &total);
+        order
+    }
+
+    /// Queues an order for one manager, or for all, to be sent in the answer to its next report. Returns the number of managers.
+    pub(crate) fn queue_order(&self, manager: Option<&str>, order: Order) -> usize {
+        let mut state = self.0.lock();
+        state.remove_expired();
+        let targets = state.reports.iter_mut().filter(|(name, _)| manager.is_none_or(|manager| manager == *name));
+        targets.fold(0, |count, (_, (_, report, pending))| {
+            report.is_draining = true;
+            *pending = Some(order);
+            count + 1
+        })
+    }
+
+    /// Queues the retries for every manager, to be sent in the answer to its next report.
+    pub(crate) fn queue_acme_retries(&self, retries: &AcmeRetries) {
+        let state = &mut *self.0.lock();
+        for manager in state.reports.keys() {
+            state.acme_retries_by_manager.entry(manager.clone()).or_default().extend(retries.clone());
+        }
+    }
+
+    pub(crate) fn take_acme_retries(&self, manager: &str) -> AcmeRetries {
+        self.0.lock().acme_retries_by_manager.remove(manager).unwrap_or_default()
+    }
+
+    pub(crate) fn reports(&self) -> Vec<(String, Report)> {
+        let mut state = self.0.lock();
+        state.remove_expired();
+        state.reports.iter().map(|(name, (_, report, _))| (name.clone(), report.clone())).collect()
+    }
+
+    pub(crate) fn load_reports<'a>(&self, managers: impl Iterator<Item = &'a str>) -> Vec<serde_json::Value> {
+        let mut state = self.0.lock();
+        state.remove_expired();
+        managers.filter_map(|name| state.reports.get(name)).map(|(_, report, _)| report.load_report.clone()).collect()
+    }
+
+    /// Whether a connection manager reports an active ban of this network.
+    pub(crate) fn is_ban_reported(&self, network: &str) -> bool {
+        let (mut state, now) = (self.0.lock(), now());
+        state.remove_expired();
+        let mut bans = state.reports.values().flat_map(|(_, report, _)| &report.bans);
+        bans.any(|(banned, until)| banned == network && *until > now)
+    }
+
+    pub(crate) fn total_load(&self) -> Load {
+        let mut state = self.0.lock();
+        state.remove_expired();
+        state.total_load()
+    }
+
+    /// The recent outcomes of all connection managers' messages and logins.
+    pub(crate) fn total_outcomes(&self) -> (Outcomes, Outcomes) {
+        let mut state = self.0.lock();
+        state.remove_expired();
+        state.reports.values().fold((Outcomes::default(), Outcomes::default()), |(messages, logins), (_, report, _)| {
+            (messages.plus(report.messages), logins.plus(report.logins))
+        })
+    }
+
+    pub(crate) fn lost_managers(&self) -> Vec<String> {
+        let mut state = self.0.lock();
+        state.remove_expired();
+        state.lost.iter().map(|(name, _)| name.clone()).collect()
+    }
+
+    pub(crate) fn samples(&self, range: TimeRange) -> Vec<(u64, Load)> {
+        self.0.lock().history.samples(range, now())
+    }
+}

@@ -1,0 +1,176 @@
+//! Sends email through the operator's SMTP server.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use lettre::message::Mailbox;
+use lettre::message::header::{ContentType, HeaderName, HeaderValue};
+use lettre::transport::smtp::authentication::Credentials;
+use lettre::transport::smtp::client::{Certificate, CertificateStore, Tls, TlsParameters};
+use lettre::transport::smtp::extension::ClientId;
+use lettre::{Address, AsyncSmtpTransport, AsyncTransport, Message, Tokio1Executor};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::error::{ErrorKind, Result, invalid_input};
+use crate::services::access::tokens::{digest, random_secret};
+
+const SEND_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// A configuration key, and why its value is unusable.
+pub type InvalidKey = (&'static str, String);
+
+/// The mail server.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct Smtp {
+    /// The mail server's host name. If it is set, users can reset a forgotten password by email.
+    pub host: Option<String>,
+    /// Its port. Default: 587 for `starttls`, 465 for `tls`, and 25 for `none`.
+    pub port: Option<u16>,
+    /// How the connection is encrypted.
+    pub security: Security,
+    /// The sender, such as `Example Chat <chat@example.com>`.
+    pub from: Option<String>,
+    /// The user name, if the mail server requires a login.
+    pub username: Option<String>,
+    /// File that contains that user's password. It is read for each email.
+    pub password_file: Option<PathBuf>,
+    /// PEM file with the CA of the mail server's certificate. Default: the system's CAs.
+    pub ca: Option<PathBuf>,
+}
+
+/// The encryption of an SMTP connection.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum Security {
+    /// STARTTLS is required.
+    #[default]
+    Starttls,
+    /// The connection begins with TLS.
+    Tls,
+    /// Plaintext, for a relay on the same machine.
+    None,
+}
+
+impl Smtp {
+    /// Checks the keys, without reading the files that they name.
+    ///
+    /// # Errors
+    /// A key is missing or invalid.
+    pub fn validate(&self) -> std::result::Result<(), InvalidKey> {
+        if *self == Self::default() {
+            return Ok(());
+        }
+        let is_host = |host: &str| host.parse::<std::net::IpAddr>().is_ok() || url::Host::parse(host).is_ok();
+        let has_login = self.username.is_some();
+        let rules = [
+            ("smtp.host", !self.host.as_deref().is_some_and(is_host), "set a host name, without a scheme or port"),
+            ("smtp.port", self.port == Some(0), "must not be 0"),
+            (
+                "smtp.username",
+                has_login != self.password_file.is_some(),
+                "set both smtp.username and smtp.password_file",
+            ),
+            ("smtp.security", has_login && self.security == Security::None, "a login needs \"starttls\" or \"tls\""),
+        ];
+        match rules.into_iter().find(|(_, is_broken, _)| *is_broken) {
+            Some((key, _, reason)) => Err((key, reason.into())),
+            None => self.sender().map(drop),
+        }
+    }
+
+    /// Checks the password file and the CA.
+    ///
+    /// # Errors
+    /// A file is unusable.
+    pub fn check_files(&self) -> std::result::Result<(), InvalidKey> {
+        if self.host.is_some() { self.transport().map(drop) } else { Ok(()) }
+    }
+
+    fn sender(&self) -> std::result::Result<Mailbox, InvalidKey> {
+        let sender = self.from.as_deref().and_then(|from| from.parse().ok());
+        let sender = sender.map(|it: Mailbox| Mailbox::new(it.name, with_ascii_domain(&it.email)));
+        sender.ok_or_else(|| ("smtp.from", "set a sender such as \"Example Chat <chat@example.com>\"".into()))
+    }
+
+    fn tls_parameters(&self, host: &str) -> std::result::Result<TlsParameters, String> {
+        let mut parameters = TlsParameters::builder(host.into());
+        if let Some(path) = &self.ca {
+            let pem = std::fs::read(path).map_err(|error| format!("{}: {error}", path.display()))?;
+            let ca = Certificate::from_pem(&pem).map_err(|error| error.to_string())?;
+            parameters = parameters.certificate_store(CertificateStore::None).add_root_certificate(ca);
+        }
+        parameters.build().map_err(|error| error.to_string())
+    }
+
+    fn transport(&self) -> std::result::Result<AsyncSmtpTransport<Tokio1Executor>, InvalidKey> {
+        let host = self.host.as_deref().unwrap_or_default();
+        let parameters = || self.tls_parameters(host).map_err(|reason| ("smtp.ca", reason));
+        let (tls, default_port) = match self.security {
+            Security::Starttls => (Tls::Required(parameters()?), 587),
+            Security::Tls => (Tls::Wrapper(parameters()?), 465),
+            Security::None => (Tls::None, 25),
+        };
+        let mut transport = AsyncSmtpTransport::<Tokio1Executor>::builder_dangerous(host)
+            .tls(tls)
+            .port(self.port.unwrap_or(default_port))
+            .hello_name(ClientId::Domain(self.sender()?.email.domain().into()));
+        if let Some((name, path)) = self.username.clone().zip(self.password_file.as_ref()) {
+            let password = vesta_common::secret::read(path).map_err(|reason| ("smtp.password_file", reason))?;
+            transport = transport.credentials(Credentials::new(name, password));
+        }
+        Ok(transport.build())
+    }
+
+    /// Sends a plain-text email. The error is `Unavailable` if another attempt may succeed.
+    pub(crate) async fn send(&self, to: &Address, subject: &str, body: &str) -> Result<()> {
+        let misconfigured = |(key, reason): InvalidKey| ErrorKind::Conflict.with_detail(format!("{key}: {reason}"));
+        let (sender, config) = (self.sender().map_err(misconfigured)?, self.clone());
+        let message = Message::builder()
+            .message_id(Some(format!("<{}@{}>", &digest(random_secret()?)[..32], sender.email.domain())))
+            .from(sender)
+            .to(Mailbox::new(None, with_ascii_domain(to)))
+            .subject(subject)
+            .raw_header(HeaderValue::new(HeaderName::new_from_ascii_str("Auto-Submitted"), "auto-generated".into()))
+            .singlepart(lettre::message::SinglePart::builder().header(ContentType::TEXT_PLAIN).body(body.to_owned()))
+            .map_err(|error| invalid_input(error.to_string()))?;
+        let transport = tokio::task::spawn_blocking(move || config.transport()).await;
+        let transport =
+            transport.map_err(|error| ErrorKind::Unavailable.with_detail(error.to_string()))?.map_err(misconfigured)?;
+        let (kind, reason) = match tokio::time::timeout(SEND_TIMEOUT, transport.send(message)).await {
+            Ok(Ok(_)) => return Ok(()),
+            Ok(Err(error)) if error.is_permanent() => (ErrorKind::Conflict, error.to_string()),
+            Ok(Err(error)) => (ErrorKind::Unavailable, vesta_common::tls::with_remedy(error)),
+            Err(_) => (ErrorKind::Unavailable, "timed out".into()),
+        };
+        Err(kind.with_detail(format!("the mail server has not accepted the email: {reason}")))
+    }
+}
+
+/// Converts an internationalized domain to Punycode, so that the mail server needs no SMTPUTF8 for it.
+fn with_ascii_domain(address: &Address) -> Address {
+    let domain = url::Host::parse(address.domain()).ok().filter(|_| !address.domain().is_ascii());
+    domain.and_then(|it| Address::new(address.user(), it.to_string()).ok()).unwrap_or_else(|| address.clone())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_incomplete_configuration_names_the_key() {
+        let valid = Smtp { host: Some("mail.example".into()), from: Some("A <a@b.example>".into()), ..Smtp::default() };
+        let with_login = Smtp { username: Some("a".into()), password_file: Some("file".into()), ..valid.clone() };
+        for (config, key) in [
+            (Smtp::default(), None),
+            (with_login.clone(), None),
+            (Smtp { host: Some("mail.example:25".into()), ..valid.clone() }, Some("smtp.host")),
+            (Smtp { from: None, ..valid }, Some("smtp.from")),
+            (Smtp { password_file: None, ..with_login.clone() }, Some("smtp.username")),
+            (Smtp { security: Security::None, ..with_login }, Some("smtp.security")),
+        ] {
+            assert_eq!(config.validate().err().map(|it| it.0), key);
+        }
+    }
+}

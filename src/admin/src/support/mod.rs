@@ -1,0 +1,7 @@
+//! Code that needs no router: templates and translations, the SMTP client, and the health checks that every node serves.
+
+pub mod health;
+pub mod http;
+pub mod mail;
+pub(crate) mod mentions;
+pub(crate) mod pages;
