@@ -1,56 +1,48 @@
-//! Administration: one registry of commands, and the front ends that call it.
+//! Administration: one registry of commands, and the front ends that call it. Each layer imports only those below it.
 //!
-//! | module | subject |
+//! | layer | contents |
 //! |---|---|
-//! | [`registry`] | command definitions, and the authorization and audit entry of each call |
-//! | `commands` | the commands that belong to no module |
-//! | `module_port`, `jobs` | the server interface for modules' commands; modules' periodic jobs |
-//! | [`access`] | roles, tokens and logins |
-//! | `rest`, `openfire`, `console`, [`xep0133`], [`grpc`] | the front ends |
-//! | [`account`], [`mail`] | the pages for users; their emails |
-//! | `pages` | templates and translations |
-//! | [`listener`] | the HTTP and HTTPS listeners of the console and the two REST APIs |
-//! | `secrets` | turns the encryption of stored secrets on, and logs a lost key |
-//! | [`settings`] | hosts, settings and bans that change at run time |
-//! | [`setting_details`] | a configuration key's type, value and source, without secrets |
-//! | [`domains`] | the hosts' certificates and DNS records |
-//! | [`nodes`], `peers` | connection managers' reports; queries to all routers |
-//! | `plugins`, [`bridges`] | the tasks of plug-ins, webhooks and rules; bridges' status reports |
-//! | `audit` | the audit log: its entries, their subjects, pseudonyms and retention |
-//! | `erasure`, `mentions` | deletes an account's traces; finds its address in text |
-//! | `rename` | runs the steps of a rename, and completes interrupted ones |
-//! | [`listed_names`] | updates the settings and rules that name a renamed or removed account |
-//! | `cache_epoch` | drops the router's caches after an import |
-//! | `user_index` | keeps the index of users' names up to date |
-//! | `logins` | the login history, and the diagnosis of failed logins |
-//! | `statistics` | the daily roll-ups |
-//! | [`health`], [`http`] | `/readyz` and `/metrics`, which every node serves on another port |
+//! | `startup`, `compat` | [`Admin::start`]; deprecated names |
+//! | `front_ends` | the console, the [`account`] pages, REST, Openfire's API, [`xep0133`], [`grpc`], and the [`listener`] |
+//! | `commands` | the commands that belong to no module, one folder per subject |
+//! | `services` | [`access`], the audit log, settings, the directory, [`domains`], erasure, queries to all routers, and other tasks |
+//! | `command_registry` | the definition, authorization, validation and dispatch of commands |
+//! | `state` | [`Admin`], the applied [`settings`], and the reports of [`nodes`] |
+//! | `support`, [`types`], `error` | templates, translations, [`mail`], and each node's [`health`] and [`http`] endpoints |
 
-pub mod command_registry;
+mod command_registry;
 mod commands;
+mod compat;
 mod error;
 mod front_ends;
 mod services;
+mod startup;
 mod state;
 mod support;
 pub mod types;
 
-pub use command_registry as registry;
-pub use commands::extensions::bridges;
-pub use front_ends::account;
-pub use front_ends::grpc;
-pub use front_ends::listener;
-pub use front_ends::xep0133;
-pub use services::access;
-pub use services::domains;
-pub use services::listed_names;
-pub use state::admin::{Admin, Config, Parts};
-pub use state::nodes;
-pub use state::setting_details;
-pub use state::settings;
-pub use support::health;
+pub use front_ends::{account, grpc, listener, xep0133};
+pub use services::{access, bridges, domains, listed_names};
+pub use startup::Parts;
+pub use state::admin::{Admin, Config};
+pub use state::{nodes, setting_details};
 pub use support::health::{Check, Health};
-pub use support::http;
 pub use support::http::serve;
-pub use support::mail;
+pub use support::{health, http, mail};
 pub use vesta_management::{Error, ErrorKind};
+
+/// The registry of commands, which [`Admin::call`] runs.
+pub mod registry {
+    pub use crate::command_registry::{
+        Call, Command, Effect, FILE_BYTES_MAX, Field, Input, Kind, Registry, SCOPE_FIELDS, text_of,
+    };
+    pub use crate::commands::catalog::{command, commands, extend, extend_modules, module_declarations};
+}
+
+/// Hosts, settings and bans that change at run time.
+pub mod settings {
+    #[allow(deprecated)]
+    pub use crate::compat::{BAN, HOST, PLUGIN_LISTS, SECRETS};
+    pub use crate::state::configuration::{Configuration, IdentitySettings};
+    pub use crate::state::settings::*;
+}

@@ -1,11 +1,11 @@
 //! Decides whether a caller may run a command with an input (threat T49).
 
-use vesta_xmpp::Jid;
+use vesta_engine::hooks::Privilege;
+use vesta_xmpp::{BareJid, Jid};
 
-use super::{Command, Input, SCOPE_FIELDS};
+use super::{Caller, Command, Grant, Input, Role, SCOPE_FIELDS};
 use crate::error::{ErrorKind, Result};
-use crate::services::access::{Caller, Role};
-use crate::state::Admin;
+use crate::state::{Admin, account_lists};
 
 impl Command {
     /// Fails unless the caller may run the command with at least one input.
@@ -46,13 +46,60 @@ impl Admin {
             }
             if let Some(address) = address.filter(|_| is_account && (caller.is_back_end || !command.is_read())) {
                 self.check_may_manage(caller, &address.to_bare()).await?;
-                // The rules follow a rename, and it gives no login.
-                if command.role == Role::UserManager && command.name != "user.rename" && !command.is_read() {
+                if command.role == Role::UserManager && !command.allows_notified_account && !command.is_read() {
                     self.check_may_take_over(caller, &address.to_bare())?;
                 }
             }
             target_host = host.unwrap_or(target_host);
         }
         Ok(target_host)
+    }
+
+    /// All privileges of the account, each expressed as the role with equivalent rights.
+    pub(crate) async fn effective_grants(&self, account: &BareJid) -> Result<Vec<Grant>> {
+        let as_grant = |(host, privilege): &(String, Privilege)| {
+            let role = match privilege {
+                Privilege::UserManager => Role::UserManager,
+                Privilege::Operator => Role::Operator,
+                _ => Role::Administrator,
+            };
+            Grant { role, domain: Some(host.clone()) }
+        };
+        let mut rights: Vec<_> = self.router.engine().privileges(account).iter().map(as_grant).collect();
+        rights.extend(self.config.admins.contains(account).then_some(Grant::UNRESTRICTED));
+        // Include roles from providers that the host has disabled, because they may be enabled again.
+        for (_, role, _) in self.store.roles(Some(account), "").await? {
+            rights.push(Grant::from_stored(&role)?);
+        }
+        Ok(rights)
+    }
+
+    /// Fails if `account` has more rights than the caller. A caller must not change or create such an account.
+    pub(crate) async fn check_may_manage(&self, caller: &Caller, account: &BareJid) -> Result<()> {
+        if caller.is_back_end {
+            let refusal = || {
+                ErrorKind::Forbidden.with_detail(format!("a back-end token cannot act on {account}, who has a role"))
+            };
+            return self.effective_grants(account).await?.is_empty().then_some(()).ok_or_else(refusal);
+        }
+        if caller.grant == Grant::UNRESTRICTED {
+            return Ok(());
+        }
+        // A caller gains no rights by changing its own account, unless it acts through a token, which may have a lesser role.
+        let is_own = caller.account.as_ref() == Some(account) && caller.token.is_none();
+        match is_own || self.effective_grants(account).await?.iter().all(|grant| caller.grant.covers(grant)) {
+            true => Ok(()),
+            false => Err(ErrorKind::Forbidden.with_detail(format!("{account} has more rights than you"))),
+        }
+    }
+
+    /// Fails if a rule sends other users' messages to the account, unless the caller is an administrator. A back end cannot obtain a login.
+    pub(crate) fn check_may_take_over(&self, caller: &Caller, account: &BareJid) -> Result<()> {
+        let is_notified =
+            || self.configuration.plugins().rules.iter().any(|it| account_lists::contains(&it.notify, account));
+        match caller.grant.role < Role::Administrator && caller.account.as_ref() != Some(account) && is_notified() {
+            true => Err(ErrorKind::Forbidden.with_detail(format!("{account} has more rights than you"))),
+            false => Ok(()),
+        }
     }
 }

@@ -71,13 +71,3 @@ impl TokenRole {
         if self == Self::BackEnd { STORED_ROLE } else { self.required_role().name() }
     }
 }
-
-#[cfg(test)]
-mod tests {
-    #[test]
-    fn back_end_commands_exist() {
-        for name in super::COMMANDS {
-            assert!(crate::command_registry::command(name).is_ok(), "{name}");
-        }
-    }
-}

@@ -15,8 +15,7 @@ use vesta_wire::administration::{
 };
 use vesta_xmpp::{BareJid, Element};
 
-use crate::command_registry::Input;
-use crate::services::access::Caller;
+use crate::command_registry::{Caller, Input};
 use crate::services::audit;
 use crate::state::Admin;
 

@@ -3,6 +3,7 @@
 pub mod account;
 pub(crate) mod console;
 pub mod grpc;
+mod inspection;
 pub mod listener;
 pub(crate) mod openfire;
 pub(crate) mod request;

@@ -6,16 +6,13 @@ use std::time::Duration;
 use vesta_management::job::Job;
 use vesta_xmpp::BareJid;
 
-use crate::command_registry;
+use crate::command_registry::Catalog;
 use crate::state::Admin;
 
 const JOB_INTERVAL_MIN: Duration = Duration::from_secs(1);
 
 pub(crate) fn start(admin: &Arc<Admin>) {
-    command_registry::module_declarations()
-        .jobs
-        .iter()
-        .for_each(|job| admin.router.spawn(run_periodically(admin.clone(), job)));
+    Catalog::get().modules.jobs.iter().for_each(|job| admin.router.spawn(run_periodically(admin.clone(), job)));
 }
 
 async fn run_periodically(admin: Arc<Admin>, job: &'static Job) {

@@ -11,10 +11,10 @@ use vesta_engine::module::{Module, Spec};
 use vesta_engine::{Store, StoreError};
 use vesta_xmpp::BareJid;
 
-use super::access::tokens::digest;
-use super::access::{Caller, Role};
+use crate::command_registry::{Caller, Role};
 use crate::error::{Error, ErrorKind, Result};
-use crate::state::Admin;
+use crate::state::{Admin, account_lists};
+use crate::support::crypto::digest;
 use crate::types::now;
 
 /// The key of a settings row that retires a name. The row's scope is the name's digest.
@@ -78,16 +78,16 @@ impl Admin {
     /// Whether the configuration file grants or sends something to this name.
     pub(crate) fn is_listed_in_file(&self, name: &BareJid) -> bool {
         let mut rules = self.configuration.file_plugins().into_iter().flat_map(|plugins| &plugins.rules);
-        rules.any(|rule| !crate::state::account_lists::granting_fields(rule, name).is_empty())
-            || crate::state::account_lists::GRANTING_KEYS
+        rules.any(|rule| !account_lists::granting_fields(rule, name).is_empty())
+            || account_lists::GRANTING_KEYS
                 .iter()
-                .any(|key| crate::state::account_lists::contains(&self.configuration.file_items(key), name))
+                .any(|key| account_lists::contains(&self.configuration.file_items(key), name))
     }
 
     /// Whether a run-time setting or rule grants or sends something to this name.
     pub(crate) async fn is_listed_at_run_time(&self, name: &BareJid) -> Result<bool> {
         for entry in self.load_setting_entries().await? {
-            if crate::state::account_lists::rewrite(&entry, name, None)?.is_some() {
+            if account_lists::rewrite(&entry, name, None)?.is_some() {
                 return Ok(true);
             }
         }
@@ -107,7 +107,7 @@ impl Admin {
         }
         let _lock = REWRITE_LOCK.lock().await;
         for entry in self.load_setting_entries().await? {
-            if let Some(value) = crate::state::account_lists::rewrite(&entry, old, new)? {
+            if let Some(value) = account_lists::rewrite(&entry, old, new)? {
                 // Other routers notice a change by its time.
                 let time = now().max(entry.changed_at + 1);
                 self.store.put_setting(&entry.scope, &entry.key, Some(value.as_str()), time).await?;

@@ -14,9 +14,9 @@ use vesta_management::{Database, Result};
 use vesta_wire::administration::AccountAction;
 use vesta_xmpp::{BareJid, Element};
 
-use super::access::{Caller, tokens};
-use crate::command_registry::Call;
+use crate::command_registry::{Call, Caller};
 use crate::state::Admin;
+use crate::support::crypto::{digest, random_secret};
 
 impl Call {
     /// Converts this call to the type that modules' functions take.
@@ -55,7 +55,7 @@ impl Server for ModulePort {
     }
 
     fn random_id(&self) -> Result<String> {
-        Ok(tokens::digest(tokens::random_secret()?)[..32].to_owned())
+        Ok(digest(random_secret()?)[..32].to_owned())
     }
 
     fn count_event(&self, module: &'static str, event: &'static str) {

@@ -17,7 +17,7 @@ use vesta_management::CommandContext;
 use vesta_storage::traces::MessageCursor;
 use vesta_xmpp::{BareJid, Element};
 
-use crate::command_registry;
+use crate::command_registry::Catalog;
 use crate::error::{Error, ErrorKind, Result};
 use crate::state::Admin;
 
@@ -74,7 +74,7 @@ async fn run_remaining_steps(admin: &Arc<Admin>, rename: &Rename) -> Result<()> 
         admin.store.allow_login_after_rename(rename).await?;
     }
     call.reload_after_rename(&rename.new, rename).await?;
-    for module in &command_registry::module_declarations().personal_data {
+    for module in &Catalog::get().modules.personal_data {
         module.rename(&call, rename).await?;
     }
     update_relayed_messages(admin, &call, rename).await?;
@@ -88,7 +88,7 @@ async fn update_relayed_messages(admin: &Admin, call: &CommandContext, rename: &
         let messages;
         (messages, next) = admin.store.scan_messages_for_mentions(&hosts, &rename.old, after).await?;
         for message in messages {
-            for module in &command_registry::module_declarations().personal_data {
+            for module in &Catalog::get().modules.personal_data {
                 if let Some(new) = module.rename_in_relayed_message(call, &message.stanza, rename).await?
                     && let Ok(owner) = BareJid::from_prepared(&message.owner)
                 {

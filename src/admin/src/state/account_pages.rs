@@ -6,10 +6,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use tokio::sync::mpsc;
 use vesta_common::pool::{Budget, Pool};
-use vesta_engine::login::{AccountAccess, INTERNAL_PROVIDER};
 use vesta_xmpp::BareJid;
 
-use super::Admin;
 use super::downloads::Downloads;
 use crate::support::mail::Smtp;
 use crate::support::pages::Language;
@@ -87,27 +85,5 @@ impl AccountPages {
 
     pub(crate) fn operator_name<'a>(&'a self, domain: &'a str) -> &'a str {
         self.config.name.as_deref().unwrap_or(domain)
-    }
-}
-
-impl Admin {
-    pub(crate) fn count_page_event(&self, event: &'static str) {
-        self.router.metrics.count_module_event("account_pages", event, 1);
-    }
-
-    fn stores_passwords(&self, host: &str) -> bool {
-        self.router.engine().login_policy(host).is_some_and(|policy| policy.has(INTERNAL_PROVIDER))
-    }
-
-    /// Whether this server, and not a directory or identity provider, manages the account's password.
-    pub(crate) fn manages_password(&self, account: &BareJid, access: &AccountAccess) -> bool {
-        !access.is_external() && self.stores_passwords(account.domain())
-    }
-
-    pub(crate) fn offers_email_reset(&self, host: &str) -> bool {
-        self.account_pages.config.smtp.is_some() && self.stores_passwords(host) && {
-            let policy = self.configuration.account_policy(host);
-            policy.allows_password_change && policy.url.is_some()
-        }
     }
 }

@@ -1,6 +1,6 @@
 //! A router's administration layer, with the methods through which commands reach accounts and services.
 
-use std::sync::{Arc, OnceLock, Weak};
+use std::sync::{Arc, OnceLock};
 
 use tokio_util::sync::CancellationToken;
 use vesta_engine::admin_requests;
@@ -9,9 +9,11 @@ use vesta_storage::SqlStore;
 use vesta_wire::administration::{AccountAction, AccountCommand, Administration, CommandOutcome};
 use vesta_xmpp::{BareJid, Element, Secret};
 
+use super::configuration::Configuration;
 use super::nodes::{Nodes, Warning};
-use super::settings::{AppliedSettings, Configuration};
+use super::settings::AppliedSettings;
 use crate::error::{ErrorKind, Result, not_found_error};
+use crate::support::health::Health;
 
 /// The settings of the administration layer.
 #[derive(Clone, Debug, Default)]
@@ -30,30 +32,10 @@ pub struct Config {
     pub openfire_userservice: bool,
 }
 
-/// The dependencies of the administration layer.
-pub struct Parts {
-    /// The administration layer's settings.
-    pub config: Config,
-    /// This node's router.
-    pub router: Arc<Router>,
-    /// The router's interface for account and cluster commands.
-    pub backend: Arc<dyn Administration>,
-    /// The database.
-    pub store: Arc<SqlStore>,
-    /// The server's configuration.
-    pub configuration: Arc<dyn Configuration>,
-    /// Lists this process's recent warnings.
-    pub warnings: fn() -> Vec<Warning>,
-    /// The state of plug-ins, webhooks and rules.
-    pub hub: Arc<vesta_plugins::PluginHub>,
-    /// The storage of uploaded files.
-    pub files: vesta_migration::personal::FileStoreResult,
-}
-
 /// A router's administration layer.
 pub struct Admin {
     pub(crate) config: Config,
-    pub(crate) limits: crate::front_ends::listener::Limits,
+    pub(crate) limits: super::limits::Limits,
     pub(crate) router: Arc<Router>,
     pub(crate) backend: Arc<dyn Administration>,
     pub(crate) store: Arc<SqlStore>,
@@ -61,10 +43,10 @@ pub struct Admin {
     pub(crate) warnings: fn() -> Vec<Warning>,
     pub(crate) settings: AppliedSettings,
     pub(crate) nodes: Nodes,
-    health: OnceLock<crate::support::health::Health>,
-    pub(crate) account_pages: crate::front_ends::account::AccountPages,
-    pub(crate) dns_cache: crate::services::domains::dns_cache::DnsCache,
-    pub(crate) audited_calls: crate::services::audit::repeats::AuditedCalls,
+    pub(crate) health: OnceLock<Health>,
+    pub(crate) account_pages: super::account_pages::AccountPages,
+    pub(crate) dns_cache: super::deployment::DnsCache,
+    pub(crate) audited_calls: super::audited_calls::AuditedCalls,
     pub(crate) totals: super::total_cache::TotalCache,
     pub(crate) login_buffer: vesta_common::logins::LoginBuffer,
     /// When this router started, in milliseconds since 1970.
@@ -74,56 +56,13 @@ pub struct Admin {
 }
 
 impl Admin {
-    /// Starts the background tasks, which end with the router.
-    pub fn start(parts: Parts) -> Arc<Self> {
-        let Parts { config, router, backend, store, configuration, warnings, hub, files } = parts;
-        let ((settings, nodes), limits) = (Default::default(), configuration.listener_limits());
-        let (account_pages, reset_requests) =
-            crate::front_ends::account::AccountPages::new(configuration.account_pages());
-        let admin = Arc::new(Self {
-            config,
-            limits,
-            router,
-            backend,
-            store,
-            configuration,
-            warnings,
-            settings,
-            nodes,
-            health: OnceLock::new(),
-            account_pages,
-            dns_cache: Default::default(),
-            audited_calls: Default::default(),
-            totals: Default::default(),
-            login_buffer: Default::default(),
-            started_at: crate::types::now(),
-            plugin_hub: hub,
-            files,
-        });
-        let handler: Weak<Self> = Arc::downgrade(&admin);
-        admin.router.inspection.set_handler(handler);
-        admin.router.spawn(super::settings::poll_settings(admin.clone()));
-        admin.router.spawn(crate::services::cache_epoch::poll_cache_epoch(admin.clone()));
-        admin.router.spawn(crate::services::statistics::run(admin.clone()));
-        admin.router.spawn(crate::services::directory::run(admin.clone()));
-        admin.router.spawn(crate::services::rename::complete_interrupted(admin.clone()));
-        admin.router.spawn(crate::services::user_index::update_periodically(admin.clone()));
-        admin.router.spawn(crate::front_ends::account::recovery::run(admin.clone(), reset_requests));
-        admin.router.spawn(crate::services::logins::history::store_batches(admin.clone()));
-        admin.router.spawn(crate::services::logins::history::delete_expired_periodically(admin.clone()));
-        admin.router.spawn(crate::services::audit::record_automatic_resharding(admin.clone()));
-        crate::services::jobs::start(&admin);
-        crate::services::plugins::start(&admin);
-        admin
-    }
-
     /// Sets this node's readiness checks, once. Connection managers rebalance their sessions only while these pass.
-    pub fn set_health(&self, health: crate::support::health::Health) {
+    pub fn set_health(&self, health: Health) {
         self.health.get_or_init(|| health);
     }
 
     pub(crate) fn is_router_stable(&self) -> bool {
-        self.health.get().is_some_and(crate::support::health::Health::is_ready) && !self.router.has_moving_shards()
+        self.health.get().is_some_and(Health::is_ready) && !self.router.has_moving_shards()
     }
 
     pub(crate) fn stop_token(&self) -> CancellationToken {
@@ -151,7 +90,7 @@ impl Admin {
             .collect()
     }
 
-    pub(crate) fn identity_settings(&self, host: &str) -> Result<super::settings::IdentitySettings> {
+    pub(crate) fn identity_settings(&self, host: &str) -> Result<super::configuration::IdentitySettings> {
         self.configuration.identity(host).ok_or_else(|| not_found_error(format!("domain {host}")))
     }
 
@@ -188,12 +127,6 @@ impl Admin {
             Err(error) if error.kind == ErrorKind::NotFound => Err(not_found_error(format!("such item at {to}"))),
             Err(error) => Err(error),
         }
-    }
-
-    /// The former name of `send_iq`.
-    #[deprecated(note = "renamed to `send_iq`")]
-    pub async fn ask(&self, to: &BareJid, is_set: bool, payload: Element) -> Result<Element> {
-        self.send_iq(to, is_set, payload).await
     }
 
     /// Sends an IQ to an account on behalf of the account's own user.

@@ -1,10 +1,10 @@
-//! The parts of the configuration that the DNS check, certificate uploads and the set-up checklist need.
+//! The parts of the configuration that the DNS check, certificate uploads and the set-up checklist need, and the last DNS outcomes.
 
+use std::collections::HashMap;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
-use super::Admin;
-use crate::error::{Result, not_found_error};
+use parking_lot::Mutex;
 
 /// How a virtual host is deployed.
 #[derive(Clone, Debug)]
@@ -34,28 +34,6 @@ pub struct Service {
     pub port: u16,
 }
 
-impl Admin {
-    pub(crate) fn deployment(&self, host: &str) -> Result<Deployment> {
-        self.configuration.deployment(host).ok_or_else(|| not_found_error(format!("domain {host}")))
-    }
-
-    /// Gives the services the ports that the connection managers report, because a router's file need not have their listeners.
-    pub(crate) fn use_manager_ports(&self, services: &mut Vec<Service>) {
-        let listeners = Vec::from_iter(self.nodes.reports().into_iter().flat_map(|(_, it)| it.process.listeners));
-        if listeners.is_empty() || self.router.config.is_single_node() {
-            return;
-        }
-        services.retain_mut(|service| {
-            let peers = if service.name.ends_with("client") { "clients" } else { "servers" };
-            let purpose = format!("{peers}-{}", if service.is_direct_tls() { "direct-tls" } else { "starttls" });
-            let ports = listeners.iter().filter(|it| it.purpose == purpose).map(|it| it.address.port());
-            let Some(port) = ports.min_by_key(|port| (*port != service.port, *port)) else { return false };
-            service.port = port;
-            true
-        });
-    }
-}
-
 /// Converts a domain to the form that DNS and certificates use.
 pub(crate) fn ascii_name(domain: &str) -> String {
     url::Host::parse(domain).map_or_else(|_| domain.into(), |host| host.to_string().trim_matches(['[', ']']).into())
@@ -65,3 +43,16 @@ pub(crate) fn ascii_name(domain: &str) -> String {
 pub(crate) fn is_local(domain: &str) -> bool {
     domain.rsplit('.').next() == Some("localhost") || ascii_name(domain).parse::<std::net::IpAddr>().is_ok()
 }
+
+#[derive(Clone, Copy, Default)]
+pub(crate) enum Outcome {
+    #[default]
+    Unchecked,
+    Complete,
+    Incomplete,
+    NoAnswer,
+}
+
+/// The time and outcome of the last check, by host.
+#[derive(Default)]
+pub(crate) struct DnsCache(pub(crate) Mutex<HashMap<String, (u64, Outcome)>>);

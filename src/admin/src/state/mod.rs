@@ -3,9 +3,12 @@
 pub(crate) mod account_lists;
 pub(crate) mod account_pages;
 pub(crate) mod admin;
+pub(crate) mod audited_calls;
 pub mod certificates;
+pub(crate) mod configuration;
 pub mod deployment;
 pub(crate) mod downloads;
+pub(crate) mod limits;
 pub mod nodes;
 pub mod setting_details;
 pub mod settings;

@@ -12,8 +12,8 @@ use lettre::{Address, AsyncSmtpTransport, AsyncTransport, Message, Tokio1Executo
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::crypto::{digest, random_secret};
 use crate::error::{ErrorKind, Result, invalid_input};
-use crate::services::access::tokens::{digest, random_secret};
 
 const SEND_TIMEOUT: Duration = Duration::from_secs(20);
 

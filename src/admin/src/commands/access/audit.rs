@@ -9,11 +9,11 @@ use vesta_management::list::fold;
 use vesta_storage::audit::{Filter, ListedEntry, SEARCH_TERMS_MAX, SearchTerm};
 
 use super::roles::List;
-use crate::command_registry::{Call, Effect, Registry, commands};
-use crate::commands::domain_or_empty;
+use crate::command_registry::Role::Administrator;
+use crate::command_registry::{Call, Catalog, Effect, Registry};
+use crate::commands::common::domain_or_empty;
 use crate::commands::time_range::TimeRange;
 use crate::error::{Result, invalid_input};
-use crate::services::access::Role::Administrator;
 use crate::support::pages::Language;
 use crate::types::{Page, Time};
 
@@ -60,7 +60,8 @@ struct Entry {
 
 /// The names under which built-in actions are recorded.
 fn audited_names() -> impl Iterator<Item = &'static str> {
-    let audited = commands().iter().filter(|it| it.is_builtin && it.effect != Effect::Read).map(|it| it.name);
+    let audited =
+        Catalog::get().commands.iter().filter(|it| it.is_builtin && it.effect != Effect::Read).map(|it| it.name);
     audited.chain(["console.login", "service.request", "trace"])
 }
 
@@ -143,6 +144,7 @@ async fn list_entries(call: Call, input: AuditSearch) -> Result<Page<Entry>> {
 mod tests {
     #[test]
     fn every_audited_command_has_a_sentence() {
+        crate::commands::catalog::load();
         let sentences = include_str!("../../../web/locales/en/audit-sentences.ftl");
         let missing = super::audited_names()
             .filter(|name| !sentences.contains(&format!("\naudited-{} =", name.replace('.', "-"))));

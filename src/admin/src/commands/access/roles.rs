@@ -8,14 +8,13 @@ use vesta_storage::roles::StoredRole;
 use vesta_storage::tokens::StoredToken;
 use vesta_xmpp::BareJid;
 
+use crate::command_registry::Role::{self, Administrator};
 use crate::command_registry::back_end::TokenRole;
-use crate::command_registry::{Call, Effect, Registry};
-use crate::commands::domain_or_empty;
-use crate::commands::users::accounts;
+use crate::command_registry::{Call, Effect, Grant, Registry};
+use crate::commands::common::{domain_or_empty, require_account};
 use crate::error::{ErrorKind, Result, invalid_input, not_found_error};
-use crate::services::access::Role::Administrator;
-use crate::services::access::{Grant, Role, tokens};
 use crate::state::settings::Source;
+use crate::support::crypto::digest;
 use crate::types::{
     Account, DAY_MS, Domain, Done, Listing, Nothing, OneAccount, Page, Paging, Period, Saved, Time, done_response,
     saved_response,
@@ -178,7 +177,7 @@ fn check_role_changeable(call: &Call, account: &Account) -> Result<()> {
 }
 
 async fn grant_role(call: Call, NewRole { account, role, domain }: NewRole) -> Result<Saved<Holder>> {
-    accounts::require_account(&call, &account).await?;
+    require_account(&call, &account).await?;
     check_role_changeable(&call, &account)?;
     domain.iter().try_for_each(|domain| call.check_host(domain.as_str()))?;
     let domain = domain.map(|it| it.to_string());
@@ -301,7 +300,7 @@ async fn create_token(call: Call, NewToken { name, role, domain, lifetime }: New
     let lifetime = lifetime.map_or(90 * DAY_MS, |period| period.as_millis() as u64);
     let role = StoredRole { role: role.name().into(), ..grant.to_stored() };
     let secret = call.issue_token_with_role(&call.caller, "api", name.trim(), role, lifetime).await?;
-    Ok(Issued { id: tokens::digest(&secret)[..TOKEN_ID_DIGITS].into(), token: secret })
+    Ok(Issued { id: digest(&secret)[..TOKEN_ID_DIGITS].into(), token: secret })
 }
 
 #[derive(Deserialize, JsonSchema)]

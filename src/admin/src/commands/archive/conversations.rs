@@ -9,9 +9,9 @@ use vesta_engine::message_store::StoredId;
 
 use super::scan::Scan;
 use super::{Message, Selection, rooms};
+use crate::command_registry::Role::Administrator;
 use crate::command_registry::{Call, Effect, Registry};
 use crate::error::{Result, invalid_input};
-use crate::services::access::Role::Administrator;
 use crate::types::{Listing, Page, Time};
 
 const EXCERPT_CHARS_MAX: usize = 200;

@@ -2,7 +2,7 @@
 
 mod conversations;
 mod scan;
-pub(crate) mod trace;
+mod trace;
 mod transcript;
 
 use schemars::JsonSchema;
@@ -15,11 +15,11 @@ use vesta_modules::xep0045_muc::administration::senders::{Sender, Senders, is_lo
 use vesta_xmpp::{BareJid, Element, ns};
 
 use self::scan::Scan;
-use super::attribute_or_empty;
+use super::common::attribute_or_empty;
 use super::time_range::TimeRange;
+use crate::command_registry::Role::{Administrator, Operator};
 use crate::command_registry::{Call, Effect, Registry};
 use crate::error::{ErrorKind, Result, invalid_input, not_found_error};
-use crate::services::access::Role::{Administrator, Operator};
 use crate::state::Admin;
 use crate::types::{Account, Address, Domain, Done, Page, Paging, Room, Time, done_response};
 

@@ -3,15 +3,15 @@
 use std::time::Duration;
 
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 
+use crate::command_registry::Role::Operator;
 use crate::command_registry::{Call, Registry};
-use crate::commands::users::accounts;
+use crate::commands::common::require_account;
 use crate::error::{ErrorKind, Result, invalid_input};
-use crate::services::access::Role::Operator;
+use crate::services::peers::local::Stanza;
 use crate::services::peers::requests::Request;
-use crate::state::Admin;
-use crate::types::{Account, Done, OneAccount, Page, Period, Time, done_response};
+use crate::types::{Account, Done, OneAccount, Page, Period, done_response};
 
 const TRACE_DURATION_MAX: Duration = Duration::from_secs(3600);
 
@@ -35,7 +35,7 @@ struct StartTrace {
 }
 
 async fn start_trace(call: Call, StartTrace { account, duration }: StartTrace) -> Result<Done> {
-    accounts::require_account(&call, &account).await?;
+    require_account(&call, &account).await?;
     let duration = duration.map_or(Duration::from_secs(600), |period| period.0);
     if duration > TRACE_DURATION_MAX {
         return Err(invalid_input("a trace may last at most one hour"));
@@ -48,26 +48,6 @@ async fn start_trace(call: Call, StartTrace { account, duration }: StartTrace) -
     } else {
         format!("Tracing {account} for {}.", Period(duration))
     })
-}
-
-#[derive(Serialize, Deserialize, JsonSchema)]
-pub(crate) struct Stanza {
-    time: Time,
-    resource: String,
-    /// `sent` or `received`, as the client sees it.
-    direction: String,
-    #[schemars(extend("format" = "xml"))]
-    stanza: String,
-}
-
-pub(crate) fn local_traced_stanzas(admin: &Admin, account: &Account) -> Vec<Stanza> {
-    let stanzas = admin.router.inspection.stanza_tracer.stanzas(account).into_iter().rev().map(|it| Stanza {
-        time: Time(it.recorded_at.0),
-        resource: it.session.resource().into(),
-        direction: if it.is_from_client { "sent" } else { "received" }.into(),
-        stanza: it.xml,
-    });
-    stanzas.collect()
 }
 
 async fn list_traced_stanzas(call: Call, OneAccount { account }: OneAccount) -> Result<Page<Stanza>> {

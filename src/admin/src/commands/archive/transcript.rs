@@ -6,9 +6,9 @@ use vesta_engine::Store;
 use vesta_engine::message_store::StoredId;
 
 use super::{Message, Selection, message_row};
+use crate::command_registry::Role::Administrator;
 use crate::command_registry::{Call, Effect, Registry};
 use crate::error::{Result, invalid_input};
-use crate::services::access::Role::Administrator;
 use crate::types::Page;
 
 /// The number of messages on each side of the position.

@@ -6,9 +6,9 @@ use vesta_wire::NodeId;
 use vesta_wire::administration::{ClusterCommand, ClusterStatus, GroupStatus};
 
 use super::nodes::{LogFilter, all_warnings};
+use crate::command_registry::Role::{Administrator, Operator, Viewer};
 use crate::command_registry::{Call, Effect, Registry};
 use crate::error::{ErrorKind, Result, not_found_error};
-use crate::services::access::Role::{Administrator, Operator, Viewer};
 use crate::state::nodes::{Load, Order, TimeRange, Warning};
 use crate::types::{Done, Nothing, Page, Paging, Time, done_response};
 

@@ -6,9 +6,9 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::control;
+use crate::command_registry::Role::{Administrator, Viewer};
 use crate::command_registry::{Call, Registry};
 use crate::error::Result;
-use crate::services::access::Role::{Administrator, Viewer};
 use crate::services::peers::requests::Request;
 use crate::state::nodes::LogLine;
 use crate::state::nodes::process::{Listener, Process};

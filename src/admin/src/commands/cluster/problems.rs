@@ -10,10 +10,10 @@ use serde::Serialize;
 use serde_json::{Value, json};
 use vesta_engine::StoreError;
 
-use crate::command_registry::{Call, Registry, command, text_of};
+use crate::command_registry::Role::Viewer;
+use crate::command_registry::{Call, Catalog, Registry, text_of};
 use crate::commands::configuration::checklist;
 use crate::error::Result;
-use crate::services::access::Role::Viewer;
 use crate::types::{Nothing, Page, Time, now};
 
 /// A check that takes longer is reported as failed, so that it cannot hide the other checks' results.
@@ -98,7 +98,7 @@ async fn list_problems(call: Call, _: Nothing) -> Result<Page<Problem>> {
     ];
     let mut running = Vec::new();
     for (name, check) in checks {
-        if command(name)?.is_permitted_for(&call.caller) {
+        if Catalog::get().command(name)?.is_permitted_for(&call.caller) {
             running.push(async move {
                 match tokio::time::timeout(CHECK_TIMEOUT, check).await {
                     Ok(Ok(problems)) => problems,

@@ -7,12 +7,12 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use vesta_xmpp::payload::date_time::DateTime;
 
+use crate::command_registry::Role::{Administrator, Viewer};
 use crate::command_registry::{Call, Registry};
 use crate::error::{ErrorKind, Result, not_found_error};
-use crate::services::access::Role::{Administrator, Viewer};
-use crate::services::domains::upload;
-use crate::services::domains::upload::Upload;
-use crate::state::certificates::{AcmeState, Certificate, CertificateSource, EXPIRY_WARNING_MS, UPLOAD_KEY};
+use crate::services::domains::certificate_status::{AcmeState, Certificate, EXPIRY_WARNING_MS};
+use crate::services::domains::upload::{self, Upload};
+use crate::state::certificates::{CertificateSource, UPLOAD_KEY};
 use crate::state::deployment::ascii_name;
 use crate::state::nodes::REPORT_INTERVAL;
 use crate::types::{Domain, Done, File, Listing, OneDomain, Page, Paging, Time, done_response, now};

@@ -6,12 +6,11 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use vesta_engine::StoreError;
 
+use crate::command_registry::Role::{Administrator, Viewer};
 use crate::command_registry::{Call, Registry};
 use crate::error::Result;
-use crate::services::access::Role::{Administrator, Viewer};
-use crate::services::domains::dns_cache::Outcome;
-use crate::state::certificates::Status;
-use crate::state::deployment::is_local;
+use crate::services::domains::certificate_status::Status;
+use crate::state::deployment::{Outcome, is_local};
 use crate::types::{DAY_MS, Done, Nothing, Page, Time, done_response, now};
 
 /// The key of the settings row that lists the skipped steps, in JSON.

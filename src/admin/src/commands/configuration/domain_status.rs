@@ -5,11 +5,12 @@ use std::collections::BTreeSet;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::command_registry::Role::Viewer;
 use crate::command_registry::{Call, Registry};
 use crate::error::Result;
-use crate::services::access::Role::Viewer;
+use crate::services::domains::certificate_status::{AcmeState, Status};
 use crate::services::domains::dns::Record;
-use crate::state::certificates::{AcmeState, Status, UPLOAD_KEY};
+use crate::state::certificates::UPLOAD_KEY;
 use crate::state::settings::{HOST_KEY, Source};
 use crate::types::{Domain, Listing, OneDomain, Page, Time};
 

@@ -6,12 +6,13 @@ use vesta_engine::Store;
 use vesta_modules::xep0045_muc::administration as rooms;
 use vesta_xmpp::BareJid;
 
+use crate::command_registry::Role::{Administrator, Viewer};
 use crate::command_registry::{Call, Effect, Registry};
-use crate::commands::domain_or_empty;
+use crate::commands::common::{domain_or_empty, require_all_domains};
 use crate::error::{ErrorKind, Result, invalid_input, not_found_error};
-use crate::services::access::Role::{Administrator, Viewer};
+use crate::services::settings::with_changes;
 use crate::state::setting_details::{HIDDEN, is_secret_key, is_url_key};
-use crate::state::settings::{HOST_KEY, Setting, Source, with_changes};
+use crate::state::settings::{HOST_KEY, Setting, Source};
 use crate::types::{Domain, Done, Listing, Page, Paging, Prose, Saved, done_response, matches, saved_response};
 
 pub(crate) fn register(registry: &mut Registry) {
@@ -197,7 +198,7 @@ pub(crate) fn find_setting<'a>(settings: &'a [Setting], key: &str) -> Result<&'a
 pub(crate) fn check_setting_change(call: &Call, setting: &Setting, value: Option<&str>) -> Result<()> {
     let key = setting.key.as_str();
     if key.starts_with("authentication.") {
-        crate::commands::identity::providers::require_all_domains(call)?;
+        require_all_domains(call)?;
     }
     // An account that is listed in an `.administrators` or `.notify` setting is shielded from its own domain's administrators, so another
     // domain's administrator must not add it there.

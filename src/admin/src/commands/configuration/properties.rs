@@ -6,9 +6,9 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::property_secrets::is_secret;
+use crate::command_registry::Role::Administrator;
 use crate::command_registry::{Call, Registry};
 use crate::error::{Result, invalid_input, not_found_error};
-use crate::services::access::Role::Administrator;
 use crate::state::Admin;
 use crate::state::settings::PROPERTY_KEY_PREFIX;
 use crate::types::{Domain, Done, Listing, Page, done_response};

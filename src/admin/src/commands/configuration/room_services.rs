@@ -4,14 +4,15 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use vesta_management::types::mark_fields_unchanged_if_omitted;
-use vesta_modules::xep0045_muc::administration::{self as rooms, ADDITIONAL_SERVICES_SETTING, HIDDEN_SERVICES_SETTING};
+use vesta_modules::xep0045_muc::administration as rooms;
+use vesta_modules::xep0045_muc::administration::{ADDITIONAL_SERVICES_SETTING, HIDDEN_SERVICES_SETTING};
 use vesta_xmpp::BareJid;
 
 use super::properties::{description_key, service_descriptions};
+use crate::command_registry::Role::{Administrator, Viewer};
 use crate::command_registry::{Call, Registry, text_of};
 use crate::error::{ErrorKind, Result, invalid_input};
-use crate::services::access::Role::{Administrator, Viewer};
-use crate::state::settings;
+use crate::services::settings;
 use crate::types::{Domain, Done, Listing, Page, done_response};
 
 /// Serializes this router's changes to the lists of services, which are read and written back.

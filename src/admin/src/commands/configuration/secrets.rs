@@ -1,8 +1,8 @@
 //! Commands that encrypt the stored secrets, and give up those whose key is lost.
 
+use crate::command_registry::Role::Administrator;
 use crate::command_registry::{Call, Effect, Registry};
 use crate::error::Result;
-use crate::services::access::Role::Administrator;
 use crate::types::{Done, Nothing, done_response};
 
 pub(crate) fn register(registry: &mut Registry) {

@@ -6,10 +6,10 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::domains;
+use crate::command_registry::Role::{Administrator, Viewer};
 use crate::command_registry::{Call, Registry};
-use crate::commands::domain_or_empty;
+use crate::commands::common::domain_or_empty;
 use crate::error::{Error, ErrorKind, Result, invalid_input, not_found_error};
-use crate::services::access::Role::{Administrator, Viewer};
 use crate::state::setting_details::{HIDDEN, SettingDetail};
 use crate::state::settings::{Entry, Source};
 use crate::types::{Domain, Done, Page, done_response};

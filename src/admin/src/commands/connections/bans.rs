@@ -6,9 +6,9 @@ use std::net::IpAddr;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::command_registry::Role::{Operator, Viewer};
 use crate::command_registry::{Call, Effect, Registry};
 use crate::error::{Result, invalid_input};
-use crate::services::access::Role::{Operator, Viewer};
 use crate::state::settings::BAN_KEY;
 use crate::types::{Done, Page, Paging, Period, Time, done_response, now};
 

@@ -1,23 +1,18 @@
 //! Commands that list and close sessions, and send messages to users.
 
-use std::collections::BTreeMap;
-
 use schemars::JsonSchema;
 use serde::Deserialize;
 use vesta_management::people::{Named, with_names};
-use vesta_router::views::SessionView;
 use vesta_wire::administration::AccountAction;
 
+use crate::command_registry::Role::{Operator, UserManager, Viewer};
 use crate::command_registry::{Call, Registry};
+use crate::commands::common::require_account;
 use crate::commands::configuration::domains;
-use crate::commands::users::accounts;
 use crate::error::{ErrorKind, Result, not_found_error};
-use crate::services::access::Role::{Operator, UserManager, Viewer};
 use crate::services::peers::requests::Request;
-use crate::services::peers::session_query::{Count, SortedRow};
-pub(crate) use crate::services::peers::session_query::{Filter, SortOrder, local_session_count, local_session_page};
+use crate::services::peers::session_query::{Count, Filter, SortOrder, SortedRow};
 use crate::services::peers::session_row::Row;
-use crate::state::Admin;
 use crate::types::{Account, Address, Domain, Done, Page, Paging, Prose, done_response};
 
 /// The protocol version from which routers sort sessions and know all filters.
@@ -149,7 +144,7 @@ struct Message {
 }
 
 async fn send_message(call: Call, Message { to, body }: Message) -> Result<Done> {
-    accounts::require_account(&call, &Account(to.to_bare())).await?;
+    require_account(&call, &Account(to.to_bare())).await?;
     call.send_message(to.domain(), &body, &[to.to_string()]).await?;
     done_response(format!("Sent the message to {to}."))
 }
@@ -160,21 +155,6 @@ struct Broadcast {
     body: Prose,
     /// Only to this domain's users.
     domain: Option<Domain>,
-}
-
-pub(crate) async fn broadcast_locally(admin: &Admin, domain: Option<String>, body: &str) -> Result<usize> {
-    let mut by_host = BTreeMap::<String, Vec<String>>::new();
-    admin.router.visit_sessions(None, |SessionView { session, .. }| {
-        if session.available.is_some() && domain.as_ref().is_none_or(|domain| domain == session.jid.domain()) {
-            by_host.entry(session.jid.domain().into()).or_default().push(session.jid.to_string());
-        }
-    });
-    for (host, sessions) in &by_host {
-        for batch in sessions.chunks(2_000) {
-            admin.send_message(host, body, batch).await?;
-        }
-    }
-    Ok(by_host.values().map(Vec::len).sum())
 }
 
 async fn broadcast(call: Call, Broadcast { body, domain }: Broadcast) -> Result<Done> {

@@ -1,7 +1,7 @@
 //! Commands that manage plug-ins, webhooks and rules. Each is one row of the run-time settings, which reach all nodes within seconds.
 
 mod bare_names;
-pub mod bridges;
+pub(super) mod bridges;
 mod plugins;
 mod rules;
 mod webhooks;

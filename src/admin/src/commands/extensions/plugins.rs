@@ -8,9 +8,9 @@ use vesta_plugins::config::{OnFailure, Plugin};
 use vesta_plugins::hub::PluginStatus;
 
 use super::{ExtensionList, add, is_in_file, remove, replace, set_enabled};
+use crate::command_registry::Role::{Administrator, Operator};
 use crate::command_registry::{Call, Registry};
 use crate::error::Result;
-use crate::services::access::Role::{Administrator, Operator};
 use crate::services::peers::requests::Request;
 use crate::types::{Nothing, Page, Password, Period, done_response};
 

@@ -7,9 +7,9 @@ use vesta_plugins::config::{Action, Rule};
 use vesta_xmpp::BareJid;
 
 use super::{ExtensionList, Named, add, is_in_file, remove, replace, set_enabled, update};
+use crate::command_registry::Role::{Administrator, Operator};
 use crate::command_registry::{Call, Registry};
 use crate::error::{Result, invalid_input, none_if_not_found, not_found_error};
-use crate::services::access::Role::{Administrator, Operator};
 use crate::types::{Domain, Done, Listing, Page, Saved, mark_fields_unchanged_if_omitted, saved_response};
 
 pub(super) fn register(registry: &mut Registry) {

@@ -8,10 +8,10 @@ use vesta_plugins::webhook::{Sender, new_secret};
 use vesta_storage::administration::webhooks::StoredDelivery;
 
 use super::{ExtensionList, Named, add, is_in_file, remove, replace, set_enabled, update};
+use crate::command_registry::Role::Administrator;
 use crate::command_registry::{Call, Registry};
-use crate::commands::connections::federation::Step;
+use crate::commands::common::Step;
 use crate::error::{Result, invalid_input, not_found_error};
-use crate::services::access::Role::Administrator;
 use crate::services::plugins::webhooks::{Queue, new_delivery_id};
 use crate::types::{
     Done, Listing, Page, Paging, Password, Saved, Time, done_response, mark_fields_unchanged_if_omitted, now,

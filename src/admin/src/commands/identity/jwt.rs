@@ -11,12 +11,11 @@ use vesta_engine::{Store, Timestamp};
 use vesta_identity::jwt::{AppTokens, PROVIDER_NAME};
 use vesta_xmpp::{BareJid, Element};
 
-use super::providers::{Switch, configure_provider, numbered_steps, require_all_domains, show_provider};
+use super::providers::{Switch, configure_provider, numbered_steps, show_provider};
+use crate::command_registry::Role::{Administrator, UserManager};
 use crate::command_registry::{Call, Registry};
-use crate::commands::connections::federation::Step;
-use crate::commands::users::accounts::require_account;
+use crate::commands::common::{Step, require_account, require_all_domains};
 use crate::error::{ErrorKind, Result, invalid_input};
-use crate::services::access::Role::{Administrator, UserManager};
 use crate::types::{Account, Domain, Done, OneAccount, Page, Password, done_response, now};
 
 const NAME_CHARACTERS_MAX: usize = 256;

@@ -5,14 +5,13 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use vesta_identity::ldap::{self, Ldap, Preset};
 
-use super::providers::{Switch, configure_provider, numbered_steps, require_all_domains, show_provider};
+use super::providers::{Switch, configure_provider, numbered_steps, show_provider};
+use crate::command_registry::Role::{Administrator, Operator, Viewer};
 use crate::command_registry::{Call, Effect, Registry};
-use crate::commands::connections::federation::Step;
+use crate::commands::common::{Step, require_all_domains};
 use crate::error::{ErrorKind, Result, invalid_input};
-use crate::services::access::Role::{Administrator, Operator, Viewer};
 use crate::services::access::parse_login_name;
-use crate::services::directory;
-use crate::services::directory::Report;
+use crate::services::directory::{self, Report};
 use crate::types::{Domain, Done, OneDomain, Page, Password};
 
 pub(crate) fn register(registry: &mut Registry) {

@@ -7,11 +7,12 @@ use vesta_engine::Store;
 use vesta_engine::login::{INTERNAL_PROVIDER, Identity};
 use vesta_identity::oidc::{self, Oidc};
 
-use super::providers::{Switch, configure_provider, numbered_steps, require_all_domains, show_provider};
+use super::providers::{Switch, configure_provider, numbered_steps, show_provider};
+use crate::command_registry::Role::Administrator;
 use crate::command_registry::{Call, Registry};
-use crate::commands::connections::federation::Step;
+use crate::commands::common::{Step, require_all_domains};
 use crate::error::{Result, invalid_input};
-use crate::services::access::Role::Administrator;
+use crate::services::access::sso::redirect_uri;
 use crate::types::{Domain, Done, Page, Password};
 
 pub(crate) fn register(registry: &mut Registry) {
@@ -94,8 +95,7 @@ struct OidcTest {
 async fn test_oidc(call: Call, OidcTest { domain, token }: OidcTest) -> Result<Page<Step>> {
     require_all_domains(&call)?;
     let oidc = Oidc::new(&call.identity_settings(domain.as_str())?.oidc, domain.as_str()).map_err(invalid_input)?;
-    let (mut steps, user) =
-        oidc.run_diagnostics(token.as_deref(), &crate::front_ends::console::redirect_uri(&call)).await;
+    let (mut steps, user) = oidc.run_diagnostics(token.as_deref(), &redirect_uri(&call)).await;
     if let Some(user) = user {
         steps.0.extend(check_account(&call, &user.identity).await?);
     }

@@ -4,12 +4,11 @@ use schemars::JsonSchema;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use vesta_identity::DiagnosticSteps;
-use vesta_identity::{jwt, ldap};
+use vesta_identity::{DiagnosticSteps, jwt, ldap};
 
 use crate::command_registry::{Call, text_of};
+use crate::commands::common::{Step, require_all_domains};
 use crate::commands::configuration::domains;
-use crate::commands::connections::federation::Step;
 use crate::error::{ErrorKind, Result};
 use crate::state::setting_details::redact_url;
 use crate::state::settings::Source;
@@ -17,19 +16,10 @@ use crate::types::{Domain, Done, OneDomain, Page, Password, done_response};
 
 const PROVIDERS_KEY: &str = "authentication.providers";
 
-/// Refuses a caller whose role is limited to one domain. Identity settings decide where secrets are sent and who gets a role (threat T47).
-pub(crate) fn require_all_domains(call: &Call) -> Result<()> {
-    match call.caller.grant.domain {
-        Some(_) => Err(ErrorKind::Forbidden
-            .with_detail("only an administrator of all domains can change or test how users log in")),
-        None => Ok(()),
-    }
-}
-
 /// An on/off setting. Unlike a checkbox, a form can leave it unchanged.
 #[derive(Clone, Copy, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
-pub(crate) enum Switch {
+pub(super) enum Switch {
     On,
     Off,
 }
@@ -52,7 +42,7 @@ fn provider_settings(call: &Call, domain: &Domain, provider: &str) -> Result<Val
     Ok(values)
 }
 
-pub(crate) async fn show_provider<Form: DeserializeOwned>(
+pub(super) async fn show_provider<Form: DeserializeOwned>(
     call: Call,
     OneDomain { domain }: OneDomain,
     provider: &str,
@@ -69,7 +59,7 @@ pub(crate) async fn show_provider<Form: DeserializeOwned>(
 }
 
 /// Saves the fields that differ from the current values.
-pub(crate) async fn configure_provider(
+pub(super) async fn configure_provider(
     call: &Call,
     domain: Domain,
     provider: &str,
@@ -124,6 +114,6 @@ pub(crate) async fn configure_provider(
     done_response("Saved the settings. Test them next.")
 }
 
-pub(crate) fn numbered_steps(steps: DiagnosticSteps) -> Page<Step> {
+pub(super) fn numbered_steps(steps: DiagnosticSteps) -> Page<Step> {
     (1..).zip(steps.0).map(Step::new).collect()
 }

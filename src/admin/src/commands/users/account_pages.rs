@@ -4,14 +4,13 @@ use fluent_bundle::FluentArgs;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::recovery;
-use super::recovery::require_access;
+use super::recovery::{self, require_access};
+use crate::command_registry::Role::{Administrator, UserManager, Viewer};
 use crate::command_registry::{Call, Registry};
 use crate::error::{ErrorKind, Result, invalid_input};
-use crate::front_ends::account::recovery::link_url;
-use crate::front_ends::account::sso::CALLBACK_PAGE;
-use crate::services::access::Role::{Administrator, UserManager, Viewer};
+use crate::services::access::sso::CALLBACK_PAGE;
 use crate::services::access::user_tokens::ResetOrigin;
+use crate::services::account_pages::link_url;
 use crate::support::pages::Language;
 use crate::types::{Done, OneAccount, OneDomain, Time, done_response};
 

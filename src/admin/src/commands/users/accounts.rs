@@ -5,17 +5,18 @@ use serde::{Deserialize, Serialize};
 use vesta_engine::Store;
 use vesta_engine::admin_requests::NAMESPACE;
 use vesta_engine::login::{INTERNAL_PROVIDER, RevocationCause};
-use vesta_modules::xep0054_vcard::commands::{self as profiles, Profile};
+use vesta_modules::xep0054_vcard::commands as profiles;
+use vesta_modules::xep0054_vcard::commands::Profile;
 use vesta_storage::administration::users::StoredUser;
 use vesta_wire::administration::AccountAction;
 use vesta_xmpp::Element;
 
-use crate::command_registry::{Call, Effect, Registry};
+use crate::command_registry::Role::{self, Administrator, UserManager, Viewer};
+use crate::command_registry::{Call, Effect, Grant, Registry};
+use crate::commands::common::require_account;
 use crate::commands::connections::sessions;
-use crate::commands::connections::sessions::Filter;
-use crate::error::{Result, invalid_input, not_found_error};
-use crate::services::access::Role::{Administrator, UserManager, Viewer};
-use crate::services::access::{Grant, Role};
+use crate::error::{Result, invalid_input};
+use crate::services::peers::session_query::Filter;
 use crate::types::{
     Account, Done, OneAccount, OneDomain, Password, Properties, Saved, Time, done_response,
     mark_fields_unchanged_if_omitted, saved_response,
@@ -142,15 +143,6 @@ struct Details {
     /// The providers that can own an account of this domain.
     #[schemars(extend("x-column" = false))]
     available_providers: Vec<&'static str>,
-}
-
-/// Returns the stored account, or fails if there is none. The host check excludes service entities, such as rooms, which are stored in the
-/// same table as accounts.
-pub(crate) async fn require_account(call: &Call, account: &Account) -> Result<StoredUser> {
-    let stored = call.store.user(account).await?;
-    stored
-        .filter(|_| call.check_host(account.domain()).is_ok())
-        .ok_or_else(|| not_found_error(format!("account {account}")))
 }
 
 async fn show_user(call: Call, OneAccount { account }: OneAccount) -> Result<Details> {

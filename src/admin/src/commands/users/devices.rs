@@ -5,11 +5,10 @@ use serde::{Deserialize, Serialize};
 use vesta_engine::admin_requests::NAMESPACE;
 use vesta_xmpp::Element;
 
-use super::accounts;
+use crate::command_registry::Role::{UserManager, Viewer};
 use crate::command_registry::{Call, Registry};
-use crate::commands::attribute_or_empty;
+use crate::commands::common::{attribute_or_empty, require_account};
 use crate::error::{Result, none_if_not_found, not_found_error};
-use crate::services::access::Role::{UserManager, Viewer};
 use crate::types::{Account, Done, OneAccount, Page, Time, done_response};
 
 pub(crate) fn register(registry: &mut Registry) {
@@ -32,7 +31,7 @@ struct Client {
 }
 
 async fn list_devices(call: Call, OneAccount { account }: OneAccount) -> Result<Page<Client>> {
-    accounts::require_account(&call, &account).await?;
+    require_account(&call, &account).await?;
     let client = |it: &Element| {
         let [id, software, device, provider] =
             ["id", "software", "name", "provider"].map(|name| attribute_or_empty(it, name));

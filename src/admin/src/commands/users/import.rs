@@ -7,13 +7,13 @@ use serde_json::json;
 use vesta_engine::{Store, Timestamp};
 use vesta_migration::users::{self, Target, User};
 use vesta_migration::{Line, Report};
+use vesta_modules::xep0054_vcard::commands::{check_enabled, fetch_vcard};
 
+use crate::command_registry::Role::UserManager;
 use crate::command_registry::{Call, Registry};
 use crate::error::{ErrorKind, Result, invalid_input};
-use crate::services::access::Role::UserManager;
-use crate::services::access::tokens::random_secret;
+use crate::support::crypto::random_secret;
 use crate::types::{Domain, File, Page, now};
-use vesta_modules::xep0054_vcard::commands::{check_enabled, fetch_vcard};
 
 /// The maximum number of users in one import. A larger import would exceed the request timeout.
 const USERS_PER_IMPORT_MAX: usize = 2_000;

@@ -7,9 +7,9 @@ use serde::{Deserialize, Serialize};
 use vesta_storage::administration::user_search::{FoundUser, UserQuery};
 
 use super::accounts::{User, user_row};
+use crate::command_registry::Role::Viewer;
 use crate::command_registry::{Call, Registry};
 use crate::error::{ErrorKind, Result, invalid_input};
-use crate::services::access::Role::Viewer;
 use crate::services::peers::online_users;
 use crate::services::user_index;
 use crate::types::{Domain, Listing, Page};

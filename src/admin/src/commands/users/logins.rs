@@ -6,12 +6,11 @@ use vesta_engine::Store;
 use vesta_engine::login::{AccountAccess, Outcome, Policy};
 use vesta_xmpp::BareJid;
 
+use crate::command_registry::Role::Viewer;
 use crate::command_registry::{Call, Registry};
 use crate::error::{Result, not_found_error};
-use crate::services::access::Role::Viewer;
 use crate::services::logins::diagnosis::{Evidence, Finding};
-use crate::services::logins::history;
-use crate::services::logins::history::Login;
+use crate::services::logins::history::{self, Login};
 use crate::types::{OneAccount, Page, now};
 
 /// How long the diagnosis, and with it the user's page, waits for the directory.

@@ -15,13 +15,12 @@ use vesta_migration::personal;
 use vesta_migration::xep0227::{Dialect, Exporter};
 use vesta_xmpp::BareJid;
 
-use super::accounts;
-use crate::command_registry::{Call, Effect, Registry, text_of};
+use crate::command_registry::Role::Administrator;
+use crate::command_registry::{Call, Catalog, Effect, Registry, text_of};
+use crate::commands::common::require_account;
 use crate::error::{Result, invalid_input, not_found_error};
-use crate::services::access::Role::Administrator;
 use crate::services::audit::pseudonyms::ErasureScope;
-use crate::services::erasure;
-use crate::services::erasure::{Options, Report};
+use crate::services::erasure::{self, Options, Report};
 use crate::state::Admin;
 use crate::types::{Account, Done, OneAccount, done_response};
 
@@ -35,7 +34,7 @@ pub(crate) fn register(registry: &mut Registry) {
 }
 
 async fn export(call: Call, OneAccount { account }: OneAccount) -> Result<Value> {
-    accounts::require_account(&call, &account).await?;
+    require_account(&call, &account).await?;
     Ok(json!({ "account": account }))
 }
 
@@ -63,7 +62,7 @@ fn export_download_response(admin: Arc<Admin>, output: Value) -> Response {
         let exporter = Exporter { runtime: &runtime, store: &admin.store, dialect: Dialect::Personal };
         match personal::export(
             &exporter,
-            crate::command_registry::module_declarations(),
+            &Catalog::get().modules,
             &admin.files,
             &account,
             BufWriter::with_capacity(1 << 16, BodyWriter(sender.clone())),

@@ -8,10 +8,10 @@ use vesta_engine::Store;
 use vesta_engine::login::AccountAccess;
 use vesta_storage::administration::recovery_emails::RecoveryEmail;
 
+use crate::command_registry::Role::{Administrator, UserManager};
 use crate::command_registry::{Call, Registry};
 use crate::error::{ErrorKind, Result, invalid_input, not_found_error};
-use crate::front_ends::account::recovery::is_eligible;
-use crate::services::access::Role::{Administrator, UserManager};
+use crate::services::account_pages::is_eligible;
 use crate::services::user_index;
 use crate::types::{Account, Done, OneAccount, OneDomain, done_response};
 

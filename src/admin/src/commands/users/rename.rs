@@ -7,10 +7,10 @@ use vesta_engine::rename::Rename;
 use vesta_engine::store::UNFINISHED_IMPORT_KEY;
 use vesta_xmpp::Jid;
 
-use super::accounts::require_account;
+use crate::command_registry::Role::UserManager;
 use crate::command_registry::{Call, Registry};
+use crate::commands::common::require_account;
 use crate::error::{ErrorKind, Result, invalid_input};
-use crate::services::access::Role::UserManager;
 use crate::services::rename;
 use crate::state::account_lists;
 use crate::types::{Account, Saved, saved_response};
@@ -19,13 +19,15 @@ use crate::types::{Account, Saved, saved_response};
 const RENAME_FEATURE_LEVEL: u32 = 7;
 
 pub(crate) fn register(registry: &mut Registry) {
-    registry.add(
+    let command = registry.add(
         "user.rename",
         "POST /users/{account}/rename",
         UserManager,
         "Rename. The account keeps its password, contacts, rooms and messages. Its sessions and tokens end.",
         rename_user,
     );
+    // The rules follow a rename, and it gives no login.
+    command.allows_notified_account = true;
 }
 
 #[derive(Deserialize, JsonSchema)]

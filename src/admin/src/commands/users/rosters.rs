@@ -5,11 +5,10 @@ use serde::{Deserialize, Serialize};
 use vesta_engine::admin_requests;
 use vesta_xmpp::{Element, ns};
 
-use super::accounts;
+use crate::command_registry::Role::UserManager;
 use crate::command_registry::{Call, Registry};
-use crate::commands::attribute_or_empty;
+use crate::commands::common::{attribute_or_empty, require_account};
 use crate::error::{Result, invalid_input};
-use crate::services::access::Role::UserManager;
 use crate::types::{Account, Address, Done, Listing, Page, done_response};
 
 pub(crate) fn register(registry: &mut Registry) {
@@ -47,7 +46,7 @@ struct Contact {
 }
 
 async fn list_contacts(call: Call, RosterSearch { account, listing }: RosterSearch) -> Result<Page<Contact>> {
-    accounts::require_account(&call, &account).await?;
+    require_account(&call, &account).await?;
     let roster = call.send_iq_as_owner(&account, false, Element::new(ns::ROSTER, "query")).await?;
     let contacts = roster.children().map(|item| Contact {
         contact: attribute_or_empty(item, "jid"),

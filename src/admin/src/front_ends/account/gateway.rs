@@ -11,8 +11,8 @@ use vesta_wire::pages::{Header, Message, PageRequest, PageResponse};
 use super::routes;
 use super::visit::Visit;
 use crate::error::{Result, invalid_input};
-use crate::services::access::tokens::random_secret;
 use crate::state::Admin;
+use crate::support::crypto::random_secret;
 
 /// The headers of a response that does not set them itself.
 const DEFAULT_HEADERS: [(&str, &str); 6] = [

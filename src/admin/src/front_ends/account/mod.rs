@@ -3,8 +3,7 @@
 //!
 //! | file | subject |
 //! |---|---|
-//! | `commands`, `recovery_commands` | the administrators' commands |
-//! | `gateway`, `downloads` | the connection managers' requests, and responses that come in parts |
+//! | `gateway` | the connection managers' requests |
 //! | `refusal` | the page for a request that a connection manager refuses |
 //! | `routes` | maps a request to its page and action |
 //! | `profile`, `password`, `devices`, `data` | the pages of a user who is logged in |
@@ -14,7 +13,6 @@
 //! | `recovery` | sends reset links by email |
 //! | `throttle` | rate limits |
 //! | `visit`, `error` | a request and its rendering; its failures |
-//! | `config` | the settings, and a router's state |
 //!
 //! All pages are in one folder and all links are relative, so they work under a proxy's path prefix.
 
@@ -32,11 +30,10 @@ mod recovery_email;
 mod refusal;
 mod reset;
 mod routes;
-pub(crate) mod sso;
+mod sso;
 mod throttle;
 mod user;
 mod visit;
 
 pub use self::refusal::refusal_page;
-pub(crate) use crate::state::account_pages::AccountPages;
 pub use crate::state::account_pages::{Config, HostPolicy, Logo};

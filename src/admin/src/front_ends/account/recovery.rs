@@ -11,13 +11,14 @@ use lettre::Address;
 use serde_json::json;
 use tokio::sync::mpsc;
 use vesta_engine::Store;
-use vesta_engine::login::{AccountAccess, CredentialGeneration};
+use vesta_engine::login::CredentialGeneration;
 use vesta_xmpp::BareJid;
 
 use super::throttle;
+use crate::command_registry::Caller;
 use crate::error::{ErrorKind, Result};
-use crate::services::access::Caller;
 use crate::services::access::user_tokens::ResetOrigin;
+use crate::services::account_pages::{is_eligible, link_url};
 use crate::services::audit;
 use crate::state::Admin;
 use crate::state::account_pages::ResetRequest;
@@ -30,20 +31,6 @@ const CONCURRENT_EMAILS_MAX: usize = 8;
 const ACCOUNTS_PER_EMAIL_MAX: u64 = 5;
 /// The pauses after temporary failures.
 const RETRY_DELAYS: [Duration; 2] = [Duration::from_secs(2), Duration::from_secs(30)];
-
-pub(crate) fn link_url(pages_url: &str, secret: &str) -> String {
-    format!("{pages_url}reset?token={secret}")
-}
-
-/// An account with rights gets no email, because a lesser administrator may have entered its address before it had them.
-pub(crate) fn is_eligible(admin: &Admin, account: &BareJid, access: &AccountAccess) -> bool {
-    admin.offers_email_reset(account.domain())
-        && admin.manages_password(account, access)
-        && access.has_password
-        && access.check_credential(None).is_ok()
-        && !access.has_role
-        && !admin.router.engine().is_privileged(account)
-}
 
 /// The account's recovery address, if reset links may be sent there.
 pub(super) async fn recipient(

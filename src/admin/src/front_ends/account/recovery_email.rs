@@ -13,6 +13,7 @@ use super::recovery::{self, LINK_LIFETIME};
 use super::throttle::{CONFIRMATION_EMAILS, CONFIRMATIONS_PER_MAILBOX, LINK_FAILURES, RESET_REQUESTS};
 use super::user::{User, own_caller};
 use super::visit::{Visit, redirect_with_notice};
+use crate::services::account_pages::is_eligible;
 use crate::services::audit;
 
 pub(super) const CONFIRMATION_PAGE: &str = "confirm-email";
@@ -20,7 +21,7 @@ const AUDITED_AS: &str = "user.set-recovery-email";
 
 /// The address for the templates. Null if the user cannot get reset links by email.
 pub(super) async fn to_view(visit: &Visit, user: &User) -> PageResult<Value> {
-    if !recovery::is_eligible(&visit.admin, &user.account, &user.access) {
+    if !is_eligible(&visit.admin, &user.account, &user.access) {
         return Ok(Value::Null);
     }
     Ok(json!({ "email": visit.admin.store.recovery_email(&user.account).await?.map(|it| it.email) }))
@@ -29,7 +30,7 @@ pub(super) async fn to_view(visit: &Visit, user: &User) -> PageResult<Value> {
 /// An empty field removes the address. A new one applies only after its confirmation.
 pub(super) async fn change(visit: &Visit, user: &User) -> PageResult {
     let (admin, entered) = (&visit.admin, visit.field("recovery_email").trim());
-    if !recovery::is_eligible(admin, &user.account, &user.access) {
+    if !is_eligible(admin, &user.account, &user.access) {
         return Err(PageError::NOT_ALLOWED);
     }
     user.confirm_identity(visit).await?;

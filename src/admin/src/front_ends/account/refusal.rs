@@ -1,7 +1,6 @@
 //! The page for a request that a connection manager refuses without asking a router.
 
-use crate::support::pages;
-use crate::support::pages::Language;
+use crate::support::pages::{self, Language};
 
 /// Explains an HTTP status in the language that an `Accept-Language` value prefers. The page loads no files, because the manager would
 /// refuse those too.

@@ -9,9 +9,9 @@ use super::recovery;
 use super::throttle::{LINK_FAILURES, RESET_REQUESTS};
 use super::user::own_caller;
 use super::visit::Visit;
-use crate::services::access::tokens::digest;
 use crate::services::access::user_tokens::ResetLink;
 use crate::state::account_pages::ResetRequest;
+use crate::support::crypto::digest;
 
 /// The form takes the addresses of all domains.
 fn any_host_offers_email(visit: &Visit) -> bool {

@@ -7,6 +7,7 @@ use super::user::User;
 use super::visit::Visit;
 use super::{assets, data, devices, invitation, login, password, profile, recovery_email, reset, sso, throttle};
 use crate::error::ErrorKind;
+use crate::services::access::sso::CALLBACK_PAGE;
 
 #[derive(Clone, Copy)]
 enum PublicPage {
@@ -48,7 +49,7 @@ async fn route(visit: &mut Visit) -> PageResult {
         _ if visit.request.is_post => Err(PageError::NOT_FOUND),
         "welcome" => Box::pin(invitation::show_welcome(visit)).await,
         "sso" => Box::pin(sso::begin(visit)).await,
-        sso::CALLBACK_PAGE => Box::pin(sso::finish(visit)).await,
+        CALLBACK_PAGE => Box::pin(sso::finish(visit)).await,
         name => assets::serve(&visit.admin.account_pages.config, name).ok_or(PageError::NOT_FOUND),
     }
 }

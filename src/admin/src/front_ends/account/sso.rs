@@ -11,10 +11,10 @@ use super::error::{PageError, PageResult};
 use super::login::start_session;
 use super::visit::Visit;
 use crate::error::ErrorKind;
-use crate::services::access::tokens::random_secret;
+use crate::services::access::sso::CALLBACK_PAGE;
 use crate::services::logins::history::{ACCOUNT_PAGE, outcome_of_error};
+use crate::support::crypto::random_secret;
 
-pub(crate) const CALLBACK_PAGE: &str = "sso-callback";
 /// The cookie that holds a pending login's secret and domain.
 const PENDING_LOGIN_COOKIE: &str = "vesta_account_sso";
 const REFUSED: PageError = PageError::new(ErrorKind::Unauthenticated, "sso");

@@ -5,8 +5,8 @@ use vesta_xmpp::BareJid;
 use super::error::{PageError, PageResult};
 use super::visit::Visit;
 use crate::error::{ErrorKind, Result};
-use crate::services::access::tokens::digest;
 use crate::state::Admin;
+use crate::support::crypto::digest;
 
 #[derive(Clone, Copy)]
 pub(super) struct Limit {

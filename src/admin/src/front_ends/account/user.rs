@@ -7,11 +7,11 @@ use vesta_xmpp::{BareJid, Secret};
 
 use super::error::{PageError, PageResult};
 use super::visit::Visit;
+use crate::command_registry::{Caller, Grant, Role};
 use crate::error::ErrorKind;
-use crate::services::access::tokens::digest;
-use crate::services::access::{Caller, Grant, Role};
 use crate::services::audit;
 use crate::state::account_pages::HostPolicy;
+use crate::support::crypto::digest;
 use crate::types::now;
 
 pub(super) const SESSION_COOKIE: &str = "vesta_account";

@@ -15,11 +15,10 @@ use vesta_xmpp::BareJid;
 
 use super::error::{PageError, PageResult};
 use crate::error::{ErrorKind, Result, invalid_input};
-use crate::front_ends::listener::{parse_multipart, parse_urlencoded};
-use crate::services::access::tokens::{digest, random_secret};
+use crate::front_ends::request::{parse_multipart, parse_urlencoded};
 use crate::state::Admin;
-use crate::support::pages;
-use crate::support::pages::{Language, to_value};
+use crate::support::crypto::{digest, random_secret};
+use crate::support::pages::{self, Language, to_value};
 
 const FORM_FIELDS_MAX: usize = 256;
 

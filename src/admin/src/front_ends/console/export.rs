@@ -7,7 +7,8 @@ use serde_json::Value;
 
 use super::list::row_matches;
 use super::request::ConsoleRequest;
-use crate::command_registry::{command, text_of};
+use crate::command_registry::text_of;
+use crate::commands::catalog::command;
 use crate::error::{ErrorKind, Result, invalid_input};
 
 const EXPORT_ROWS_MAX: usize = 100_000;

@@ -13,7 +13,8 @@ use super::login::redirect_with_notice;
 use super::request::{ConsoleRequest, parameter_values};
 use super::submission::{Submission, SubmittedField};
 use super::view::Variables;
-use crate::command_registry::{Command, Input, command, text_of};
+use crate::command_registry::{Command, Input, text_of};
+use crate::commands::catalog::command;
 use crate::error::{Error, ErrorKind, Result, invalid_input};
 use crate::support::pages::{ServerText, template_exists, to_value, url};
 

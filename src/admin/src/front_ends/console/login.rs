@@ -12,13 +12,12 @@ use serde_json::json;
 use vesta_xmpp::Secret;
 
 use super::request::{ConsoleRequest, local_path_or_root, parameter_value};
+use crate::command_registry::Caller;
 use crate::error::{Error, ErrorKind, Result, invalid_input};
-use crate::front_ends::listener::{ClientAddress, header_text, parse_multipart, parse_urlencoded, read_body};
-use crate::services::access::Caller;
+use crate::front_ends::request::{ClientAddress, header_text, parse_multipart, parse_urlencoded, read_body};
 use crate::services::audit;
 use crate::state::Admin;
-use crate::support::pages;
-use crate::support::pages::Language;
+use crate::support::pages::{self, Language};
 
 const SESSION_COOKIE: &str = "vesta_session";
 /// The cookie that carries a command's result message to the page after the redirect.

@@ -34,8 +34,8 @@ use axum::Router;
 use axum::routing::{get, post};
 
 use self::request::ConsoleRequest;
-pub(crate) use self::sso::redirect_uri;
 use crate::error::not_found_error;
+use crate::services::access::sso::CALLBACK_PATH;
 use crate::state::Admin;
 
 /// Returns the console's routes. Except for assets and login, every handler extracts a [`ConsoleRequest`], which requires a login
@@ -45,7 +45,7 @@ pub(crate) fn routes() -> Router<Arc<Admin>> {
         .nest("/assets", assets::routes())
         .route("/login", post(login::log_in))
         .route("/login/oidc", get(sso::begin_login))
-        .route(sso::CALLBACK_PATH, get(sso::finish_login))
+        .route(CALLBACK_PATH, get(sso::finish_login))
         .route("/setup", get(login::show_setup).post(login::submit_setup))
         .route("/logout", post(login::log_out))
         .route("/run/{command}", get(form::show).post(form::submit))

@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use vesta_xmpp::Jid;
 
-use crate::command_registry::{SCOPE_FIELDS, command};
-use crate::services::access::Caller;
-use crate::services::access::tokens::digest;
+use crate::command_registry::{Caller, SCOPE_FIELDS};
+use crate::commands::catalog::command;
 use crate::state::Admin;
+use crate::support::crypto::digest;
 use crate::support::pages::{Language, url};
 
 /// The fields of a query or a form.

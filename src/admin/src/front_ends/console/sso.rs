@@ -12,22 +12,17 @@ use vesta_identity::oidc::{self, Failure, Oidc, User};
 
 use super::login::{LoginView, cookie, cookie_attributes, login_error_page, start_session};
 use super::request::{local_path_or_root, parameter_value};
+use crate::command_registry::{Caller, Grant};
 use crate::error::{Error, ErrorKind, Result, invalid_input, not_found_error};
-use crate::front_ends::listener::{ClientAddress, parse_urlencoded};
-use crate::services::access::tokens::random_secret;
-use crate::services::access::{Caller, Grant};
+use crate::front_ends::request::{ClientAddress, parse_urlencoded};
+use crate::services::access::sso::redirect_uri;
 use crate::services::logins::history::outcome_of_error;
 use crate::state::Admin;
+use crate::support::crypto::random_secret;
 use crate::support::pages::{Language, render, url};
 
-pub(super) const CALLBACK_PATH: &str = "/login/oidc/callback";
 /// The cookie that holds a pending login's secret, domain and target page.
 const PENDING_LOGIN_COOKIE: &str = "vesta_sso";
-
-/// The URL that the provider sends browsers back to.
-pub(crate) fn redirect_uri(admin: &Admin) -> String {
-    format!("{}{CALLBACK_PATH}", admin.config.console_url)
-}
 
 fn login_error(failure: Failure) -> Error {
     match failure {

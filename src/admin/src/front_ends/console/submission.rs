@@ -164,11 +164,11 @@ mod tests {
     use super::*;
 
     fn parse(form: &str) -> Submission {
-        Submission::parse(&crate::front_ends::listener::parse_urlencoded(form.as_bytes()))
+        Submission::parse(&crate::front_ends::request::parse_urlencoded(form.as_bytes()))
     }
 
     fn input(command: &str, form: &str) -> Value {
-        parse(form).input_for(crate::command_registry::command(command).unwrap()).unwrap().into()
+        parse(form).input_for(crate::commands::catalog::command(command).unwrap()).unwrap().into()
     }
 
     #[test]

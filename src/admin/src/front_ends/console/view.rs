@@ -15,10 +15,10 @@ use tokio::time::{Instant, timeout_at};
 
 use super::request::{ConsoleRequest, Parameters, parameter_values};
 use super::{list, navigation};
-use crate::command_registry::{Command, Effect, Field, command, commands};
+use crate::command_registry::{Command, Effect, Field};
+use crate::commands::catalog::{command, commands};
 use crate::error::{Error, ErrorKind, Result, invalid_input};
-use crate::support::pages;
-use crate::support::pages::{ServerText, query_arguments, template_error, to_value};
+use crate::support::pages::{self, ServerText, query_arguments, template_error, to_value};
 
 /// Each rendering takes a thread, because the template engine cannot await. Further requests wait.
 static RENDERING_THREADS: Semaphore = Semaphore::const_new(32);
@@ -43,7 +43,7 @@ impl ConsoleRequest {
                 to_value(&json!({ "name": self.caller.name, "role": grant.role.name(), "domain": grant.domain })),
             ),
             ("menu", to_value(&navigation::menu(self))),
-            ("sso_redirect_uri", super::redirect_uri(&self.admin).into()),
+            ("sso_redirect_uri", crate::services::access::sso::redirect_uri(&self.admin).into()),
             ("chat_url", self.admin.configuration.chat_page_url(&self.domain()).into()),
             ("csrf", self.csrf_token().into()),
             ("notice", self.notice.clone().into()),

@@ -6,7 +6,6 @@
 //! | `dispatch` | one request: its sender, the limits on that sender, and the headers of every response |
 //! | `admission` | the limits on one address |
 //! | `bans` | which addresses are banned |
-//! | `request` | the parts of a request, for the front ends |
 
 mod admission;
 mod bans;
@@ -21,12 +20,9 @@ use tokio::task::JoinSet;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::rustls::ServerConfig;
 
-pub use self::admission::Limits;
 use self::dispatch::Dispatcher;
-pub(crate) use super::request::{
-    ClientAddress, credentials, header_text, parse_multipart, parse_urlencoded, read_body,
-};
 use crate::state::Admin;
+pub use crate::state::limits::Limits;
 
 /// The maximum number of open connections per listener. Further connections wait in the kernel's backlog (guarantee P7).
 const CONNECTIONS_MAX: usize = 256;

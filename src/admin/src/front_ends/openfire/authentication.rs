@@ -5,9 +5,9 @@ use std::net::IpAddr;
 use axum::http::{HeaderMap, header};
 use base64::Engine as _;
 
+use crate::command_registry::Caller;
 use crate::error::{ErrorKind, Result};
-use crate::front_ends::listener::{credentials, header_text};
-use crate::services::access::Caller;
+use crate::front_ends::request::{credentials, header_text};
 use crate::state::Admin;
 
 const FRONT_END_NAME: &str = "openfire-rest";

@@ -6,9 +6,8 @@ use std::sync::Arc;
 use serde_json::Value;
 use vesta_xmpp::{BareJid, Jid};
 
-use crate::command_registry::text_of;
+use crate::command_registry::{Caller, text_of};
 use crate::error::{Result, invalid_input, none_if_not_found};
-use crate::services::access::Caller;
 use crate::state::Admin;
 
 /// The maximum number of items in one list response. These routes have no paging.

@@ -1,5 +1,6 @@
 //! The table of routes.
 
+use Body::{Affiliates, Empty, Of, Xml};
 use axum::response::Response;
 use futures_util::future::BoxFuture;
 use serde_json::{Value, json};
@@ -31,7 +32,6 @@ pub(super) enum Body {
     /// An XML document, which the handler sees as a string.
     Xml,
 }
-use Body::{Affiliates, Empty, Of, Xml};
 
 pub(super) enum Handler {
     Public(fn(PublicCall) -> BoxFuture<'static, Response>),

@@ -7,8 +7,7 @@ use vesta_xmpp::BareJid;
 use super::call::{Call, required};
 use super::failure::{Failure, Outcome};
 use crate::command_registry;
-use crate::commands::configuration::room_services;
-use crate::commands::configuration::room_services::address;
+use crate::commands::configuration::room_services::{self, address};
 use crate::error::{ErrorKind, Result, invalid_input, not_found_error};
 
 /// Openfire's default service. It means the main service, unless a service has this name.

@@ -13,8 +13,9 @@ use axum::{Json, Router};
 use serde_json::Value;
 use vesta_management::front_ends::problem_response;
 
-use super::listener::{credentials, parse_urlencoded, read_body};
-use crate::command_registry::{Command, Input, commands, text_of};
+use super::request::{credentials, parse_urlencoded, read_body};
+use crate::command_registry::{Command, Input, text_of};
+use crate::commands::catalog::commands;
 use crate::error::{Result, invalid_input, not_found_error};
 use crate::state::Admin;
 

@@ -2,7 +2,8 @@
 
 use serde_json::{Map, Value, json};
 
-use crate::command_registry::{Command, Effect, Field, back_end, commands};
+use crate::command_registry::{Command, Effect, Field, back_end};
+use crate::commands::catalog::commands;
 
 pub(super) fn openapi_document() -> Value {
     let mut paths = json!({});

@@ -4,13 +4,14 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use serde_json::{Value, json};
-use vesta_xmpp::payload::data_form::FieldKind::{JidMulti, JidSingle, ListSingle, TextMulti, TextPrivate, TextSingle};
-use vesta_xmpp::payload::data_form::{Field, FieldKind, FieldOption, Form};
+use vesta_xmpp::payload::data_form::FieldKind::{
+    self, JidMulti, JidSingle, ListSingle, TextMulti, TextPrivate, TextSingle,
+};
+use vesta_xmpp::payload::data_form::{Field, FieldOption, Form};
 use vesta_xmpp::{Element, ns};
 
-use crate::command_registry::text_of;
+use crate::command_registry::{Caller, text_of};
 use crate::error::{Result, invalid_input};
-use crate::services::access::Caller;
 use crate::state::Admin;
 
 /// A form field's name, type and label.

@@ -15,9 +15,9 @@ use vesta_xmpp::payload::disco::{Identity, Info, Item, Items};
 use vesta_xmpp::{BareJid, Element, Envelope, ns};
 
 use self::commands::{COMMANDS, Execution};
-use crate::command_registry;
+use crate::command_registry::Caller;
+use crate::commands::catalog;
 use crate::error::{Error, ErrorKind};
-use crate::services::access::Caller;
 use crate::state::Admin;
 
 const NAMESPACE: &str = "http://jabber.org/protocol/admin";
@@ -71,9 +71,8 @@ fn command_name(node: &str) -> Option<&str> {
 
 /// The names and titles of the commands that a caller may run.
 fn permitted_commands(caller: &Caller) -> impl Iterator<Item = (&'static str, &'static str)> {
-    let is_permitted = |required_command| {
-        command_registry::command(required_command).is_ok_and(|command| command.is_permitted_for(caller))
-    };
+    let is_permitted =
+        |required_command| catalog::command(required_command).is_ok_and(|command| command.is_permitted_for(caller));
     COMMANDS.iter().filter(move |it| is_permitted(it.required_command)).map(|it| (it.name, it.title))
 }
 

@@ -15,7 +15,8 @@ use vesta_wire::administration::AccountAction;
 use vesta_xmpp::jid::JidError;
 use vesta_xmpp::{BareJid, Secret};
 
-use super::{Caller, parse_login_name};
+use super::parse_login_name;
+use crate::command_registry::Caller;
 use crate::error::{ErrorKind, Result, invalid_input};
 use crate::services::audit;
 use crate::state::Admin;

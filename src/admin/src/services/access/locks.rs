@@ -3,7 +3,7 @@
 use vesta_engine::Store;
 use vesta_xmpp::BareJid;
 
-use super::{Caller, Role};
+use crate::command_registry::{Caller, Role};
 use crate::error::{ErrorKind, Result};
 use crate::state::Admin;
 

@@ -10,12 +10,12 @@ use vesta_xmpp::jid::{JidError, escape_local};
 use vesta_xmpp::sasl::Hash;
 use vesta_xmpp::{BareJid, Secret};
 
-use super::Caller;
 use super::throttle::LoginAttempt;
-use super::tokens::digest;
+use crate::command_registry::Caller;
 use crate::error::{ErrorKind, Result};
 use crate::services::logins::history::{ACCOUNT_PAGE, outcome_of_error};
 use crate::state::Admin;
+use crate::support::crypto::digest;
 
 /// The account of a user name or an address that a person has typed. A name such as `ann lee` is escaped (XEP-0106).
 pub(crate) fn parse_login_name(name: &str, default_domain: &str) -> std::result::Result<BareJid, JidError> {

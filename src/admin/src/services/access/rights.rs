@@ -8,9 +8,9 @@ use vesta_engine::module::{Module, Spec};
 use vesta_identity::oidc;
 use vesta_xmpp::BareJid;
 
-use super::{Caller, Grant, Role};
-use crate::error::{ErrorKind, Result};
-use crate::state::{Admin, account_lists};
+use crate::command_registry::{Caller, Grant, Role};
+use crate::error::Result;
+use crate::state::Admin;
 
 /// Registers `administration.admins` with the engine, so that nobody can register those names or take them over through a login.
 pub struct ConfiguredAdministrators(pub Vec<BareJid>);
@@ -69,54 +69,6 @@ impl Admin {
             }
         }
         Ok(roles)
-    }
-
-    /// All privileges of the account, each expressed as the role with equivalent rights.
-    pub(super) async fn effective_grants(&self, account: &BareJid) -> Result<Vec<Grant>> {
-        let as_grant = |(host, privilege): &(String, Privilege)| {
-            let role = match privilege {
-                Privilege::UserManager => Role::UserManager,
-                Privilege::Operator => Role::Operator,
-                _ => Role::Administrator,
-            };
-            Grant { role, domain: Some(host.clone()) }
-        };
-        let mut rights: Vec<_> = self.router.engine().privileges(account).iter().map(as_grant).collect();
-        rights.extend(self.config.admins.contains(account).then_some(Grant::UNRESTRICTED));
-        // Include roles from providers that the host has disabled, because they may be enabled again.
-        for (_, role, _) in self.store.roles(Some(account), "").await? {
-            rights.push(Grant::from_stored(&role)?);
-        }
-        Ok(rights)
-    }
-
-    /// Fails if `account` has more rights than the caller. A caller must not change or create such an account.
-    pub(crate) async fn check_may_manage(&self, caller: &Caller, account: &BareJid) -> Result<()> {
-        if caller.is_back_end {
-            let refusal = || {
-                ErrorKind::Forbidden.with_detail(format!("a back-end token cannot act on {account}, who has a role"))
-            };
-            return self.effective_grants(account).await?.is_empty().then_some(()).ok_or_else(refusal);
-        }
-        if caller.grant == Grant::UNRESTRICTED {
-            return Ok(());
-        }
-        // A caller gains no rights by changing its own account, unless it acts through a token, which may have a lesser role.
-        let is_own = caller.account.as_ref() == Some(account) && caller.token.is_none();
-        match is_own || self.effective_grants(account).await?.iter().all(|grant| caller.grant.covers(grant)) {
-            true => Ok(()),
-            false => Err(ErrorKind::Forbidden.with_detail(format!("{account} has more rights than you"))),
-        }
-    }
-
-    /// Fails if a rule sends other users' messages to the account, unless the caller is an administrator. A back end cannot obtain a login.
-    pub(crate) fn check_may_take_over(&self, caller: &Caller, account: &BareJid) -> Result<()> {
-        let is_notified =
-            || self.configuration.plugins().rules.iter().any(|it| account_lists::contains(&it.notify, account));
-        match caller.grant.role < Role::Administrator && caller.account.as_ref() != Some(account) && is_notified() {
-            true => Err(ErrorKind::Forbidden.with_detail(format!("{account} has more rights than you"))),
-            false => Ok(()),
-        }
     }
 
     /// Whether the caller could change each setting and filter rule that names a group.

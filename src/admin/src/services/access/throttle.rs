@@ -6,9 +6,9 @@ use std::net::IpAddr;
 use vesta_common::client_address::network_of;
 use vesta_xmpp::BareJid;
 
-use super::tokens::digest;
 use crate::error::{ErrorKind, Result};
 use crate::state::Admin;
+use crate::support::crypto::digest;
 
 const THROTTLE_WINDOW_SECONDS: u64 = 300;
 const FAILURES_PER_ACCOUNT_MAX: u64 = 10;

@@ -7,13 +7,13 @@
 use vesta_identity::oidc;
 use vesta_storage::roles::StoredRole;
 use vesta_storage::tokens::StoredToken;
-use vesta_xmpp::sasl::Hash;
 
 use super::rights::RoleAssignment;
-use super::{Caller, Grant};
 use crate::command_registry::back_end::TokenRole;
+use crate::command_registry::{Caller, Grant, ParentToken};
 use crate::error::{ErrorKind, Result, invalid_input};
 use crate::state::Admin;
+use crate::support::crypto::{digest, random_secret};
 use crate::types::{DAY_MS, now};
 
 /// The name prefix of a console session whose role comes from single sign-on and is stored with the session.
@@ -24,26 +24,6 @@ pub(super) const SESSION_IDLE_TIMEOUT_MS: u64 = 30 * 60 * 1000;
 const LAST_USED_UPDATE_INTERVAL_MS: u64 = 60 * 1000;
 /// The maximum length of a chain of tokens created by tokens. Each use of a token checks its whole chain.
 const TOKEN_CHAIN_DEPTH_MAX: usize = 8;
-
-/// The token that a caller presented. It becomes the parent of any token that the caller creates.
-#[derive(Clone, Debug)]
-pub(crate) struct ParentToken {
-    pub(crate) hash: String,
-    pub(crate) expires_at: u64,
-    /// The token's position in its chain: 1 if it has no parent token.
-    pub(crate) depth: usize,
-}
-
-/// The SHA-256 digest of `bytes`, in hexadecimal.
-pub(crate) fn digest(bytes: impl AsRef<[u8]>) -> String {
-    Hash::Sha256.compute_digest(bytes.as_ref()).iter().map(|byte| format!("{byte:02x}")).collect()
-}
-
-pub(crate) fn random_secret() -> Result<String> {
-    let mut random = [0; 32];
-    aws_lc_rs::rand::fill(&mut random).map_err(|_| ErrorKind::Unavailable.with_detail("no randomness is available"))?;
-    Ok(format!("vesta_{}", digest(random)))
-}
 
 pub(super) fn expired_error() -> crate::error::Error {
     ErrorKind::Unauthenticated.with_detail("the token or session is missing, invalid or expired")

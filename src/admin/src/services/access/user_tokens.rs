@@ -7,10 +7,11 @@ use vesta_storage::administration::recovery_emails::RecoveryEmail;
 use vesta_storage::tokens::StoredToken;
 use vesta_xmpp::BareJid;
 
-use super::tokens::{ParentToken, SESSION_IDLE_TIMEOUT_MS, SESSION_LIFETIME_MS, digest, expired_error};
-use super::{Caller, Grant, Role};
+use super::tokens::{SESSION_IDLE_TIMEOUT_MS, SESSION_LIFETIME_MS, expired_error};
+use crate::command_registry::{Caller, Grant, ParentToken, Role};
 use crate::error::Result;
 use crate::state::Admin;
+use crate::support::crypto::digest;
 use crate::types::now;
 
 const SESSION_KIND: &str = "account";

@@ -8,17 +8,17 @@
 //! | `retention` | deletes old entries |
 
 pub(crate) mod pseudonyms;
-pub(crate) mod repeats;
+mod repeats;
 pub(crate) mod retention;
 mod subjects;
 
 use std::sync::Arc;
 
+use futures_util::future::BoxFuture;
 use serde_json::{Value, json};
 use vesta_storage::audit::Entry;
 
-use super::access::Caller;
-use crate::command_registry::{Command, Input, text_of};
+use crate::command_registry::{Call, Caller, Command, Input, text_of};
 use crate::error::Result;
 use crate::state::Admin;
 use crate::state::setting_details::{HIDDEN, is_secret_key, is_url_key, redact_url};
@@ -30,8 +30,27 @@ pub(crate) struct PendingEntry {
     subjects: String,
 }
 
+/// Runs a command if its audit entry can be written.
+pub(crate) fn run_command(command: &Command, call: Call, domain: String, input: Input) -> BoxFuture<'_, Result<Value>> {
+    Box::pin(async move {
+        let admin = call.admin.clone();
+        let repeat_key = repeats::key(&call.caller, command.name, &input, now());
+        if repeat_key.is_some_and(|key| admin.audited_calls.contains(key)) {
+            return (command.handler)(call, input).await;
+        }
+        let recorded = redacted_input(command, &input);
+        let entry = begin_entry(&admin, &call.caller, command.name, &domain, &recorded).await?;
+        let outcome = (command.handler)(call, input).await;
+        finish_entry(&admin, entry, outcome.as_ref().err().map(ToString::to_string)).await;
+        if let Some(key) = repeat_key.filter(|_| outcome.is_ok()) {
+            admin.audited_calls.insert(key);
+        }
+        outcome
+    })
+}
+
 /// The input as JSON, without passwords. JSON escapes line breaks, so no input can forge an entry (threat T46).
-pub(crate) fn redacted_input(command: &Command, input: &Input) -> String {
+fn redacted_input(command: &Command, input: &Input) -> String {
     let is_secret = |text: &str| text.to_lowercase().contains("roomsecret");
     let sets_secret = input.get("name").is_some_and(|name| is_secret(&text_of(name)))
         || input.get("key").is_some_and(|key| crate::state::settings::SECRET_KEYS.contains(&text_of(key).as_str()));

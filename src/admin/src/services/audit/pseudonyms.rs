@@ -8,12 +8,10 @@ use vesta_storage::audit::Entry;
 use vesta_xmpp::BareJid;
 
 use super::subjects::{self, Subject, strings_mut};
-use crate::command_registry::Input;
+use crate::command_registry::{Caller, Input};
 use crate::error::{ErrorKind, Result};
-use crate::services::access::Caller;
 use crate::state::Admin;
-use crate::support::mentions;
-use crate::support::mentions::PSEUDONYM_PREFIX;
+use crate::support::mentions::{self, PSEUDONYM_PREFIX};
 use crate::types::now;
 
 /// The placeholder for erased personal data other than the address.

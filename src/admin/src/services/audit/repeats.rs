@@ -1,19 +1,13 @@
 //! Omits the audit entries for a back end's repeated calls. It runs some commands at the rate of its chat, and each entry costs two commits.
 //! A call is omitted only if an entry of the same hour shows that the token has run the command for the same addresses (T77).
 
-use std::collections::HashSet;
-
-use parking_lot::Mutex;
 use serde_json::json;
 use vesta_xmpp::hash::digest128;
 
-use crate::command_registry::Input;
-use crate::services::access::Caller;
+use crate::command_registry::{Caller, Input};
 
 const CHAT_COMMANDS: [&str; 4] = ["message.send-as", "room.send", "inbox.list", "inbox.mark-read"];
 const ADDRESS_FIELDS: [&str; 5] = ["account", "to", "room", "from", "jid"];
-/// At this many keys all are forgotten, which only causes further entries.
-const KEYS_MAX: usize = 100_000;
 const HOUR_MS: u64 = 3_600_000;
 
 /// The key that a call shares with its repeats. `None` if each such call gets an entry.
@@ -23,28 +17,10 @@ pub(crate) fn key(caller: &Caller, command: &str, input: &Input, now: u64) -> Op
     Some(digest128(&[json!([token.hash, command, now / HOUR_MS, addresses]).to_string().as_bytes()]))
 }
 
-/// The keys of the successful calls that this router has recorded.
-#[derive(Default)]
-pub(crate) struct AuditedCalls(Mutex<HashSet<u128>>);
-
-impl AuditedCalls {
-    pub(crate) fn contains(&self, key: u128) -> bool {
-        self.0.lock().contains(&key)
-    }
-
-    pub(crate) fn insert(&self, key: u128) {
-        let mut keys = self.0.lock();
-        if keys.len() >= KEYS_MAX {
-            keys.clear();
-        }
-        keys.insert(key);
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::services::access::tokens::ParentToken;
+    use crate::command_registry::ParentToken;
 
     #[test]
     fn only_a_back_ends_chat_commands_repeat_and_only_within_an_hour() {

@@ -8,8 +8,7 @@ use serde_json::Value;
 use vesta_storage::audit::Entry;
 use vesta_xmpp::BareJid;
 
-use crate::command_registry;
-use crate::command_registry::Input;
+use crate::command_registry::{Catalog, Input};
 
 /// One place where an audit entry names an account.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -59,7 +58,7 @@ fn untyped_field_syntax(command: &str, field: &str) -> Option<AddressSyntax> {
 }
 
 fn field_syntax(command: &str, field: &str) -> Option<AddressSyntax> {
-    let typed = command_registry::command(command).ok().and_then(|command| command.input(field));
+    let typed = Catalog::get().command(command).ok().and_then(|command| command.input(field));
     match typed.map(|field| field.item_format()) {
         Some("account") => Some(AddressSyntax::User),
         // A room field also accepts an account, and a domain field is audited before validation, so either may hold an account.

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::services::access::tokens::digest;
+use crate::support::crypto::digest;
 
 /// Below this number, a removal waits only if it takes most users or all roles.
 const MASS_REMOVAL_MIN: usize = 5;

@@ -8,8 +8,8 @@ use vesta_storage::roles::StoredRole;
 use vesta_xmpp::BareJid;
 
 use super::plan::Plan;
+use crate::command_registry::Grant;
 use crate::error::Result;
-use crate::services::access::Grant;
 use crate::state::Admin;
 
 /// Grants and revokes the roles that come from directory groups. A role that an administrator has granted is not changed.

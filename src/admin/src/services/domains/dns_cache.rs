@@ -1,32 +1,16 @@
 //! Keeps the outcome of each host's last DNS check, so that the set-up checklist never waits for DNS.
 
-use std::collections::HashMap;
 use std::sync::Arc;
 
-use parking_lot::Mutex;
-
 use super::dns::{Record, RecordStatus, check_host};
-use crate::error::{ErrorKind, Result};
+use crate::error::{ErrorKind, Result, not_found_error};
 use crate::state::Admin;
-use crate::state::deployment::Deployment;
+use crate::state::deployment::{Deployment, Outcome, Service};
 use crate::types::now;
 
 const REFRESH_INTERVAL_MS: u64 = 10 * 60 * 1000;
 /// Public DNS has no names in these top-level domains (RFC 6761, RFC 6762).
 const RESERVED_TOP_LEVEL_DOMAINS: [&str; 4] = [".example", ".invalid", ".local", ".test"];
-
-#[derive(Clone, Copy, Default)]
-pub(crate) enum Outcome {
-    #[default]
-    Unchecked,
-    Complete,
-    Incomplete,
-    NoAnswer,
-}
-
-/// The time and outcome of the last check, by host.
-#[derive(Default)]
-pub(crate) struct DnsCache(Mutex<HashMap<String, (u64, Outcome)>>);
 
 impl Admin {
     /// Checks a host's records, and stores the outcome.
@@ -64,5 +48,25 @@ impl Admin {
             });
         }
         *outcome
+    }
+
+    pub(crate) fn deployment(&self, host: &str) -> Result<Deployment> {
+        self.configuration.deployment(host).ok_or_else(|| not_found_error(format!("domain {host}")))
+    }
+
+    /// Gives the services the ports that the connection managers report, because a router's file need not have their listeners.
+    fn use_manager_ports(&self, services: &mut Vec<Service>) {
+        let listeners = Vec::from_iter(self.nodes.reports().into_iter().flat_map(|(_, it)| it.process.listeners));
+        if listeners.is_empty() || self.router.config.is_single_node() {
+            return;
+        }
+        services.retain_mut(|service| {
+            let peers = if service.name.ends_with("client") { "clients" } else { "servers" };
+            let purpose = format!("{peers}-{}", if service.is_direct_tls() { "direct-tls" } else { "starttls" });
+            let ports = listeners.iter().filter(|it| it.purpose == purpose).map(|it| it.address.port());
+            let Some(port) = ports.min_by_key(|port| (*port != service.port, *port)) else { return false };
+            service.port = port;
+            true
+        });
     }
 }

@@ -6,7 +6,7 @@ use vesta_modules::xep0430_inbox::forget_conversation;
 use vesta_storage::traces::MessageCursor;
 use vesta_xmpp::{BareJid, Element, Jid, ns};
 
-use crate::command_registry;
+use crate::command_registry::Catalog;
 use crate::error::Result;
 use crate::state::Admin;
 use crate::support::mentions;
@@ -49,7 +49,7 @@ async fn involves_account(admin: &Admin, call: &CommandContext, message: &Elemen
     if from.bare_str() == account.as_str() || (is_notice && mentions::contains(&body(), account)) {
         return Ok(true);
     }
-    for module in &command_registry::module_declarations().personal_data {
+    for module in &Catalog::get().modules.personal_data {
         if module.has_relayed_message(call, message, account).await? {
             return Ok(true);
         }

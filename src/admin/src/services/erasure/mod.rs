@@ -4,7 +4,6 @@
 //! | file | subject |
 //! |---|---|
 //! | `messages` | its messages in other accounts |
-//! | `queues` | its messages in the queues of sessions |
 //! | `rosters` | its entries in other accounts' rosters |
 //! | `records` | the administration layer's tables |
 
@@ -19,8 +18,8 @@ use vesta_wire::administration::AccountAction;
 use vesta_xmpp::BareJid;
 
 use super::audit;
-use crate::command_registry;
-use crate::command_registry::Call;
+use super::peers::requests::Request;
+use crate::command_registry::{Call, Catalog};
 use crate::error::{Result, none_if_not_found};
 
 /// The maximum number of messages of removed accounts that one SQL statement deletes.
@@ -51,7 +50,7 @@ pub(crate) async fn erase(admin: &Call, account: &BareJid, options: Options<'_>)
             super::rename::complete(&admin.admin, &pending.rename).await?;
         }
     }
-    let (call, modules) = (admin.to_module_call(), &command_registry::module_declarations().personal_data);
+    let (call, modules) = (admin.to_module_call(), &Catalog::get().modules.personal_data);
     let mut erasure = Erasure::new(account.clone(), options.keep_conversations);
     for module in modules {
         module.prepare_erasure(&call, &mut erasure).await?;
@@ -71,11 +70,7 @@ pub(crate) async fn erase(admin: &Call, account: &BareJid, options: Options<'_>)
         module.erase(&call, &mut erasure).await?;
     }
     if !options.keep_conversations {
-        admin
-            .query_all_routers::<()>(super::peers::requests::Request::EraseQueued(crate::types::Account(
-                account.clone(),
-            )))
-            .await?;
+        admin.query_all_routers::<()>(Request::EraseQueued(crate::types::Account(account.clone()))).await?;
         messages::erase(admin, &call, &mut erasure).await?;
     }
     records::erase(admin, account).await?;

@@ -5,9 +5,9 @@ use vesta_storage::traces::{DocumentTable, WebhookDelivery};
 use vesta_xmpp::{BareJid, Jid};
 
 use crate::error::{ErrorKind, Result};
-use crate::services::access::tokens::digest;
 use crate::services::statistics;
 use crate::state::Admin;
+use crate::support::crypto::digest;
 use crate::support::mentions;
 use crate::types::{DAY_MS, now};
 

@@ -5,7 +5,6 @@
 //! | `obstacles` | the states of an account that prevent logins |
 //! | `history` | stores, reads and expires the attempts |
 //! | `diagnosis` | derives findings from an account's state and history |
-//! | `commands` | `user.logins` and `user.diagnose` |
 
 pub(crate) mod diagnosis;
 pub(crate) mod history;

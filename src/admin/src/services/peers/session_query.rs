@@ -10,8 +10,7 @@ use vesta_management::list::matches_words;
 use vesta_router::views::SessionView;
 use vesta_wire::ShardId;
 
-use super::session_row;
-use super::session_row::{Presence, Row, Security, Transport};
+use super::session_row::{self, Presence, Row, Security, Transport};
 use crate::services::statistics::client_name;
 use crate::state::Admin;
 use crate::types::{Account, Domain, matches};

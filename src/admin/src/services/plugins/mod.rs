@@ -17,8 +17,7 @@ use vesta_plugins::grpc::Client;
 use vesta_xmpp::Jid;
 
 use self::webhooks::{Queue, Wakers};
-use super::access::Caller;
-use crate::command_registry::text_of;
+use crate::command_registry::{Caller, text_of};
 use crate::error::{Result, none_if_not_found};
 use crate::state::Admin;
 

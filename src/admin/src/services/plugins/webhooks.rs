@@ -12,8 +12,8 @@ use vesta_plugins::hub::{EventSubscription, PerAccountEventLimit};
 use vesta_plugins::{metrics, webhook};
 use vesta_storage::administration::webhooks::NewDelivery;
 
-use crate::services::access::tokens::digest;
 use crate::state::Admin;
+use crate::support::crypto::digest;
 use crate::types::now;
 
 /// How often a router looks for retries and for other routers' events, and how often it tries an unavailable database.

@@ -1,0 +1,117 @@
+//! The identity that runs a command, and its role.
+
+use vesta_engine::login::CredentialGeneration;
+use vesta_management::Role;
+use vesta_storage::roles::StoredRole;
+use vesta_xmpp::BareJid;
+
+use super::back_end::TokenRole;
+use crate::error::{ErrorKind, Result};
+
+/// A role, for one domain or for all.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Grant {
+    pub(crate) role: Role,
+    pub(crate) domain: Option<String>,
+}
+
+impl Grant {
+    pub(crate) const UNRESTRICTED: Grant = Grant { role: Role::Administrator, domain: None };
+
+    pub(crate) fn from_stored(stored: &StoredRole) -> Result<Self> {
+        let role = parse_role(stored)?;
+        Ok(Self { role, domain: Some(stored.domain.clone()).filter(|domain| !domain.is_empty()) })
+    }
+
+    /// An API token's role, and the grant that its creator must have.
+    pub(crate) fn of_api_token(stored: &StoredRole) -> Result<(TokenRole, Self)> {
+        let role: TokenRole = parse_role(stored)?;
+        Ok((
+            role,
+            Self::from_stored(&StoredRole { role: role.required_role().name().into(), domain: stored.domain.clone() })?,
+        ))
+    }
+
+    pub(crate) fn to_stored(&self) -> StoredRole {
+        StoredRole { role: self.role.name().into(), domain: self.domain.clone().unwrap_or_default() }
+    }
+
+    pub(crate) fn covers(&self, other: &Grant) -> bool {
+        self.role >= other.role && (self.domain.is_none() || self.domain == other.domain)
+    }
+}
+
+fn parse_role<T: serde::de::DeserializeOwned>(stored: &StoredRole) -> Result<T> {
+    serde_json::from_value(stored.role.as_str().into())
+        .map_err(|error| ErrorKind::Unavailable.with_detail(format!("a stored role is unknown: {error}")))
+}
+
+/// The authenticated identity that runs an administration command.
+#[derive(Clone, Debug)]
+pub struct Caller {
+    /// The name in the audit log.
+    pub(crate) name: String,
+    /// The account that is logged in, or that created the caller's API token.
+    pub(crate) account: Option<BareJid>,
+    pub(crate) grant: Grant,
+    /// The front end that the command came through, such as `console` or `ctl`.
+    pub(crate) front_end: &'static str,
+    /// The account's credential generation (a counter that rises when its logins are revoked) when this caller was authenticated. Sessions
+    /// and tokens that the caller creates record this value.
+    pub(crate) credential_generation: Option<CredentialGeneration>,
+    /// The API token that the caller has presented.
+    pub(crate) token: Option<ParentToken>,
+    /// Whether the caller is limited to [`crate::command_registry::back_end::COMMANDS`].
+    pub(crate) is_back_end: bool,
+}
+
+impl Caller {
+    /// The caller for `vesta ctl`, which is authenticated by the administration socket or an administrator's certificate.
+    pub fn ctl() -> Self {
+        Self::unrestricted("vesta ctl", "ctl")
+    }
+
+    /// An administrator of all domains who has no account.
+    pub(crate) fn unrestricted(name: &str, front_end: &'static str) -> Self {
+        Self {
+            name: name.into(),
+            account: None,
+            grant: Grant::UNRESTRICTED,
+            front_end,
+            credential_generation: None,
+            token: None,
+            is_back_end: false,
+        }
+    }
+
+    /// The role by which the caller's decisions rank. A back end ranks as a user manager, although its grant is an administrator's.
+    pub(crate) fn rank(&self) -> Role {
+        if self.is_back_end { Role::UserManager } else { self.grant.role }
+    }
+
+    pub(crate) fn for_account(
+        account: &BareJid,
+        grant: Grant,
+        credential_generation: Option<CredentialGeneration>,
+        front_end: &'static str,
+    ) -> Self {
+        Self {
+            name: account.to_string(),
+            account: Some(account.clone()),
+            grant,
+            front_end,
+            credential_generation,
+            token: None,
+            is_back_end: false,
+        }
+    }
+}
+
+/// The token that a caller presented. It becomes the parent of any token that the caller creates.
+#[derive(Clone, Debug)]
+pub(crate) struct ParentToken {
+    pub(crate) hash: String,
+    pub(crate) expires_at: u64,
+    /// The token's position in its chain: 1 if it has no parent token.
+    pub(crate) depth: usize,
+}

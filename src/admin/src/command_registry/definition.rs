@@ -1,0 +1,165 @@
+//! A command's definition, and its registration.
+
+use std::sync::Arc;
+
+use schemars::JsonSchema;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+use vesta_management::command::{DeclaredCommand, Effect, Handler, Input};
+
+use super::fields::Field;
+use super::{Caller, Role, back_end};
+use crate::error::Result;
+use crate::state::Admin;
+
+/// The input fields that hold a local address or domain.
+pub const SCOPE_FIELDS: [&str; 6] = ["domain", "account", "room", "session", "to", "invited"];
+
+/// The context that a command's handler gets with its input: the administration state and the caller.
+pub struct Call {
+    pub(crate) admin: Arc<Admin>,
+    pub(crate) caller: Caller,
+}
+
+impl std::ops::Deref for Call {
+    type Target = Admin;
+
+    fn deref(&self) -> &Admin {
+        &self.admin
+    }
+}
+
+/// An administration command: its route, required role, fields and handler.
+pub struct Command {
+    /// The name, as `subject.verb`. In `vesta ctl`, the command is `subject verb`.
+    pub name: &'static str,
+    /// The HTTP method.
+    pub method: &'static str,
+    /// The path below `/api/v1`.
+    pub path: &'static str,
+    /// The lowest role that may run the command.
+    pub role: Role,
+    /// Whether the command reads, changes or destroys data.
+    pub effect: Effect,
+    /// A short title, such as "Create user", for buttons and menus.
+    pub title: &'static str,
+    /// The help text that follows the title. May be empty.
+    pub details: &'static str,
+    /// The input's fields.
+    pub inputs: Vec<Field>,
+    /// The output's fields, or those of a list's items.
+    pub outputs: Vec<Field>,
+    /// Whether the output is a list.
+    pub is_list: bool,
+    /// Builds a ZIP archive from the output. REST and the console send the archive instead of JSON, and `vesta ctl` omits the command.
+    pub download: Option<fn(Arc<Admin>, Value) -> axum::response::Response>,
+    pub(crate) output_schema: Value,
+    /// False for the command of an extension.
+    pub(crate) is_builtin: bool,
+    /// Whether a user manager may run the command on an account that a rule notifies.
+    pub(crate) allows_notified_account: bool,
+    /// The read-only fields of the object that the command writes. An input may include them, so that a GET's result can be written back.
+    pub(super) read_only_fields: Vec<String>,
+    pub(crate) handler: Handler<Call>,
+}
+
+/// Collects the commands.
+#[derive(Default)]
+pub struct Registry(pub(crate) Vec<Command>);
+
+impl Registry {
+    /// Registers a command. `route` is a method and a path: a GET reads, a DELETE is destructive, and other methods change data. `text` is
+    /// the title, optionally followed by a full stop and the details.
+    pub fn add<I, O, F>(
+        &mut self,
+        name: &'static str,
+        route: &'static str,
+        role: Role,
+        text: &'static str,
+        handler: fn(Call, I) -> F,
+    ) -> &mut Command
+    where
+        I: DeserializeOwned + JsonSchema + Send + 'static,
+        O: Serialize + JsonSchema,
+        F: Future<Output = Result<O>> + Send + 'static,
+    {
+        self.insert(DeclaredCommand::new(name, route, role, text, handler))
+    }
+
+    pub(crate) fn insert(&mut self, declared: DeclaredCommand<Call>) -> &mut Command {
+        let DeclaredCommand { name, route, role, description, effect, input_schema, output_schema, handler, .. } =
+            declared;
+        let (method, path) = route.split_once(' ').expect("a route is a method and a path");
+        let (title, details) = description.split_once(". ").unwrap_or((description, ""));
+        let items = output_schema.pointer("/properties/items/items");
+        let (outputs, is_list) = (Field::from_schema(items.unwrap_or(&output_schema)), items.is_some());
+        let inputs = Field::from_schema(&input_schema);
+        self.0.push_mut(Command {
+            name,
+            method,
+            path,
+            role,
+            effect,
+            title,
+            details,
+            inputs,
+            outputs,
+            is_list,
+            download: None,
+            is_builtin: false,
+            allows_notified_account: false,
+            output_schema,
+            read_only_fields: Vec::new(),
+            handler,
+        })
+    }
+
+    /// Fills in `read_only_fields` for each command that writes an object: a PUT or PATCH of the path that GET reads, or a POST to its parent.
+    pub(crate) fn find_read_only_fields(&mut self) {
+        let readers = self.0.iter().filter(|it| it.method == "GET" && !it.is_list && it.path.ends_with('}'));
+        let objects = Vec::from_iter(readers.map(|it| (it.path, it.outputs.clone())));
+        for command in self.0.iter_mut().filter(|it| matches!(it.method, "POST" | "PUT" | "PATCH")) {
+            let writes_object = |path: &str| match command.method {
+                "POST" => path.rsplit_once('/').is_some_and(|(parent, _)| parent == command.path),
+                _ => path == command.path,
+            };
+            let fields = objects.iter().filter(|(path, _)| writes_object(path)).flat_map(|(_, fields)| fields);
+            let message = command.name.ends_with(".update").then(|| "message".to_owned());
+            command.read_only_fields =
+                fields.map(|it| it.name.clone()).chain(message).filter(|name| command.input(name).is_none()).collect();
+        }
+    }
+}
+
+impl Command {
+    /// The input field with this name.
+    pub fn input(&self, name: &str) -> Option<&Field> {
+        self.inputs.iter().find(|field| field.name == name)
+    }
+
+    /// Whether the command changes nothing.
+    pub fn is_read(&self) -> bool {
+        matches!(self.effect, Effect::Read | Effect::AuditedRead)
+    }
+
+    /// Whether the caller may run the command with at least one input.
+    pub(crate) fn is_permitted_for(&self, caller: &Caller) -> bool {
+        let has_scope = SCOPE_FIELDS.iter().any(|name| self.input(name).is_some());
+        let is_listed = !caller.is_back_end || back_end::COMMANDS.contains(&self.name);
+        is_listed && caller.grant.role >= self.role && (caller.grant.domain.is_none() || has_scope)
+    }
+
+    /// Builds an input from the text values of a form or query string. An empty value of an optional field counts as missing, unless the
+    /// field is text that [`Field::is_kept_if_missing`].
+    pub fn input_from_text<K: AsRef<str>, V: AsRef<str>>(&self, pairs: impl IntoIterator<Item = (K, V)>) -> Input {
+        let mut input = Input::new();
+        for (name, text) in pairs {
+            match self.input(name.as_ref()) {
+                Some(field) => field.parse_into(text.as_ref(), &mut input),
+                None => drop(input.insert(name.as_ref().into(), text.as_ref().into())),
+            }
+        }
+        input
+    }
+}

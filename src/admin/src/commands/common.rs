@@ -1,0 +1,55 @@
+//! The checks, conversions and types that several subjects share.
+
+use schemars::JsonSchema;
+use serde::Serialize;
+use vesta_storage::administration::users::StoredUser;
+use vesta_xmpp::Element;
+
+use crate::command_registry::Call;
+use crate::error::{ErrorKind, Result, not_found_error};
+use crate::types::{Account, Domain};
+
+pub(super) fn attribute_or_empty(element: &Element, name: &str) -> String {
+    element.attribute(name).unwrap_or_default().to_owned()
+}
+
+/// Converts an optional domain to its database form, in which `None` is the empty string.
+pub(super) fn domain_or_empty(domain: &Option<Domain>) -> &str {
+    domain.as_ref().map_or("", |domain| domain.as_str())
+}
+
+/// Returns the stored account, or fails if there is none. The host check excludes service entities, such as rooms, which are stored in the
+/// same table as accounts.
+pub(super) async fn require_account(call: &Call, account: &Account) -> Result<StoredUser> {
+    let stored = call.store.user(account).await?;
+    stored
+        .filter(|_| call.check_host(account.domain()).is_ok())
+        .ok_or_else(|| not_found_error(format!("account {account}")))
+}
+
+/// Refuses a caller whose role is limited to one domain. Identity settings decide where secrets are sent and who gets a role (threat T47).
+pub(super) fn require_all_domains(call: &Call) -> Result<()> {
+    match call.caller.grant.domain {
+        Some(_) => Err(ErrorKind::Forbidden
+            .with_detail("only an administrator of all domains can change or test how users log in")),
+        None => Ok(()),
+    }
+}
+
+#[derive(Serialize, JsonSchema)]
+pub(super) struct Step {
+    step: usize,
+    /// `done`, or `failed`.
+    outcome: &'static str,
+    description: String,
+}
+
+impl Step {
+    pub(super) fn new((step, outcome): (usize, std::result::Result<String, String>)) -> Self {
+        Self {
+            step,
+            outcome: if outcome.is_ok() { "done" } else { "failed" },
+            description: outcome.unwrap_or_else(|cause| cause),
+        }
+    }
+}

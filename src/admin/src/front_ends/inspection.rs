@@ -1,0 +1,51 @@
+//! Answers other routers' queries, and connection managers' reports and page requests.
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use serde_json::{Value, json};
+use vesta_router::inspection::InspectionHandler;
+use vesta_wire::administration::AdministrationError;
+
+use crate::state::Admin;
+use crate::state::nodes::{Directive, Report};
+use crate::state::settings::Entry;
+
+#[async_trait]
+impl InspectionHandler for Admin {
+    async fn handle_peer_call(&self, request: Bytes) -> std::result::Result<Bytes, AdministrationError> {
+        let request =
+            serde_json::from_slice(&request).map_err(|error| AdministrationError::Invalid(error.to_string()))?;
+        Ok(json!(self.answer_locally(request).await).to_string().into())
+    }
+
+    async fn handle_page_request(self: std::sync::Arc<Self>, request: Bytes) -> Option<Bytes> {
+        Some(crate::front_ends::account::gateway::answer(self, request).await)
+    }
+
+    fn handle_manager_report(&self, manager: &str, report: &[u8]) -> Bytes {
+        if let Ok(logins) = serde_json::from_slice(report) {
+            self.login_buffer.add_batch(logins);
+            return Bytes::from_static(b"{}");
+        }
+        let on_parse_error = |error: &_| tracing::debug!(manager, %error, "cannot read a connection manager's report");
+        let report: Report = serde_json::from_slice(report).inspect_err(on_parse_error).unwrap_or_default();
+        let (settings_hash, entries) = self.settings.get().unwrap_or_default();
+        let settings = (!settings_hash.is_empty() && settings_hash != report.settings_hash)
+            .then(|| entries.iter().filter_map(Entry::redacted_for_managers).collect());
+        let is_rebalancing = report.rebalancing.is_some();
+        let load_reports = if is_rebalancing { self.load_reports_except(manager) } else { Vec::new() };
+        let is_router_stable = is_rebalancing && self.is_router_stable();
+        let (order, acme_retries) = (self.nodes.receive_report(manager, report), self.nodes.take_acme_retries(manager));
+        json!(Directive { settings_hash, settings, order, acme_retries, is_router_stable, load_reports })
+            .to_string()
+            .into()
+    }
+}
+
+impl Admin {
+    /// The load reports of the other linked connection managers. A dead one's link ends before its last report expires.
+    fn load_reports_except(&self, manager: &str) -> Vec<Value> {
+        let links = self.router.managers.links();
+        self.nodes.load_reports(links.iter().map(|link| &*link.name.name).filter(|name| *name != manager))
+    }
+}

@@ -1,0 +1,126 @@
+//! Merges the connection managers' reports into one state per certificate name.
+
+use std::collections::BTreeMap;
+
+use schemars::JsonSchema;
+use serde::Serialize;
+
+use crate::state::Admin;
+use crate::state::certificates::{CertificateReport, CertificateSource};
+use crate::types::{DAY_MS, Time, now};
+
+/// A certificate is `expiring` for this long.
+pub(crate) const EXPIRY_WARNING_MS: u64 = 14 * DAY_MS;
+
+/// Whether clients will accept a certificate, from worst to best.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Status {
+    Expired,
+    NotYetValid,
+    WrongName,
+    SelfSigned,
+    Expiring,
+    Valid,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum AcmeState {
+    Off,
+    Pending,
+    Issued,
+    Failed,
+}
+
+/// The certificate of one name. If the connection managers have different ones, this is the worst.
+#[derive(Serialize, JsonSchema)]
+pub(crate) struct Certificate {
+    pub(crate) name: String,
+    pub(crate) status: Status,
+    pub(crate) source: CertificateSource,
+    pub(crate) issuer: String,
+    /// Omitted for a generated certificate, which never expires.
+    pub(crate) expires: Option<Time>,
+    names: Vec<String>,
+    /// The SHA-256 digest.
+    #[schemars(extend("x-column" = false))]
+    fingerprint: String,
+    /// Whether the chain leads to a CA that the server's operating system trusts.
+    trusted: bool,
+    /// The connection managers that present this certificate.
+    #[schemars(extend("x-column" = false))]
+    managers: Vec<String>,
+    /// The connection managers that present another one.
+    #[schemars(extend("x-column" = false))]
+    other_managers: Vec<String>,
+    pub(crate) acme: AcmeState,
+    acme_renewal: Option<Time>,
+    pub(crate) acme_failed_at: Option<Time>,
+    pub(crate) acme_error: Option<String>,
+    /// When the failed order is repeated.
+    acme_next_attempt: Option<Time>,
+    /// The CA's rate limits allow no order before this time.
+    #[schemars(extend("x-column" = false))]
+    pub(crate) acme_rate_limited_until: Option<Time>,
+}
+
+impl CertificateReport {
+    fn status(&self, now: u64) -> Status {
+        let problems = [
+            (Status::Expired, self.validity.end < now),
+            (Status::NotYetValid, now < self.validity.start),
+            (Status::WrongName, !self.covers_name),
+            (Status::SelfSigned, self.is_self_signed),
+            (Status::Expiring, self.validity.end < now + EXPIRY_WARNING_MS && !self.will_be_renewed(now)),
+        ];
+        problems.into_iter().find(|(_, applies)| *applies).map_or(Status::Valid, |(status, _)| status)
+    }
+}
+
+impl Admin {
+    /// The certificates that the connection managers present, by name.
+    pub(crate) fn certificates(&self) -> BTreeMap<String, Certificate> {
+        let mut by_name = BTreeMap::<_, Vec<_>>::new();
+        for (manager, report) in self.nodes.reports() {
+            for certificate in report.certificate_details {
+                by_name.entry(certificate.name.clone()).or_default().push((manager.clone(), certificate));
+            }
+        }
+        by_name.into_iter().filter_map(|(name, reports)| Some((name, merge(&reports, now())?))).collect()
+    }
+}
+
+fn merge(reports: &[(String, CertificateReport)], now: u64) -> Option<Certificate> {
+    let (_, worst) = reports.iter().min_by_key(|(_, it)| (it.status(now), it.validity.end))?;
+    let (_, latest) = reports.iter().max_by_key(|(_, it)| &it.acme_failure)?;
+    let failure = latest.acme_failure.as_ref();
+    let managers = |has_worst: bool| {
+        let matching = reports.iter().filter(|(_, it)| (it.fingerprint == worst.fingerprint) == has_worst);
+        Vec::from_iter(matching.map(|(manager, _)| manager.clone()))
+    };
+    Some(Certificate {
+        name: worst.name.clone(),
+        status: worst.status(now),
+        source: worst.source,
+        issuer: worst.issuer.clone(),
+        expires: (worst.source != CertificateSource::Generated || worst.validity.end < now)
+            .then_some(Time(worst.validity.end)),
+        names: worst.names.clone(),
+        fingerprint: worst.fingerprint.clone(),
+        trusted: worst.is_trusted,
+        managers: managers(true),
+        other_managers: managers(false),
+        acme: match (worst.uses_acme, failure, worst.acme_renewal) {
+            (false, ..) => AcmeState::Off,
+            (_, Some(_), _) => AcmeState::Failed,
+            (.., Some(_)) => AcmeState::Issued,
+            _ => AcmeState::Pending,
+        },
+        acme_renewal: worst.acme_renewal.map(Time),
+        acme_failed_at: failure.map(|(at, _)| Time(*at)),
+        acme_error: failure.map(|(_, cause)| cause.clone()),
+        acme_next_attempt: latest.acme_next_attempt.map(Time),
+        acme_rate_limited_until: latest.acme_rate_limited_until.filter(|until| *until > now).map(Time),
+    })
+}

@@ -1,0 +1,89 @@
+//! One router's part of the list of servers, of a stanza trace and of a broadcast.
+
+use std::collections::BTreeMap;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use vesta_router::views::SessionView;
+use vesta_xmpp::BareJid;
+
+use crate::error::Result;
+use crate::state::Admin;
+use crate::types::{Account, Time};
+
+#[derive(Serialize, Deserialize, JsonSchema)]
+pub(crate) struct Peer {
+    /// The other server's or the component's domain.
+    pub(crate) peer: String,
+    /// The local domain that the queue belongs to. A component has none.
+    pub(crate) local: Option<String>,
+    /// `connected`, `connecting`, `failing` or `idle`.
+    pub(crate) status: String,
+    /// How the peer was authenticated on the stream to it: `certificate`, `dialback` or `secret`.
+    pub(crate) outgoing: Option<String>,
+    /// How it was authenticated when it last sent a stanza.
+    pub(crate) incoming: Option<String>,
+    /// Stored messages that it has not acknowledged.
+    pub(crate) queued: u64,
+    pub(crate) waiting_since: Option<Time>,
+    /// The connection manager of each stream.
+    pub(crate) managers: Vec<String>,
+    /// The last step of the last attempt to connect.
+    pub(crate) description: String,
+}
+
+/// Returns the status of the outgoing queues to other servers and components that this router leads, each with the steps of its last
+/// connection attempt. If `dial` names a queue, a connection attempt for that queue starts first.
+pub(crate) fn local_peers(admin: &Admin, dial: Option<&str>) -> Vec<(Peer, String)> {
+    dial.and_then(|queue| BareJid::parse(queue).ok()).iter().for_each(|queue| admin.router.dial_peer(queue));
+    let peers = admin.router.peer_statuses().into_iter().map(|(queue, it)| {
+        let peer = Peer {
+            peer: queue.domain().into(),
+            local: queue.local().map(Into::into),
+            status: it.state.into(),
+            outgoing: it.outgoing_auth_method.as_deref().map(Into::into),
+            incoming: it.incoming_auth_method.as_deref().map(Into::into),
+            queued: it.stored_message_count,
+            waiting_since: it.oldest_queued_at.map(|since| Time(since.0)),
+            managers: it.managers.iter().map(ToString::to_string).collect(),
+            description: it.connection_trace.lines().last().unwrap_or_default().into(),
+        };
+        (peer, it.connection_trace.to_string())
+    });
+    peers.collect()
+}
+
+#[derive(Serialize, Deserialize, JsonSchema)]
+pub(crate) struct Stanza {
+    pub(crate) time: Time,
+    resource: String,
+    /// `sent` or `received`, as the client sees it.
+    direction: String,
+    #[schemars(extend("format" = "xml"))]
+    stanza: String,
+}
+
+pub(crate) fn local_traced_stanzas(admin: &Admin, account: &Account) -> Vec<Stanza> {
+    let stanzas = admin.router.inspection.stanza_tracer.stanzas(account).into_iter().rev().map(|it| Stanza {
+        time: Time(it.recorded_at.0),
+        resource: it.session.resource().into(),
+        direction: if it.is_from_client { "sent" } else { "received" }.into(),
+        stanza: it.xml,
+    });
+    stanzas.collect()
+}
+
+pub(crate) async fn broadcast_locally(admin: &Admin, domain: Option<String>, body: &str) -> Result<usize> {
+    let mut by_host = BTreeMap::<String, Vec<String>>::new();
+    admin.router.visit_sessions(None, |SessionView { session, .. }| {
+        if session.available.is_some() && domain.as_ref().is_none_or(|domain| domain == session.jid.domain()) {
+            by_host.entry(session.jid.domain().into()).or_default().push(session.jid.to_string());
+        }
+    });
+    for (host, sessions) in &by_host {
+        for batch in sessions.chunks(2_000) {
+            admin.send_message(host, body, batch).await?;
+        }
+    }
+    Ok(by_host.values().map(Vec::len).sum())
+}

@@ -1,0 +1,106 @@
+//! Polls, validates and writes the run-time settings.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::error::{ErrorKind, Result, invalid_input};
+use crate::state::Admin;
+use crate::state::settings::Entry;
+use crate::support::crypto::digest;
+use crate::types::now;
+
+pub(crate) const POLL_INTERVAL: Duration = Duration::from_secs(1);
+
+const SETTING_ROWS_MAX: usize = 10_000;
+
+pub(crate) async fn poll_settings(admin: Arc<Admin>) {
+    let mut last_summary = None;
+    loop {
+        let poll = async {
+            let summary = Some(admin.store.settings_fingerprint().await?);
+            if summary != last_summary {
+                admin.refresh_settings().await?;
+            }
+            Result::Ok(summary)
+        };
+        match poll.await {
+            Ok(summary) => last_summary = summary,
+            // The store logs a database outage itself, so debug level is enough here.
+            Err(error) => tracing::debug!(%error, "cannot read the run-time settings; retrying"),
+        }
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+}
+
+impl Admin {
+    /// Whether the run-time settings have been read from the database at least once.
+    pub fn has_settings(&self) -> bool {
+        self.settings.get().is_some()
+    }
+
+    /// The [value](crate::state::settings::Setting::value) of a setting that this router has applied to a virtual host.
+    pub(crate) fn applied_value(&self, host: &str, key: &str) -> Result<String> {
+        let entries = self.settings.get().map(|(_, entries)| entries).unwrap_or_default();
+        let settings = self.configuration.describe(&entries, Some(host)).map_err(invalid_input)?;
+        let value = settings.into_iter().find(|setting| setting.key == key).map(|setting| setting.value);
+        value.ok_or_else(|| invalid_input(format!("{key} is not a run-time setting")))
+    }
+
+    pub(crate) async fn load_setting_entries(&self) -> Result<Vec<Entry>> {
+        Ok(Entry::read_all(&self.store).await?)
+    }
+
+    /// Reads the run-time settings from the database and applies them.
+    ///
+    /// # Errors
+    /// The database is unavailable.
+    pub async fn refresh_settings(&self) -> Result<()> {
+        let entries = self.load_setting_entries().await?;
+        let mut current = self.settings.0.write();
+        if let Err(error) = self.configuration.apply(&entries) {
+            tracing::error!(%error, "the run-time settings conflict with this node's configuration; correct them in the console");
+        }
+        *current = Some((digest(format!("{entries:?}")), Arc::new(entries)));
+        Ok(())
+    }
+
+    /// Writes or deletes a row of the run-time settings, if the result is a valid configuration, and applies the change at this router.
+    pub(crate) async fn put_entry(&self, scope: &str, key: &str, value: Option<&str>) -> Result<()> {
+        self.put_entries(scope, &[(key, value)]).await
+    }
+
+    /// Like [`Admin::put_entry`], for several keys in one transaction.
+    pub(crate) async fn put_entries(&self, scope: &str, changes: &[(&str, Option<&str>)]) -> Result<()> {
+        self.check_entries(&self.load_setting_entries().await?, scope, changes)?;
+        self.store.put_settings(scope, changes, now()).await?;
+        self.refresh_settings().await
+    }
+
+    /// Fails unless these changes to the rows `before` give a valid configuration.
+    pub(crate) fn check_entries(&self, before: &[Entry], scope: &str, changes: &[(&str, Option<&str>)]) -> Result<()> {
+        let was_valid = self.configuration.describe(before, None).is_ok();
+        let entries = with_changes(before, scope, changes);
+        let adds_rows = changes.iter().any(|(_, value)| value.is_some());
+        if adds_rows && entries.len() > SETTING_ROWS_MAX {
+            return Err(ErrorKind::Conflict
+                .with_detail(format!("there can be at most {SETTING_ROWS_MAX} domains, settings and bans")));
+        }
+        // If the stored settings are already invalid, allow any deletion, so that they can be repaired.
+        if adds_rows || was_valid {
+            self.configuration.describe(&entries, None).map_err(invalid_input)?;
+            self.configuration
+                .check_addresses(before, &entries)
+                .map_err(|cause| ErrorKind::Conflict.with_detail(cause))?;
+        }
+        Ok(())
+    }
+}
+
+/// The rows that result from writing these keys. A value of `None` deletes its row.
+pub(crate) fn with_changes(before: &[Entry], scope: &str, changes: &[(&str, Option<&str>)]) -> Vec<Entry> {
+    let kept = before.iter().filter(|entry| entry.scope != scope || changes.iter().all(|(key, _)| *key != entry.key));
+    let written = changes.iter().filter_map(|&(key, value)| {
+        Some(Entry { scope: scope.into(), key: key.into(), value: value?.into(), changed_at: 0 })
+    });
+    kept.cloned().chain(written).collect()
+}

@@ -1,0 +1,16 @@
+//! Digests and random secrets.
+
+use vesta_xmpp::sasl::Hash;
+
+use crate::error::{ErrorKind, Result};
+
+/// The SHA-256 digest of `bytes`, in hexadecimal.
+pub(crate) fn digest(bytes: impl AsRef<[u8]>) -> String {
+    Hash::Sha256.compute_digest(bytes.as_ref()).iter().map(|byte| format!("{byte:02x}")).collect()
+}
+
+pub(crate) fn random_secret() -> Result<String> {
+    let mut random = [0; 32];
+    aws_lc_rs::rand::fill(&mut random).map_err(|_| ErrorKind::Unavailable.with_detail("no randomness is available"))?;
+    Ok(format!("vesta_{}", digest(random)))
+}
