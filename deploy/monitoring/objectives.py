@@ -1,4 +1,4 @@
-"""The objectives for messages and logins, and their burn-rate alerts. src/admin/src/nodes/outcomes.rs has the same limits."""
+"""The objectives for messages and logins, and their burn-rate alerts. admin/state/nodes/outcomes.rs has the same limits."""
 
 from dataclasses import dataclass
 

@@ -11,7 +11,7 @@
 //! | a destroyed room's undelivered messages | Only an erasure can reach them (`xep0045_muc/mucsub/ended/retained`) |
 //! | queues of sessions | They are compared with the entries before they are sent again (`Engine::find_withdrawn`) |
 //! | deferred push notifications | The retraction cancels them (`xep0357_push/cancellation`) |
-//! | queues of webhooks | A waiting event is compared with the entry before it is sent (`admin/plugins/webhook_withdrawal`) |
+//! | queues of webhooks | A waiting event is compared with the entry before it is sent (`admin/services/plugins/webhook_withdrawal`) |
 
 mod direct;
 
