@@ -35,41 +35,19 @@ use vesta_xmpp::sasl::{CredentialAnswer, CredentialQuery};
 use vesta_xmpp::{BareJid, Envelope, FullJid, StanzaError, StreamError};
 
 use crate::high_water::{HighWaterMarks, ReceivedMessages};
+#[doc(hidden)]
+pub use crate::levels::{
+    FEEDS as FIRST_VERSION_WITH_FEEDS, LOGIN as FIRST_VERSION_WITH_LOGIN, RELAY as FIRST_VERSION_WITH_RELAY,
+    RESHARDING as FIRST_VERSION_WITH_RESHARDING,
+};
 use crate::{Epoch, ManagerName, NodeId, Sequence, SessionId, ShardId, StreamId, Term};
 
 /// The version of the protocol between nodes and of the Raft log format. A node omits whatever a peer's older version does not support.
 /// Raft logs and snapshots must be readable by all routers, so they use a version only once the `meta` Raft group records that no router is
-/// older (the feature level).
-///
-/// | version | additions |
-/// |---|---|
-/// | 5 | release 0.1.0 |
-/// | 6 | new archive ids are opaque; frames carry trace contexts; sessions have slots; managers relay requests, call services and hold peers' streams; logins with any credential |
-/// | 7 | a broadcast can be a request to accounts without sessions, or go to a whole domain; routers are told of changes to groups |
-/// | 8 | the number of shards can change |
-/// | 9 | a broadcast can be a feed message to subscribed accounts |
-/// | 10 | one frame carries a broadcast for several shards |
+/// older (the feature level). [`crate::levels`] lists what each version has added.
 pub const PROTOCOL_VERSION: u32 = 10;
 /// The oldest supported version, which is that of release 0.1.0. Nodes with an older version are refused.
 pub const OLDEST_SUPPORTED_VERSION: u32 = 5;
-
-/// The first version with [`crate::forward::BroadcastPart`].
-pub const FIRST_VERSION_WITH_BROADCAST_PARTS: u32 = 10;
-
-/// The first version whose rooms know accounts by their permanent ids.
-pub const FIRST_VERSION_WITH_ACCOUNT_IDS: u32 = 10;
-
-/// The first version with [`vesta_xmpp::Flags::FEED`].
-pub const FIRST_VERSION_WITH_FEEDS: u32 = 9;
-
-/// The first version in which the number of shards can change, and with [`ToManager::RequestAcks`].
-pub const FIRST_VERSION_WITH_RESHARDING: u32 = 8;
-
-/// The first version with [`ToRouter::Relay`].
-pub const FIRST_VERSION_WITH_RELAY: u32 = 6;
-
-/// The first version with [`ToRouter::Login`] and [`StreamDetails`].
-pub const FIRST_VERSION_WITH_LOGIN: u32 = 6;
 
 /// The error text in the [`ToManager::Close`] for a session that was resumed on another stream. Managers recognise a resumption by it.
 pub const RESUMED_ELSEWHERE_TEXT: &str = "Another stream has resumed this session.";
@@ -256,7 +234,7 @@ pub enum ToRouter {
         /// The sequence number of the last stanza that reached the client.
         sequence: Sequence,
     },
-    /// A message to forward to another connection manager. Only routers of version [`FIRST_VERSION_WITH_RELAY`] or later can read this frame.
+    /// A message to forward to another connection manager. Only routers of version [`crate::levels::RELAY`] or later can read this frame.
     Relay(Relay),
     /// A request about a stream to another server or a component. Answered by [`ToManager::PeerReply`] or [`ToManager::NotLeader`].
     PeerCall {

@@ -13,6 +13,7 @@
 //! | [`pages`] | browsers' requests for the account pages |
 //! | [`high_water`] | which stored messages of its account and its rooms a session has received |
 //! | [`dedup_keys`] | deduplication keys of the unstored messages that a session has received |
+//! | [`levels`] | the protocol version of each feature |
 //! | [`link`] | bounded, ordered, two-way links of frames |
 //! | [`grpc`] | all of these over HTTP/2 |
 //! | [`tls`] | node identity and authentication |
@@ -30,6 +31,7 @@ pub mod forward;
 pub mod grpc;
 pub mod high_water;
 pub mod ids;
+pub mod levels;
 pub mod link;
 pub mod metrics;
 pub mod pages;

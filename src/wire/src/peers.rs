@@ -11,8 +11,8 @@ use vesta_xmpp::Envelope;
 use crate::forward::IngressId;
 use crate::{Epoch, Sequence, SessionId, ShardId};
 
-/// The first protocol version with the `PeerCall` and `PeerReply` frames.
-pub const FIRST_VERSION_WITH_PEER_CALLS: u32 = 6;
+#[doc(hidden)]
+pub use crate::levels::PEER_CALLS as FIRST_VERSION_WITH_PEER_CALLS;
 
 /// The placeholder shard in the `IngressId` (the id for deduplication) of a stanza from another server or a component.
 pub const PEER_SHARD: ShardId = ShardId(u32::MAX);

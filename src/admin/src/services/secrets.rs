@@ -6,14 +6,13 @@ use std::time::Duration;
 use serde_json::json;
 use tokio::time::sleep;
 use vesta_storage::secrets::SecretsError;
+use vesta_wire::levels;
 
 use super::audit::without_path;
 use crate::error::{Error, ErrorKind, Result};
 use crate::state::Admin;
 use crate::state::setting_details::redact_url;
 
-/// The first protocol version whose routers read encrypted secrets.
-const ENCRYPTION_FEATURE_LEVEL: u32 = 10;
 const START_POLL_INTERVAL: Duration = Duration::from_millis(100);
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// Another router's lost key reaches the list of problems as a recent error, so the error is logged repeatedly.
@@ -34,7 +33,7 @@ impl Admin {
     }
 
     fn can_encrypt_secrets(&self) -> bool {
-        self.router.config.is_single_node() || self.router.feature_level() >= ENCRYPTION_FEATURE_LEVEL
+        self.router.config.is_single_node() || self.router.feature_level() >= levels::ENCRYPTION
     }
 
     pub(crate) async fn encrypt_secrets(&self) -> Result<()> {

@@ -7,7 +7,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
-use vesta_wire::attach::{FIRST_VERSION_WITH_RELAY, Relay, RelayKind, ToRouter};
+use vesta_wire::attach::{Relay, RelayKind, ToRouter};
+use vesta_wire::levels;
 use vesta_xmpp::hash::HashMap;
 
 use super::Uplink;
@@ -114,7 +115,7 @@ impl Uplink {
     /// The links that can relay, beginning with a random one.
     fn relay_links(&self) -> Vec<Arc<RouterLink>> {
         let mut links = self.routes.read().links();
-        links.retain(|link| link.version >= FIRST_VERSION_WITH_RELAY);
+        links.retain(|link| link.version >= levels::RELAY);
         if !links.is_empty() {
             let first = (crate::random::next_u64() % links.len() as u64) as usize;
             links.rotate_left(first);
@@ -142,9 +143,7 @@ impl Uplink {
 
     /// Sends a batch of login attempts to one router. Returns whether that router has confirmed it.
     pub(crate) async fn send_logins(&self, batch: Bytes) -> bool {
-        /// An older router would mistake the batch for a report.
-        const FIRST_VERSION_WITH_LOGIN_HISTORY: u32 = 7;
-        let link = self.relay_links().into_iter().find(|link| link.version >= FIRST_VERSION_WITH_LOGIN_HISTORY);
+        let link = self.relay_links().into_iter().find(|link| link.version >= levels::LOGIN_HISTORY);
         let Some(link) = link else { return false };
         let response = tokio::time::timeout(PROBE_INTERVAL, self.relay_through(&link, Relay::ROUTER_PEER, batch)).await;
         // A router that is still starting sends an empty response.
@@ -156,7 +155,7 @@ impl Uplink {
     pub(crate) async fn report_to_routers(&self, report: Bytes) -> Option<Vec<Bytes>> {
         let mut links = self.routes.read().links();
         let has_links = !links.is_empty();
-        links.retain(|link| link.version >= FIRST_VERSION_WITH_RELAY);
+        links.retain(|link| link.version >= levels::RELAY);
         links.sort_by_key(|link| link.node);
         let requests = links.iter().map(|link| {
             tokio::time::timeout(PROBE_INTERVAL / 2, self.relay_through(link, Relay::ROUTER_PEER, report.clone()))

@@ -6,9 +6,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use vesta_telemetry::Trace;
-use vesta_wire::StreamId;
-use vesta_wire::attach::{FIRST_VERSION_WITH_LOGIN, RequestId, StreamDetails, ToManager, ToRouter};
-use vesta_wire::peers::{FIRST_VERSION_WITH_PEER_CALLS, PeerCall, PeerReply};
+use vesta_wire::attach::{RequestId, StreamDetails, ToManager, ToRouter};
+use vesta_wire::peers::{PeerCall, PeerReply};
+use vesta_wire::{StreamId, levels};
 use vesta_xmpp::management::{Counters, Refusal};
 use vesta_xmpp::sasl::SaslCondition;
 use vesta_xmpp::sasl::login::{Attempt, Credential, Verdict};
@@ -26,8 +26,6 @@ const RETRY_DELAY_MAX: Duration = Duration::from_secs(1);
 /// How long a login waits for a leader that has been unreachable for a long time. It is not zero, because clients would retry even faster
 /// when no other connection manager can serve them either.
 const LEADERLESS_TIMEOUT: Duration = Duration::from_secs(2);
-/// An older router would take a Kerberos login for one with a client certificate, which opens any account.
-const FIRST_VERSION_WITH_KERBEROS: u32 = 7;
 
 impl Uplink {
     /// Asks the leader of the account's shard to verify a login attempt. Returns the verdict and, on success, the account's credential
@@ -68,7 +66,7 @@ impl Uplink {
                 })
                 .await
             }
-            _ if is_kerberos && !self.all_routers_support(FIRST_VERSION_WITH_KERBEROS) => {
+            _ if is_kerberos && !self.all_routers_support(levels::KERBEROS) => {
                 tracing::warn!(%account, "Kerberos login failed, because a router is too old; upgrade all routers");
                 return unavailable;
             }
@@ -94,7 +92,7 @@ impl Uplink {
 
     /// Whether all linked routers understand `Login` frames. `false` during a rolling upgrade from release 0.1.0.
     pub(crate) fn supports_login_frames(&self) -> bool {
-        self.all_routers_support(FIRST_VERSION_WITH_LOGIN)
+        self.all_routers_support(levels::LOGIN)
     }
 
     fn all_routers_support(&self, version: u32) -> bool {
@@ -216,7 +214,7 @@ impl Uplink {
         timeout: Duration,
         call: impl Fn(bool) -> PeerCall,
     ) -> Option<PeerReply> {
-        if self.routes.read().links().iter().any(|link| link.version < FIRST_VERSION_WITH_PEER_CALLS) {
+        if self.routes.read().links().iter().any(|link| link.version < levels::PEER_CALLS) {
             return None;
         }
         let is_repeated = AtomicBool::new(false);

@@ -9,10 +9,9 @@ use futures_util::future::{join_all, try_join_all};
 use tokio::time::sleep;
 use vesta_engine::store::Fence;
 use vesta_engine::{DomainKind, StoreError};
-use vesta_wire::ShardId;
 use vesta_wire::administration::{AdministrationError, CommandOutcome};
-use vesta_wire::attach::FIRST_VERSION_WITH_RESHARDING;
 use vesta_wire::cluster::{DrainReply, DrainRequest};
+use vesta_wire::{ShardId, levels};
 use vesta_xmpp::BareJid;
 
 use super::leaders;
@@ -55,7 +54,7 @@ pub(crate) async fn begin(router: &Arc<Router>, meta: &Group<MetaMachine>, count
 pub(crate) fn check_versions(router: &Router, state: &MetaState) -> Result<()> {
     let routers = state.router_entries().map(|entry| (entry.info.name.clone(), entry.protocol_version));
     let managers = router.managers.links().into_iter().map(|link| (link.name.name.clone(), link.protocol_version));
-    let outdated = routers.chain(managers).filter(|(_, version)| *version < FIRST_VERSION_WITH_RESHARDING);
+    let outdated = routers.chain(managers).filter(|(_, version)| *version < levels::RESHARDING);
     let names = Vec::from_iter(outdated.map(|(name, _)| name.to_string()));
     if names.is_empty() {
         return Ok(());

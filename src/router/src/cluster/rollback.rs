@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use vesta_engine::StoreError;
-use vesta_wire::NodeId;
+use vesta_wire::{NodeId, levels};
 
 use crate::clock;
 use crate::meta::state::MetaCommand;
@@ -14,8 +14,6 @@ use crate::meta::{MetaMachine, propose};
 use crate::raft::Group;
 use crate::router::{DatabaseState, Router, UNREACHABLE_AFTER, end_detached_sessions};
 
-/// The feature level from which routers know [`MetaCommand::ResetShards`]. Below it, the shards continue until the upgrade is complete.
-const RESET_FEATURE_LEVEL: u32 = 7;
 /// How long a reset waits for a shard whose voters are all unreachable. The shard then starts empty.
 const VOTER_TIMEOUT: Duration = Duration::from_secs(20);
 const VOTER_POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -59,7 +57,7 @@ impl Router {
     /// Whether the database allows this router to lead a shard of this generation.
     pub(super) fn may_lead(&self, generation: u64) -> bool {
         match self.database_state() {
-            DatabaseState::ValidFrom(oldest) => generation >= oldest || self.feature_level() < RESET_FEATURE_LEVEL,
+            DatabaseState::ValidFrom(oldest) => generation >= oldest || self.feature_level() < levels::RESET,
             DatabaseState::Invalid(_) => false,
         }
     }
@@ -101,9 +99,7 @@ pub(super) async fn reset_outdated_shards(router: &Router, meta: &Group<MetaMach
         DatabaseState::ValidFrom(generation) => generation,
         DatabaseState::Invalid(reason) => return Err(reason.into()),
     };
-    if meta.read(|machine| machine.0.bootstrap_generation()) >= oldest_valid
-        || router.feature_level() < RESET_FEATURE_LEVEL
-    {
+    if meta.read(|machine| machine.0.bootstrap_generation()) >= oldest_valid || router.feature_level() < levels::RESET {
         return Ok(());
     }
     let nodes = wait_for_voters(meta).await;

@@ -28,11 +28,11 @@ use vesta_common::pool::{Budget, Permit, Pool};
 use vesta_engine::dedup::DedupTable;
 use vesta_engine::message_store::DedupHash;
 use vesta_engine::{Fence, StoreError, Timestamp};
-use vesta_wire::ShardId;
 use vesta_wire::attach::{RequestId, ToManager};
 use vesta_wire::forward::IngressId;
 use vesta_wire::ids::shard_of;
-use vesta_wire::peers::{FIRST_VERSION_WITH_PEER_CALLS, PeerCall, PeerReply};
+use vesta_wire::peers::{PeerCall, PeerReply};
+use vesta_wire::{ShardId, levels};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Envelope};
 
@@ -207,7 +207,7 @@ impl dyn PeerQueueLeader {
     pub fn send(self: &Arc<Self>, queue_jid: &BareJid, routed: RoutedStanza) {
         // Refuse the stanza while any router runs a release without peer queues: that router would discard the queue if it became the
         // leader.
-        if self.peer_queues().router.feature_level() < FIRST_VERSION_WITH_PEER_CALLS {
+        if self.peer_queues().router.feature_level() < levels::PEER_CALLS {
             return self.peer_queues().router.fail_stanza(routed, &Condition::RemoteServerNotFound.into());
         }
         self.dispatch(queue_jid, Event::Stanza(routed));

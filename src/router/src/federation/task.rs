@@ -9,7 +9,8 @@ use tokio::sync::mpsc;
 use vesta_common::pool::Permit;
 use vesta_engine::{DomainKind, StoreError};
 use vesta_wire::attach::ToManager;
-use vesta_wire::peers::{FIRST_VERSION_WITH_PEER_CALLS, PeerReply, QueuePoll, QueuedStanza};
+use vesta_wire::levels;
+use vesta_wire::peers::{PeerReply, QueuePoll, QueuedStanza};
 use vesta_xmpp::hash::digest128;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Envelope, MessageType, StanzaError, StanzaType};
@@ -478,7 +479,7 @@ impl QueueTask {
             return;
         }
         let mut managers = self.leader.peer_queues().router.managers.links();
-        managers.retain(|manager| manager.protocol_version >= FIRST_VERSION_WITH_PEER_CALLS && !manager.is_closed());
+        managers.retain(|manager| manager.protocol_version >= levels::PEER_CALLS && !manager.is_closed());
         // Count the connection attempt against the quota of any one sender with queued stanzas. If none has quota left, the next tick
         // retries.
         let senders = self.journal.usage.senders().chain(self.window.unstored_usage.senders()).cloned().map(Some);

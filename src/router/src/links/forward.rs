@@ -7,9 +7,9 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use tokio::sync::mpsc;
-use vesta_wire::attach::{FIRST_VERSION_WITH_BROADCAST_PARTS, PROTOCOL_VERSION};
+use vesta_wire::attach::PROTOCOL_VERSION;
 use vesta_wire::forward::{BroadcastPart, FromOwner, ToOwner};
-use vesta_wire::{NodeId, ShardId, Term};
+use vesta_wire::{NodeId, ShardId, Term, levels};
 use vesta_xmpp::StanzaError;
 use vesta_xmpp::hash::HashMap;
 use vesta_xmpp::stanza_error::Condition;
@@ -190,7 +190,7 @@ impl Forwarder {
             return SendOutcome::Blocked;
         }
         peer.takes_broadcast_parts =
-            peer.takes_broadcast_parts || self.router.feature_level() >= FIRST_VERSION_WITH_BROADCAST_PARTS;
+            peer.takes_broadcast_parts || self.router.feature_level() >= levels::BROADCAST_PARTS;
         let destination = Destination { node: Some(node), term: self.router.leader(shard).term };
         self.lanes.with_lane(shard, |lane| {
             let Some(item) = lane.peek_next_for(destination) else { return SendOutcome::Blocked };

@@ -9,6 +9,7 @@ use vesta_engine::{StoreError, submission};
 use vesta_wire::administration::{AccountAction, AccountCommand, AdministrationError, CommandOutcome};
 use vesta_wire::attach::ToManager;
 use vesta_wire::ids::shard_of;
+use vesta_wire::levels;
 use vesta_xmpp::stanza_error::{Condition, ErrorType};
 use vesta_xmpp::{BareJid, StanzaError};
 
@@ -17,8 +18,6 @@ use crate::clock;
 
 /// How long a command waits for its account's shard to have a leader. Longer than an election takes.
 pub(crate) const LEADER_TIMEOUT: Duration = Duration::from_secs(10);
-/// The first protocol version with [`ToManager::TraceAccount`].
-const TRACE_ACCOUNT_MIN_VERSION: u32 = 6;
 /// Interval between checks for a leader.
 pub(crate) const LEADER_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
@@ -103,7 +102,7 @@ impl RouterCore {
         if !self.engine().routes().is_local(account.domain()) {
             return Err(AdministrationError::Invalid(format!("the domain {} is not served here", account.domain())));
         }
-        for link in self.managers.links().iter().filter(|link| link.protocol_version >= TRACE_ACCOUNT_MIN_VERSION) {
+        for link in self.managers.links().iter().filter(|link| link.protocol_version >= levels::TRACE_ACCOUNT) {
             link.send(ToManager::TraceAccount { account: account.clone(), duration_seconds });
         }
         Ok(CommandOutcome::Done)

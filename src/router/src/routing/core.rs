@@ -12,11 +12,11 @@ use vesta_common::pool::{Budget, Pool};
 use vesta_engine::archive_ids::ArchiveIds;
 use vesta_engine::login::CredentialGeneration;
 use vesta_engine::{Engine, Slot, Store};
-use vesta_wire::NodeId;
-use vesta_wire::attach::{FIRST_VERSION_WITH_LOGIN, RequestId, RouterInfo, ToManager};
+use vesta_wire::attach::{RequestId, RouterInfo, ToManager};
 use vesta_wire::cluster::{ClusterDialer, ClusterId};
 use vesta_wire::link::ForwardDialer;
 use vesta_wire::raft::RaftDialer;
+use vesta_wire::{NodeId, levels};
 use vesta_xmpp::sasl::SaslCondition;
 use vesta_xmpp::sasl::login::Verdict;
 
@@ -247,10 +247,6 @@ impl RouterCore {
     /// Returns a session's login data if it can be replicated. Returns empty bytes if some router is too old to read the data, or if the
     /// data is too large.
     pub(crate) fn replicable_login(&self, login: Bytes) -> Bytes {
-        if self.feature_level() >= FIRST_VERSION_WITH_LOGIN && login.len() <= Slot::BYTES_MAX {
-            login
-        } else {
-            Bytes::new()
-        }
+        if self.feature_level() >= levels::LOGIN && login.len() <= Slot::BYTES_MAX { login } else { Bytes::new() }
     }
 }

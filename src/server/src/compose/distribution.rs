@@ -2,16 +2,16 @@
 
 use std::time::Duration;
 
+use vesta_wire::levels;
+
 use super::router::RunningRouter;
 
-/// The first protocol version whose routers work with distributed tables.
-const CITUS_FEATURE_LEVEL: u32 = 8;
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Returns once the support is recorded. The feature level never falls, so no older router can join afterwards.
 pub(super) async fn record_support(node: RunningRouter) {
     while node.store.is_shared() {
-        if node.router.feature_level() >= CITUS_FEATURE_LEVEL {
+        if node.router.feature_level() >= levels::CITUS {
             match node.store.allow_distribution().await {
                 Ok(()) => return,
                 // The store logs an outage itself.

@@ -4,6 +4,7 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 use vesta_management::people::{Named, with_names};
 use vesta_wire::administration::AccountAction;
+use vesta_wire::levels;
 
 use crate::command_registry::Role::{Operator, UserManager, Viewer};
 use crate::command_registry::{Call, Registry};
@@ -14,9 +15,6 @@ use crate::services::peers::requests::Request;
 use crate::services::peers::session_query::{Count, Filter, SortOrder, SortedRow};
 use crate::services::peers::session_row::Row;
 use crate::types::{Account, Address, Domain, Done, Page, Paging, Prose, done_response};
-
-/// The protocol version from which routers sort sessions and know all filters.
-const FIRST_VERSION_WITH_QUERIES: u32 = 7;
 
 pub(crate) fn register(registry: &mut Registry) {
     registry.add("session.list", "GET /sessions", Viewer, "Sessions", list);
@@ -77,8 +75,7 @@ struct ListSessions {
 
 /// Refuses a query that some routers would answer wrongly, because they ignore parts of it.
 fn check_supported(call: &Call, filter: &Filter, order: SortOrder) -> Result<()> {
-    if call.router.feature_level() >= FIRST_VERSION_WITH_QUERIES || (filter.is_basic() && order == SortOrder::default())
-    {
+    if call.router.feature_level() >= levels::SESSION_QUERIES || (filter.is_basic() && order == SortOrder::default()) {
         return Ok(());
     }
     Err(ErrorKind::Conflict.with_detail("this search, filter or order works once all routers are upgraded"))

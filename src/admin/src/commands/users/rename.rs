@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 use vesta_engine::Store;
 use vesta_engine::rename::Rename;
 use vesta_engine::store::UNFINISHED_IMPORT_KEY;
+use vesta_wire::levels;
 use vesta_xmpp::Jid;
 
 use crate::command_registry::Role::UserManager;
@@ -14,9 +15,6 @@ use crate::error::{ErrorKind, Result, invalid_input};
 use crate::services::rename;
 use crate::state::account_lists;
 use crate::types::{Account, Saved, saved_response};
-
-/// The first protocol version whose routers take part in a rename.
-const RENAME_FEATURE_LEVEL: u32 = 7;
 
 pub(crate) fn register(registry: &mut Registry) {
     let command = registry.add(
@@ -110,7 +108,7 @@ async fn check_account(call: &Call, account: &Account) -> Result<()> {
             "{account} gets its name from {provider}; make it internal with `user set-provider` before the rename"
         )));
     }
-    let unfinished = if call.router.feature_level() < RENAME_FEATURE_LEVEL {
+    let unfinished = if call.router.feature_level() < levels::RENAME {
         "the upgrade of all routers"
     } else if call.store.data(account, UNFINISHED_IMPORT_KEY).await?.is_some() {
         "its import"

@@ -2,6 +2,7 @@
 
 use futures_util::{StreamExt, TryStreamExt, stream};
 use serde_json::{Value, json};
+use vesta_wire::levels;
 
 use super::affiliations::Affiliations;
 use super::call::{CONCURRENT_COMMANDS, Call, items, localpart, required, strings};
@@ -39,8 +40,6 @@ const FORM_FIELDS: [(&str, &str); 4] = [
     ("muc#roomconfig_roomsecret", "password"),
     ("muc#roomconfig_maxusers", "maxUsers"),
 ];
-/// The first protocol version whose rooms answer `room.join-history`.
-const JOIN_HISTORY_FEATURE_LEVEL: u32 = 7;
 /// The number of newest messages in a room's history.
 const HISTORY_LENGTH: usize = 100;
 
@@ -253,7 +252,7 @@ pub(super) async fn history(call: &Call) -> Outcome<Value> {
     let room = requested_room(call)?;
     let input = json!({ "room": room });
     let is_archived = call.run("room.get", input.clone()).await?["archived"] == true;
-    let newest = if is_archived || call.admin.router.feature_level() < JOIN_HISTORY_FEATURE_LEVEL {
+    let newest = if is_archived || call.admin.router.feature_level() < levels::JOIN_HISTORY {
         call.admin.call_list_command(&call.caller, "room.history", input, HISTORY_LENGTH).await?
     } else {
         items(&call.run("room.join-history", input).await?["messages"]).to_vec()

@@ -23,6 +23,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use vesta_identity::ldap::{self, Ldap};
+use vesta_wire::levels;
 use vesta_xmpp::BareJid;
 
 use self::groups::GroupWriter;
@@ -37,8 +38,6 @@ use crate::state::Admin;
 use crate::types::{Domain, Time, now};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
-/// The feature level from which rooms can refer to groups.
-const GROUP_REFERENCES_LEVEL: u32 = 7;
 
 pub(crate) async fn run(admin: Arc<Admin>) {
     // When this router last tried to take each host's synchronization lease.
@@ -151,7 +150,7 @@ async fn apply_groups(
     report: &mut Report,
 ) -> Result<()> {
     let (call, host) = (&admin.unrestricted_module_call(), domain.as_str());
-    let supports_references = admin.router.feature_level() >= GROUP_REFERENCES_LEVEL && has_groups_module(call, host);
+    let supports_references = admin.router.feature_level() >= levels::GROUP_REFERENCES && has_groups_module(call, host);
     let groups = GroupWriter { call, domain: domain.clone(), plan, supports_references };
     let claimed = groups.claim(state, report).await;
     // After an interruption, the new groups must not be mistaken for local ones.

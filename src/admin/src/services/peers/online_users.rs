@@ -4,14 +4,13 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use vesta_wire::levels;
 use vesta_xmpp::BareJid;
 
 use super::requests::Request;
 use crate::error::{ErrorKind, Result};
 use crate::state::Admin;
 
-/// The first protocol version whose routers answer these requests.
-const FEATURE_LEVEL: u32 = 7;
 /// How long an unresponsive router may delay a list.
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(3);
 /// The size at which a router splits its answer.
@@ -19,7 +18,7 @@ const BATCH_BYTES: usize = 512 * 1024;
 
 /// Those of `accounts` that are online. `None` if a router is too old or too slow to tell.
 pub(crate) async fn among(admin: &Admin, accounts: Vec<String>) -> Result<Option<BTreeSet<String>>> {
-    if admin.router.feature_level() < FEATURE_LEVEL {
+    if admin.router.feature_level() < levels::SESSION_QUERIES {
         return Ok(None);
     }
     let lookup = admin.query_all_routers::<Vec<String>>(Request::OnlineAmong(accounts));
@@ -47,7 +46,7 @@ pub(crate) struct Batch {
 
 /// All online accounts of a domain.
 pub(crate) async fn in_domain(admin: &Admin, domain: &str) -> Result<Vec<String>> {
-    if admin.router.feature_level() < FEATURE_LEVEL {
+    if admin.router.feature_level() < levels::SESSION_QUERIES {
         return Err(ErrorKind::Unavailable.with_detail("the online state is unknown until all routers are upgraded"));
     }
     let (mut online, mut next) = (BTreeSet::new(), Some(String::new()));

@@ -5,9 +5,8 @@ use std::sync::Arc;
 use vesta_engine::SessionKey;
 use vesta_engine::feed::{FeedMarks, direct_previous_id, is_announcement, previous_id, to_plain_message};
 use vesta_engine::message_store::StoredId;
-use vesta_wire::Sequence;
-use vesta_wire::attach::FIRST_VERSION_WITH_FEEDS;
 use vesta_wire::high_water::{BroadcastEntry, HighWaterMarks};
+use vesta_wire::{Sequence, levels};
 use vesta_xmpp::{Envelope, Flags, MessageType};
 
 use super::ShardDelivery;
@@ -79,7 +78,7 @@ impl ShardDelivery {
 
 /// Converts a feed message for a connection manager that is too old to write it.
 pub(super) fn for_manager_version(stanza: Arc<Envelope>, version: u32) -> Arc<Envelope> {
-    if version >= FIRST_VERSION_WITH_FEEDS || !stanza.flags.has(Flags::FEED) {
+    if version >= levels::FEEDS || !stanza.flags.has(Flags::FEED) {
         return stanza;
     }
     Arc::new(Envelope { flags: Flags::SESSION_COPY | Flags::TO_BARE, ..to_plain_message(&stanza, MessageType::Normal) })
@@ -94,7 +93,7 @@ mod tests {
         let xml = b"<message xmlns='jabber:client' type='groupchat' from='coven@rooms.example.com/hecate'><event xmlns='urn:example'/></message>";
         let stanza = Envelope::read_standalone(xml).expect("a stanza");
         let stanza = Arc::new(Envelope { flags: Flags::FEED | Flags::TO_BARE, logged: 7, ..stanza });
-        let converted = for_manager_version(stanza.clone(), FIRST_VERSION_WITH_FEEDS - 1);
+        let converted = for_manager_version(stanza.clone(), levels::FEEDS - 1);
         assert!(!converted.flags.has(Flags::FEED) && converted.stored_id() == 0);
         assert_eq!(converted.to_element().expect("XML"), stanza.to_element().expect("XML"));
     }

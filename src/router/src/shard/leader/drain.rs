@@ -15,8 +15,9 @@ use parking_lot::Mutex;
 use tokio::time::sleep;
 use vesta_engine::store::Change;
 use vesta_engine::{Account, Session, SessionKey, StoreError};
-use vesta_wire::attach::{FIRST_VERSION_WITH_RESHARDING, ToManager};
+use vesta_wire::attach::ToManager;
 use vesta_wire::cluster::DrainReply;
+use vesta_wire::levels;
 use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{BareJid, DedupKey, Envelope, Jid, StreamError};
 
@@ -126,9 +127,7 @@ impl ShardLeader {
 
     async fn collect_acks(&self) {
         for _ in 0..ACK_REQUESTS_MAX {
-            for link in
-                self.router.managers.links().iter().filter(|it| it.protocol_version >= FIRST_VERSION_WITH_RESHARDING)
-            {
+            for link in self.router.managers.links().iter().filter(|it| it.protocol_version >= levels::RESHARDING) {
                 link.send(ToManager::RequestAcks(self.shard));
             }
             sleep(SETTLE_TIME).await;

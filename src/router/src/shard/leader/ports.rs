@@ -17,10 +17,9 @@ use vesta_engine::service::RecordChange;
 use vesta_engine::store::{Change, Fence, Store, StoreError};
 use vesta_engine::{DeliveryClass, DomainKind, Session, SessionChange, SessionKey, Timestamp, WriteContinuation};
 use vesta_wire::administration::{AccountAction, AccountCommand, AdministrationError, CommandOutcome as AdminOutcome};
-use vesta_wire::attach::{FIRST_VERSION_WITH_ACCOUNT_IDS, FIRST_VERSION_WITH_FEEDS};
 use vesta_wire::forward::IngressId;
 use vesta_wire::ids::shard_of;
-use vesta_wire::{Epoch, Sequence, SessionId, ShardId};
+use vesta_wire::{Epoch, Sequence, SessionId, ShardId, levels};
 use vesta_xmpp::{BareJid, DedupKey, Element, Envelope, Flags, Jid, StreamError};
 
 use super::events::RETRY_DELAY;
@@ -42,14 +41,6 @@ const SESSION_END_SEQUENCE: Sequence = Sequence(1 << 62);
 const CAPACITY_POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// How long a flush waits for a manager's receipt before the account's other events continue.
 const RECEIPT_TIMEOUT: Duration = Duration::from_millis(250);
-
-/// The protocol version that all routers must have before opaque archive ids are used (`vesta_wire::attach::PROTOCOL_VERSION`).
-const OPAQUE_IDS_FEATURE_LEVEL: u32 = 6;
-/// The protocol version that all routers must have before modules' per-session state (slots) is replicated. Until then the slots stay
-/// unset.
-const SESSION_SLOTS_FEATURE_LEVEL: u32 = 6;
-/// The feature level at which every router knows [`Flags::TO_ACCOUNTS`]. An older router would skip the accounts that are offline.
-const SHARED_REQUESTS_FEATURE_LEVEL: u32 = 7;
 
 pub struct ShardPorts<'a> {
     leader: &'a Arc<ShardLeader>,
@@ -206,7 +197,7 @@ impl SessionPorts for ShardPorts<'_> {
         change: SessionChange,
     ) -> Result<Option<Arc<Session>>, OutcomeUnknown> {
         if matches!(change, SessionChange::Slot(slot, _) if slot != LEGACY_FLAG_SLOT)
-            && self.leader.router.feature_level() < SESSION_SLOTS_FEATURE_LEVEL
+            && self.leader.router.feature_level() < levels::SESSION_SLOTS
         {
             return Ok(self.leader.state.session(key));
         }
@@ -308,7 +299,7 @@ impl RoutingPorts for ShardPorts<'_> {
     }
 
     fn fan_out_request(&self, mut stanza: Envelope, mut to: Vec<Jid>) {
-        let may_share = to.len() > 1 && self.leader.router.feature_level() >= SHARED_REQUESTS_FEATURE_LEVEL;
+        let may_share = to.len() > 1 && self.leader.router.feature_level() >= levels::SHARED_REQUESTS;
         let is_account = |to: &Jid| !to.is_full() && self.domain_kind(to.domain()) == Some(DomainKind::Host);
         for single in to.extract_if(.., |to| !(may_share && is_account(to))) {
             self.route(DeliveryClass::StateUpdate, Arc::new(stanza.clone().with_to(single)));
@@ -329,7 +320,7 @@ impl RoutingPorts for ShardPorts<'_> {
     }
 
     fn supports_feeds(&self) -> bool {
-        self.leader.router.feature_level() >= FIRST_VERSION_WITH_FEEDS
+        self.leader.router.feature_level() >= levels::FEEDS
     }
 
     fn publish(&self, broadcast: &FeedBroadcast) {
@@ -339,11 +330,11 @@ impl RoutingPorts for ShardPorts<'_> {
     }
 
     fn supports_account_ids(&self) -> bool {
-        self.leader.router.feature_level() >= FIRST_VERSION_WITH_ACCOUNT_IDS
+        self.leader.router.feature_level() >= levels::ACCOUNT_IDS
     }
 
     fn has_routers_before_version_7(&self) -> bool {
-        self.leader.router.feature_level() < 7
+        self.leader.router.feature_level() < levels::GROUP_SIGNALS
     }
 
     fn shard_addresses(&self, domain: &str) -> Vec<BareJid> {
@@ -501,6 +492,6 @@ impl StorePorts for ShardPorts<'_> {
     }
 
     fn issues_opaque_ids(&self) -> bool {
-        self.leader.router.feature_level() >= OPAQUE_IDS_FEATURE_LEVEL
+        self.leader.router.feature_level() >= levels::OPAQUE_IDS
     }
 }

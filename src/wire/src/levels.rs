@@ -1,0 +1,45 @@
+//! The [protocol version](crate::attach::PROTOCOL_VERSION) that introduced each feature. Compare it with a link's version, or with the
+//! cluster's feature level if all routers must have the feature.
+
+/// New archive ids are opaque.
+pub const OPAQUE_IDS: u32 = 6;
+/// Modules' per-session state is replicated. Until then the slots stay unset.
+pub const SESSION_SLOTS: u32 = 6;
+/// Managers trace an account on request.
+pub const TRACE_ACCOUNT: u32 = 6;
+/// Routers relay requests between managers.
+pub const RELAY: u32 = 6;
+/// Logins with any credential, and with the details of their streams.
+pub const LOGIN: u32 = 6;
+/// Managers hold the streams of other servers and components.
+pub const PEER_CALLS: u32 = 6;
+/// Routers are told of changes to groups, and a broadcast can go to a whole domain.
+pub const GROUP_SIGNALS: u32 = 7;
+/// Rooms can refer to groups.
+pub const GROUP_REFERENCES: u32 = 7;
+/// A broadcast can be a request to accounts. An older router would skip those that are offline.
+pub const SHARED_REQUESTS: u32 = 7;
+/// Routers sort and filter sessions, and list online users.
+pub const SESSION_QUERIES: u32 = 7;
+/// Routers take part in a rename.
+pub const RENAME: u32 = 7;
+/// Rooms answer `room.join-history`.
+pub const JOIN_HISTORY: u32 = 7;
+/// Managers send batches of logins. An older router would mistake one for a report.
+pub const LOGIN_HISTORY: u32 = 7;
+/// An older router would take a Kerberos login for one with a client certificate, which opens any account.
+pub const KERBEROS: u32 = 7;
+/// A rollback of the database resets the shards. Until then they continue.
+pub const RESET: u32 = 7;
+/// The number of shards can change, and routers can request clients' acks.
+pub const RESHARDING: u32 = 8;
+/// Routers work with distributed tables.
+pub const CITUS: u32 = 8;
+/// A broadcast can be a feed message to subscribed accounts.
+pub const FEEDS: u32 = 9;
+/// One frame carries a broadcast for several shards.
+pub const BROADCAST_PARTS: u32 = 10;
+/// Rooms know accounts by their permanent ids.
+pub const ACCOUNT_IDS: u32 = 10;
+/// Routers read encrypted secrets.
+pub const ENCRYPTION: u32 = 10;
