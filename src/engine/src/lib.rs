@@ -18,8 +18,8 @@
 //! The feature `testing` adds an in-memory test environment and transcript tests.
 
 mod api;
+mod compat;
 mod data;
-mod deprecated;
 pub mod engine;
 mod rfc6121;
 #[cfg(any(test, feature = "testing"))]

@@ -45,7 +45,7 @@
 
 pub mod bytestreams;
 pub mod client_state;
-mod deprecated;
+mod compat;
 pub mod element;
 pub mod envelope;
 pub mod framing;

@@ -15,7 +15,7 @@
 //! Everything runs synchronously and in order. When `sends` returns, all effects of the stanza have happened, on every account. Time moves
 //! only with [`World::advance`], and there is no randomness and no threading.
 
-mod deprecated;
+mod compat;
 mod memory;
 mod transcript;
 mod world;
