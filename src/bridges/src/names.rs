@@ -24,10 +24,6 @@ pub(crate) fn unescape(local: &str) -> String {
     percent_encoding::percent_decode_str(&local.replace('+', "/").replace('=', "%")).decode_utf8_lossy().into()
 }
 
-pub(crate) fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
-}
-
 #[test]
 fn names_round_trip_and_are_valid_localparts() {
     for name in ["bridge", "Home/+kitchen/°C", "a=2b b@c", "100%"] {

@@ -44,7 +44,7 @@ pub fn message(kind: MessageType, to: impl Into<Jid>, body: &str) -> Envelope {
 }
 
 pub(crate) fn encode_hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
+    hex::encode(bytes)
 }
 
 /// Decodes base64, ignoring line breaks and other whitespace.

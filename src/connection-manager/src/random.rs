@@ -14,7 +14,7 @@ pub(crate) fn bytes<const N: usize>() -> [u8; N] {
 
 /// Encodes bytes as lower-case hexadecimal, for random tokens and ids.
 pub(crate) fn encode_hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
+    hex::encode(bytes)
 }
 
 /// A random number between 0 and 1.

@@ -6,14 +6,9 @@ use vesta_xmpp::sasl::Hash;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope, Flags, Jid, MessageType, StanzaError, StanzaType, ns};
 
-/// Encodes bytes as lower-case hexadecimal.
-pub(crate) fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
-}
-
 /// Hashes any name into a valid localpart or key: the first 128 bits of its SHA-256, in hexadecimal.
 pub(crate) fn hash_name(name: &str) -> String {
-    hex(&Hash::Sha256.compute_digest(name.as_bytes())[..16])
+    hex::encode(&Hash::Sha256.compute_digest(name.as_bytes())[..16])
 }
 
 /// The address of a service, or of one of its entities, such as a room.

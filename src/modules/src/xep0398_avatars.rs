@@ -13,7 +13,7 @@ use vesta_xmpp::envelope::Name;
 use vesta_xmpp::sasl::{Hash, decode_base64, encode_base64};
 use vesta_xmpp::{Element, Flags, Jid, StanzaError, ns};
 
-use crate::entity::{hex, take_child};
+use crate::entity::take_child;
 use crate::refusal::Refusal;
 use crate::xep0054_vcard::{self, VCardExtension};
 use crate::xep0060_pubsub::{Preset, Transaction};
@@ -66,7 +66,8 @@ fn avatar_publications(card: &Element) -> Vec<Publication> {
     let text = |name| photo.and_then(|photo| photo.child(ns::VCARD, name)).map(Element::text);
     let image = text("BINVAL").and_then(|text| decode_base64(&text.split_whitespace().collect::<String>()).ok());
     let Some(image) = image.filter(|image| !image.is_empty()) else { return Vec::new() };
-    let (id, kind) = (hex(&Hash::Sha1.compute_digest(&image)), text("TYPE").filter(|kind| !kind.trim().is_empty()));
+    let (id, kind) =
+        (hex::encode(Hash::Sha1.compute_digest(&image)), text("TYPE").filter(|kind| !kind.trim().is_empty()));
     let info = Element::new(METADATA_NODE, "info")
         .with("id", &id)
         .with("bytes", image.len().to_string())

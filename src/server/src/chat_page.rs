@@ -53,7 +53,7 @@ impl Release {
     /// Verifies the archive and unpacks the files for browsers. The main script is written last, because it marks the page as installed.
     pub fn install(&self, archive: &[u8], directory: &Path) -> io::Result<()> {
         let hash = digest::digest(&digest::SHA512, archive);
-        if hash.as_ref().iter().map(|byte| format!("{byte:02x}")).collect::<String>() != self.sha512 {
+        if hex::encode(hash.as_ref()) != self.sha512 {
             return Err(io::Error::other(format!("the archive is not {}: its checksum differs", self.url)));
         }
         let mut files = Vec::new();

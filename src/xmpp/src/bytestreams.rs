@@ -13,11 +13,7 @@ pub const REQUEST_BYTES: usize = 47;
 /// The SOCKS5 destination address that both parties request: the hex SHA-1 of the stream id and their JIDs.
 #[cfg(feature = "sasl")]
 pub fn destination_address(sid: &str, requester: &crate::Jid, target: &crate::Jid) -> String {
-    crate::sasl::Hash::Sha1
-        .compute_digest(format!("{sid}{requester}{target}").as_bytes())
-        .iter()
-        .map(|byte| format!("{byte:02x}"))
-        .collect()
+    hex::encode(crate::sasl::Hash::Sha1.compute_digest(format!("{sid}{requester}{target}").as_bytes()))
 }
 
 /// Returns the address in a CONNECT request and the success reply, or `None` if the request is not valid for XEP-0065.

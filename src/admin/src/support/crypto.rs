@@ -6,7 +6,7 @@ use crate::error::{ErrorKind, Result};
 
 /// The SHA-256 digest of `bytes`, in hexadecimal.
 pub(crate) fn digest(bytes: impl AsRef<[u8]>) -> String {
-    Hash::Sha256.compute_digest(bytes.as_ref()).iter().map(|byte| format!("{byte:02x}")).collect()
+    hex::encode(Hash::Sha256.compute_digest(bytes.as_ref()))
 }
 
 pub(crate) fn random_secret() -> Result<String> {

@@ -37,7 +37,6 @@ use vesta_xmpp::BareJid;
 use self::api::{Api, ApiError, CALLBACK_ERRCODES};
 use self::worker::Worker;
 use crate::link::{DropReason, LinkId};
-use crate::names::hex;
 use crate::protocol::Protocol;
 use crate::recent::BoundedMap;
 use crate::xmpp::{
@@ -144,7 +143,7 @@ impl Config {
 }
 
 fn sign(key: &hmac::Key, purpose: &str) -> String {
-    hex(hmac::sign(key, purpose.as_bytes()).as_ref())
+    hex::encode(hmac::sign(key, purpose.as_bytes()).as_ref())
 }
 
 #[derive(Clone)]

@@ -16,7 +16,7 @@ use vesta_xmpp::sasl::Hash;
 use super::api::{Api, ApiError, ignore_errcode, split_refusal};
 use super::{LinkedRoom, Service, USER_PREFIX};
 use crate::link::DropReason;
-use crate::names::{escape, hex};
+use crate::names::escape;
 use crate::xmpp::{Event, GroupchatMessage, RoomEvent, XmppHandle};
 
 /// The largest file that is copied to the homeserver. A larger one is sent as a link.
@@ -25,7 +25,7 @@ const FILE_BYTES_MAX: usize = 20 << 20;
 const TEXT_BYTES_MAX: usize = 24_000;
 
 fn digest(parts: &[&str]) -> String {
-    hex(&Hash::Sha256.compute_digest(parts.join("\0").as_bytes())[..12])
+    hex::encode(&Hash::Sha256.compute_digest(parts.join("\0").as_bytes())[..12])
 }
 
 impl Service {

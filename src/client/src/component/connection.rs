@@ -41,7 +41,7 @@ pub(super) async fn connect(config: &Config) -> Result<Stream, Error> {
         };
         let digest =
             Hash::Sha1.compute_digest(&[header.id.unwrap_or_default().as_bytes(), config.password.expose()].concat());
-        let digest: String = digest.iter().map(|byte| format!("{byte:02x}")).collect();
+        let digest = hex::encode(digest);
         stream.send_raw(format!("<handshake>{digest}</handshake>").as_bytes()).await?;
         match fail_on_stream_end(stream.next().await?)? {
             Item::Element(element) if element.name() == "handshake" => Ok(()),

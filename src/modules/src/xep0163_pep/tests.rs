@@ -358,7 +358,7 @@ fn server_answers_for_the_node_of_its_own_capabilities() {
 }
 
 fn publish_avatar(actor: &Actor<'_>, image: &[u8]) -> String {
-    let id = crate::entity::hex(&Hash::Sha1.compute_digest(image));
+    let id = hex::encode(Hash::Sha1.compute_digest(image));
     let data = format!("<data xmlns='urn:xmpp:avatar:data'>{}</data>", encode_base64(image));
     let metadata = format!("<metadata xmlns='urn:xmpp:avatar:metadata'><info id='{id}' type='image/png'/></metadata>");
     assert_iq_response(actor, "set", "", &publish_xml("urn:xmpp:avatar:data", &id, &data, ""), IQ_RESULT_PATTERN);

@@ -13,7 +13,7 @@ use vesta_xmpp::{BareJid, Element, Jid, StanzaError};
 use super::history::Histories;
 use super::registration::{NativeDevice, Registration};
 use super::{Config, stored};
-use crate::entity::{hex, parse_boolean, service_address};
+use crate::entity::{parse_boolean, service_address};
 
 /// Tells a token's earlier holder to remove it. It goes through the address `TOKEN-HASH@push.DOMAIN`, because either account may have
 /// blocked the other. The topic is the earlier holder.
@@ -204,7 +204,7 @@ fn inherit(context: &Context<'_>, new: &mut Registration, earlier: &Registration
 fn new_node(context: &Context<'_>, new: &Registration, others: &[Registration]) -> String {
     let installation = new.native.as_ref().and_then(|native| native.installation.as_ref());
     installation
-        .map(|id| hex(&Hash::Sha1.compute_digest(format!("{}\0{id}", context.account.jid).as_bytes())))
+        .map(|id| hex::encode(Hash::Sha1.compute_digest(format!("{}\0{id}", context.account.jid).as_bytes())))
         .filter(|node| others.iter().all(|it| it.target.node.as_ref() != Some(node)))
         .unwrap_or_else(|| context.random_id())
 }

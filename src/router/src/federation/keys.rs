@@ -7,10 +7,6 @@ use vesta_xmpp::sasl::Hash;
 
 use crate::routing::RouterCore;
 
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
-}
-
 /// Returns the handshake (XEP-0114) for a component's queue, or the dialback key for a server's queue. Empty for an unknown component.
 pub(super) async fn stream_authentication_key(
     router: &RouterCore,
@@ -20,7 +16,7 @@ pub(super) async fn stream_authentication_key(
     let Some(local) = queue_jid.local() else {
         let secret = router.engine().settings().peers.components.get(queue_jid.domain()).cloned();
         return Ok(secret
-            .map(|secret| hex(&Hash::Sha1.compute_digest(&[stream_id.as_bytes(), secret.expose()].concat())))
+            .map(|secret| hex::encode(Hash::Sha1.compute_digest(&[stream_id.as_bytes(), secret.expose()].concat())))
             .unwrap_or_default());
     };
     let mut new_secret = [0; 32];
@@ -31,8 +27,8 @@ pub(super) async fn stream_authentication_key(
 
 /// Computes a dialback key (XEP-0185 §2). A domain has no spaces, so the fields cannot be confused (T54).
 fn dialback_key(secret: &[u8], receiving: &str, originating: &str, stream_id: &str) -> String {
-    let key = hmac::Key::new(hmac::HMAC_SHA256, hex(&Hash::Sha256.compute_digest(secret)).as_bytes());
-    hex(hmac::sign(&key, format!("{receiving} {originating} {stream_id}").as_bytes()).as_ref())
+    let key = hmac::Key::new(hmac::HMAC_SHA256, hex::encode(Hash::Sha256.compute_digest(secret)).as_bytes());
+    hex::encode(hmac::sign(&key, format!("{receiving} {originating} {stream_id}").as_bytes()).as_ref())
 }
 
 #[cfg(test)]

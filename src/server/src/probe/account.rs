@@ -36,7 +36,7 @@ pub(crate) fn for_password(password: &str, domain: &str) -> Result<BareJid, Stri
         ));
     }
     let hash = digest(&SHA256, password.as_bytes());
-    let suffix: String = hash.as_ref()[..SUFFIX_BYTES].iter().map(|byte| format!("{byte:02x}")).collect();
+    let suffix = hex::encode(&hash.as_ref()[..SUFFIX_BYTES]);
     BareJid::parse(&format!("{PREFIX}{suffix}@{domain}"))
         .map_err(|error| format!("{domain:?} is not a domain: {error}"))
 }

@@ -37,12 +37,8 @@ impl UserAgent {
 
     /// A hash of the installation's id that is safe to disclose. It differs between accounts.
     pub fn public_id(&self, account: &BareJid) -> String {
-        hex(&Hash::Sha256.compute_digest(format!("{account}\0{}", self.id).as_bytes())[..8])
+        hex::encode(&Hash::Sha256.compute_digest(format!("{account}\0{}", self.id).as_bytes())[..8])
     }
-}
-
-pub(crate) fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 /// The credential that a client presents.

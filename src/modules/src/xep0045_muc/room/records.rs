@@ -68,8 +68,7 @@ pub(crate) fn avatar_hashes(card: &Element) -> Vec<String> {
     let photos = card.children().filter(|child| child.is(ns::VCARD, "PHOTO"));
     let data = photos.filter_map(|photo| photo.child(ns::VCARD, "BINVAL"));
     let bytes = data.filter_map(|data| decode_base64(&data.text().split_whitespace().collect::<String>()).ok());
-    let hex = |hash: Vec<u8>| hash.iter().map(|byte| format!("{byte:02x}")).collect();
-    bytes.filter(|bytes| !bytes.is_empty()).map(|bytes| hex(Hash::Sha1.compute_digest(&bytes))).collect()
+    bytes.filter(|bytes| !bytes.is_empty()).map(|bytes| hex::encode(Hash::Sha1.compute_digest(&bytes))).collect()
 }
 
 /// A room's entry in the directory.

@@ -15,7 +15,6 @@ mod url;
 
 use std::collections::HashMap;
 use std::fmt;
-use std::fmt::Write;
 use std::net::IpAddr;
 use std::time::Duration;
 
@@ -113,11 +112,8 @@ fn failure_keys(redis: &Connection, address: IpAddr, account: &BareJid) -> [Stri
     /// Long enough that finding two accounts with the same digest is infeasible.
     const DIGEST_BYTES: usize = 16;
     let address_key = redis.key(&format!("failed:{address}"));
-    let mut account_key = format!("{address_key}:");
-    for byte in &digest(&SHA256, account.as_str().as_bytes()).as_ref()[..DIGEST_BYTES] {
-        let _ = write!(account_key, "{byte:02x}");
-    }
-    [account_key, address_key]
+    let hash = digest(&SHA256, account.as_str().as_bytes());
+    [format!("{address_key}:{}", hex::encode(&hash.as_ref()[..DIGEST_BYTES])), address_key]
 }
 
 fn unavailable_error(error: RedisError) -> StoreUnavailable {

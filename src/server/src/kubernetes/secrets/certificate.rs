@@ -24,7 +24,7 @@ const PEM_LINE_BYTES: usize = 48;
 pub fn fingerprint(certificates: &[CertificateDer<'_>]) -> String {
     let mut digest = Context::new(&SHA256);
     certificates.iter().for_each(|certificate| digest.update(certificate));
-    digest.finish().as_ref().iter().take(8).map(|byte| format!("{byte:02x}")).collect()
+    hex::encode(&digest.finish().as_ref()[..8])
 }
 
 /// Returns no certificate if any is malformed, because a node would not load the file either.

@@ -213,7 +213,7 @@ async fn backfill(editor: &mut SchemaEditor, purpose: &str, sql: &str) -> Result
 }
 
 fn record_statement(migration: &Migration, started: Instant) -> String {
-    let checksum: String = migration.checksum.iter().map(|byte| format!("{byte:02x}")).collect();
+    let checksum = hex::encode(&migration.checksum);
     format!(
         "INSERT INTO _sqlx_migrations (version, description, success, checksum, execution_time) \
          VALUES ({}, {}, TRUE, decode('{checksum}', 'hex'), {});",

@@ -16,7 +16,7 @@ pub(super) fn is_encrypted(value: &[u8]) -> bool {
 pub(super) fn random_key() -> Result<String, StoreError> {
     let mut bytes = [0; 32];
     aws_lc_rs::rand::fill(&mut bytes).map_err(library_error)?;
-    Ok(bytes.iter().map(|byte| format!("{byte:02x}")).collect())
+    Ok(hex::encode(bytes))
 }
 
 fn library_error(_: Unspecified) -> StoreError {

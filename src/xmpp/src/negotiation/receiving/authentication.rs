@@ -6,7 +6,7 @@ use super::policy::AuthMethod;
 use super::{Action, Output, Receiving, State, not_authorized, send};
 use crate::negotiation::header::{random_token, sasl_element, sasl2_element};
 use crate::sasl::fast::HashedToken;
-use crate::sasl::login::{Attempt, Credential, Grant, TokenProof, Verdict, hex};
+use crate::sasl::login::{Attempt, Credential, Grant, TokenProof, Verdict};
 use crate::sasl::server::{Context, Exchange, Step, account_jid};
 use crate::sasl::{CredentialAnswer, CredentialQuery, SaslCondition, SaslFailure, bearer, decode_base64, gssapi};
 use crate::scan::Item;
@@ -98,7 +98,7 @@ impl Receiving {
             Some(AuthMethod::Anonymous) => {
                 let mut name = [0; 16];
                 random(&mut name);
-                let Ok(account) = account_jid(&hex(&name), host.domain()) else { return not_authorized() };
+                let Ok(account) = account_jid(&hex::encode(name), host.domain()) else { return not_authorized() };
                 LoginKind::Anonymous(account)
             }
             None if requested_method.is_some() && self.channel_bindings.is_none() => {
