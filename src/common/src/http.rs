@@ -4,10 +4,11 @@
 use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use ipnet::IpNet;
 use reqwest::dns::{Addrs, Name, Resolve, Resolving};
+use reqwest::header::{DATE, HeaderMap, RETRY_AFTER};
 use reqwest::{Method, RequestBuilder, StatusCode};
 use url::{Host, Url};
 
@@ -126,4 +127,41 @@ pub async fn send(request: RequestBuilder, bytes_max: usize) -> Result<(StatusCo
 /// Returns the message of an error's root cause, with the remedy for an unusable certificate.
 pub fn format_error_chain(error: &(dyn std::error::Error + 'static)) -> String {
     crate::tls::with_remedy(std::iter::successors(Some(error), |error| error.source()).last().unwrap_or(error))
+}
+
+/// Reads `Retry-After`, up to `max` (RFC 9110 §10.2.3). A date is compared with the response's own, so clock skew does not matter.
+#[allow(clippy::disallowed_methods, reason = "a response need not have a date")]
+pub fn retry_after(headers: &HeaderMap, max: Duration) -> Option<Duration> {
+    let text = headers.get(RETRY_AFTER)?.to_str().ok()?.trim();
+    let delay = if !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit()) {
+        text.parse().map_or(max, Duration::from_secs)
+    } else {
+        let sent_at = headers.get(DATE).and_then(|date| httpdate::parse_http_date(date.to_str().ok()?).ok());
+        httpdate::parse_http_date(text)
+            .ok()?
+            .duration_since(sent_at.unwrap_or_else(SystemTime::now))
+            .unwrap_or_default()
+    };
+    Some(delay.min(max))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn retry_after_is_seconds_or_a_date() {
+        let (now, max) = ("Sun, 06 Nov 1994 08:49:00 GMT", Duration::from_secs(86_400));
+        for (text, seconds) in [
+            ("120", Some(120)),
+            ("99999999999999999999999", Some(86_400)),
+            ("Sun, 06 Nov 1994 08:49:37 GMT", Some(37)),
+            ("Sun, 06 Nov 1994 08:00:00 GMT", Some(0)),
+            ("-1", None),
+            ("", None),
+        ] {
+            let headers = HeaderMap::from_iter([(RETRY_AFTER, text.parse().unwrap()), (DATE, now.parse().unwrap())]);
+            assert_eq!(retry_after(&headers, max), seconds.map(Duration::from_secs), "{text}");
+        }
+    }
 }

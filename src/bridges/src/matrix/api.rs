@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use axum::body::{Body, to_bytes};
-use reqwest::header::RETRY_AFTER;
 use reqwest::{Method, RequestBuilder, StatusCode};
 use serde::Serialize;
 use serde_json::Value;
@@ -91,8 +90,7 @@ impl Api {
     pub(super) async fn send(request: RequestBuilder) -> Result<Value, ApiError> {
         let failed = |error: reqwest::Error| ApiError::Temporary(http::format_error_chain(&error.without_url()));
         let response = request.send().await.map_err(failed)?;
-        let retry_after =
-            response.headers().get(RETRY_AFTER).and_then(|it| it.to_str().ok()?.parse().ok()).map(Duration::from_secs);
+        let retry_after = http::retry_after(response.headers(), RATE_LIMIT_WAIT_MAX);
         let status = response.status();
         let body = to_bytes(Body::new(reqwest::Body::from(response)), RESPONSE_BYTES_MAX).await;
         let body = body.map_err(|error| ApiError::Temporary(http::format_error_chain(&error)))?;

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 use std::sync::Arc;
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
@@ -11,9 +11,8 @@ use http_body_util::BodyExt;
 use instant_acme::{BodyWrapper, BytesResponse, CertificateIdentifier, HttpClient, Problem};
 use parking_lot::Mutex;
 use serde_json::Value;
-use vesta_common::http::{AllowList, Client, format_error_chain};
+use vesta_common::http::{AllowList, Client, format_error_chain, retry_after};
 use vesta_xmpp::payload::date_time::DateTime;
-use x509_parser::time::ASN1Time;
 
 use super::error::Error;
 use crate::config::acme::AcmeConfig;
@@ -85,9 +84,8 @@ impl Server {
         let request = self.client.request(head.method, &url).map_err(Error::Other)?.headers(head.headers).body(body);
         let mut response = request.send().await.map_err(|error| unreachable(&error))?;
         let (status, mut headers, mut body) = (response.status(), response.headers().clone(), Vec::new());
-        let retry_after = headers.remove(http::header::RETRY_AFTER);
-        let now = ASN1Time::now().to_datetime().into();
-        *self.retry_after.lock() = retry_after.and_then(|it| parse_retry_after(it.to_str().ok()?, now));
+        *self.retry_after.lock() = retry_after(&headers, RETRY_AFTER_MAX);
+        headers.remove(http::header::RETRY_AFTER);
         while let Some(chunk) = response.chunk().await.map_err(|error| unreachable(&error))? {
             if body.len() + chunk.len() > RESPONSE_BYTES_MAX {
                 return Err(Error::Other(format!("the response from {url} is too large")));
@@ -126,22 +124,4 @@ impl HttpClient for Server {
 fn unreachable(error: &(dyn std::error::Error + 'static)) -> Error {
     let cause = format_error_chain(error);
     Error::Unreachable(if cause.contains("UnknownIssuer") { cause + "; set acme.ca to its CA" } else { cause })
-}
-
-/// Reads a number of seconds or a date (RFC 9110 §10.2.3).
-fn parse_retry_after(value: &str, now: SystemTime) -> Option<Duration> {
-    let until_date = || httpdate::parse_http_date(value).ok()?.duration_since(now).ok();
-    Some(value.parse().ok().map(Duration::from_secs).or_else(until_date)?.min(RETRY_AFTER_MAX))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn retry_after_is_seconds_or_a_date_and_is_capped() {
-        let seconds = |value| parse_retry_after(value, SystemTime::UNIX_EPOCH).map(|it| it.as_secs());
-        let values = ["120", "Thu, 01 Jan 1970 01:00:00 GMT", "18446744073709551615", "soon"];
-        assert_eq!(values.map(seconds), [Some(120), Some(3600), Some(604_800), None]);
-    }
 }

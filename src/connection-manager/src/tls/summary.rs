@@ -1,22 +1,16 @@
 //! Describes the certificates in use, for administrators.
 
-use std::sync::{Arc, LazyLock};
+use std::sync::Arc;
 
 use aws_lc_rs::digest;
-use rustls::RootCertStore;
 use rustls::client::verify_server_cert_signed_by_trust_anchor;
 use rustls::pki_types::{CertificateDer, UnixTime};
 use rustls::server::ParsedCertificate;
+use vesta_common::tls::SYSTEM_ROOTS;
 use x509_parser::prelude::{FromDer, X509Certificate};
 
 use super::names::{certificate_names, name_matches_host, server_name};
 use super::self_signed::LOCAL_CA_NAME_PREFIX;
-
-static SYSTEM_ROOTS: LazyLock<RootCertStore> = LazyLock::new(|| {
-    let mut roots = RootCertStore::empty();
-    roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
-    roots
-});
 
 /// The certificate that a connection manager presents for one name.
 #[derive(Clone, Debug)]

@@ -9,6 +9,7 @@ use rustls::crypto::CryptoProvider;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::{CertificateError, Error, RootCertStore};
+use vesta_common::tls::SYSTEM_ROOTS;
 use x509_parser::x509::X509Version;
 
 use super::TlsError;
@@ -27,8 +28,8 @@ impl TrustStore {
     /// # Errors
     /// A file is unreadable, or has no usable certificate.
     pub fn load(files: &[PathBuf]) -> Result<Self, TlsError> {
-        let (mut roots, provider) = (RootCertStore::empty(), Arc::new(rustls::crypto::aws_lc_rs::default_provider()));
-        roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
+        let (mut roots, provider) =
+            (RootCertStore::clone(&SYSTEM_ROOTS), Arc::new(rustls::crypto::aws_lc_rs::default_provider()));
         for path in files {
             let pem = std::fs::read(path).map_err(|source| TlsError::File { path: path.clone(), source })?;
             let pem = pem.strip_prefix(b"\xef\xbb\xbf").unwrap_or(&pem);

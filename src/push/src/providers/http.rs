@@ -1,16 +1,15 @@
 //! HTTP clients for the providers, and the part of a response that they all treat alike.
 
 use std::path::Path;
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
-use reqwest::header::{DATE, HeaderMap, RETRY_AFTER};
 use reqwest::{ClientBuilder, Method, RequestBuilder};
 use serde_json::Value;
 use url::Url;
-use vesta_common::http::{AllowList, Client, format_error_chain};
+use vesta_common::http::{AllowList, Client, format_error_chain, retry_after};
 use vesta_common::text::{escape_controls, truncated};
 
-use crate::push::{Action, Failure, Retry, RetryCause, unix_time};
+use crate::push::{Action, Failure, Retry, RetryCause};
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -73,7 +72,7 @@ impl Response {
         }
         Ok(Self {
             status: response.status().as_u16(),
-            retry_after: retry_after(response.headers(), SystemTime::UNIX_EPOCH + unix_time()),
+            retry_after: retry_after(response.headers(), RETRY_AFTER_MAX),
             body: serde_json::from_slice(&body).unwrap_or_default(),
         })
     }
@@ -103,37 +102,4 @@ impl Response {
 
 fn printable(text: &str) -> String {
     escape_controls(truncated(text, DETAIL_BYTES_MAX))
-}
-
-/// Reads seconds or a date (RFC 9110 §10.2.3). A date is compared with the response's own, so clock skew does not matter.
-fn retry_after(headers: &HeaderMap, now: SystemTime) -> Option<Duration> {
-    let text = headers.get(RETRY_AFTER)?.to_str().ok()?.trim();
-    let delay = if !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit()) {
-        text.parse().map_or(RETRY_AFTER_MAX, Duration::from_secs)
-    } else {
-        let sent_at = headers.get(DATE).and_then(|date| httpdate::parse_http_date(date.to_str().ok()?).ok());
-        httpdate::parse_http_date(text).ok()?.duration_since(sent_at.unwrap_or(now)).unwrap_or_default()
-    };
-    Some(delay.min(RETRY_AFTER_MAX))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn retry_after_is_seconds_or_a_date() {
-        let now = httpdate::parse_http_date("Sun, 06 Nov 1994 08:49:00 GMT").unwrap();
-        for (text, seconds) in [
-            ("120", Some(120)),
-            ("99999999999999999999999", Some(86_400)),
-            ("Sun, 06 Nov 1994 08:49:37 GMT", Some(37)),
-            ("Sun, 06 Nov 1994 08:00:00 GMT", Some(0)),
-            ("-1", None),
-            ("", None),
-        ] {
-            let headers = HeaderMap::from_iter([(RETRY_AFTER, text.parse().unwrap())]);
-            assert_eq!(retry_after(&headers, now), seconds.map(Duration::from_secs), "{text}");
-        }
-    }
 }

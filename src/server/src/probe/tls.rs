@@ -36,16 +36,13 @@ pub(super) enum ServerIdentity {
 pub(crate) struct TlsConnector {
     files: Vec<PathBuf>,
     allows_unknown: bool,
-    system_roots: RootCertStore,
     /// The contents of the files, newest first.
     versions: VecDeque<Certificates>,
 }
 
 impl TlsConnector {
     pub(crate) fn new(files: Vec<PathBuf>, allows_unknown: bool) -> Self {
-        let mut system_roots = RootCertStore::empty();
-        system_roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
-        Self { files, allows_unknown, system_roots, versions: VecDeque::new() }
+        Self { files, allows_unknown, versions: VecDeque::new() }
     }
 
     /// Negotiates TLS on a new connection.
@@ -82,7 +79,7 @@ impl TlsConnector {
 
     fn verifier(&self) -> Verifier {
         let pinned: Certificates = self.versions.iter().flatten().cloned().collect();
-        let mut roots = self.system_roots.clone();
+        let mut roots = RootCertStore::clone(&vesta_common::tls::SYSTEM_ROOTS);
         roots.add_parsable_certificates(pinned.clone());
         Verifier {
             roots,
