@@ -9,11 +9,13 @@
 //! | [`rate`], [`per_address`] | token buckets, and per-address connection limits |
 //! | [`pool`] | resource pools with a quota per address, account or server |
 //! | [`logins`] | login attempts on their way to the login history |
+//! | [`backoff`] | the delays between retries |
 //! | [`text`] | sanitizing and escaping untrusted text |
 //! | [`tls`] | the trusted CAs for outbound TLS |
 //! | [`http`] | the HTTP client for outbound requests |
 
 pub mod address;
+pub mod backoff;
 pub mod client_address;
 pub mod http;
 pub mod logins;

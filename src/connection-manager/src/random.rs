@@ -22,6 +22,11 @@ pub(crate) fn next_fraction() -> f64 {
     (next_u64() >> 11) as f64 / (1u64 << 53) as f64
 }
 
+/// Between half and all of a delay, so that those whom one failure hits do not retry together.
+pub(crate) fn jitter(delay: std::time::Duration) -> std::time::Duration {
+    delay.mul_f64(0.5 + next_fraction() / 2.0)
+}
+
 /// Fills `bytes` from the operating system's generator.
 pub(crate) fn fill(bytes: &mut [u8]) {
     #[cfg(feature = "testing")]

@@ -36,7 +36,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &str)] = &[
         "vesta-server",
         "vesta-admin vesta-bridges vesta-client vesta-common vesta-connection-manager vesta-engine vesta-identity vesta-management vesta-migration vesta-modules vesta-plugins vesta-push vesta-router vesta-storage vesta-telemetry vesta-wire vesta-xmpp",
     ),
-    ("vesta-storage", "vesta-engine vesta-management vesta-telemetry vesta-xmpp"),
+    ("vesta-storage", "vesta-common vesta-engine vesta-management vesta-telemetry vesta-xmpp"),
     ("vesta-telemetry", ""),
     // The harness runs the server as a separate process. It lists the last three only for their features.
     ("vesta-tests", "vesta-client vesta-xmpp vesta-connection-manager vesta-engine vesta-wire"),

@@ -5,6 +5,7 @@ use std::time::Duration;
 use ruma_events::room::message::RoomMessageEventContent;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep, sleep_until};
+use vesta_common::backoff;
 use vesta_xmpp::MessageType;
 
 use super::api::ApiError;
@@ -67,7 +68,7 @@ impl Worker<'_> {
                     Ok(_) if retries == retries_max => break Err(error),
                     Ok(_) => {
                         retries += 1;
-                        RETRY_INTERVAL * (1 << (retries - 1))
+                        backoff::delay(RETRY_INTERVAL, Duration::MAX, retries - 1)
                     }
                 },
             };

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use instant_acme::{Account, ExternalAccountKey, NewAccount};
+use vesta_common::backoff::Backoff;
 
 use super::error::Error;
 use super::server::Server;
@@ -18,16 +19,15 @@ pub(super) async fn synchronize_contact(config: &AcmeConfig, state: SharedState<
     let attempt = || async {
         AccountSource { config, state, server: &Server::new(config)?, rejected_key: None }.update_contact().await
     };
-    let mut pause = CONTACT_RETRY_MIN;
+    let mut backoff = Backoff::new(CONTACT_RETRY_MIN, CONTACT_RETRY_MAX);
     while let Err(error) = Box::pin(attempt()).await {
         tracing::warn!(%error, "cannot update the ACME account's contact address");
         if error.is("rateLimited") {
-            pause = CONTACT_RETRY_MAX;
+            backoff = Backoff::new(CONTACT_RETRY_MAX, CONTACT_RETRY_MAX);
         } else if !error.is_outage() && !error.is("badNonce") {
             return;
         }
-        tokio::time::sleep(pause).await;
-        pause = (pause * 2).min(CONTACT_RETRY_MAX);
+        tokio::time::sleep(backoff.next_delay()).await;
     }
 }
 

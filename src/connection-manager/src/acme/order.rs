@@ -7,6 +7,7 @@ use instant_acme::{
     OrderStatus,
 };
 use rcgen::{CertificateParams, DistinguishedName, KeyPair};
+use vesta_common::backoff::Backoff;
 use x509_parser::time::ASN1Time;
 
 use super::account::AccountSource;
@@ -75,7 +76,7 @@ pub(super) async fn order_certificate(
 impl Attempt<'_> {
     async fn run(&mut self, replaces: Option<CertificateIdentifier<'static>>) -> Result<Certificate, Error> {
         let (mut order, key) = (Box::pin(self.place_order(replaces)).await?, KeyPair::generate()?);
-        let (mut interval, mut errors) = (POLL_INTERVAL_MIN, 0);
+        let (mut backoff, mut errors) = (Backoff::new(POLL_INTERVAL_MIN, POLL_INTERVAL_MAX), 0);
         loop {
             match Box::pin(self.advance(&mut order, &key)).await {
                 Ok(Some(certificate)) => return Ok(certificate),
@@ -93,10 +94,12 @@ impl Attempt<'_> {
                 }
             }
             tokio::time::sleep(
-                self.server.retry_after().unwrap_or(interval).clamp(POLL_INTERVAL_MIN, POLL_RETRY_AFTER_MAX),
+                self.server
+                    .retry_after()
+                    .unwrap_or(backoff.next_delay())
+                    .clamp(POLL_INTERVAL_MIN, POLL_RETRY_AFTER_MAX),
             )
             .await;
-            interval = (interval * 2).min(POLL_INTERVAL_MAX);
         }
     }
 

@@ -5,12 +5,13 @@
 
 use std::sync::Arc;
 
+use vesta_common::backoff::Backoff;
 use vesta_wire::NodeId;
 use vesta_wire::attach::RouterInfo;
 
 use super::Uplink;
-use super::backoff::Backoff;
 use super::peer::{REDIAL_DELAY_MAX, REDIAL_DELAY_MIN};
+use crate::random::jitter;
 
 impl Uplink {
     /// Tries the configured names in order whenever no router is linked.
@@ -35,7 +36,7 @@ impl Uplink {
                     }
                 }
             }
-            tokio::time::sleep(backoff.next_delay()).await;
+            tokio::time::sleep(jitter(backoff.next_delay())).await;
         }
     }
 

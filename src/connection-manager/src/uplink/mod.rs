@@ -18,7 +18,6 @@
 //! in order, before any new ones. While there is no leader, sessions stay open and their frames wait in a bounded queue (the window). A
 //! full window stops reads from the session's socket.
 
-mod backoff;
 mod discovery;
 mod frames;
 mod management;

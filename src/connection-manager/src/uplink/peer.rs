@@ -6,13 +6,14 @@ use std::time::Duration;
 use tokio::time::Instant;
 use tracing::field::Empty;
 use tracing::{Instrument, Span, info_span};
+use vesta_common::backoff::Backoff;
 use vesta_wire::ShardId;
 use vesta_wire::attach::{OLDEST_SUPPORTED_VERSION, PROTOCOL_VERSION, RouterInfo, ToManager, ToRouter};
 use vesta_wire::link::{LinkError, ManagerLink};
 
 use super::Uplink;
-use super::backoff::Backoff;
 use super::session::link::RouterLink;
+use crate::random::jitter;
 
 /// The first pause before dialling again.
 pub(super) const REDIAL_DELAY_MIN: Duration = Duration::from_millis(100);
@@ -46,7 +47,7 @@ impl Uplink {
                 }
                 Err(error) => tracing::warn!(router = %info.address, %error, "cannot connect to a router; retrying"),
             }
-            tokio::time::sleep(backoff.next_delay()).await;
+            tokio::time::sleep(jitter(backoff.next_delay())).await;
         }
         tracing::info!(router = %info.address, "no router has this address any more; no longer connecting to it");
         self.dialed_addresses.lock().remove(&info.address);

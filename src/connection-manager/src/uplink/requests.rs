@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use vesta_common::backoff::Backoff;
 use vesta_telemetry::Trace;
 use vesta_wire::attach::{RequestId, StreamDetails, ToManager, ToRouter};
 use vesta_wire::peers::{PeerCall, PeerReply};
@@ -15,9 +16,9 @@ use vesta_xmpp::sasl::login::{Attempt, Credential, Verdict};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope, IqType, Jid, StanzaError, ns};
 
-use super::backoff::Backoff;
 use super::session::link::Reply;
 use super::{BoundSessionHandle, Uplink, resumption};
+use crate::random::jitter;
 
 /// The first pause before a retry, unless a leader update arrives earlier.
 const RETRY_DELAY_MIN: Duration = Duration::from_millis(50);
@@ -257,7 +258,7 @@ impl Uplink {
                     return reply;
                 }
                 // Wait for a leader update or for the retry delay, whichever comes first.
-                let _ = tokio::time::timeout(backoff.next_delay(), changes.changed()).await;
+                let _ = tokio::time::timeout(jitter(backoff.next_delay()), changes.changed()).await;
             }
         };
         tokio::time::timeout(time_limit, Box::pin(attempts)).await.ok()

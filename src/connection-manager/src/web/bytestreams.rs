@@ -16,6 +16,7 @@ use tokio::net::TcpStream;
 use tokio::net::tcp::{ReadHalf, WriteHalf};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep, sleep_until, timeout};
+use vesta_common::backoff::Backoff;
 use vesta_common::client_address::network_of;
 use vesta_xmpp::Element;
 use vesta_xmpp::bytestreams::{METHOD_REPLY, REQUEST_BYTES, parse_request};
@@ -104,10 +105,9 @@ impl Bytestreams {
                 .ok()
                 .map(drop);
             }
-            let mut pause = Duration::from_millis(5);
+            let mut backoff = Backoff::new(Duration::from_millis(5), Duration::from_secs(1));
             let first = loop {
-                sleep(pause).await;
-                pause = Duration::from_secs(1).min(pause * 2);
+                sleep(backoff.next_delay()).await;
                 if let Some(first) = call(Element::new(INTERNAL_NAMESPACE, "poll")).await? {
                     break first;
                 }

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use tokio::sync::mpsc;
+use vesta_common::backoff;
 use vesta_common::pool::Permit;
 use vesta_engine::{DomainKind, StoreError};
 use vesta_wire::attach::ToManager;
@@ -367,7 +368,7 @@ impl QueueTask {
     fn back_off(&mut self) {
         self.disconnected_at = clock::monotonic_now();
         self.retry_at =
-            self.disconnected_at + (TICK_INTERVAL * (1 << self.consecutive_failures.min(12))).min(RETRY_DELAY_MAX);
+            self.disconnected_at + backoff::delay(TICK_INTERVAL, RETRY_DELAY_MAX, self.consecutive_failures);
         self.consecutive_failures += 1;
     }
 

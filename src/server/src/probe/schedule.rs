@@ -4,6 +4,7 @@ use std::convert::Infallible;
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
+use vesta_common::backoff;
 
 use super::attempt::Probe;
 use super::step::{Cause, StepError};
@@ -61,8 +62,7 @@ async fn check(probe: &mut Probe, retry_delay: Duration) -> Result<(), StepError
 
 /// The time until the next check. It doubles while logins are rejected, so that they do not get the probe's address banned.
 fn pause(interval: Duration, rejections: u32) -> Duration {
-    let factor = 2_u32.saturating_pow(rejections.saturating_sub(1));
-    interval.saturating_mul(factor).min(BACKOFF_MAX).max(interval)
+    backoff::delay(interval, BACKOFF_MAX, rejections.saturating_sub(1)).max(interval)
 }
 
 #[cfg(test)]

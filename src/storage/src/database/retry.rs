@@ -9,6 +9,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
+use vesta_common::backoff::Backoff;
 
 use super::write_failures::WriteFailures;
 use crate::fault::DatabaseFault;
@@ -55,7 +56,12 @@ impl RetryPolicy {
     /// Creates the retry state for a new operation.
     pub(crate) fn begin_operation(&self) -> RetryState<'_> {
         let now = Instant::now();
-        RetryState { policy: self, started_at: now, last_attempt: now, backoff: INITIAL_BACKOFF }
+        RetryState {
+            policy: self,
+            started_at: now,
+            last_attempt: now,
+            backoff: Backoff::new(INITIAL_BACKOFF, MAX_BACKOFF),
+        }
     }
 }
 
@@ -66,7 +72,7 @@ pub(crate) struct RetryState<'a> {
     started_at: Instant,
     /// When the last attempt began.
     last_attempt: Instant,
-    backoff: Duration,
+    backoff: Backoff,
 }
 
 impl RetryState<'_> {
@@ -91,8 +97,7 @@ impl RetryState<'_> {
         if unavailable_since.elapsed() >= self.policy.timeout {
             return false;
         }
-        let backoff = self.backoff;
-        self.backoff = (backoff * 2).min(MAX_BACKOFF);
+        let backoff = self.backoff.next_delay();
         let should_retry = self.policy.stop.run_until_cancelled(sleep(backoff)).await.is_some();
         self.last_attempt = Instant::now();
         should_retry

@@ -10,6 +10,7 @@ use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tracing::{Instrument, info, info_span, warn};
+use vesta_common::backoff::Backoff;
 use vesta_engine::StoreError;
 
 use crate::connector::HostList;
@@ -35,7 +36,7 @@ const SQLITE_RETRY_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long [`SqlStore::open_postgres`] waits for the first connection before it returns a store that is not ready yet.
 const FIRST_CONNECTION_TIMEOUT: Duration = Duration::from_secs(5);
 /// The initial and maximum backoff between attempts to reach the database at startup. The delay doubles each time.
-const STARTUP_BACKOFF: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(5));
+const STARTUP_BACKOFF: Backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(5));
 
 /// The SQL-backed store. Close it with [`SqlStore::close`]. Dropping it also stops it, but without a graceful shutdown.
 pub struct SqlStore {
@@ -257,7 +258,7 @@ async fn migrate_until_ready(
     readiness_sender: watch::Sender<Readiness>,
     stop: CancellationToken,
 ) {
-    let (mut backoff, max_backoff) = STARTUP_BACKOFF;
+    let mut backoff = STARTUP_BACKOFF;
     let announce = || drop(readiness_sender.send_replace(Readiness::Migrating));
     loop {
         let outcome = tokio::select! {
@@ -280,7 +281,7 @@ async fn migrate_until_ready(
             }
         }
         tokio::select! {
-            () = sleep(backoff) => backoff = (backoff * 2).min(max_backoff),
+            () = sleep(backoff.next_delay()) => {}
             () = stop.cancelled() => return,
         }
     }

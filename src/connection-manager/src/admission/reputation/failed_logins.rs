@@ -14,6 +14,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::time::Instant;
+use vesta_common::backoff;
 use vesta_xmpp::BareJid;
 
 use super::LoginFailureCounts;
@@ -40,7 +41,7 @@ impl LoginFailureCounts {
             .max(self.per_address.saturating_sub(UNDELAYED_FAILURES_PER_ADDRESS));
         match excess {
             0 => Duration::ZERO,
-            _ => Duration::from_millis(125 << excess.min(6)).min(DELAY_MAX),
+            _ => backoff::delay(Duration::from_millis(125), DELAY_MAX, excess),
         }
     }
 }

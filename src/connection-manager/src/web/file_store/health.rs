@@ -10,6 +10,7 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
+use vesta_common::backoff::Backoff;
 
 use super::diagnosis::Operation;
 use crate::metrics::Metrics;
@@ -51,7 +52,7 @@ impl Health {
 
     /// Repeats the check, and reports each change of its outcome. It never returns.
     pub async fn monitor(&self, store: &dyn ObjectStore, metrics: &Metrics) {
-        let mut backoff = MIN_INTERVAL;
+        let mut backoff = Backoff::new(2 * MIN_INTERVAL, MAX_INTERVAL);
         loop {
             let problem = self.check(store).await.err();
             metrics.file_store_failing.set(problem.is_some().into());
@@ -62,8 +63,10 @@ impl Health {
                 None => tracing::info!("the file store works again"),
             }
             self.checked.cancel();
-            backoff = if problem.is_some() { (backoff * 2).min(MAX_INTERVAL) } else { MIN_INTERVAL };
-            let interval = if problem.is_some() { backoff } else { MAX_INTERVAL };
+            if problem.is_none() {
+                backoff.reset();
+            }
+            let interval = if problem.is_some() { backoff.next_delay() } else { MAX_INTERVAL };
             sleep(MIN_INTERVAL).await;
             tokio::select! {
                 () = sleep(interval - MIN_INTERVAL) => {}

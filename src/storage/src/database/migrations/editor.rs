@@ -9,6 +9,7 @@ use sqlx::postgres::PgRow;
 use sqlx::{AssertSqlSafe, Executor, PgConnection};
 use tokio::time::{Instant, sleep, timeout};
 use tracing::{info, warn};
+use vesta_common::backoff::Backoff;
 
 use super::lock::{BEGIN, Blocker, MigrationLock, Reminder, fetch};
 use crate::database::postgres::Server;
@@ -41,13 +42,18 @@ pub(crate) struct SchemaEditor {
 pub(super) struct Attempts<'a> {
     purpose: &'a str,
     blockers: Vec<Blocker>,
-    backoff: Duration,
+    backoff: Backoff,
     reminder: Reminder,
 }
 
 impl<'a> Attempts<'a> {
     pub(super) fn new(purpose: &'a str) -> Self {
-        Self { purpose, blockers: Vec::new(), backoff: BACKOFF_MIN, reminder: Reminder::start() }
+        Self {
+            purpose,
+            blockers: Vec::new(),
+            backoff: Backoff::new(BACKOFF_MIN, BACKOFF_MAX),
+            reminder: Reminder::start(),
+        }
     }
 
     fn log_blockers(&self) {
@@ -194,8 +200,7 @@ impl SchemaEditor {
             if attempts.reminder.is_due() {
                 attempts.log_blockers();
             }
-            sleep(attempts.backoff).await;
-            attempts.backoff = (attempts.backoff * 2).min(BACKOFF_MAX);
+            sleep(attempts.backoff.next_delay()).await;
             if let Some(lock) = &mut self.lock {
                 lock.renew().await?;
             }
