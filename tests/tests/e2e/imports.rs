@@ -16,7 +16,7 @@ fn read_sources(directory: &Path, prefix: &[String], sources: &mut BTreeMap<Modu
             continue;
         } else if path.is_dir() {
             read_sources(&path, &file, sources);
-        } else {
+        } else if path.extension().is_some_and(|it| it == "rs") {
             let text = std::fs::read_to_string(&path).expect("a source file");
             let code = text.split("#[cfg(test)]\nmod tests {").next().unwrap_or_default().lines();
             sources.insert(file, code.filter(|line| !line.trim().starts_with("//")).collect());
@@ -111,13 +111,9 @@ fn cyclic_folders_in_crate(name: &str) -> BTreeSet<String> {
 }
 
 #[test]
-fn no_import_cycle_crosses_a_folder_of_the_engine() {
-    assert_eq!(cyclic_folders_in_crate("engine"), BTreeSet::new());
-}
-
-#[test]
-fn no_import_cycle_crosses_a_folder_of_the_router() {
-    assert_eq!(cyclic_folders_in_crate("router"), BTreeSet::new());
+fn no_import_cycle_crosses_a_folder() {
+    let crates = ["admin", "connection-manager", "engine", "modules", "router", "server", "storage"];
+    assert_eq!(crates.map(|name| (name, cyclic_folders_in_crate(name))), crates.map(|name| (name, BTreeSet::new())));
 }
 
 #[test]
