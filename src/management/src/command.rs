@@ -38,6 +38,18 @@ pub enum Effect {
     Destructive,
 }
 
+/// Whether the token of an app's back end may run a command, on accounts without a role.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum BackEndAccess {
+    /// The default.
+    Denied,
+    /// Each call is audited as usual.
+    Allowed,
+    /// Calls come at the rate of a chat, so the audit log omits an hour's repeats for the same addresses.
+    Chat,
+}
+
 /// A declared command, whose handler takes a context `C` along with its input.
 #[non_exhaustive]
 pub struct DeclaredCommand<C> {
@@ -51,6 +63,10 @@ pub struct DeclaredCommand<C> {
     pub description: &'static str,
     /// By default a GET reads, a DELETE is destructive, and the other methods change something.
     pub effect: Effect,
+    /// Whether the token of an app's back end may run the command.
+    pub back_end: BackEndAccess,
+    /// The help text for all commands of this subject. One of them supplies it.
+    pub group_description: Option<&'static str>,
     /// The JSON schema of the command's input.
     pub input_schema: Value,
     /// The JSON schema of the command's output.
@@ -131,14 +147,66 @@ impl<C: Send + 'static> DeclaredCommand<C> {
         };
         let input_schema = input.generate(SchemaSettings::draft2020_12());
         let output_schema = output.generate(SchemaSettings::draft2020_12().for_serialize());
-        Self { name, route, role, description, effect, input_schema, output_schema, handler }
+        let (back_end, group_description) = (BackEndAccess::Denied, None);
+        Self {
+            name,
+            route,
+            role,
+            description,
+            effect,
+            back_end,
+            group_description,
+            input_schema,
+            output_schema,
+            handler,
+        }
+    }
+
+    /// Sets the help text for all commands of this subject.
+    pub fn describe_group(&mut self, description: &'static str) -> &mut Self {
+        self.group_description = Some(description);
+        self
+    }
+
+    /// Grants [`BackEndAccess::Allowed`].
+    pub fn allow_back_end(&mut self) -> &mut Self {
+        self.back_end = BackEndAccess::Allowed;
+        self
+    }
+
+    /// Grants [`BackEndAccess::Chat`].
+    pub fn allow_back_end_chat(&mut self) -> &mut Self {
+        self.back_end = BackEndAccess::Chat;
+        self
     }
 
     /// Adapts the command to the context type `D`, which `convert` turns into a `C`.
     pub fn map_context<D: 'static>(self, convert: fn(D) -> C) -> DeclaredCommand<D> {
-        let Self { name, route, role, description, effect, input_schema, output_schema, handler } = self;
+        let Self {
+            name,
+            route,
+            role,
+            description,
+            effect,
+            back_end,
+            group_description,
+            input_schema,
+            output_schema,
+            handler,
+        } = self;
         let handler = Box::new(move |call, input| handler(convert(call), input));
-        DeclaredCommand { name, route, role, description, effect, input_schema, output_schema, handler }
+        DeclaredCommand {
+            name,
+            route,
+            role,
+            description,
+            effect,
+            back_end,
+            group_description,
+            input_schema,
+            output_schema,
+            handler,
+        }
     }
 }
 

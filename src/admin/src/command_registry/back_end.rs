@@ -1,4 +1,4 @@
-//! The API token of an app's back end. Its rights are a list of commands, because each [`Role`] includes all those below it.
+//! The API token of an app's back end. Each command declares whether the token may run it, because each [`Role`] includes all those below it.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -6,39 +6,6 @@ use vesta_management::Role;
 
 /// The role's name in the database. A router of an earlier release does not know it, and so refuses the token.
 const STORED_ROLE: &str = "back-end";
-
-/// The commands that a back end may run, on accounts without a role.
-pub(crate) const COMMANDS: &[&str] = &[
-    "inbox.list",
-    "inbox.mark-read",
-    "jwt.add-user",
-    "jwt.revoke",
-    "message.send-as",
-    "room.affiliation",
-    "room.affiliations",
-    "room.close",
-    "room.create",
-    "room.get",
-    "room.invite",
-    "room.kick",
-    "room.occupants",
-    "room.send",
-    "room.set-affiliations",
-    "room.set-subject",
-    "room.show",
-    "room.subscribe",
-    "room.subscribers",
-    "room.unsubscribe",
-    "room.update",
-    "user.add",
-    "user.lock",
-    "user.profile",
-    "user.remove",
-    "user.set-profile",
-    "user.show",
-    "user.subscriptions",
-    "user.unlock",
-];
 
 /// The rights of an API token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

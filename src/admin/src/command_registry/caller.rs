@@ -61,7 +61,7 @@ pub struct Caller {
     pub(crate) credential_generation: Option<CredentialGeneration>,
     /// The API token that the caller has presented.
     pub(crate) token: Option<ParentToken>,
-    /// Whether the caller is limited to [`crate::command_registry::back_end::COMMANDS`].
+    /// Whether the caller is limited to the commands that allow a back end.
     pub(crate) is_back_end: bool,
 }
 

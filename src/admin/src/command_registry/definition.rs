@@ -6,10 +6,10 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
-use vesta_management::command::{DeclaredCommand, Effect, Handler, Input};
+use vesta_management::command::{BackEndAccess, DeclaredCommand, Effect, Handler, Input};
 
 use super::fields::Field;
-use super::{Caller, Role, back_end};
+use super::{Caller, Role};
 use crate::error::Result;
 use crate::state::Admin;
 
@@ -42,6 +42,10 @@ pub struct Command {
     pub role: Role,
     /// Whether the command reads, changes or destroys data.
     pub effect: Effect,
+    /// Whether the token of an app's back end may run the command.
+    pub back_end: BackEndAccess,
+    /// The help text for all commands of this subject. One of them supplies it.
+    pub group_description: Option<&'static str>,
     /// A short title, such as "Create user", for buttons and menus.
     pub title: &'static str,
     /// The help text that follows the title. May be empty.
@@ -101,6 +105,8 @@ impl Registry {
             path,
             role,
             effect,
+            back_end: declared.back_end,
+            group_description: declared.group_description,
             title,
             details,
             inputs,
@@ -133,6 +139,18 @@ impl Registry {
 }
 
 impl Command {
+    /// Sets the help text for all commands of this subject.
+    pub fn describe_group(&mut self, description: &'static str) -> &mut Self {
+        self.group_description = Some(description);
+        self
+    }
+
+    /// Grants [`BackEndAccess::Allowed`].
+    pub fn allow_back_end(&mut self) -> &mut Self {
+        self.back_end = BackEndAccess::Allowed;
+        self
+    }
+
     /// The input field with this name.
     pub fn input(&self, name: &str) -> Option<&Field> {
         self.inputs.iter().find(|field| field.name == name)
@@ -146,7 +164,7 @@ impl Command {
     /// Whether the caller may run the command with at least one input.
     pub(crate) fn is_permitted_for(&self, caller: &Caller) -> bool {
         let has_scope = SCOPE_FIELDS.iter().any(|name| self.input(name).is_some());
-        let is_listed = !caller.is_back_end || back_end::COMMANDS.contains(&self.name);
+        let is_listed = !caller.is_back_end || self.back_end != BackEndAccess::Denied;
         is_listed && caller.grant.role >= self.role && (caller.grant.domain.is_none() || has_scope)
     }
 

@@ -133,11 +133,4 @@ mod tests {
             );
         }
     }
-
-    #[test]
-    fn back_end_commands_exist() {
-        for name in crate::command_registry::back_end::COMMANDS {
-            assert!(command(name).is_ok(), "{name}");
-        }
-    }
 }

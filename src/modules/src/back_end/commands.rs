@@ -12,15 +12,13 @@ use super::{NAME, idempotency};
 
 pub(crate) fn declare(declarations: &mut Declarations) {
     let text = "Send as user. The message is filtered, archived and delivered like one from the user's own client.";
-    declarations.add_command(
-        "message.send-as",
-        "POST /users/{account}/messages",
-        Role::Administrator,
-        text,
-        send_direct,
-    );
+    declarations
+        .add_command("message.send-as", "POST /users/{account}/messages", Role::Administrator, text, send_direct)
+        .allow_back_end_chat();
     let text = "Send to room. The sender is a user, who need not have joined, or the room itself.";
-    declarations.add_command("room.send", "POST /rooms/{room}/messages", Role::Administrator, text, send_to_room);
+    declarations
+        .add_command("room.send", "POST /rooms/{room}/messages", Role::Administrator, text, send_to_room)
+        .allow_back_end_chat();
     declarations.add_job(NAME, idempotency::PRUNE_INTERVAL, idempotency::prune);
 }
 

@@ -12,20 +12,24 @@ use super::STORAGE_KEY;
 use crate::entity::parse_stored_xml;
 
 pub(crate) fn declare_commands(declarations: &mut Declarations) {
-    declarations.add_command(
-        "user.profile",
-        "GET /users/{account}/profile",
-        Viewer,
-        "Profile. Shows the name and contact details from the account's vCard.",
-        show_profile,
-    );
-    declarations.add_command(
-        "user.set-profile",
-        "PUT /users/{account}/profile",
-        UserManager,
-        "Edit profile. Omitted fields are cleared.",
-        set_profile,
-    );
+    declarations
+        .add_command(
+            "user.profile",
+            "GET /users/{account}/profile",
+            Viewer,
+            "Profile. Shows the name and contact details from the account's vCard.",
+            show_profile,
+        )
+        .allow_back_end();
+    declarations
+        .add_command(
+            "user.set-profile",
+            "PUT /users/{account}/profile",
+            UserManager,
+            "Edit profile. Omitted fields are cleared.",
+            set_profile,
+        )
+        .allow_back_end();
     declarations.add_command("user.vcard", "GET /users/{account}/vcard", Viewer, "Whole vCard", show_vcard);
     declarations.add_command("user.set-vcard", "PUT /users/{account}/vcard", UserManager, "Replace vCard", set_vcard);
 }

@@ -24,13 +24,15 @@ use crate::entity::hash_name;
 const DEVICE_ID_DIGITS: usize = 12;
 
 pub(crate) fn declare(declarations: &mut Declarations) {
-    declarations.add_command(
-        "push.apps",
-        "GET /domains/{domain}/push-apps",
-        Viewer,
-        "Push apps. Lists the domain's apps, once for each provider.",
-        list_apps,
-    );
+    declarations
+        .add_command(
+            "push.apps",
+            "GET /domains/{domain}/push-apps",
+            Viewer,
+            "Push apps. Lists the domain's apps, once for each provider.",
+            list_apps,
+        )
+        .describe_group("List push apps, and manage users' devices");
     declarations.add_command(
         "push.devices",
         "GET /users/{account}/push-devices",

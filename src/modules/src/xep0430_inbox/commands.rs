@@ -28,9 +28,13 @@ use crate::xep0492_notification_settings;
 pub(crate) fn declare(it: &mut Declarations) {
     let text =
         "Inbox. Lists a user's conversations and groups, newest first, with the last message and the unread count.";
-    it.add_command("inbox.list", "GET /users/{account}/inbox", Administrator, text, list).effect = Effect::AuditedRead;
+    it.add_command("inbox.list", "GET /users/{account}/inbox", Administrator, text, list)
+        .describe_group("Read users' inboxes, and mark conversations as read")
+        .allow_back_end_chat()
+        .effect = Effect::AuditedRead;
     let text = "Mark as read. Clears the unread count of a user's conversation or group on all devices.";
-    it.add_command("inbox.mark-read", "POST /users/{account}/inbox/read", Administrator, text, mark_read);
+    it.add_command("inbox.mark-read", "POST /users/{account}/inbox/read", Administrator, text, mark_read)
+        .allow_back_end_chat();
     it.personal_data.push(Box::new(RoomPositions));
 }
 

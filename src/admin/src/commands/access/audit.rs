@@ -18,7 +18,9 @@ use crate::support::pages::Language;
 use crate::types::{Page, Time};
 
 pub(crate) fn register(registry: &mut Registry) {
-    registry.add("audit.list", "GET /audit", Administrator, "Audit log", list_entries);
+    registry
+        .add("audit.list", "GET /audit", Administrator, "Audit log", list_entries)
+        .describe_group("Read the audit log");
 }
 
 #[derive(Deserialize, JsonSchema)]

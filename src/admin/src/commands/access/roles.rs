@@ -24,13 +24,15 @@ use crate::types::{
 const TOKEN_ID_DIGITS: usize = 12;
 
 pub(crate) fn register(registry: &mut Registry) {
-    registry.add(
-        "role.list",
-        "GET /roles",
-        Administrator,
-        "Roles. Lists the accounts that have an administrative role.",
-        list_roles,
-    );
+    registry
+        .add(
+            "role.list",
+            "GET /roles",
+            Administrator,
+            "Roles. Lists the accounts that have an administrative role.",
+            list_roles,
+        )
+        .describe_group("Manage administrators' roles");
     registry.add(
         "role.grant",
         "PUT /roles/{account}",
@@ -49,7 +51,9 @@ pub(crate) fn register(registry: &mut Registry) {
     registry.add("role.update", "PATCH /roles/{account}", Administrator, text, update_role);
     registry.add("role.revoke", "DELETE /roles/{account}", Administrator, "Revoke role", revoke_role).effect =
         Effect::Change;
-    registry.add("token.list", "GET /tokens", Administrator, "API tokens", list_tokens);
+    registry
+        .add("token.list", "GET /tokens", Administrator, "API tokens", list_tokens)
+        .describe_group("Manage API tokens");
     registry.add(
         "token.create",
         "POST /tokens",
@@ -65,13 +69,15 @@ pub(crate) fn register(registry: &mut Registry) {
         revoke_token,
     );
     super::audit::register(registry);
-    registry.add(
-        "console.setup",
-        "POST /setup-links",
-        Administrator,
-        "Create set-up link. It creates the first administrator, and works once within a day.",
-        create_setup_link,
-    );
+    registry
+        .add(
+            "console.setup",
+            "POST /setup-links",
+            Administrator,
+            "Create set-up link. It creates the first administrator, and works once within a day.",
+            create_setup_link,
+        )
+        .describe_group("Set up the web console");
 }
 
 #[derive(Deserialize, JsonSchema)]

@@ -18,8 +18,10 @@ const EXCERPT_CHARS_MAX: usize = 200;
 
 pub(super) fn register(registry: &mut Registry) {
     let text = "Conversations. Finds chats and rooms by participant, time and words, also without a search index.";
-    registry.add("archive.conversations", "GET /archive/conversations", Administrator, text, list).effect =
-        Effect::AuditedRead;
+    registry
+        .add("archive.conversations", "GET /archive/conversations", Administrator, text, list)
+        .describe_group("Search the message archives")
+        .effect = Effect::AuditedRead;
 }
 
 #[derive(Deserialize, JsonSchema)]

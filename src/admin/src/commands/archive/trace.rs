@@ -16,13 +16,15 @@ use crate::types::{Account, Done, OneAccount, Page, Period, done_response};
 const TRACE_DURATION_MAX: Duration = Duration::from_secs(3600);
 
 pub(super) fn register(registry: &mut Registry) {
-    registry.add(
-        "stanzas.trace",
-        "PUT /users/{account}/trace",
-        Operator,
-        "Start trace. Records the structure of the account's stanzas, without their text.",
-        start_trace,
-    );
+    registry
+        .add(
+            "stanzas.trace",
+            "PUT /users/{account}/trace",
+            Operator,
+            "Start trace. Records the structure of the account's stanzas, without their text.",
+            start_trace,
+        )
+        .describe_group("Watch one account's stanzas, without their text");
     registry.add("stanzas.list", "GET /users/{account}/trace", Operator, "Traced stanzas", list_traced_stanzas);
 }
 

@@ -11,13 +11,9 @@ use crate::services::statistics;
 use crate::types::{DAY_MS, Day, Domain, Done, OneDomain, Page, done_response, now};
 
 pub(crate) fn register(registry: &mut Registry) {
-    registry.add(
-        "analytics.daily",
-        "GET /domains/{domain}/analytics/daily",
-        Viewer,
-        "Daily figures",
-        list_daily_figures,
-    );
+    registry
+        .add("analytics.daily", "GET /domains/{domain}/analytics/daily", Viewer, "Daily figures", list_daily_figures)
+        .describe_group("Read the daily statistics");
     registry.add(
         "analytics.rooms",
         "GET /domains/{domain}/analytics/rooms",

@@ -25,7 +25,9 @@ pub(crate) fn register(registry: &mut Registry) {
     let text = "Certificates. Lists the connection managers' certificates and when they expire.";
     registry.add("cluster.certificates", "GET /cluster/certificates", Viewer, text, list_expiries);
     let text = "Certificates. Lists each name's certificate with its issuer, source and ACME state.";
-    registry.add("certificate.list", "GET /certificates", Viewer, text, list_certificates);
+    registry
+        .add("certificate.list", "GET /certificates", Viewer, text, list_certificates)
+        .describe_group("Manage the domains' uploaded certificates");
     let text = "Certificate. Shows the certificate that clients of a domain get.";
     registry.add("certificate.get", "GET /certificates/{domain}", Viewer, text, get_certificate);
     let text = "Upload certificate. New connections to all nodes get it within seconds.";

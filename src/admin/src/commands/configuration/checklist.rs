@@ -20,7 +20,9 @@ const BACKUP_FRESH_MS: u64 = 30 * DAY_MS;
 
 pub(crate) fn register(registry: &mut Registry) {
     let text = "Set-up checklist. Shows the state of the first domain that is not local, and of backups.";
-    registry.add("checklist.show", "GET /checklist", Viewer, text, show_checklist);
+    registry
+        .add("checklist.show", "GET /checklist", Viewer, text, show_checklist)
+        .describe_group("Review the set-up checklist");
     let text = "Skip steps. Replaces the list of steps that this server does not need.";
     registry.add("checklist.skip", "PUT /checklist/skipped", Administrator, text, skip_steps);
 }

@@ -21,7 +21,9 @@ const VALUE_BYTES_MAX: usize = 4_096;
 
 pub(crate) fn register(registry: &mut Registry) {
     let text = "Properties. Lists the values that scripts have stored for a domain.";
-    registry.add("property.list", "GET /domains/{domain}/properties", Administrator, text, list);
+    registry
+        .add("property.list", "GET /domains/{domain}/properties", Administrator, text, list)
+        .describe_group("Manage the values that scripts store for a domain");
     let text = "Set property. It has no effect. Of a secret, only the key is stored.";
     registry.add("property.set", "PUT /domains/{domain}/properties/{key}", Administrator, text, set);
     registry.add(

@@ -7,7 +7,9 @@ use crate::types::{Done, Nothing, done_response};
 
 pub(crate) fn register(registry: &mut Registry) {
     let text = "Encrypt secrets. Every router needs the same key file. A single process creates its own.";
-    registry.add("secrets.encrypt", "POST /secrets/encryption", Administrator, text, encrypt);
+    registry
+        .add("secrets.encrypt", "POST /secrets/encryption", Administrator, text, encrypt)
+        .describe_group("Encrypt the secrets in the database");
     let text = "Reset lost secrets. Gives up the secrets that this router's key file cannot decrypt.";
     registry.add("secrets.reset", "POST /secrets/reset", Administrator, text, reset).effect = Effect::Destructive;
 }

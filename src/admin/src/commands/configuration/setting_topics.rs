@@ -24,7 +24,7 @@ pub(crate) fn register(registry: &mut Registry) {
         Viewer,
         "Configuration. Lists every key with its type, value and default, including those that only the file can set.",
         describe,
-    );
+    ).describe_group("Manage settings at run time");
     registry.add(
         "setting.update",
         "PATCH /settings",

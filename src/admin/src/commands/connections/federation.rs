@@ -18,7 +18,9 @@ use crate::types::{Domain, Page, Paging, matches};
 const PEER_TEST_POLL_SCHEDULE: (Duration, u32) = (Duration::from_millis(200), 125);
 
 pub(crate) fn register(registry: &mut Registry) {
-    registry.add("federation.list", "GET /federation/peers", Viewer, "Servers and components", list_peers);
+    registry
+        .add("federation.list", "GET /federation/peers", Viewer, "Servers and components", list_peers)
+        .describe_group("Inspect and test the streams to other servers and components");
     let text = "Test connection. Connects to another server unless a stream exists, and reports each step.";
     registry.add("federation.test", "POST /federation/tests", Operator, text, test_peer);
 }

@@ -33,13 +33,15 @@ pub(crate) fn register(registry: &mut Registry) {
         "Close. The client is disconnected, and may log in again.",
         close,
     );
-    registry.add(
-        "message.send",
-        "POST /messages",
-        UserManager,
-        "Send message. It comes from the user's domain, and waits if the user is offline.",
-        send_message,
-    );
+    registry
+        .add(
+            "message.send",
+            "POST /messages",
+            UserManager,
+            "Send message. It comes from the user's domain, and waits if the user is offline.",
+            send_message,
+        )
+        .describe_group("Send messages and announcements to users");
     registry.add(
         "message.broadcast",
         "POST /broadcasts",

@@ -16,13 +16,15 @@ use crate::types::{Nothing, Page, Time, now, parse_document};
 const REPORT_TIMEOUT_MS: u64 = 30_000;
 
 pub(crate) fn register(registry: &mut Registry) {
-    registry.add(
-        "bridge.list",
-        "GET /bridges",
-        Viewer,
-        "Bridges. Lists the bridges, with their status and message counts.",
-        list_bridges,
-    );
+    registry
+        .add(
+            "bridge.list",
+            "GET /bridges",
+            Viewer,
+            "Bridges. Lists the bridges, with their status and message counts.",
+            list_bridges,
+        )
+        .describe_group("Inspect the bridges to other networks");
     registry.add(
         "bridge.links",
         "GET /bridges/links",

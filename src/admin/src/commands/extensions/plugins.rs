@@ -15,7 +15,7 @@ use crate::services::peers::requests::Request;
 use crate::types::{Nothing, Page, Password, Period, done_response};
 
 pub(super) fn register(registry: &mut Registry) {
-    registry.add("plugin.list", "GET /plugins", Operator, "Plug-ins", list);
+    registry.add("plugin.list", "GET /plugins", Operator, "Plug-ins", list).describe_group("Manage gRPC plug-ins");
     let text = "Add plug-in. It sees the stanzas that it selects, and can send as any user.";
     registry.add("plugin.add", "POST /plugins", Administrator, text, |call: Call, form: PluginForm| async move {
         done_response(add::<PluginList>(&call, form).await?)

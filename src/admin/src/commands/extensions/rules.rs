@@ -13,7 +13,9 @@ use crate::error::{Result, invalid_input, none_if_not_found, not_found_error};
 use crate::types::{Domain, Done, Listing, Page, Saved, mark_fields_unchanged_if_omitted, saved_response};
 
 pub(super) fn register(registry: &mut Registry) {
-    registry.add("rule.list", "GET /rules", Operator, "Rules. Lists the rules that filter stanzas.", list);
+    registry
+        .add("rule.list", "GET /rules", Operator, "Rules. Lists the rules that filter stanzas.", list)
+        .describe_group("Manage the rules that filter stanzas");
     let text = "Add rule. A stanza must meet all its conditions.";
     registry.add("rule.add", "POST /rules", Administrator, text, add_rule);
     registry.add(

@@ -19,13 +19,15 @@ use crate::types::{
 };
 
 pub(super) fn register(registry: &mut Registry) {
-    registry.add(
-        "webhook.list",
-        "GET /webhooks",
-        Administrator,
-        "Webhooks. Lists the webhooks, with counts of pending and failed deliveries.",
-        list,
-    );
+    registry
+        .add(
+            "webhook.list",
+            "GET /webhooks",
+            Administrator,
+            "Webhooks. Lists the webhooks, with counts of pending and failed deliveries.",
+            list,
+        )
+        .describe_group("Manage webhooks and their deliveries");
     registry.add(
         "webhook.add",
         "POST /webhooks",

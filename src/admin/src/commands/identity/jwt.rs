@@ -23,9 +23,11 @@ const NAME_CHARACTERS_MAX: usize = 256;
 type TestStep = std::result::Result<String, String>;
 
 pub(crate) fn register(registry: &mut Registry) {
-    registry.add("jwt.show", "GET /domains/{domain}/jwt", Administrator, "App tokens", |call, domain| {
-        show_provider::<JwtForm>(call, domain, PROVIDER_NAME)
-    });
+    registry
+        .add("jwt.show", "GET /domains/{domain}/jwt", Administrator, "App tokens", |call, domain| {
+            show_provider::<JwtForm>(call, domain, PROVIDER_NAME)
+        })
+        .describe_group("Set up, test and revoke your app's login tokens");
     registry.add(
         "jwt.configure",
         "PATCH /domains/{domain}/jwt",
@@ -40,20 +42,24 @@ pub(crate) fn register(registry: &mut Registry) {
         "Test a token. Loads the keys, and says why a token is refused.",
         test,
     );
-    registry.add(
-        "jwt.add-user",
-        "PUT /users/{account}/jwt",
-        UserManager,
-        "Create app user. Creates an account without a password, unless it exists.",
-        add_user,
-    );
-    registry.add(
-        "jwt.revoke",
-        "POST /users/{account}/jwt/revocations",
-        UserManager,
-        "Revoke tokens. The account's sessions end, and it needs a newly issued token.",
-        revoke,
-    );
+    registry
+        .add(
+            "jwt.add-user",
+            "PUT /users/{account}/jwt",
+            UserManager,
+            "Create app user. Creates an account without a password, unless it exists.",
+            add_user,
+        )
+        .allow_back_end();
+    registry
+        .add(
+            "jwt.revoke",
+            "POST /users/{account}/jwt/revocations",
+            UserManager,
+            "Revoke tokens. The account's sessions end, and it needs a newly issued token.",
+            revoke,
+        )
+        .allow_back_end();
 }
 
 #[derive(Serialize, Deserialize, JsonSchema)]

@@ -15,13 +15,15 @@ use crate::services::directory::{self, Report};
 use crate::types::{Domain, Done, OneDomain, Page, Password};
 
 pub(crate) fn register(registry: &mut Registry) {
-    registry.add(
-        "ldap.show",
-        "GET /domains/{domain}/ldap",
-        Administrator,
-        "Directory. Shows the domain's LDAP settings.",
-        |call, domain| show_provider::<LdapForm>(call, domain, ldap::PROVIDER_NAME),
-    );
+    registry
+        .add(
+            "ldap.show",
+            "GET /domains/{domain}/ldap",
+            Administrator,
+            "Directory. Shows the domain's LDAP settings.",
+            |call, domain| show_provider::<LdapForm>(call, domain, ldap::PROVIDER_NAME),
+        )
+        .describe_group("Set up, test and synchronize a directory");
     registry.add(
         "ldap.configure",
         "PATCH /domains/{domain}/ldap",

@@ -16,9 +16,11 @@ use crate::services::access::sso::redirect_uri;
 use crate::types::{Domain, Done, Page, Password};
 
 pub(crate) fn register(registry: &mut Registry) {
-    registry.add("oidc.show", "GET /domains/{domain}/oidc", Administrator, "OpenID provider", |call, domain| {
-        show_provider::<OidcForm>(call, domain, oidc::PROVIDER_NAME)
-    });
+    registry
+        .add("oidc.show", "GET /domains/{domain}/oidc", Administrator, "OpenID provider", |call, domain| {
+            show_provider::<OidcForm>(call, domain, oidc::PROVIDER_NAME)
+        })
+        .describe_group("Set up and test single sign-on");
     registry.add(
         "oidc.configure",
         "PATCH /domains/{domain}/oidc",

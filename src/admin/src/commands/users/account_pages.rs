@@ -20,7 +20,9 @@ pub(crate) fn register(registry: &mut Registry) {
     let text = "Account page. Shows its URL, and what the domain's users can do there.";
     registry.add("domain.account-page", "GET /domains/{domain}/account-page", Viewer, text, show_account_page);
     let text = "Send test email. It goes through the mail server that sends reset links.";
-    registry.add("mail.test", "POST /mail/test", Administrator, text, send_test_email);
+    registry
+        .add("mail.test", "POST /mail/test", Administrator, text, send_test_email)
+        .describe_group("Test the outgoing mail server");
     recovery::register(registry);
 }
 

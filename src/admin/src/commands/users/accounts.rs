@@ -24,8 +24,10 @@ use crate::types::{
 
 pub(crate) fn register(registry: &mut Registry) {
     registry.add("user.count", "GET /domains/{domain}/user-count", Viewer, "Count users", count_users);
-    registry.add("user.add", "POST /users", UserManager, "Create user", add);
-    registry.add("user.show", "GET /users/{account}", Viewer, "Account. Shows one account's details.", show_user);
+    registry.add("user.add", "POST /users", UserManager, "Create user", add).allow_back_end();
+    registry
+        .add("user.show", "GET /users/{account}", Viewer, "Account. Shows one account's details.", show_user)
+        .allow_back_end();
     registry.add(
         "user.update",
         "PATCH /users/{account}",
@@ -54,13 +56,15 @@ pub(crate) fn register(registry: &mut Registry) {
         "Set password. The account's sessions and tokens end.",
         set_password,
     );
-    registry.add(
-        "user.lock",
-        "PUT /users/{account}/lock",
-        UserManager,
-        "Lock. The account's sessions and tokens end, and it cannot log in.",
-        lock,
-    );
+    registry
+        .add(
+            "user.lock",
+            "PUT /users/{account}/lock",
+            UserManager,
+            "Lock. The account's sessions and tokens end, and it cannot log in.",
+            lock,
+        )
+        .allow_back_end();
     registry.add(
         "user.set-provider",
         "PUT /users/{account}/provider",
@@ -76,14 +80,17 @@ pub(crate) fn register(registry: &mut Registry) {
             "Unlock. Lets the account log in again.",
             unlock,
         )
+        .allow_back_end()
         .effect = Effect::Change;
-    registry.add(
-        "user.remove",
-        "DELETE /users/{account}",
-        UserManager,
-        "Remove. Deletes the account with its contacts, messages and files.",
-        remove,
-    );
+    registry
+        .add(
+            "user.remove",
+            "DELETE /users/{account}",
+            UserManager,
+            "Remove. Deletes the account with its contacts, messages and files.",
+            remove,
+        )
+        .allow_back_end();
 }
 
 #[derive(Serialize, JsonSchema)]

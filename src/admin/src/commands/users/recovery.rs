@@ -23,7 +23,9 @@ pub(crate) fn register(registry: &mut Registry) {
     let text = "Set recovery email. It replaces an address that the user has confirmed.";
     registry.add("user.set-recovery-email", "PUT /users/{account}/recovery-email", UserManager, text, set);
     let text = "Adopt email addresses. Users without a recovery email get the address that is in their profile now.";
-    registry.add("domain.adopt-emails", "POST /domains/{domain}/adopt-emails", Administrator, text, adopt);
+    registry
+        .add("domain.adopt-emails", "POST /domains/{domain}/adopt-emails", Administrator, text, adopt)
+        .describe_group("Manage virtual hosts at run time");
 }
 
 pub(crate) async fn require_access(call: &Call, account: &Account) -> Result<AccountAccess> {

@@ -1,8 +1,9 @@
 //! The OpenAPI 3.1 document, generated from the registry.
 
 use serde_json::{Map, Value, json};
+use vesta_management::command::BackEndAccess;
 
-use crate::command_registry::{Command, Effect, Field, back_end};
+use crate::command_registry::{Command, Effect, Field};
 use crate::commands::catalog::commands;
 
 pub(super) fn openapi_document() -> Value {
@@ -53,7 +54,7 @@ fn openapi_operation(command: &Command) -> Value {
         "summary": command.title,
         "description": format!("{} Minimum role: {}.", command.details, command.role.name()).trim(),
         "x-role": command.role,
-        "x-back-end": back_end::COMMANDS.contains(&command.name),
+        "x-back-end": command.back_end != BackEndAccess::Denied,
         "x-audited": command.effect != Effect::Read,
         "parameters": parameters.into_iter().map(parameter).chain(headers).collect::<Value>(),
         "responses": {

@@ -34,7 +34,7 @@ pub(crate) struct PendingEntry {
 pub(crate) fn run_command(command: &Command, call: Call, domain: String, input: Input) -> BoxFuture<'_, Result<Value>> {
     Box::pin(async move {
         let admin = call.admin.clone();
-        let repeat_key = repeats::key(&call.caller, command.name, &input, now());
+        let repeat_key = repeats::key(&call.caller, command, &input, now());
         if repeat_key.is_some_and(|key| admin.audited_calls.contains(key)) {
             return (command.handler)(call, input).await;
         }

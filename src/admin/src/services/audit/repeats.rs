@@ -2,19 +2,19 @@
 //! A call is omitted only if an entry of the same hour shows that the token has run the command for the same addresses (T77).
 
 use serde_json::json;
+use vesta_management::command::BackEndAccess;
 use vesta_xmpp::hash::digest128;
 
-use crate::command_registry::{Caller, Input};
+use crate::command_registry::{Caller, Command, Input};
 
-const CHAT_COMMANDS: [&str; 4] = ["message.send-as", "room.send", "inbox.list", "inbox.mark-read"];
 const ADDRESS_FIELDS: [&str; 5] = ["account", "to", "room", "from", "jid"];
 const HOUR_MS: u64 = 3_600_000;
 
 /// The key that a call shares with its repeats. `None` if each such call gets an entry.
-pub(crate) fn key(caller: &Caller, command: &str, input: &Input, now: u64) -> Option<u128> {
-    let token = caller.token.as_ref().filter(|_| caller.is_back_end && CHAT_COMMANDS.contains(&command))?;
+pub(crate) fn key(caller: &Caller, command: &Command, input: &Input, now: u64) -> Option<u128> {
+    let token = caller.token.as_ref().filter(|_| caller.is_back_end && command.back_end == BackEndAccess::Chat)?;
     let addresses = ADDRESS_FIELDS.map(|name| input.get(name));
-    Some(digest128(&[json!([token.hash, command, now / HOUR_MS, addresses]).to_string().as_bytes()]))
+    Some(digest128(&[json!([token.hash, command.name, now / HOUR_MS, addresses]).to_string().as_bytes()]))
 }
 
 #[cfg(test)]
@@ -26,8 +26,9 @@ mod tests {
     fn only_a_back_ends_chat_commands_repeat_and_only_within_an_hour() {
         let token = Caller { token: Some(ParentToken { hash: "a".into(), expires_at: 0, depth: 1 }), ..Caller::ctl() };
         let (back_end, input) = (Caller { is_back_end: true, ..token.clone() }, Input::new());
-        let [first, second, late] = [0, 1, HOUR_MS].map(|now| key(&back_end, "inbox.list", &input, now));
+        let [list, add] = ["inbox.list", "user.add"].map(|name| crate::registry::command(name).unwrap());
+        let [first, second, late] = [0, 1, HOUR_MS].map(|now| key(&back_end, list, &input, now));
         assert!(first == second && first != late);
-        assert_eq!([key(&token, "inbox.list", &input, 0), key(&back_end, "user.add", &input, 0)], [None, None]);
+        assert_eq!([key(&token, list, &input, 0), key(&back_end, add, &input, 0)], [None, None]);
     }
 }

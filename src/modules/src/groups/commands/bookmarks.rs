@@ -17,7 +17,8 @@ use crate::groups::bookmarks::requests::BookmarkRequest;
 use crate::groups::bookmarks::{Bookmark, Nickname, Target};
 
 pub(super) fn declare(it: &mut Declarations) {
-    it.add_command("bookmark.list", "GET /domains/{domain}/bookmarks", Viewer, "Shared bookmarks", list);
+    it.add_command("bookmark.list", "GET /domains/{domain}/bookmarks", Viewer, "Shared bookmarks", list)
+        .describe_group("Put rooms and URLs into users' clients");
     let text = "Create bookmark. Puts a room or URL into the clients of groups, single accounts or everybody.";
     it.add_command("bookmark.create", "POST /domains/{domain}/bookmarks", UserManager, text, create);
     let text = "Bookmark. Shows one bookmark and its recipients.";

@@ -15,9 +15,10 @@ use super::send_to_room;
 pub(super) fn declare(it: &mut Declarations) {
     let text = "Invite. The room sends an invitation to each user who is not banned. Affiliations do not change. \
                 A user manager's invitation omits the room's password.";
-    it.add_command("room.invite", "POST /rooms/{room}/invitations", UserManager, text, invite);
+    it.add_command("room.invite", "POST /rooms/{room}/invitations", UserManager, text, invite).allow_back_end();
     let text = "Set affiliations. Gives up to 500 users the same affiliation, without inviting them.";
-    it.add_command("room.set-affiliations", "POST /rooms/{room}/affiliations", Operator, text, set_affiliations);
+    it.add_command("room.set-affiliations", "POST /rooms/{room}/affiliations", Operator, text, set_affiliations)
+        .allow_back_end();
 }
 
 #[derive(Deserialize, JsonSchema)]

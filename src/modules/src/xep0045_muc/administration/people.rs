@@ -23,28 +23,32 @@ pub(super) fn declare(it: &mut Declarations) {
         Viewer,
         "Occupants. Lists the users who are in the room now.",
         list_occupants,
-    );
+    )
+    .allow_back_end();
     it.add_command(
         "room.kick",
         "DELETE /rooms/{room}/occupants/{nick}",
         Operator,
         "Kick. The occupant can join again.",
         kick,
-    );
+    )
+    .allow_back_end();
     it.add_command(
         "room.affiliations",
         "GET /rooms/{room}/affiliations",
         Viewer,
         "Affiliations. Lists the personal affiliations, which take precedence over those of groups.",
         list_affiliations,
-    );
+    )
+    .allow_back_end();
     it.add_command(
         "room.affiliation",
         "PUT /rooms/{room}/affiliations/{member}",
         Operator,
         "Set affiliation",
         set_affiliation,
-    );
+    )
+    .allow_back_end();
 }
 
 #[derive(Deserialize, JsonSchema)]

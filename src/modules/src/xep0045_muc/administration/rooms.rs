@@ -24,22 +24,25 @@ use crate::forms::{self, Setting};
 const FIELD_PREFIX: &str = "muc#roomconfig_";
 
 pub(super) fn declare(it: &mut Declarations) {
-    it.add_command("room.create", "POST /rooms", Operator, "Create room. The room is persistent.", create);
+    it.add_command("room.create", "POST /rooms", Operator, "Create room. The room is persistent.", create)
+        .allow_back_end();
     it.add_command(
         "room.get",
         "GET /rooms/{room}",
         Viewer,
         "Room. Shows one room's owner, subject and configuration.",
         get,
-    );
+    )
+    .allow_back_end();
     it.add_command(
         "room.update",
         "PATCH /rooms/{room}",
         Operator,
         "Edit room. Omitted fields keep their values.",
         update,
-    );
-    it.add_command("room.show", "GET /rooms/{room}/settings", Viewer, "Settings", show_settings);
+    )
+    .allow_back_end();
+    it.add_command("room.show", "GET /rooms/{room}/settings", Viewer, "Settings", show_settings).allow_back_end();
     it.add_command("room.configure", "PATCH /rooms/{room}/settings", Operator, "Configure room", configure);
     it.add_command(
         "room.set",
@@ -55,14 +58,16 @@ pub(super) fn declare(it: &mut Declarations) {
         "Subject. Shows the room's current subject.",
         get_subject,
     );
-    it.add_command("room.set-subject", "PUT /rooms/{room}/subject", Operator, "Set subject", set_subject);
+    it.add_command("room.set-subject", "PUT /rooms/{room}/subject", Operator, "Set subject", set_subject)
+        .allow_back_end();
     it.add_command(
         "room.close",
         "DELETE /rooms/{room}",
         Operator,
         "Destroy room. Its archive is deleted too.",
         destroy_room,
-    );
+    )
+    .allow_back_end();
 }
 
 pub(super) async fn read_configuration(call: &CommandContext, room: &Room) -> Result<Form> {

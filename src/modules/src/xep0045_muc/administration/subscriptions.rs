@@ -19,13 +19,17 @@ pub(super) const DISABLED: &str = "room subscriptions are off for this domain; s
 
 pub(super) fn declare(it: &mut Declarations) {
     let text = "Subscribers. Lists the users who get the room's events without joining it.";
-    it.add_command("room.subscribers", "GET /rooms/{room}/subscribers", Viewer, text, list_subscribers);
+    it.add_command("room.subscribers", "GET /rooms/{room}/subscribers", Viewer, text, list_subscribers)
+        .allow_back_end();
     let text = "Subscribe. Adds a subscriber, or changes a subscription. A members-only room takes only its members.";
-    it.add_command("room.subscribe", "PUT /rooms/{room}/subscribers/{member}", Operator, text, subscribe);
+    it.add_command("room.subscribe", "PUT /rooms/{room}/subscribers/{member}", Operator, text, subscribe)
+        .allow_back_end();
     let text = "Unsubscribe. The user's affiliation stays.";
-    it.add_command("room.unsubscribe", "DELETE /rooms/{room}/subscribers/{member}", Operator, text, unsubscribe);
+    it.add_command("room.unsubscribe", "DELETE /rooms/{room}/subscribers/{member}", Operator, text, unsubscribe)
+        .allow_back_end();
     let text = "Room subscriptions. Lists the rooms whose events the user gets without joining them.";
-    it.add_command("user.subscriptions", "GET /users/{account}/subscriptions", Viewer, text, list_subscriptions);
+    it.add_command("user.subscriptions", "GET /users/{account}/subscriptions", Viewer, text, list_subscriptions)
+        .allow_back_end();
 }
 
 #[derive(Deserialize, JsonSchema)]

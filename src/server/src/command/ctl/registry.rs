@@ -23,35 +23,6 @@ const LEGACY_ARGUMENT_NAMES: [(&str, &str); 4] =
 /// The ids of the arguments that take a domain.
 pub(super) const DOMAIN_IDS: [&str; 4] = ["domain", "input.domain", "service", "invited"];
 
-const COMMAND_GROUPS: [(&str, &str); 26] = [
-    ("certificate", "Manage the domains' uploaded certificates"),
-    ("checklist", "Review the set-up checklist"),
-    ("secrets", "Encrypt the secrets in the database"),
-    ("mail", "Test the outgoing mail server"),
-    ("bookmark", "Put rooms and URLs into users' clients"),
-    ("plugin", "Manage gRPC plug-ins"),
-    ("webhook", "Manage webhooks and their deliveries"),
-    ("rule", "Manage the rules that filter stanzas"),
-    ("bridge", "Inspect the bridges to other networks"),
-    ("ldap", "Set up, test and synchronize a directory"),
-    ("oidc", "Set up and test single sign-on"),
-    ("jwt", "Set up, test and revoke your app's login tokens"),
-    ("federation", "Inspect and test the streams to other servers and components"),
-    ("message", "Send messages and announcements to users"),
-    ("archive", "Search the message archives"),
-    ("stanzas", "Watch one account's stanzas, without their text"),
-    ("analytics", "Read the daily statistics"),
-    ("domain", "Manage virtual hosts at run time"),
-    ("setting", "Manage settings at run time"),
-    ("property", "Manage the values that scripts store for a domain"),
-    ("role", "Manage administrators' roles"),
-    ("token", "Manage API tokens"),
-    ("audit", "Read the audit log"),
-    ("push", "List push apps, and manage users' devices"),
-    ("inbox", "Read users' inboxes, and mark conversations as read"),
-    ("console", "Set up the web console"),
-];
-
 pub(super) fn field_for_argument<'a>(command: &'a Command, id: &str) -> Option<&'a Field> {
     // `--key` is the global option for the certificate's key, not a command's `key` field.
     if id == "key" {
@@ -87,49 +58,42 @@ fn argument_for_field(field: &Field) -> Arg {
 }
 
 pub(super) fn add_commands(ctl: clap::Command) -> clap::Command {
-    let group = |(name, about): (&'static str, &'static str)| {
+    let group = |name: &'static str| {
+        let mut members = commands().iter().filter(|it| it.name.split('.').next() == Some(name));
+        let about = members.find_map(|it| it.group_description).unwrap_or("Commands of an extension");
         clap::Command::new(name).about(about).subcommand_required(true).arg_required_else_help(true)
     };
-    commands().iter().filter(|command| command.download.is_none()).fold(
-        ctl.subcommands(COMMAND_GROUPS.map(group)),
-        |ctl, command| {
-            let (subject, verb) = command.name.split_once('.').expect("a command's name has two words");
-            let ctl = if ctl.find_subcommand(subject).is_some() {
-                ctl
-            } else {
-                ctl.subcommand(group((subject, "Commands of an extension")))
-            };
-            ctl.mut_subcommand(subject, |subject| {
-                // A password is read from the terminal or from standard input.
-                let fields = command.inputs.iter().filter(|field| field.format != "password" || !field.is_required);
-                let Some(legacy) = subject.find_subcommand(verb) else {
-                    let about = if command.details.starts_with(&format!("{}s ", command.title)) {
-                        command.details.to_string()
-                    } else {
-                        format!("{}. {}", command.title, command.details)
-                    };
-                    let marker = Arg::new(GENERATED_COMMAND_FLAG)
-                        .long(GENERATED_COMMAND_FLAG)
-                        .hide(true)
-                        .action(ArgAction::SetTrue);
-                    let about = about.trim_end_matches(['.', ' ']).to_owned();
-                    return subject.subcommand(
-                        clap::Command::new(verb).about(about).arg(marker).args(fields.map(argument_for_field)),
-                    );
+    commands().iter().filter(|command| command.download.is_none()).fold(ctl, |ctl, command| {
+        let (subject, verb) = command.name.split_once('.').expect("a command's name has two words");
+        let ctl = if ctl.find_subcommand(subject).is_some() { ctl } else { ctl.subcommand(group(subject)) };
+        ctl.mut_subcommand(subject, |subject| {
+            // A password is read from the terminal or from standard input.
+            let fields = command.inputs.iter().filter(|field| field.format != "password" || !field.is_required);
+            let Some(legacy) = subject.find_subcommand(verb) else {
+                let about = if command.details.starts_with(&format!("{}s ", command.title)) {
+                    command.details.to_string()
+                } else {
+                    format!("{}. {}", command.title, command.details)
                 };
-                let known: Vec<_> = legacy
-                    .get_arguments()
-                    .filter_map(|it| field_for_argument(command, it.get_id().as_str()))
-                    .map(|it| &it.name)
-                    .collect();
-                let added: Vec<_> = fields
-                    .filter(|field| !field.is_required && !known.contains(&&field.name))
-                    .map(argument_for_field)
-                    .collect();
-                subject.mut_subcommand(verb, |legacy| legacy.args(added))
-            })
-        },
-    )
+                let marker =
+                    Arg::new(GENERATED_COMMAND_FLAG).long(GENERATED_COMMAND_FLAG).hide(true).action(ArgAction::SetTrue);
+                let about = about.trim_end_matches(['.', ' ']).to_owned();
+                return subject.subcommand(
+                    clap::Command::new(verb).about(about).arg(marker).args(fields.map(argument_for_field)),
+                );
+            };
+            let known: Vec<_> = legacy
+                .get_arguments()
+                .filter_map(|it| field_for_argument(command, it.get_id().as_str()))
+                .map(|it| &it.name)
+                .collect();
+            let added: Vec<_> = fields
+                .filter(|field| !field.is_required && !known.contains(&&field.name))
+                .map(argument_for_field)
+                .collect();
+            subject.mut_subcommand(verb, |legacy| legacy.args(added))
+        })
+    })
 }
 
 /// A parsed invocation of a registry command.
