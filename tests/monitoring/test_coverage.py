@@ -45,11 +45,10 @@ def test_every_event_of_a_built_in_module_starts_at_zero():
     def strings(code):
         return set(re.findall(r'"(\w+)"', code))
 
-    table = (ROOT / "src/server/src/compose/metrics.rs").read_text().partition("const MODULE_EVENTS")[2].partition(";")[0]
-    rows = {module: strings(events) for module, events in re.findall(r'"(\w+)",\s*&\[(.*?)\]', table, re.DOTALL)}
     code = "".join(path.read_text() for crate in ("admin", "engine", "modules") for path in ROOT.glob(f"src/{crate}/src/**/*.rs"))
     calls = re.findall(r"\.count_(?:page_)?event\((.*?)\)[;,]", code, re.DOTALL)
     assert len(calls) > 30
+    rows = [strings(row) for row in re.findall(r"(?:\.with_events\(|const EVENTS: .*? =)(.*?);", code, re.DOTALL)]
+    modules = set(re.findall(r"^    (\w+): ", (ROOT / "src/modules/src/lib.rs").read_text(), re.MULTILINE))
     for names in map(strings, calls):
-        candidates = names & rows.keys() or rows.keys()
-        assert any(names - rows.keys() <= rows[module] for module in candidates), f"add {names} to MODULE_EVENTS"
+        assert any(names - modules <= row for row in rows), f"add {names} to the module's manifest"

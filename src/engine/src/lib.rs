@@ -84,3 +84,9 @@ pub use data::message_store as log;
 /// The former name of [`dedup`].
 #[deprecated(note = "renamed to `dedup`")]
 pub use data::dedup as recent;
+
+/// The events that the engine counts in `vesta_module_events`, by label.
+pub const EVENTS: [(&str, &[&str]); 2] = [
+    ("login", &["account_taken_over", "foreign_account", "token_replayed", "token_revoked", "verifier_upgraded"]),
+    ("message_store", &["repair_abandoned", "repair_queued"]),
+];

@@ -13,6 +13,9 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Envelope, Jid, StanzaError};
 
 use crate::entity::mediated_sender;
+use crate::manifest::Manifest;
+
+pub(crate) const MANIFEST: Manifest = Manifest::new(&[("", "privacy", "access-lists", 1)]);
 
 /// Key `access_lists`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

@@ -21,6 +21,9 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Envelope};
 
 use crate::entity::{parse_stored_xml, service_address};
+use crate::manifest::Manifest;
+
+pub(crate) const MANIFEST: Manifest = Manifest::new(&[("", "system", "cluster", 21)]);
 
 const SUBDOMAIN: &str = "shared-state";
 const NAMESPACE: &str = "urn:vesta:shared-state";

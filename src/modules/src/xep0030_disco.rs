@@ -14,7 +14,11 @@ use vesta_xmpp::payload::disco;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{StanzaError, ns};
 
+use crate::manifest::Manifest;
+
 pub use crate::switch::Switch as Config;
+
+pub(crate) const MANIFEST: Manifest = Manifest::new(&[("", "information", "discovery", 1)]);
 
 /// This module's entry in the table of supported XEPs.
 pub const SPEC: Spec = Spec {

@@ -20,10 +20,13 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope, IqType, StanzaError, StanzaType, ns};
 
 use crate::entity::{parse_stored_xml, service_address};
+use crate::manifest::Manifest;
 use crate::paging;
 use crate::probe_name;
 use crate::refusal::{Refusal, respond};
 use crate::xep0054_vcard::{self, VCardExtension};
+
+pub(crate) const MANIFEST: Manifest = Manifest::new(&[("", "contacts", "rosters", 12)]);
 
 /// The XEP that this module implements.
 pub const SPEC: Spec = Spec {

@@ -23,7 +23,10 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Envelope, Jid, StanzaError, StanzaType, ns};
 
 use crate::entity::service_address;
+use crate::manifest::Manifest;
 use crate::refusal::respond;
+
+pub(crate) const MANIFEST: Manifest = Manifest::new(&[]).with_events(&["activated"]);
 
 /// The XEP that this module implements.
 pub const SPEC: Spec = Spec {

@@ -15,6 +15,11 @@ use vesta_xmpp::payload::register::Register;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Secret, StanzaError, jid, ns};
 
+use crate::manifest::Manifest;
+
+pub(crate) const MANIFEST: Manifest =
+    Manifest::new(&[("", "registration", "sign-up", 1), ("password_change", "registration", "passwords", 1)]);
+
 /// The XEP that this module implements.
 pub const SPEC: Spec = Spec {
     number: 77,

@@ -13,6 +13,10 @@ use vesta_engine::module::{Module, Spec, Status};
 use vesta_xmpp::ns;
 use vesta_xmpp::payload::version::Version;
 
+use crate::manifest::Manifest;
+
+pub(crate) const MANIFEST: Manifest = Manifest::new(&[("", "information", "discovery", 3)]);
+
 /// The XEP that this module implements.
 pub const SPEC: Spec =
     Spec { number: 92, title: "Software Version", version: "1.1", status: Status::Complete, since: "0.1.0", note: "" };

@@ -10,7 +10,10 @@ use vesta_engine::module::{Module, Spec, Status};
 use vesta_xmpp::{Element, Envelope, Jid, MessageType, StanzaType};
 
 pub use crate::compat::greeting;
+use crate::manifest::Manifest;
 use crate::xep0356_privilege::Privileges;
+
+pub(crate) const MANIFEST: Manifest = Manifest::new(&[("", "integrations", "components", 1)]);
 
 /// The XEP that this module implements.
 pub const SPEC: Spec = Spec {

@@ -12,6 +12,10 @@ use vesta_engine::module::{Module, Spec, Status};
 use vesta_xmpp::ns;
 use vesta_xmpp::payload::data_form::{Field, FieldKind, Form, FormKind};
 
+use crate::manifest::Manifest;
+
+pub(crate) const MANIFEST: Manifest = Manifest::new(&[("", "information", "contact-addresses", 1)]);
+
 /// The XEP that this module implements.
 pub const SPEC: Spec = Spec {
     number: 157,

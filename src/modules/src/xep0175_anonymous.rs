@@ -18,6 +18,10 @@ use vesta_management::{CommandContext, Declarations};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope, Jid, StanzaError};
 
+use crate::manifest::Manifest;
+
+pub(crate) const MANIFEST: Manifest = Manifest::new(&[]).with_declarations(declare);
+
 /// The XEP that this module implements.
 pub const SPEC: Spec = Spec {
     number: 175,

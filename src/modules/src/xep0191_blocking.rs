@@ -33,7 +33,10 @@ pub(crate) use self::list::STORAGE_KEY;
 pub use self::list::{BlockList, Traffic};
 use self::list::{EXCEPTION_PREFIX, HAS_EXCEPTIONS_KEY};
 use crate::entity::mediated_sender;
+use crate::manifest::Manifest;
 use crate::xep0377_spam_reports::SpamReports;
+
+pub(crate) const MANIFEST: Manifest = Manifest::new(&[("", "privacy", "spam", 2)]);
 
 /// The XEP that this module implements.
 pub const SPEC: Spec = Spec {

@@ -10,7 +10,11 @@ use vesta_engine::hooks::{Context, Hooks, IqAnswer, IqHandler, IqRequest, Scope}
 use vesta_engine::module::{Module, Spec, Status};
 use vesta_xmpp::ns;
 
+use crate::manifest::Manifest;
+
 pub use crate::switch::Switch as Config;
+
+pub(crate) const MANIFEST: Manifest = Manifest::new(&[("", "information", "discovery", 2)]);
 
 /// The XEP that this module implements.
 pub const SPEC: Spec =

@@ -16,6 +16,9 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Secret, StanzaError};
 
 use crate::entity::hash_name;
+use crate::manifest::Manifest;
+
+pub(crate) const MANIFEST: Manifest = Manifest::new(&[("", "calls", "calls", 1)]);
 
 /// The XEP that this module implements.
 pub const SPEC: Spec = Spec {

@@ -9,9 +9,12 @@ use vesta_engine::hooks::{Context, Forbidden, Hooks, IqAnswer, IqHandler, IqRequ
 use vesta_engine::module::{Module, Spec, Status};
 use vesta_xmpp::Element;
 
+use crate::manifest::Manifest;
 use crate::xep0163_pep::{Conversions, Pep, Publication};
 
 pub use crate::switch::Switch as Config;
+
+pub(crate) const MANIFEST: Manifest = Manifest::new(&[("", "contacts", "profiles", 1)]);
 
 /// The XEP that this module implements.
 pub const SPEC: Spec = Spec {

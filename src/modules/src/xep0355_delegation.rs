@@ -15,7 +15,10 @@ use vesta_xmpp::sasl::{Hash, encode_base64, scram};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Envelope, IqType, Jid, Secret, StanzaError, StanzaType, ns};
 
+use crate::manifest::Manifest;
 use crate::xep0114_components::{Component, inner_stanza, wrap_forwarded};
+
+pub(crate) const MANIFEST: Manifest = Manifest::new(&[("", "integrations", "components", 2)]);
 
 /// The XEP that this module implements.
 pub const SPEC: Spec = Spec {

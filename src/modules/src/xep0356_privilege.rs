@@ -15,7 +15,10 @@ use vesta_engine::module::{Module, Spec, Status};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Envelope, IqType, Jid, StanzaError, StanzaType, ns};
 
+use crate::manifest::Manifest;
 use crate::xep0114_components::{Component, inner_stanza, wrap_forwarded};
+
+pub(crate) const MANIFEST: Manifest = Manifest::new(&[("", "integrations", "components", 3)]);
 
 /// The XEP that this module implements.
 pub const SPEC: Spec = Spec {

@@ -14,12 +14,15 @@ use vesta_xmpp::sasl::{Hash, decode_base64, encode_base64};
 use vesta_xmpp::{Element, Flags, Jid, StanzaError, ns};
 
 use crate::entity::take_child;
+use crate::manifest::Manifest;
 use crate::refusal::Refusal;
 use crate::xep0054_vcard::{self, VCardExtension};
 use crate::xep0060_pubsub::{Preset, Transaction};
 use crate::xep0163_pep::{Conversions, LegacyImport, Pep, Publication};
 
 pub use crate::switch::Switch as Config;
+
+pub(crate) const MANIFEST: Manifest = Manifest::new(&[("", "contacts", "profiles", 2)]);
 
 /// The XEP that this module implements.
 pub const SPEC: Spec = Spec {

@@ -12,11 +12,14 @@ use vesta_xmpp::stanza_error::{Condition, ErrorType};
 use vesta_xmpp::{Element, StanzaError, ns};
 
 use crate::entity::{parse_boolean, service_address};
+use crate::manifest::Manifest;
 use crate::paging;
 use crate::refusal::{Refusal, respond};
 use crate::xep0045_muc::{Channel, find_public_channels};
 
 pub use crate::switch::Switch as Config;
+
+pub(crate) const MANIFEST: Manifest = Manifest::new(&[("", "rooms", "rooms", 2)]);
 
 /// The XEP that this module implements.
 pub const SPEC: Spec = Spec {

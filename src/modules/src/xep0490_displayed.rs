@@ -9,9 +9,12 @@ use vesta_engine::module::{Module, Spec, Status};
 use vesta_xmpp::Flags;
 
 use crate::entity::take_child;
+use crate::manifest::Manifest;
 use crate::xep0163_pep::{Conversions, Pep, Publication};
 
 pub use crate::switch::Switch as Config;
+
+pub(crate) const MANIFEST: Manifest = Manifest::new(&[("", "messages", "devices", 2)]);
 
 /// The XEP that this module implements.
 pub const SPEC: Spec = Spec {

@@ -22,7 +22,13 @@ use serde::{Deserialize, Serialize};
 use vesta_engine::hooks::Hooks;
 use vesta_engine::module::{Module, Spec};
 
+use crate::manifest::Manifest;
+
 pub(crate) use self::commands::declare;
+
+pub(crate) const MANIFEST: Manifest = Manifest::new(&[("", "apps", "back-end", 1)])
+    .with_events(&["failed", "refused", "replayed", "sent"])
+    .with_declarations(declare);
 
 const NAME: &str = "back_end";
 

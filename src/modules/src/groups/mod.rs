@@ -30,9 +30,15 @@ use serde::{Deserialize, Serialize};
 use vesta_engine::hooks::{Hooks, Order};
 use vesta_engine::module::{Module, Spec};
 
+use crate::manifest::Manifest;
+
 pub(crate) use self::cache::GroupCache;
 pub(crate) use self::publish::{GroupChanged, REFERENCE_KEY_PREFIX, reference_key, upgrade_pending_error};
 pub use self::stored::{SUBDOMAIN, Sharing, group_address, imported_group_changes, shared_group_changes};
+
+pub(crate) const MANIFEST: Manifest = Manifest::new(&[("", "contacts", "rosters", 11)])
+    .with_events(&["loaded", "published"])
+    .with_declarations(commands::declare);
 
 /// The most members of a group that is shared with nobody, unless `members_max` is higher.
 pub const UNSHARED_MEMBERS_MAX: usize = 100_000;

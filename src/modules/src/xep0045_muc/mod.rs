@@ -42,3 +42,10 @@ pub use room::stored::{ImportedAffiliation, StoredRoom};
 pub(crate) use service::inbox;
 pub use service::module::{MucService, SPEC};
 pub use settings::{Config, Creation, Limits};
+
+use crate::manifest::Manifest;
+
+pub(crate) const MANIFEST: Manifest =
+    Manifest::new(&[("", "rooms", "rooms", 1), ("limits.", "rooms", "room-limits", 1)])
+        .with_events(&["catch_up_truncated", "caught_up"])
+        .with_declarations(administration::declare);

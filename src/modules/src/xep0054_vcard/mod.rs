@@ -20,6 +20,11 @@ use vesta_xmpp::payload::vcard::VCard;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Jid, StanzaError, ns};
 
+use crate::manifest::Manifest;
+
+pub(crate) const MANIFEST: Manifest =
+    Manifest::new(&[("", "contacts", "profiles", 1)]).with_declarations(commands::declare_commands);
+
 /// The XEP that this module implements.
 pub const SPEC: Spec =
     Spec { number: 54, title: "vcard-temp", version: "1.3.0", status: Status::Complete, since: "0.1.0", note: "" };

@@ -49,6 +49,7 @@ use vesta_engine::module::{Module, Spec, Status};
 use vesta_xmpp::{BareJid, Jid};
 
 use crate::entity;
+use crate::manifest::Manifest;
 
 pub(crate) use discovery::FEATURES;
 pub(crate) use errors::presence_subscription_required;
@@ -60,6 +61,10 @@ pub(crate) use options::Preset;
 pub(crate) use owner_view::answer_from_items;
 pub use settings::{Config, Creation, Limits};
 pub(crate) use transaction::{ServiceProfile, Transaction, action_element, pubsub_payload};
+
+pub(crate) const MANIFEST: Manifest = Manifest::new(&[("", "pubsub", "pubsub", 1)])
+    .with_events(&["last_item_hit", "last_item_miss", "notified", "published"])
+    .with_declarations(commands::declare_commands);
 
 /// The XEP that this module implements.
 pub const SPEC: Spec = Spec {

@@ -30,6 +30,10 @@ use vesta_engine::module::{Module, Spec, Status};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Flags, StanzaError, ns};
 
+use crate::manifest::Manifest;
+
+pub(crate) const MANIFEST: Manifest = Manifest::new(&[("", "messages", "offline", 1)]);
+
 /// The XEP that this module implements.
 pub const SPEC: Spec = Spec {
     number: 160,

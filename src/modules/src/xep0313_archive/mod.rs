@@ -27,7 +27,10 @@ use vesta_engine::module::{Module, Spec, Status};
 use vesta_xmpp::payload::archive::Policy;
 use vesta_xmpp::{Envelope, Jid, ns};
 
+use crate::manifest::Manifest;
 use crate::retraction::RetractedMessages;
+
+pub(crate) const MANIFEST: Manifest = Manifest::new(&[("", "archive", "archive", 1)]).with_declarations(declare);
 
 /// The XEP that this module implements.
 pub const SPEC: Spec = Spec {

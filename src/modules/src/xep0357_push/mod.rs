@@ -53,9 +53,21 @@ use vesta_engine::push::SharedGateway;
 use self::app_server::AppServer;
 use self::notifier::Notifier;
 use self::requests::Requests;
+use crate::manifest::Manifest;
 
 pub(crate) use self::badge::unread_total_changed;
 pub(crate) use self::stored::STORAGE_KEY;
+
+pub(crate) const MANIFEST: Manifest = Manifest::new(&[
+    ("", "messages", "push", 1),
+    ("subdomain", "apps", "native-push", 21),
+    ("share_tokens", "apps", "native-push", 22),
+])
+.with_events(&["deferred", "dropped", "failed", "muted", "queued", "registered", "sent", "unregistered"])
+.with_declarations(|it| {
+    user_devices::declare(it);
+    commands::declare(it);
+});
 
 /// The XEP that this module implements.
 pub const SPEC: Spec = Spec {

@@ -30,6 +30,10 @@ use vesta_engine::hooks::{DiscoItem, Hooks};
 use vesta_engine::module::{Module, Spec, Status};
 
 use crate::entity::service_address;
+use crate::manifest::Manifest;
+
+pub(crate) const MANIFEST: Manifest =
+    Manifest::new(&[("", "upload", "upload", 1)]).with_events(&["slot"]).with_declarations(commands::declare_commands);
 
 /// The XEP that this module implements.
 pub const SPEC: Spec = Spec {

@@ -20,6 +20,11 @@ use vesta_xmpp::{BareJid, Element, Envelope, Flags, Jid, MessageType, StanzaType
 use crate::account::Account;
 use crate::entity::{jid_attribute, parse_stored_xml};
 use crate::erasure::refers_to;
+use crate::manifest::Manifest;
+
+pub(crate) const MANIFEST: Manifest = Manifest::new(&[("", "privacy", "spam", 3)])
+    .with_events(&["reported"])
+    .with_declarations(commands::declare_commands);
 
 /// The XEP that this module implements.
 pub const SPEC: Spec = Spec {

@@ -26,9 +26,14 @@ use vesta_xmpp::{Element, Jid, PresenceType, StanzaError, StanzaType, jid, ns};
 
 use crate::account::Account;
 use crate::entity::{hash_name, parse_boolean};
+use crate::manifest::Manifest;
 use crate::xep0077_registration::{self, NewAccountHandler};
 
 pub use tokens::{NAMESPACE, token_store_address};
+
+pub(crate) const MANIFEST: Manifest = Manifest::new(&[("", "registration", "invitations", 1)])
+    .with_events(&["created", "registered"])
+    .with_declarations(commands::declare_commands);
 
 /// The XEP that this module implements.
 pub const SPEC: Spec = Spec {

@@ -25,6 +25,7 @@ use self::formats::{LEGACY_ITEM_ID, legacy_storage_element, to_legacy, to_native
 use self::overlay::MergedView;
 use crate::groups::GroupCache;
 use crate::groups::bookmarks::CHANGE_SIGNAL;
+use crate::manifest::Manifest;
 use crate::refusal::Refusal;
 use crate::xep0049_private::{self, ElementProvider};
 use crate::xep0060_pubsub::Item;
@@ -33,6 +34,8 @@ use crate::xep0163_pep::{Conversions, LegacyImport, NodeMirror, Pep, Publication
 pub(crate) use self::formats::{LEGACY_NODE, NATIVE_NODE};
 pub(crate) use self::overlay::SharedOverlay;
 pub use crate::switch::Switch as Config;
+
+pub(crate) const MANIFEST: Manifest = Manifest::new(&[("", "rooms", "rooms", 3)]);
 
 /// The XEP that this module implements.
 pub const SPEC: Spec = Spec {

@@ -15,44 +15,6 @@ use vesta_telemetry::{Queue, QueueCollector};
 use super::{CertificateExpiry, Roles};
 use crate::config::live::RELOAD_COUNTER;
 
-/// The events that built-in modules count. `tests/monitoring/test_coverage.py` compares this table with their code.
-const MODULE_EVENTS: &[(&str, &[&str])] = &[
-    ("back_end", &["failed", "refused", "replayed", "sent"]),
-    (
-        "account_pages",
-        &[
-            "deleted",
-            "email_dropped",
-            "email_failed",
-            "email_sent",
-            "email_skipped",
-            "email_throttled",
-            "exported",
-            "login",
-            "login_failed",
-            "password_changed",
-            "password_reset",
-            "registered",
-            "throttled",
-        ],
-    ),
-    ("caps", &["queried", "unverified"]),
-    ("groups", &["loaded", "published"]),
-    ("inbox", &["evicted", "failed", "marked_read", "queried", "updated"]),
-    ("invitations", &["created", "registered"]),
-    ("login", &["account_taken_over", "foreign_account", "token_replayed", "token_revoked", "verifier_upgraded"]),
-    ("message_store", &["repair_abandoned", "repair_queued"]),
-    ("muc", &["catch_up_truncated", "caught_up"]),
-    ("mucsub", &["catch_up_truncated", "caught_up", "subscribed", "unsubscribed"]),
-    ("pep", &["last_item_hit", "last_item_miss", "notified", "published"]),
-    ("proxy", &["activated"]),
-    ("pubsub", &["last_item_hit", "last_item_miss", "notified", "published"]),
-    ("push", &["deferred", "dropped", "failed", "muted", "queued", "registered", "sent", "unregistered"]),
-    ("spam_reports", &["reported"]),
-    ("strangers", &["refused"]),
-    ("upload", &["slot"]),
-];
-
 /// The parts of a node that metrics are read from.
 #[derive(Clone, Default)]
 pub struct MetricSources {
@@ -83,7 +45,8 @@ impl MetricSources {
         }
         if roles != Roles::ConnectionManager {
             self.router.register(&mut registry);
-            for (module, events) in MODULE_EVENTS {
+            let of_modules = vesta_modules::MANIFESTS.iter().map(|(name, manifest)| (*name, manifest.events));
+            for (module, events) in of_modules.chain(vesta_engine::EVENTS).chain([vesta_admin::account::EVENTS]) {
                 self.router.declare_module_events(module, events);
             }
             vesta_storage::metrics::register(&mut registry);

@@ -37,3 +37,23 @@ mod visit;
 
 pub use self::refusal::refusal_page;
 pub use crate::state::account_pages::{Config, HostPolicy, Logo};
+
+/// The label and the events that the pages count in `vesta_module_events`.
+pub const EVENTS: (&str, &[&str]) = (
+    "account_pages",
+    &[
+        "deleted",
+        "email_dropped",
+        "email_failed",
+        "email_sent",
+        "email_skipped",
+        "email_throttled",
+        "exported",
+        "login",
+        "login_failed",
+        "password_changed",
+        "password_reset",
+        "registered",
+        "throttled",
+    ],
+);
