@@ -17,9 +17,10 @@
 //!
 //! The feature `testing` adds an in-memory test environment and transcript tests.
 
+#[macro_use]
+mod data;
 mod api;
 mod compat;
-mod data;
 pub mod engine;
 mod rfc6121;
 #[cfg(any(test, feature = "testing"))]
@@ -38,7 +39,7 @@ pub use data::writes::Logged;
 pub use data::writes::WriteContinuation;
 pub use data::{
     account_id, archive_ids, audit, dedup, extension, host, message_store, ports, push, rename, retraction, session,
-    store, submission, writes,
+    shard_request, store, submission, writes,
 };
 pub use engine::{Engine, Settings};
 pub use login::verify_password;

@@ -53,7 +53,9 @@ fn imported_modules(file: &ModulePath, sources: &BTreeMap<ModulePath, String>) -
     let (code, mut paths) = (&sources[file], Vec::new());
     let own: Vec<&str> = file.iter().map(String::as_str).filter(|name| *name != "mod").collect();
     for start in ["crate::", "super::", "use "] {
-        for (at, _) in code.match_indices(start).filter(|(at, _)| !code[..*at].ends_with("::")) {
+        for (at, _) in
+            code.match_indices(start).filter(|(at, _)| !code[..*at].ends_with("::") && !code[..*at].ends_with('$'))
+        {
             parse_use_tree(code[at..].trim_start_matches("use "), own.clone(), &mut paths);
         }
     }

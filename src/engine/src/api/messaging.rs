@@ -12,6 +12,7 @@ use crate::data::delivery_class::DeliveryClass;
 use crate::data::host::DomainKind;
 use crate::data::ports::OutcomeUnknown;
 use crate::data::session::SessionKey;
+use crate::data::shard_request::{Encoded, ShardRequest};
 use crate::data::store::StoreError;
 
 /// A signal (a message between modules) travels as an IQ result between two bare JIDs. No client can send such a stanza, and routers of
@@ -39,6 +40,16 @@ impl Context<'_> {
     /// caller in turn: accounts may wait for groups, and both for rooms. Returns `None` if the entity does not exist.
     pub async fn send_admin_iq(&self, entity: &BareJid, payload: Element) -> Result<Option<Element>, OutcomeUnknown> {
         self.ports.administer(entity, payload).await
+    }
+
+    /// Sends a typed request like [`Context::send_admin_iq`], which is always a `set`. `None` if there is no response.
+    pub async fn ask_shard<R: ShardRequest>(
+        &self,
+        entity: &BareJid,
+        request: R,
+    ) -> Result<Option<R::Response>, OutcomeUnknown> {
+        let response = self.send_admin_iq(entity, request.to_iq().1).await?;
+        response.map(|it| Encoded::decode(&it).ok_or(OutcomeUnknown)).transpose()
     }
 
     /// Whether the account's filters let it send a stanza to `to`.

@@ -496,7 +496,7 @@ fn build_hooks(host: Host, modules: Vec<Arc<dyn Module>>) -> Hooks {
     let mut hooks = Hooks::new(host);
     roster::register(&mut hooks);
     routing::register(&mut hooks);
-    crate::rfc6121::accounts::admin_requests::register(&mut hooks);
+    crate::rfc6121::accounts::admin_handler::register(&mut hooks);
     for module in modules {
         hooks.add_module(module);
     }

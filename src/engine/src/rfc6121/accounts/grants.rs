@@ -7,9 +7,9 @@
 
 use std::collections::BTreeSet;
 
-use vesta_xmpp::{BareJid, Element, Jid};
+use vesta_xmpp::{BareJid, Jid};
 
-use super::admin_requests::NAMESPACE;
+use super::admin_requests::Forget;
 use crate::api::hooks::{AccountError, Context, Flow, GranteeRemoved, Hooks};
 use crate::data::ports::OutcomeUnknown;
 use crate::data::roster::RosterItem;
@@ -48,7 +48,7 @@ pub(crate) async fn revoke_all(context: &Context<'_>) -> Result<(), AccountError
             }
         }
         for grantor in served_holders {
-            context.send_admin_iq(grantor, Element::new(NAMESPACE, "forget").with("jid", account.as_str())).await?;
+            context.ask_shard(grantor, Forget { grantee: account.clone() }).await?;
         }
     }
 }

@@ -14,9 +14,10 @@
 //! | `devices` | an account's clients, and their FAST tokens |
 //! | [`grants`] | revokes what others have granted to a removed account |
 //! | `renaming` | the shard leaders' steps of a rename |
-//! | [`admin_requests`] | administrators' requests to an account |
+//! | [`admin_requests`], `admin_handler` | administrators' requests to an account, and their handler |
 
 pub(crate) mod access_checks;
+pub(crate) mod admin_handler;
 pub mod admin_requests;
 pub(crate) mod admission;
 mod app_tokens;

@@ -4,7 +4,7 @@ use vesta_xmpp::{Element, ns};
 
 use super::ownership::{ClaimDecision, OwnershipContext};
 use super::revocation::RevocationCause;
-use super::{admin_requests, lifecycle, ownership, revocation};
+use super::{admin_handler, lifecycle, ownership, revocation};
 use crate::api::hooks::{AccountError, Context};
 use crate::data::access::AccountAccess;
 use crate::data::identity::{DirectoryLookup, Identity, has_password_changed, identity_key};
@@ -110,7 +110,7 @@ pub(crate) async fn disable(
 /// Copies the provider's profile fields into the vCard, and keeps the other fields. An empty value removes its field.
 async fn fill_vcard(context: &mut Context<'_>, profile: &[(String, String)]) -> Result<(), AccountError> {
     let empty = Element::new(ns::VCARD, "vCard");
-    let mut card = match admin_requests::run_iq_as_owner(context, false, &empty).await {
+    let mut card = match admin_handler::run_iq_as_owner(context, false, &empty).await {
         Err(error) if error.kind == vesta_xmpp::stanza_error::ErrorType::Wait => {
             return Err(OutcomeUnknown.into());
         }
@@ -135,7 +135,7 @@ async fn fill_vcard(context: &mut Context<'_>, profile: &[(String, String)]) -> 
             card.push(field);
         }
     }
-    if let Err(error) = admin_requests::run_iq_as_owner(context, true, &card).await {
+    if let Err(error) = admin_handler::run_iq_as_owner(context, true, &card).await {
         tracing::debug!(account = %context.account.jid, %error, "the provider's profile was not saved, because the vCard module is off or has refused it");
     }
     Ok(())

@@ -2,30 +2,35 @@
 
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::stream_error::StreamCondition;
-use vesta_xmpp::{BareJid, Element, Envelope, PresenceType, StanzaError, StanzaType, StreamError};
+use vesta_xmpp::{BareJid, Envelope, PresenceType, StanzaError, StanzaType, StreamError};
 
+use super::admin_requests::Busy;
 use super::grants::is_granted_to;
 use super::revocation::RevocationCause;
 use super::{lifecycle, ownership, revocation};
 use crate::api::hooks::{Context, Flow, IqAnswer};
 use crate::data::access::{INTERNAL_PROVIDER, SELF_REGISTERED_KEY};
 use crate::data::delivery_class::DeliveryClass;
-use crate::data::identity::{NAMESPACE, identity_key};
+use crate::data::identity::identity_key;
 use crate::data::rename::{Rename, RenameStep, StoredValues};
 use crate::data::roster::{RosterItem, Subscription, is_subscribed_to_contact};
+use crate::data::shard_request::Encoded;
 use crate::data::store::{Change, StoreError};
 use crate::rfc6121::roster::saving;
 use crate::rfc6121::routing::filter;
 
-pub(super) async fn run_step(context: &mut Context<'_>, request: &Element) -> IqAnswer {
-    let (rename, step) = Rename::parse_request(request).ok_or(Condition::BadRequest)?;
+pub(super) async fn run_step(
+    context: &mut Context<'_>,
+    (rename, step): (Rename, RenameStep),
+    holder: Option<BareJid>,
+) -> IqAnswer {
     let pending = context.store().pending_rename(&rename.old).await?.filter(|it| it.rename == rename);
     let (is_old, is_new) = (context.account.jid == rename.old, context.account.jid == rename.new);
     match (step, pending.map(|it| it.blocks_login)) {
         (RenameStep::Drain, _) if is_old => {
             close_sessions(context, &rename).await;
             let is_busy = context.session_count() > 0 || context.account.has_pending_writes();
-            return Ok(is_busy.then(|| Element::new(NAMESPACE, "busy")));
+            return Ok(is_busy.then(|| Busy {}.encode()));
         }
         (RenameStep::Move, None) if is_old => move_account(context, &rename).await?,
         (RenameStep::Adopt, Some(true)) if is_new => {
@@ -37,8 +42,8 @@ pub(super) async fn run_step(context: &mut Context<'_>, request: &Element) -> Iq
             context.account.reset(Some(false));
             close_sessions(context, &rename).await;
         }
-        (RenameStep::Update, Some(_)) => match request.attribute("holder").map(BareJid::parse) {
-            Some(holder) => update_in_store(context, &holder.map_err(|_| Condition::JidMalformed)?, &rename).await?,
+        (RenameStep::Update, Some(_)) => match holder {
+            Some(holder) => update_in_store(context, &holder, &rename).await?,
             None => update_references(context, &rename).await?,
         },
         (RenameStep::Resubscribe, Some(true)) if is_new => resubscribe(context, &rename).await?,

@@ -1,0 +1,222 @@
+//! Typed requests to the shard of an account, a host or a service entity, in the XML that routers of earlier releases also speak.
+//!
+//! A module declares its requests once, with [`shard_requests!`](crate::shard_requests), and their responses with
+//! [`encoded!`](crate::encoded). Each field names its [`Place`] in the XML.
+
+pub use vesta_xmpp::Element;
+use vesta_xmpp::{BareJid, Jid};
+
+use super::time::Timestamp;
+
+/// A request, as its caller sees it.
+pub trait ShardRequest: Send + Sync {
+    /// The type of the response.
+    type Response: Encoded;
+
+    /// Whether the IQ is a `set`, and its payload.
+    fn to_iq(&self) -> (bool, Element);
+}
+
+/// A type that is one XML element.
+pub trait Encoded: Sized {
+    /// Writes the element.
+    fn encode(&self) -> Element;
+
+    /// Reads the element. `None` if it is malformed or of another type.
+    fn decode(element: &Element) -> Option<Self>;
+}
+
+/// The empty response.
+impl Encoded for () {
+    fn encode(&self) -> Element {
+        Element::new("", "empty")
+    }
+
+    fn decode(_: &Element) -> Option<Self> {
+        Some(())
+    }
+}
+
+/// A document that belongs to a user, such as a vCard.
+impl Encoded for Element {
+    fn encode(&self) -> Element {
+        self.clone()
+    }
+
+    fn decode(element: &Element) -> Option<Self> {
+        Some(element.clone())
+    }
+}
+
+/// A response that may be empty.
+impl<T: Encoded> Encoded for Option<T> {
+    fn encode(&self) -> Element {
+        self.as_ref().map_or_else(|| ().encode(), T::encode)
+    }
+
+    fn decode(element: &Element) -> Option<Self> {
+        if element.is("", "empty") { Some(None) } else { T::decode(element).map(Some) }
+    }
+}
+
+/// A value that is an attribute or a text.
+pub trait Scalar: Sized {
+    /// The text. `None` omits the attribute.
+    fn to_text(&self) -> Option<String>;
+
+    /// Reads a text that may be missing.
+    fn from_text(text: Option<&str>) -> Option<Self>;
+}
+
+/// Implements [`Scalar`] from a function that writes a value and one that reads it.
+#[macro_export]
+macro_rules! scalar {
+    ($($type:ty),+: $write:expr, $read:expr) => {$(
+        impl $crate::shard_request::Scalar for $type {
+            fn to_text(&self) -> Option<String> {
+                Some(self).map($write)
+            }
+
+            fn from_text(text: Option<&str>) -> Option<Self> {
+                text.and_then($read)
+            }
+        }
+    )+};
+}
+
+scalar!(String, bool, u32, u64, usize: ToString::to_string, |text| text.parse().ok());
+scalar!(Jid, BareJid: ToString::to_string, |text| Self::parse(text).ok());
+scalar!(Timestamp: |time| time.0.to_string(), |text| text.parse().ok().map(Self));
+
+impl<T: Scalar> Scalar for Option<T> {
+    fn to_text(&self) -> Option<String> {
+        self.as_ref()?.to_text()
+    }
+
+    fn from_text(text: Option<&str>) -> Option<Self> {
+        if text.is_some() { T::from_text(text).map(Some) } else { Some(None) }
+    }
+}
+
+/// The part of an element that holds a field. A string is the name of an attribute.
+pub trait Place<T> {
+    /// Adds the value to the element.
+    fn write(self, value: &T, element: Element) -> Element;
+
+    /// Reads the value.
+    fn read(self, element: &Element) -> Option<T>;
+}
+
+/// Implements [`Place`].
+macro_rules! place {
+    ($place:ty, $value:ty where T: $bound:ident, $write:expr, $read:expr) => {
+        impl<T: $bound> Place<$value> for $place {
+            fn write(self, value: &$value, element: Element) -> Element {
+                let write: fn(Self, &$value, Element) -> Element = $write;
+                write(self, value, element)
+            }
+
+            fn read(self, element: &Element) -> Option<$value> {
+                let read: fn(Self, &Element) -> Option<$value> = $read;
+                read(self, element)
+            }
+        }
+    };
+}
+
+place!(&'static str, T where T: Scalar,
+    |name, value, it| it.with_optional(name, value.to_text()), |name, it| T::from_text(it.attribute(name)));
+
+/// The element's text.
+#[derive(Clone, Copy)]
+pub struct Text;
+place!(Text, T where T: Scalar,
+    |_, value, it| it.with_text(value.to_text().unwrap_or_default()), |_, it| T::from_text(Some(&it.text())));
+
+/// The first child of the field's type.
+pub struct Child;
+place!(Child, T where T: Encoded, |_, value, it| it.with_child(value.encode()), |_, it| it.children().find_map(T::decode));
+
+/// All children of the type of the field's items.
+pub struct Children;
+place!(Children, Vec<T> where T: Encoded,
+    |_, items, it| it.with_children(items.iter().map(T::encode)), |_, it| Some(it.children().filter_map(T::decode).collect()));
+
+/// The whole element, for a type that has its own encoding. It must be the first field.
+pub struct Whole;
+place!(Whole, T where T: Encoded, |_, value, _| value.encode(), |_, it| T::decode(it));
+
+/// A place in each child of this name.
+pub struct Each<P>(pub &'static str, pub P);
+
+impl<T, P: Place<T> + Copy> Place<Vec<T>> for Each<P> {
+    fn write(self, items: &Vec<T>, element: Element) -> Element {
+        let child = Element::new(element.namespace(), self.0);
+        element.with_children(items.iter().map(|item| self.1.write(item, child.clone())))
+    }
+
+    fn read(self, element: &Element) -> Option<Vec<T>> {
+        Some(element.children().filter(|it| it.name() == self.0).filter_map(|it| self.1.read(it)).collect())
+    }
+}
+
+/// Declares structs that are [`Encoded`], each as `Name = "element" { field: Type = place }`.
+#[macro_export]
+macro_rules! encoded {
+    ($visibility:vis in $namespace:expr; $(
+        $(#[$doc:meta])* $name:ident = $element:literal { $($field:ident: $type:ty = $place:expr),* $(,)? }
+    )*) => {$(
+        $(#[$doc])*
+        #[allow(missing_docs)]
+        $visibility struct $name { $($visibility $field: $type),* }
+
+        impl $crate::shard_request::Encoded for $name {
+            fn encode(&self) -> $crate::shard_request::Element {
+                let element = $crate::shard_request::Element::new($namespace, $element);
+                $(let element = $crate::shard_request::Place::write($place, &self.$field, element);)*
+                element
+            }
+
+            fn decode(element: &$crate::shard_request::Element) -> Option<Self> {
+                element.is($namespace, $element).then_some(())?;
+                Some(Self { $($field: $crate::shard_request::Place::read($place, element)?),* })
+            }
+        }
+    )*};
+}
+
+/// Declares a struct for each [`ShardRequest`], as `set Name = "element" { field: Type = place } -> Response;`, and an enum of them all for
+/// the handler.
+#[macro_export]
+macro_rules! shard_requests {
+    ($visibility:vis enum $all:ident in $namespace:expr; $(
+        $(#[$doc:meta])* $kind:ident $name:ident = $element:literal { $($field:ident: $type:ty = $place:expr),* $(,)? } -> $response:ty;
+    )*) => {
+        $crate::encoded!($visibility in $namespace; $($(#[$doc])* $name = $element { $($field: $type = $place),* })*);
+
+        $(impl $crate::shard_request::ShardRequest for $name {
+            type Response = $response;
+
+            fn to_iq(&self) -> (bool, $crate::shard_request::Element) {
+                (stringify!($kind) == "set", $crate::shard_request::Encoded::encode(self))
+            }
+        })*
+
+        #[allow(clippy::large_enum_variant, reason = "a request is decoded and handled at once")]
+        pub(crate) enum $all { $($name { $($field: $type),* }),* }
+
+        impl $all {
+            /// Reads the first request that fits. The IQ's type only decides between requests of the same element.
+            pub(crate) fn decode(is_set: bool, payload: &$crate::shard_request::Element) -> Option<Self> {
+                for is_set in [is_set, !is_set] {
+                    $(if is_set == (stringify!($kind) == "set")
+                        && let Some($name { $($field),* }) = $crate::shard_request::Encoded::decode(payload)
+                    {
+                        return Some(Self::$name { $($field),* });
+                    })*
+                }
+                None
+            }
+        }
+    };
+}
