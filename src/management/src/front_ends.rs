@@ -42,7 +42,7 @@ impl From<AdministrationError> for Error {
     fn from(error: AdministrationError) -> Self {
         let kind = match &error {
             AdministrationError::Exists => ErrorKind::Conflict,
-            AdministrationError::Invalid(text) if text.starts_with("conflict") => ErrorKind::Conflict,
+            AdministrationError::Invalid(text) if text.argument("condition") == Some("conflict") => ErrorKind::Conflict,
             AdministrationError::NotFound(_) => ErrorKind::NotFound,
             AdministrationError::Invalid(_) => ErrorKind::Invalid,
             AdministrationError::NoLeader | AdministrationError::Unavailable(_) => ErrorKind::Unavailable,

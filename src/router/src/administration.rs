@@ -5,6 +5,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use futures_util::future::join_all;
 use tracing::instrument;
+use vesta_notice::notice;
 use vesta_wire::administration::{
     AccountCommand, Administration, AdministrationError, ClusterCommand, ClusterStatus, CommandOutcome, DatabaseStatus,
     GroupStatus, ManagerStatus, ReshardingStatus, RouterStatus, SessionRecord, UserRecord,
@@ -64,19 +65,28 @@ impl Router {
             ClusterCommand::Decommission { router } => {
                 let named = meta.read(|machine| machine.0.routers().find(|it| *it.name == router).map(|it| it.node));
                 let node = named.ok_or_else(|| {
-                    AdministrationError::NotFound(format!("the cluster has no router named {router:?}"))
+                    AdministrationError::NotFound(notice!(
+                        "router-not-found",
+                        "the cluster has no router named {router:?}",
+                        router
+                    ))
                 })?;
                 MetaCommand::Leave(node)
             }
             ClusterCommand::Resize { size: Some(0) } => {
-                return Err(AdministrationError::Invalid("a cluster has at least one router".into()));
+                return Err(AdministrationError::Invalid(
+                    notice!("cluster-size-zero", "a cluster has at least one router").at("routers"),
+                ));
             }
             ClusterCommand::Resize { size } => MetaCommand::Resize(size),
             ClusterCommand::Reshard { shards } => return cluster::resharding::begin(self, meta, shards).await,
         };
         match meta::propose(meta, &command).await {
             Ok(MetaOutcome::Done) => Ok(CommandOutcome::Done),
-            Ok(_) => Err(AdministrationError::Invalid("the last router can't leave: stop it instead".into())),
+            Ok(_) => Err(AdministrationError::Invalid(notice!(
+                "last-router",
+                "the last router can't leave: stop it instead"
+            ))),
             Err(ProposeError::NotLeader(_)) => Err(AdministrationError::NoLeader),
             Err(ProposeError::OutcomeUnknown) => {
                 Err(unavailable_error("the routers have no quorum; the command may or may not have been applied"))
@@ -148,7 +158,11 @@ impl Administration for RouterAdministration {
         limit: u32,
     ) -> Result<Vec<UserRecord>, AdministrationError> {
         if !self.router.engine().routes().is_host(host) {
-            return Err(AdministrationError::Invalid(format!("the domain {host} is not served here")));
+            return Err(AdministrationError::Invalid(notice!(
+                "domain-not-served",
+                "the domain {domain} is not served here",
+                domain = host
+            )));
         }
         let rows = self.router.store.accounts(host, after, limit.min(ROWS_PER_QUERY_MAX)).await;
         let rows = rows.map_err(|error| unavailable_error(error.to_string()))?;

@@ -4,6 +4,8 @@ use std::path::PathBuf;
 
 use async_trait::async_trait;
 use bytes::Bytes;
+use vesta_notice::{Notice, notice};
+use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, FullJid, Secret};
 
 pub use crate::grpc::AdministrationClient;
@@ -103,10 +105,10 @@ pub enum AdministrationError {
     Exists,
     /// No such account or session.
     #[error("{0}")]
-    NotFound(String),
+    NotFound(Notice),
     /// The request is invalid, for example because of an unknown domain or an unusable password.
     #[error("{0}")]
-    Invalid(String),
+    Invalid(Notice),
     /// No router leads the account's shard. Nothing was done.
     #[error(
         "the account's shard currently has no leader, so nothing was done: see `vesta ctl cluster status`, and try again"
@@ -114,7 +116,25 @@ pub enum AdministrationError {
     NoLeader,
     /// The cluster or the database is temporarily unavailable.
     #[error("{0}")]
-    Unavailable(String),
+    Unavailable(Notice),
+}
+
+/// Decodes the text of an error that came without its notice, as those of release 0.1.2 do. A refusal is `condition` or `condition: text`.
+pub fn notice_from_text(text: &str) -> Notice {
+    let (name, reason) = text.split_once(": ").map_or((text, None), |(name, reason)| (name, Some(reason.into())));
+    Condition::from_name(name).map_or_else(|| text.into(), |condition| refusal(condition, reason))
+}
+
+/// Describes a stanza error with which a shard has refused a request.
+pub fn refusal(condition: Condition, reason: Option<Notice>) -> Notice {
+    let condition = condition.name();
+    match reason {
+        Some(reason) if reason.code().is_some() => {
+            reason.reworded(|it| format!("{condition}: {it}")).with("condition", condition)
+        }
+        Some(rest) => notice!("refused", "{condition}: {rest}", condition, rest),
+        None => notice!("refused", "{condition}", condition, rest = *condition),
+    }
 }
 
 /// A row of `vesta ctl user list`.

@@ -56,7 +56,7 @@ impl Service {
             } else {
                 entry.as_mut().await;
                 if let Some(Err(error)) = entry.as_mut().output_mut() {
-                    return drop(sender.send(Err(AdministrationError::Unavailable(error.to_string()))));
+                    return drop(sender.send(Err(AdministrationError::Unavailable(error.to_string().into()))));
                 }
             }
             let outcome = action.await;
@@ -133,7 +133,7 @@ impl Administration for Service {
 
     async fn run_json_command(&self, request: Bytes) -> Result<Bytes> {
         let request: Request =
-            serde_json::from_slice(&request).map_err(|error| AdministrationError::Invalid(error.to_string()))?;
+            serde_json::from_slice(&request).map_err(|error| AdministrationError::Invalid(error.to_string().into()))?;
         Ok(json!(self.0.call(&Caller::ctl(), &request.command, request.input).await).to_string().into())
     }
 }

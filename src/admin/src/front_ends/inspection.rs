@@ -14,7 +14,7 @@ use crate::state::settings::Entry;
 impl InspectionHandler for Admin {
     async fn handle_peer_call(&self, request: Bytes) -> std::result::Result<Bytes, AdministrationError> {
         let request =
-            serde_json::from_slice(&request).map_err(|error| AdministrationError::Invalid(error.to_string()))?;
+            serde_json::from_slice(&request).map_err(|error| AdministrationError::Invalid(error.to_string().into()))?;
         Ok(json!(self.answer_locally(request).await).to_string().into())
     }
 

@@ -2,9 +2,10 @@
 
 use std::collections::BTreeMap;
 use std::hash::Hash;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
+use vesta_notice::Notice;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Envelope, Jid, Secret, StanzaError, StreamError};
 
@@ -48,9 +49,24 @@ pub struct Context<'a> {
     pub(crate) login_cache: &'a LoginCache,
     /// The stream error that closes the sender's session after the response is sent.
     pub(crate) close_error: Option<StreamError>,
+    /// Receives the reason for which an administrator's command is refused.
+    pub(crate) explanation: Option<&'a OnceLock<Notice>>,
 }
 
 impl<'a> Context<'a> {
+    /// Returns the English text for an error. If that error ends an administrator's command, the administrator gets the whole notice.
+    pub fn explain(&self, notice: Notice) -> String {
+        if let Some(explanation) = self.explanation {
+            explanation.get_or_init(|| notice.clone());
+        }
+        notice.into()
+    }
+
+    /// A stanza error whose text is [explained](Context::explain).
+    pub fn refusal(&self, condition: Condition, notice: Notice) -> StanzaError {
+        StanzaError::new(condition).with_text(self.explain(notice))
+    }
+
     /// The current time.
     pub fn now(&self) -> Timestamp {
         self.ports.now()

@@ -127,6 +127,7 @@ impl Deployment {
             services: &self.services,
             login_cache: &self.login_cache,
             close_error: None,
+            explanation: None,
         })
     }
 }

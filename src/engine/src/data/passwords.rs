@@ -6,6 +6,7 @@
 
 use stringprep::tables::{commonly_mapped_to_nothing, non_ascii_space_character, unassigned_code_point};
 use unicode_normalization::UnicodeNormalization;
+use vesta_notice::{Notice, notice};
 use vesta_xmpp::Secret;
 use vesta_xmpp::sasl::prepare_password;
 use vesta_xmpp::sasl::scram::Keys;
@@ -52,19 +53,28 @@ impl PasswordRules {
     /// # Errors
     /// A message that says why the password is refused.
     pub fn check_usable(&self, password: &Secret) -> Result<(), String> {
+        Ok(self.require_usable(password)?)
+    }
+
+    /// [`PasswordRules::check_usable`] with a coded reason.
+    pub fn require_usable(&self, password: &Secret) -> Result<(), Notice> {
         password_forms(password)?;
         self.check(password)
     }
 }
 
 /// The forms of a new password, or why it can't be used.
-pub(crate) fn password_forms(typed: &Secret) -> Result<PasswordForms, &'static str> {
-    let primary = prepare_password(typed).ok_or("it is empty, too long, or has characters that are not allowed")?;
+pub(crate) fn password_forms(typed: &Secret) -> Result<PasswordForms, Notice> {
+    let primary = prepare_password(typed).ok_or_else(|| {
+        notice!("password-malformed", "it is empty, too long, or has characters that are not allowed")
+    })?;
     // A SASLprep client may also send its form by PLAIN, which applies OpaqueString to it.
-    let prepared = saslprep(typed).filter(|prepared| prepare_password(prepared).is_some()).ok_or(
-        "it has characters that SASLprep (RFC 4013) prohibits, or mixes right-to-left text with \
-         other characters",
-    )?;
+    let prepared = saslprep(typed).filter(|prepared| prepare_password(prepared).is_some()).ok_or_else(|| {
+        notice!(
+            "password-prohibited-characters",
+            "it has characters that SASLprep (RFC 4013) prohibits, or mixes right-to-left text with other characters"
+        )
+    })?;
     let mut alternatives = Vec::new();
     for form in [prepared, typed.clone()] {
         if !std::iter::once(&primary).chain(&alternatives).any(|known: &Secret| known.matches(form.expose())) {
@@ -97,7 +107,7 @@ pub(crate) fn saslprep(password: &Secret) -> Option<Secret> {
 mod tests {
     use super::*;
 
-    fn all_forms(typed: &str) -> Result<Vec<String>, &'static str> {
+    fn all_forms(typed: &str) -> Result<Vec<String>, Notice> {
         let PasswordForms { primary, alternatives } = password_forms(&Secret::from(typed))?;
         let text = |form: &Secret| String::from_utf8_lossy(form.expose()).into_owned();
         Ok(std::iter::once(&primary).chain(&alternatives).map(text).collect())

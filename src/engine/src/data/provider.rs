@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use vesta_notice::{Notice, notice};
 use vesta_xmpp::sasl::bearer;
 use vesta_xmpp::{BareJid, Secret};
 
@@ -115,13 +116,13 @@ pub struct PasswordRules {
 }
 
 impl PasswordRules {
-    pub(crate) fn check(&self, password: &Secret) -> Result<(), String> {
+    pub(crate) fn check(&self, password: &Secret) -> Result<(), Notice> {
         let text = String::from_utf8_lossy(password.expose());
         if text.chars().count() < self.length_min {
-            return Err(format!("it has fewer than {} characters", self.length_min));
+            return Err(notice!("password-too-short", "it has fewer than {count} characters", count = self.length_min));
         }
         match self.denied.contains(&text.to_lowercase()) {
-            true => Err("it is on the list of common passwords".into()),
+            true => Err(notice!("password-common", "it is on the list of common passwords")),
             false => Ok(()),
         }
     }

@@ -1,7 +1,8 @@
 //! Runs administrators' commands, in order with the account's other events.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
+use vesta_notice::Notice;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Envelope, IqType, Secret, StanzaError};
 
@@ -114,11 +115,23 @@ impl Engine {
         command: AdminCommand,
         ports: &dyn Ports,
     ) -> Result<Option<Element>, AdminError> {
+        self.administer_explained(account, command, ports, &OnceLock::new()).await
+    }
+
+    /// Like [`Engine::administer`]. `explanation` receives the first notice that a handler [explains](crate::hooks::Context::explain).
+    pub async fn administer_explained(
+        &self,
+        account: &mut Account,
+        command: AdminCommand,
+        ports: &dyn Ports,
+        explanation: &OnceLock<Notice>,
+    ) -> Result<Option<Element>, AdminError> {
         let domain = account.jid.domain().to_owned();
         let hosted_service = self.deployment.services.get(&domain);
         let Some(mut context) = self.deployment.context(account, None, ports) else {
             return Err(AdminError::UnknownHost(domain));
         };
+        context.explanation = Some(explanation);
         match command {
             AdminCommand::Create { password } => lifecycle::create(&mut context, &password).await?,
             AdminCommand::SetPassword { password } => lifecycle::set_password(&mut context, &password).await?,

@@ -219,7 +219,7 @@ async fn commit(meta: &Group<MetaMachine>, command: LayoutCommand) -> Result<()>
     }
 }
 
-fn invalid(text: impl Into<String>) -> AdministrationError {
+fn invalid(text: impl Into<vesta_notice::Notice>) -> AdministrationError {
     AdministrationError::Invalid(text.into())
 }
 

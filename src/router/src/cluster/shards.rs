@@ -271,7 +271,7 @@ pub async fn change_shard(router: &Arc<Router>, change: ShardChange) -> Result<C
 async fn try_change_shard(router: &Router, change: ShardChange) -> Result<CommandOutcome, AdministrationError> {
     let failed = |error| match error {
         MembershipChangeError::NotLeader(_) => AdministrationError::NoLeader,
-        error => AdministrationError::Unavailable(error.to_string()),
+        error => AdministrationError::Unavailable(error.to_string().into()),
     };
     let group = router.shard_group(change.shard).ok_or(AdministrationError::NoLeader)?;
     let shard_leader = router.active_shard_leader(change.shard).ok_or(AdministrationError::NoLeader)?;
@@ -285,10 +285,9 @@ async fn try_change_shard(router: &Router, change: ShardChange) -> Result<Comman
         change.voters.iter().find(|voter| Some(voter.node) == change.leader && voter.node != router.node_id());
     if let Some(successor) = successor {
         if !can_take_over(router, successor).await {
-            return Err(AdministrationError::Unavailable(format!(
-                "{} is unreachable or shutting down",
-                successor.name
-            )));
+            return Err(AdministrationError::Unavailable(
+                format!("{} is unreachable or shutting down", successor.name).into(),
+            ));
         }
         group.transfer_leadership(successor.node, suspend_and_await_acks(&shard_leader)).await.map_err(failed)?;
         router.metrics.count_leadership_transfer();

@@ -6,7 +6,8 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 use vesta_engine::engine::{AdminCommand, AdminError};
 use vesta_engine::{StoreError, submission};
-use vesta_wire::administration::{AccountAction, AccountCommand, AdministrationError, CommandOutcome};
+use vesta_notice::{Notice, notice};
+use vesta_wire::administration::{AccountAction, AccountCommand, AdministrationError, CommandOutcome, refusal};
 use vesta_wire::attach::ToManager;
 use vesta_wire::ids::shard_of;
 use vesta_wire::levels;
@@ -21,7 +22,7 @@ pub(crate) const LEADER_TIMEOUT: Duration = Duration::from_secs(10);
 /// Interval between checks for a leader.
 pub(crate) const LEADER_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-pub(crate) fn unavailable_error(text: impl Into<String>) -> AdministrationError {
+pub(crate) fn unavailable_error(text: impl Into<vesta_notice::Notice>) -> AdministrationError {
     AdministrationError::Unavailable(text.into())
 }
 
@@ -78,19 +79,25 @@ impl RouterCore {
         let is_served = self.engine().routes().is_host(account.domain())
             || (is_iq_request && self.engine().routes().is_local(account.domain()));
         if !is_served && !is_submission {
-            let text = format!("the domain {} is not served here: add it to the configuration", account.domain());
+            let domain = account.domain();
+            let text = notice!(
+                "domain-not-served",
+                "the domain {domain} is not served here: add it to the configuration",
+                domain
+            );
             return Err(AdministrationError::Invalid(text));
         }
         if account.local().is_none() && !is_iq_request {
-            return Err(AdministrationError::Invalid(format!("{account} has no localpart; write it as user@domain")));
+            return Err(AdministrationError::Invalid(
+                format!("{account} has no localpart; write it as user@domain").into(),
+            ));
         }
         let shard = shard_of(account.as_str(), self.shard_count());
         let leader = self.local_leader(shard, true).ok_or(AdministrationError::NoLeader)?;
         let (reply, outcome) = oneshot::channel();
         leader.administer(&account, command, reply)?;
         match outcome.await {
-            Ok(Ok(answer)) => Ok(answer.map_or(CommandOutcome::Done, CommandOutcome::Answered)),
-            Ok(Err(error)) => Err(to_administration_error(error)),
+            Ok(answer) => Ok(answer?.map_or(CommandOutcome::Done, CommandOutcome::Answered)),
             Err(_) => Err(unavailable_error(
                 "the account's shard has lost its leader; the command may or may not have been applied",
             )),
@@ -100,7 +107,7 @@ impl RouterCore {
     /// Tells all connection managers to trace an account, because traces begin there. Every manager is linked to every router.
     fn trace_account(&self, account: BareJid, duration_seconds: u32) -> Result<CommandOutcome, AdministrationError> {
         if !self.engine().routes().is_local(account.domain()) {
-            return Err(AdministrationError::Invalid(format!("the domain {} is not served here", account.domain())));
+            return Err(to_administration_error(AdminError::UnknownHost(account.domain().into()), None));
         }
         for link in self.managers.links().iter().filter(|link| link.protocol_version >= levels::TRACE_ACCOUNT) {
             link.send(ToManager::TraceAccount { account: account.clone(), duration_seconds });
@@ -109,17 +116,25 @@ impl RouterCore {
     }
 }
 
-fn to_administration_error(error: AdminError) -> AdministrationError {
-    match error {
+/// Converts the engine's error. An `explanation` of an error from which the handler has recovered is ignored.
+pub(crate) fn to_administration_error(error: AdminError, explanation: Option<Notice>) -> AdministrationError {
+    let explain = |text: &str| {
+        explanation.filter(|it| text.ends_with(it.english())).unwrap_or_default().reworded(|_| text.into())
+    };
+    match &error {
         AdminError::Exists => AdministrationError::Exists,
-        AdminError::NotFound(_) => AdministrationError::NotFound(error.to_string()),
+        AdminError::NotFound(_) => AdministrationError::NotFound(notice!("item-not-found", "{error}")),
         AdminError::Refused(StanzaError { condition: Condition::ItemNotFound, .. }) => {
-            AdministrationError::NotFound("the requested item does not exist".into())
+            AdministrationError::NotFound(notice!("item-not-found", "the requested item does not exist"))
         }
-        AdminError::Refused(StanzaError { kind: ErrorType::Wait, .. }) => unavailable_error(error.to_string()),
-        AdminError::UnknownHost(_) | AdminError::Password(_) | AdminError::Refused(_) => {
-            AdministrationError::Invalid(error.to_string())
+        AdminError::Refused(StanzaError { kind, condition, text }) => {
+            let notice = refusal(*condition, text.as_deref().map(explain));
+            if *kind == ErrorType::Wait { unavailable_error(notice) } else { AdministrationError::Invalid(notice) }
         }
+        AdminError::UnknownHost(domain) => {
+            AdministrationError::Invalid(notice!("domain-not-served", "{error}", domain))
+        }
+        AdminError::Password(_) => AdministrationError::Invalid(explain(&error.to_string()).at("password")),
         AdminError::Store(StoreError::Fenced) => {
             unavailable_error("the leader of the account's shard has just changed; try again")
         }

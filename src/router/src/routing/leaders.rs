@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use parking_lot::RwLock;
 use tokio::sync::{oneshot, watch};
-use vesta_engine::engine::{AdminCommand, AdminError};
+use vesta_engine::engine::AdminCommand;
 use vesta_wire::administration::{AdministrationError, CommandOutcome};
 use vesta_wire::attach::{Leader, RequestId, ToManager};
 use vesta_wire::cluster::SessionHandOver;
@@ -19,7 +19,7 @@ use super::{ForwardItem, RouterCore};
 pub const SHARDS_MAX: u32 = 4096;
 
 /// The channel for the outcome of an administrator's command.
-pub type AdminReply = oneshot::Sender<Result<Option<Element>, AdminError>>;
+pub type AdminReply = oneshot::Sender<Result<Option<Element>, AdministrationError>>;
 
 /// A shard's leadership on this router.
 pub trait LocalLeader: Any + Send + Sync {

@@ -30,6 +30,7 @@ mod stanzas;
 
 pub use self::ack_guard::{AckGuard, BounceSlot, FrameOwner, RoutedStanza};
 pub use self::broadcast::Broadcast;
+pub(crate) use self::commands::to_administration_error;
 pub(crate) use self::core::TEMPORARY_AUTH_FAILURE;
 pub use self::core::{Dialers, RouterCore, RouterParts};
 pub use self::leaders::{AdminReply, LocalLeader, SHARDS_MAX};

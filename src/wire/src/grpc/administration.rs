@@ -5,6 +5,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use tonic::transport::Channel;
 use tonic::{Code, Request, Response, Status};
+use vesta_notice::Notice;
 use vesta_xmpp::BareJid;
 
 use super::connect::{connect, connect_socket};
@@ -138,6 +139,11 @@ impl Administration for AdministrationClient {
     }
 }
 
+/// The metadata key of an error's notice.
+const NOTICE_KEY: &str = "vesta-notice-bin";
+/// A larger notice travels only as text, because HTTP/2 limits the size of headers.
+const NOTICE_BYTES_MAX: usize = 4096;
+
 impl From<AdministrationError> for Status {
     fn from(error: AdministrationError) -> Self {
         let code = match &error {
@@ -147,19 +153,28 @@ impl From<AdministrationError> for Status {
             AdministrationError::NoLeader => Code::FailedPrecondition,
             AdministrationError::Unavailable(_) => Code::Aborted,
         };
-        Status::new(code, error.to_string())
+        let mut status = Status::new(code, error.to_string());
+        if let AdministrationError::NotFound(notice)
+        | AdministrationError::Invalid(notice)
+        | AdministrationError::Unavailable(notice) = error
+            && let Some(json) = Some(notice.to_json()).filter(|json| json.len() <= NOTICE_BYTES_MAX)
+        {
+            status.metadata_mut().insert_bin(NOTICE_KEY, tonic::metadata::MetadataValue::from_bytes(json.as_bytes()));
+        }
+        status
     }
 }
 
 impl From<MalformedMessage> for AdministrationError {
     fn from(malformed: MalformedMessage) -> Self {
-        AdministrationError::Unavailable(malformed.to_string())
+        AdministrationError::Unavailable(malformed.to_string().into())
     }
 }
 
 /// Extracts the router's own error from a status. Returns `None` if the call failed before the router could answer.
 pub(super) fn administration_error(status: &Status) -> Option<AdministrationError> {
-    let message = status.message().to_owned();
+    let notice = status.metadata().get_bin(NOTICE_KEY).and_then(|it| Notice::from_json(&it.to_bytes().ok()?));
+    let message = notice.unwrap_or_else(|| crate::administration::notice_from_text(status.message()));
     match status.code() {
         Code::AlreadyExists => Some(AdministrationError::Exists),
         Code::NotFound => Some(AdministrationError::NotFound(message)),
@@ -172,7 +187,7 @@ pub(super) fn administration_error(status: &Status) -> Option<AdministrationErro
 
 fn status_to_error(status: &Status) -> AdministrationError {
     administration_error(status).unwrap_or_else(|| match status.message() {
-        "" => AdministrationError::Unavailable(format!("the router did not answer: {}", status.code())),
-        message => AdministrationError::Unavailable(message.to_owned()),
+        "" => AdministrationError::Unavailable(format!("the router did not answer: {}", status.code()).into()),
+        message => AdministrationError::Unavailable(message.into()),
     })
 }

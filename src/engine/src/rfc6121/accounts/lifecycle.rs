@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use vesta_notice::notice;
 use vesta_xmpp::hash::digest128;
 use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{Secret, StreamError};
@@ -114,9 +115,7 @@ pub(crate) async fn set_password(context: &mut Context<'_>, password: &Secret) -
     let access = context.reload_access().await?.ok_or(AccountError::NotFound)?;
     match access.owning_provider().filter(|owner| *owner != INTERNAL_PROVIDER) {
         // Refuse a local password: with one, the user would keep their access after the provider has removed them.
-        Some(owner) => Err(AccountError::Password(format!(
-            "the provider {owner} manages this account's password; an administrator can change that with `user set-provider`"
-        ))),
+        Some(owner) => Err(AccountError::Password(context.explain(notice!("password-managed-by-provider", "the provider {owner} manages this account's password; an administrator can change that with `user set-provider`", owner)))),
         None => {
             let credentials = Some(derive_credentials(context, password).await?);
             revocation::increment_credential_generation(
@@ -236,16 +235,18 @@ pub(crate) async fn end_other_sessions(context: &Context<'_>, error: impl Fn() -
 /// Derives the verifiers of a password that is not yet normalized.
 pub(crate) async fn derive_credentials(context: &Context<'_>, password: &Secret) -> Result<Credentials, AccountError> {
     let policy = context.login_policy();
+    let refuse = |reason| AccountError::Password(context.explain(reason));
     if !policy.has(INTERNAL_PROVIDER) {
-        return Err(AccountError::Password(
-            "this domain stores no passwords, because \"internal\" is not among its providers".into(),
-        ));
+        return Err(refuse(notice!(
+            "password-not-stored",
+            "this domain stores no passwords, because \"internal\" is not among its providers"
+        )));
     }
     if policy.is_app_token(password) {
-        return Err(AccountError::Password("it is a login token (JWT)".into()));
+        return Err(refuse(notice!("password-is-token", "it is a login token (JWT)")));
     }
-    let forms = passwords::password_forms(password).map_err(|reason| AccountError::Password(reason.into()))?;
-    policy.passwords.check(password).map_err(AccountError::Password)?;
+    let forms = passwords::password_forms(password).map_err(refuse)?;
+    policy.passwords.check(password).map_err(refuse)?;
     let iterations = context.settings.scram_iterations;
     let salts = SCRAM_HASHES.map(|_| random_salt(context.ports));
     Ok(run_blocking(context.ports, move || forms.derive_credentials(salts, iterations)).await?)

@@ -10,6 +10,7 @@ use crate::api::hooks::{Context, Forbidden, Hooks, IqAnswer, IqHandler, IqReques
 use crate::data::roster::RosterItem;
 use crate::data::session::SessionChange;
 use async_trait::async_trait;
+use vesta_notice::notice;
 use vesta_xmpp::payload::roster::{Item, Roster as Query, Subscription};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Envelope, Flags, StanzaError, ns};
@@ -110,8 +111,8 @@ async fn check_size(context: &mut Context<'_>, item: &RosterItem) -> Result<(), 
     if size(item) > before
         && roster.items().filter(|it| it.listed).map(size).sum::<usize>() - before + size(item) > limit
     {
-        return Err(StanzaError::new(Condition::PolicyViolation)
-            .with_text(format!("The roster is full. Its limit is {limit} bytes.")));
+        let reason = notice!("roster-too-large", "The roster is full. Its limit is {limit} bytes.", limit);
+        return Err(context.refusal(Condition::PolicyViolation, reason));
     }
     Ok(())
 }
@@ -120,7 +121,8 @@ async fn check_size(context: &mut Context<'_>, item: &RosterItem) -> Result<(), 
 fn validate_item(context: &Context<'_>, requested: &Item) -> Result<(), StanzaError> {
     let refused = |text: String| Err(StanzaError::new(Condition::NotAcceptable).with_text(text));
     if requested.jid.bare_str() == context.account.jid.as_str() {
-        return Err(StanzaError::new(Condition::NotAllowed).with_text("An account cannot be its own contact."));
+        let reason = notice!("contact-is-self", "An account cannot be its own contact.");
+        return Err(context.refusal(Condition::NotAllowed, reason));
     }
     if requested.name.as_ref().is_some_and(|name| name.len() > NAME_BYTES_MAX) {
         return refused(format!("The contact's name is longer than {NAME_BYTES_MAX} bytes."));
@@ -140,8 +142,8 @@ async fn remove_item(context: &mut Context<'_>, requested: Item, stanza: &Envelo
     let roster = context.account.roster(context.ports).await?;
     let Some(item) = roster.get(&requested.jid).filter(|item| item.listed).cloned() else {
         if is_shared {
-            return Err(StanzaError::new(Condition::NotAllowed)
-                .with_text("This contact is in a group that an administrator manages."));
+            let reason = notice!("contact-managed", "This contact is in a group that an administrator manages.");
+            return Err(context.refusal(Condition::NotAllowed, reason));
         }
         if !stanza.flags.has(Flags::MAYBE_APPLIED) {
             return Err(Condition::ItemNotFound.into());

@@ -8,6 +8,7 @@ use crate::data::ports::{Ports, Sessions};
 use crate::data::roster::RosterItem;
 use crate::data::store::{Change, StoreError};
 use crate::rfc6121::routing::deliver;
+use vesta_notice::notice;
 use vesta_xmpp::hash::digest128;
 use vesta_xmpp::payload::roster::{Item, Roster as Query, Subscription};
 use vesta_xmpp::stanza_error::Condition;
@@ -105,8 +106,8 @@ pub(crate) fn push_items(context: &Context<'_>, contacts: &[Jid], flags: Flags) 
 pub(crate) async fn check_roster_capacity(context: &mut Context<'_>, item: &RosterItem) -> Result<(), StanzaError> {
     let limit = context.settings.roster_items_max;
     if !item.listed && context.account.roster(context.ports).await?.count_with_listed_flag(true) >= limit {
-        return Err(StanzaError::new(Condition::PolicyViolation)
-            .with_text(format!("The roster is full. Its limit is {limit} contacts.")));
+        let reason = notice!("roster-full", "The roster is full. Its limit is {limit} contacts.", limit);
+        return Err(context.refusal(Condition::PolicyViolation, reason));
     }
     Ok(())
 }

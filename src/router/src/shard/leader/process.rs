@@ -22,7 +22,7 @@ use vesta_xmpp::{BareJid, Envelope, Flags, MessageType, StanzaError, StanzaType,
 use super::{AccountEvent, ShardLeader, ShardPorts, submissions, writes};
 use crate::clock;
 use crate::routing::managers::ManagerHandle;
-use crate::routing::{AckGuard, RoutedStanza, with_duplicate_flag};
+use crate::routing::{AckGuard, RoutedStanza, to_administration_error, with_duplicate_flag};
 use crate::shard::delivery::UnconfirmedStanza;
 use crate::shard::failover::{ExpiryAction, FailoverEvent, make_resumable_command};
 use crate::shard::state::{Command, Outcome};
@@ -147,7 +147,9 @@ async fn process_control_event(leader: &Arc<ShardLeader>, account: &mut Account,
             }
         }
         AccountEvent::Administer { command, reply } => {
-            let outcome = engine.administer(account, command, &ShardPorts::new(leader)).await;
+            let explanation = std::sync::OnceLock::new();
+            let outcome = engine.administer_explained(account, command, &ShardPorts::new(leader), &explanation).await;
+            let outcome = outcome.map_err(|error| to_administration_error(error, explanation.into_inner()));
             // The administrator may have disconnected.
             let _ = reply.send(outcome);
         }

@@ -39,7 +39,7 @@ pub(super) async fn start_step(
             false => Err(OutcomeUnknown.into()),
         };
         // The command's router may have died.
-        let _ = reply.send(outcome);
+        let _ = reply.send(outcome.map_err(|error| crate::routing::to_administration_error(error, None)));
     });
     let Step::RecordSent { is_archived } = step else {
         return Some(RoutedStanza { stanza, ingress: Some(ingress), guard });

@@ -2,14 +2,14 @@
 
 use std::sync::Arc;
 
-use tokio::sync::{OwnedSemaphorePermit, oneshot};
-use vesta_engine::engine::{AdminCommand, AdminError};
+use tokio::sync::OwnedSemaphorePermit;
+use vesta_engine::engine::AdminCommand;
 use vesta_engine::{Session, SessionKey};
 use vesta_telemetry::Trace;
 use vesta_wire::attach::{EndReason, RequestId, ResumptionParameters};
 use vesta_wire::forward::IngressId;
 use vesta_wire::{Epoch, Sequence, StreamId};
-use vesta_xmpp::{Element, Envelope, MessageType, PresenceType, StanzaType, StreamError};
+use vesta_xmpp::{Envelope, MessageType, PresenceType, StanzaType, StreamError};
 
 use super::writes::CompletedWrite;
 use crate::routing::managers::ManagerHandle;
@@ -99,7 +99,7 @@ pub enum AccountEvent {
     },
     Administer {
         command: AdminCommand,
-        reply: oneshot::Sender<Result<Option<Element>, AdminError>>,
+        reply: crate::routing::AdminReply,
     },
     /// In-band registration before authentication.
     Register {

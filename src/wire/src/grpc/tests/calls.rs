@@ -163,12 +163,12 @@ impl Administration for EchoService {
             AccountAction::SetPassword { password } if password.matches("secret ü".as_bytes()) => {
                 Ok(CommandOutcome::Done)
             }
-            AccountAction::SetPassword { .. } => Err(AdministrationError::Invalid("unusable".to_owned())),
+            AccountAction::SetPassword { .. } => Err(AdministrationError::Invalid("unusable".into())),
             AccountAction::Remove | AccountAction::Trace { .. } => {
-                Err(AdministrationError::NotFound(command.account.to_string()))
+                Err(AdministrationError::NotFound(command.account.to_string().into()))
             }
             AccountAction::CloseSessions { resource: None } => Err(AdministrationError::NoLeader),
-            AccountAction::CloseSessions { .. } => Err(AdministrationError::Unavailable("no database".to_owned())),
+            AccountAction::CloseSessions { .. } => Err(AdministrationError::Unavailable("no database".into())),
             AccountAction::SendIq { payload, .. } => Ok(CommandOutcome::Answered(payload)),
         }
     }
@@ -194,8 +194,8 @@ impl Administration for EchoService {
 
     async fn run_cluster_command(&self, command: ClusterCommand) -> Result<CommandOutcome, AdministrationError> {
         match command {
-            ClusterCommand::Decommission { router } => Err(AdministrationError::NotFound(router)),
-            ClusterCommand::Resize { size: None } => Err(AdministrationError::Invalid("no size".to_owned())),
+            ClusterCommand::Decommission { router } => Err(AdministrationError::NotFound(router.into())),
+            ClusterCommand::Resize { size: None } => Err(AdministrationError::Invalid("no size".into())),
             ClusterCommand::Resize { .. } | ClusterCommand::Reshard { .. } => Ok(CommandOutcome::Done),
         }
     }
@@ -415,7 +415,7 @@ async fn cluster_calls_round_trip() {
     assert_eq!(dialer.resolve(address).await.expect("an address"), [address.to_string()]);
     let command = AccountCommand { account: account(), action: AccountAction::Remove };
     let reply = ClusterDialer::run_account_command(&dialer, address, command).await.expect("a reply");
-    assert_eq!(reply, Err(AdministrationError::NotFound(account().to_string())));
+    assert_eq!(reply, Err(AdministrationError::NotFound(account().to_string().into())));
     assert_eq!(dialer.sessions(address, Some("example.com"), 5).await.expect("a reply"), vec![session_record()]);
 }
 
@@ -444,9 +444,9 @@ async fn admin_api_is_served_over_the_unix_socket() {
     let ask = AccountAction::SendIq { is_set: false, payload: payload.clone() };
     assert_eq!(administer(ask).await, Ok(CommandOutcome::Answered(payload)));
     let unusable = administer(AccountAction::SetPassword { password: Secret::from("") }).await;
-    assert_eq!(unusable, Err(AdministrationError::Invalid("unusable".to_owned())));
+    assert_eq!(unusable, Err(AdministrationError::Invalid("unusable".into())));
     let unavailable = administer(AccountAction::CloseSessions { resource: Some("balcony".to_owned()) }).await;
-    assert_eq!(unavailable, Err(AdministrationError::Unavailable("no database".to_owned())));
+    assert_eq!(unavailable, Err(AdministrationError::Unavailable("no database".into())));
     let leaderless = administer(AccountAction::CloseSessions { resource: None }).await;
     assert_eq!(leaderless, Err(AdministrationError::NoLeader));
 
@@ -456,7 +456,7 @@ async fn admin_api_is_served_over_the_unix_socket() {
     assert_eq!(client.sessions(None, 10).await.expect("sessions"), vec![session_record()]);
     assert_eq!(client.cluster_status().await.expect("a status"), status());
     let decommission = ClusterCommand::Decommission { router: "sr-4".to_owned() };
-    assert_eq!(client.run_cluster_command(decommission).await, Err(AdministrationError::NotFound("sr-4".to_owned())));
+    assert_eq!(client.run_cluster_command(decommission).await, Err(AdministrationError::NotFound("sr-4".into())));
     stop.cancel();
     tasks.wait().await;
 }
