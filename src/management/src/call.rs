@@ -6,10 +6,12 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use vesta_engine::login::CredentialGeneration;
 use vesta_engine::rename::{Rename, RenameStep};
-use vesta_engine::{Engine, Timestamp, admin_requests};
+use vesta_engine::shard_request::{Encoded, ShardRequest};
+use vesta_engine::{Engine, Timestamp};
 use vesta_xmpp::{BareJid, Element};
 
-use crate::error::{ErrorKind, Result, invalid_input, not_found_error};
+use crate::coded::{self, no_account, no_domain, unreadable_response};
+use crate::error::{Result, invalid_input};
 use crate::types::Properties;
 use crate::{Database, Role};
 
@@ -89,6 +91,21 @@ pub trait Server: Send + Sync {
 
     /// Deletes the files in a folder of the file storage, and returns how many it could delete.
     async fn delete_files(&self, folder: &[String]) -> usize;
+
+    /// [`Server::check_may_manage`] with a coded error.
+    async fn require_may_manage(&self, account: &BareJid) -> coded::Result<()> {
+        Ok(self.check_may_manage(account).await?)
+    }
+
+    /// [`Server::check_not_synchronized`] with a coded error.
+    async fn require_unsynchronized(&self, host: &str, group: &str, room: Option<&BareJid>) -> coded::Result<()> {
+        Ok(self.check_not_synchronized(host, group, room).await?)
+    }
+
+    /// [`Server::send_iq`] with a coded error: the transport of [`CommandContext::request`].
+    async fn exchange(&self, to: &BareJid, is_set: bool, payload: Element) -> coded::Result<Element> {
+        Ok(self.send_iq(to, is_set, payload).await?)
+    }
 }
 
 /// The context that a handler receives along with its input.
@@ -105,49 +122,51 @@ impl std::ops::Deref for CommandContext {
 
 impl CommandContext {
     /// Fails unless the domain is a virtual host.
-    pub fn check_host(&self, domain: &str) -> Result<()> {
-        self.engine().routes().is_host(domain).then_some(()).ok_or_else(|| not_found_error(format!("domain {domain}")))
+    pub fn require_host(&self, domain: &str) -> coded::Result<()> {
+        self.engine().routes().is_host(domain).then_some(()).ok_or_else(|| no_domain(domain))
     }
 
     /// Fails unless the account exists at a virtual host.
-    pub async fn check_account_exists(&self, account: &BareJid) -> Result<()> {
-        let exists = self.check_host(account.domain()).is_ok() && self.database().account_exists(account).await?;
-        exists.then_some(()).ok_or_else(|| not_found_error(format!("account {account}")))
+    pub async fn require_account(&self, account: &BareJid) -> coded::Result<()> {
+        let exists = self.require_host(account.domain()).is_ok() && self.database().account_exists(account).await?;
+        exists.then_some(()).ok_or_else(|| no_account(account))
     }
 
     /// A module's services at a virtual host. `domain` is the host or any of its services. Empty if the module is disabled.
-    pub fn services(&self, module: &str, domain: &str) -> Result<Vec<BareJid>> {
+    pub fn services_of(&self, module: &str, domain: &str) -> coded::Result<Vec<BareJid>> {
         let engine = self.engine();
-        let host = engine.host_of(domain).ok_or_else(|| not_found_error(format!("domain {domain}")))?;
+        let host = engine.host_of(domain).ok_or_else(|| no_domain(domain))?;
         Ok(engine.services_of(host, module).filter_map(|domain| BareJid::parse(domain).ok()).collect())
     }
 
-    /// A module's main service at a virtual host: the first of [`CommandContext::services`]. Fails if the module is disabled.
-    pub fn service(&self, module: &str, domain: &str) -> Result<BareJid> {
-        self.services(module, domain)?.into_iter().next().ok_or_else(|| {
+    /// A module's main service at a virtual host: the first of [`CommandContext::services_of`]. Fails if the module is disabled.
+    pub fn service_of(&self, module: &str, domain: &str) -> coded::Result<BareJid> {
+        self.services_of(module, domain)?.into_iter().next().ok_or_else(|| {
             let host = self.engine().host_of(domain).unwrap_or(domain).to_owned();
-            ErrorKind::Conflict.with_detail(format!("modules.{module} is disabled at {host}"))
+            failure!(Conflict, "module-disabled", "modules.{module} is disabled at {domain}", module, domain = host)
         })
     }
 
-    /// Sends an IQ to an account on behalf of the account's own user.
-    pub async fn send_iq_as_owner(&self, account: &BareJid, is_set: bool, payload: Element) -> Result<Element> {
-        self.send_iq(account, is_set, Element::new(admin_requests::NAMESPACE, "as-owner").with_child(payload)).await
+    /// Sends a request with full privileges to the shard leader of an account, a service, or a service entity such as a room.
+    pub async fn request<R: ShardRequest>(&self, to: &BareJid, request: R) -> coded::Result<R::Response> {
+        let (is_set, payload) = request.to_iq();
+        let response = self.exchange(to, is_set, payload).await?;
+        Encoded::decode(&response).ok_or_else(|| unreadable_response(response.name()))
     }
 
     /// Replaces a renamed account's address in the roster and values of an account or service entity, even if its domain is not served.
     pub async fn update_renamed_address(&self, holder: &BareJid, rename: &Rename) -> Result<()> {
-        let (request, is_served) =
-            (rename.request(RenameStep::Update), self.engine().routes().is_local(holder.domain()));
-        let (to, request) =
-            if is_served { (holder, request) } else { (&rename.new, request.with("holder", holder.as_str())) };
-        self.send_iq(to, true, request).await.map(drop)
+        let (mut to, mut request) = (holder, rename.step(RenameStep::Update));
+        if !self.engine().routes().is_local(holder.domain()) {
+            (to, request.holder) = (&rename.new, Some(holder.clone()));
+        }
+        Ok(self.request(to, request).await.map(drop)?)
     }
 
     /// Makes an account or service entity drop its caches, after a rename has rewritten its data in the database.
     pub async fn reload_after_rename(&self, owner: &BareJid, rename: &Rename) -> Result<()> {
         if self.engine().routes().is_local(owner.domain()) {
-            self.send_iq(owner, true, rename.request(RenameStep::Reload)).await?;
+            self.request(owner, rename.step(RenameStep::Reload)).await?;
         }
         Ok(())
     }
@@ -165,9 +184,9 @@ impl CommandContext {
     }
 
     /// Replaces the administrators' notes on an account or service entity (such as a room).
-    pub async fn set_properties(&self, owner: &BareJid, properties: &Properties) -> Result<()> {
-        if let Some(malformed) = properties.properties.iter().find(|property| !property.contains('=')) {
-            return Err(invalid_input(format!("{malformed:?} is not in the form KEY=VALUE")));
+    pub async fn save_properties(&self, owner: &BareJid, properties: &Properties) -> coded::Result<()> {
+        if let Some(text) = properties.properties.iter().find(|property| !property.contains('=')) {
+            return Err(invalid!("assignment-invalid", "{text:?} is not in the form KEY=VALUE", text).at("properties"));
         }
         Ok(self.database().put_properties(owner, &serde_json::json!(properties).to_string()).await?)
     }

@@ -8,22 +8,28 @@
 //! an HTTP header that may carry it.
 
 use std::borrow::Cow;
+use std::sync::Arc;
 
+use futures_util::TryFutureExt;
 use futures_util::future::BoxFuture;
 use schemars::generate::SchemaSettings;
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
+use vesta_notice::in_english;
 
-use crate::error::{Error, ErrorKind, Result, invalid_input};
+use crate::coded::{Error, ErrorKind, Result};
 use crate::{CommandContext, Declarations, Role};
 
 /// A command's input.
 pub type Input = Map<String, Value>;
 
 /// A type-erased command handler, whose input and output are JSON.
-pub type Handler<C> = Box<dyn Fn(C, Input) -> BoxFuture<'static, Result<Value>> + Send + Sync>;
+pub type Handler<C> = Box<dyn Fn(C, Input) -> BoxFuture<'static, crate::Result<Value>> + Send + Sync>;
+
+/// A [`Handler`] whose errors and notices have their codes.
+pub type CodedHandler<C> = Arc<dyn Fn(C, Input) -> BoxFuture<'static, Result<Value>> + Send + Sync>;
 
 /// A command's effect on the server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -73,6 +79,8 @@ pub struct DeclaredCommand<C> {
     pub output_schema: Value,
     /// The function that executes the command.
     pub handler: Handler<C>,
+    /// The function behind `handler`, with the address of that box, which an extension may replace.
+    coded: Option<(usize, CodedHandler<C>)>,
 }
 
 /// A type's `JsonSchema` implementation, without the type.
@@ -97,22 +105,22 @@ impl ErasedSchema {
 }
 
 fn refuse_input(error: serde_json::Error) -> BoxFuture<'static, Result<Value>> {
-    Box::pin(std::future::ready(Err(invalid_input(error.to_string()))))
+    Box::pin(std::future::ready(Err(invalid!("input-invalid", "{rest}", rest = error.to_string()))))
 }
 
-fn encode_output<O: Serialize>(output: Result<O>) -> Result<Value> {
+fn encode_output<O: Serialize, E: Into<Error>>(output: std::result::Result<O, E>) -> Result<Value> {
     fn unencodable(error: serde_json::Error) -> Error {
-        ErrorKind::Unavailable.with_detail(error.to_string())
+        ErrorKind::Unavailable.because(error.to_string())
     }
     match output {
         Ok(output) => serde_json::to_value(output).map_err(unencodable),
-        Err(error) => Err(error),
+        Err(error) => Err(error.into()),
     }
 }
 
 impl<C: Send + 'static> DeclaredCommand<C> {
     /// Declares a command with a typed handler. The doc comments of `I`'s fields become the help texts.
-    pub fn new<I, O, F>(
+    pub fn define<I, O, E: Into<Error>, F>(
         name: &'static str,
         route: &'static str,
         role: Role,
@@ -122,10 +130,10 @@ impl<C: Send + 'static> DeclaredCommand<C> {
     where
         I: DeserializeOwned + JsonSchema + Send + 'static,
         O: Serialize + JsonSchema,
-        F: Future<Output = Result<O>> + Send + 'static,
+        F: Future<Output = std::result::Result<O, E>> + Send + 'static,
     {
         // This body is compiled for each of several hundred commands, so it holds only what depends on all three types.
-        let handler: Handler<C> = Box::new(move |call, input| match I::deserialize(input) {
+        let handler: CodedHandler<C> = Arc::new(move |call, input| match I::deserialize(input) {
             Ok(input) => Box::pin(async move { encode_output(function(call, input).await) }),
             Err(error) => refuse_input(error),
         });
@@ -138,7 +146,7 @@ impl<C: Send + 'static> DeclaredCommand<C> {
         role: Role,
         description: &'static str,
         [input, output]: [ErasedSchema; 2],
-        handler: Handler<C>,
+        coded: CodedHandler<C>,
     ) -> Self {
         let effect = match route.split(' ').next() {
             Some("GET") => Effect::Read,
@@ -147,6 +155,10 @@ impl<C: Send + 'static> DeclaredCommand<C> {
         };
         let input_schema = input.generate(SchemaSettings::draft2020_12());
         let output_schema = output.generate(SchemaSettings::draft2020_12().for_serialize());
+        let plain = coded.clone();
+        let handler: Handler<C> =
+            Box::new(move |call, input| Box::pin(plain(call, input).map_ok(in_english).err_into()));
+        let coded = Some((std::ptr::from_ref(&*handler).addr(), coded));
         let (back_end, group_description) = (BackEndAccess::Denied, None);
         Self {
             name,
@@ -159,6 +171,7 @@ impl<C: Send + 'static> DeclaredCommand<C> {
             input_schema,
             output_schema,
             handler,
+            coded,
         }
     }
 
@@ -180,20 +193,17 @@ impl<C: Send + 'static> DeclaredCommand<C> {
         self
     }
 
-    /// Adapts the command to the context type `D`, which `convert` turns into a `C`.
+    /// Takes the handler out of the command.
+    pub fn into_handler(self) -> CodedHandler<C> {
+        match self.coded {
+            Some((address, coded)) if address == std::ptr::from_ref(&*self.handler).addr() => coded,
+            _ => Arc::new(move |call, input| Box::pin((self.handler)(call, input).err_into())),
+        }
+    }
+
+    /// Adapts the command to the context type `D`, which `convert` turns into a `C`. Its errors lose their codes.
     pub fn map_context<D: 'static>(self, convert: fn(D) -> C) -> DeclaredCommand<D> {
-        let Self {
-            name,
-            route,
-            role,
-            description,
-            effect,
-            back_end,
-            group_description,
-            input_schema,
-            output_schema,
-            handler,
-        } = self;
+        let Self { name, route, role, description, effect, back_end, group_description, handler, .. } = self;
         let handler = Box::new(move |call, input| handler(convert(call), input));
         DeclaredCommand {
             name,
@@ -203,16 +213,17 @@ impl<C: Send + 'static> DeclaredCommand<C> {
             effect,
             back_end,
             group_description,
-            input_schema,
-            output_schema,
+            input_schema: self.input_schema,
+            output_schema: self.output_schema,
             handler,
+            coded: None,
         }
     }
 }
 
 impl Declarations {
     /// Adds a [`DeclaredCommand`]. The server checks the caller's role and domain, and writes the audit entry, before `function` runs.
-    pub fn add_command<I, O, F>(
+    pub fn define<I, O, F>(
         &mut self,
         name: &'static str,
         route: &'static str,
@@ -225,6 +236,6 @@ impl Declarations {
         O: Serialize + JsonSchema,
         F: Future<Output = Result<O>> + Send + 'static,
     {
-        self.commands.push_mut(DeclaredCommand::new(name, route, role, description, function))
+        self.commands.push_mut(DeclaredCommand::define(name, route, role, description, function))
     }
 }

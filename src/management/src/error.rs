@@ -1,4 +1,4 @@
-//! The error type of administration commands.
+//! The kinds of failure, and the error without a code. Built-in commands return [`crate::coded::Error`].
 
 use serde::{Deserialize, Serialize};
 use vesta_engine::StoreError;

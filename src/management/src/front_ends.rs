@@ -2,10 +2,11 @@
 
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use serde_json::json;
+use serde_json::{Value, json};
+use vesta_notice::in_english;
 use vesta_wire::administration::AdministrationError;
 
-use crate::{Error, ErrorKind};
+use crate::{Error, ErrorKind, coded};
 
 impl ErrorKind {
     /// The HTTP status for this kind of error.
@@ -24,7 +25,12 @@ impl ErrorKind {
 
 /// Builds an `application/problem+json` error response (RFC 9457).
 pub fn problem_response(status: StatusCode, detail: &str) -> Response {
-    let body = json!({ "type": "about:blank", "title": status.canonical_reason(), "status": status.as_u16(), "detail": detail });
+    problem_with(status, json!({ "detail": detail }))
+}
+
+fn problem_with(status: StatusCode, mut body: Value) -> Response {
+    (body["type"], body["title"]) = ("about:blank".into(), status.canonical_reason().into());
+    body["status"] = status.as_u16().into();
     let mut response = (status, [(header::CONTENT_TYPE, "application/problem+json")], body.to_string()).into_response();
     if status == StatusCode::UNAUTHORIZED {
         response.headers_mut().insert(header::WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"));
@@ -34,19 +40,45 @@ pub fn problem_response(status: StatusCode, detail: &str) -> Response {
 
 impl IntoResponse for Error {
     fn into_response(self) -> Response {
-        problem_response(self.kind.http_status(), &self.detail)
+        coded::Error::from(self).into_response()
+    }
+}
+
+impl coded::Error {
+    /// The HTTP response, with another status than that of the error's kind.
+    pub fn into_response_with(self, status: StatusCode) -> Response {
+        let (code, field, arguments) = (self.code(), self.notice.field(), in_english(json!(self.notice.arguments())));
+        problem_with(
+            status,
+            json!({ "detail": self.to_string(), "code": code, "field": field, "arguments": arguments }),
+        )
+    }
+}
+
+impl IntoResponse for coded::Error {
+    fn into_response(self) -> Response {
+        let status = self.kind.http_status();
+        self.into_response_with(status)
     }
 }
 
 impl From<AdministrationError> for Error {
     fn from(error: AdministrationError) -> Self {
-        let kind = match &error {
-            AdministrationError::Exists => ErrorKind::Conflict,
-            AdministrationError::Invalid(text) if text.argument("condition") == Some("conflict") => ErrorKind::Conflict,
-            AdministrationError::NotFound(_) => ErrorKind::NotFound,
-            AdministrationError::Invalid(_) => ErrorKind::Invalid,
-            AdministrationError::NoLeader | AdministrationError::Unavailable(_) => ErrorKind::Unavailable,
-        };
-        kind.with_detail(error.to_string())
+        coded::Error::from(error).into()
+    }
+}
+
+impl From<AdministrationError> for coded::Error {
+    fn from(error: AdministrationError) -> Self {
+        match error {
+            AdministrationError::Exists => failure!(Conflict, "account-exists", "{error}").at("account"),
+            AdministrationError::Invalid(it) if it.argument("condition") == Some("conflict") => {
+                ErrorKind::Conflict.because(it)
+            }
+            AdministrationError::Invalid(notice) => ErrorKind::Invalid.because(notice),
+            AdministrationError::NotFound(notice) => ErrorKind::NotFound.because(notice),
+            AdministrationError::NoLeader => failure!(Unavailable, "no-leader", "{error}"),
+            AdministrationError::Unavailable(notice) => ErrorKind::Unavailable.because(notice),
+        }
     }
 }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use futures_util::TryFutureExt;
 use futures_util::future::BoxFuture;
 use vesta_xmpp::BareJid;
 
@@ -21,10 +22,14 @@ pub struct Job {
 impl Declarations {
     /// Adds a job. It runs on the router that leads the host's shard. A change of that leader can skip or repeat a run, so the job must be
     /// idempotent.
-    pub fn add_job<F>(&mut self, module: &'static str, interval: Duration, run: fn(CommandContext, BareJid) -> F)
-    where
-        F: Future<Output = Result<()>> + Send + 'static,
+    pub fn define_job<F, E: Into<crate::Error> + 'static>(
+        &mut self,
+        module: &'static str,
+        interval: Duration,
+        run: fn(CommandContext, BareJid) -> F,
+    ) where
+        F: Future<Output = std::result::Result<(), E>> + Send + 'static,
     {
-        self.jobs.push(Job { module, interval, run: Box::new(move |call, host| Box::pin(run(call, host))) });
+        self.jobs.push(Job { module, interval, run: Box::new(move |call, host| Box::pin(run(call, host).err_into())) });
     }
 }

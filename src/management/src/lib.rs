@@ -10,10 +10,13 @@
 //! | [`call`], [`database`] | the server and database interfaces for handlers |
 //! | [`people`] | lists whose rows get their users' full names |
 //! | [`request`] | typed requests from a handler to the module's instance on a shard |
-//! | [`types`], [`list`], [`error`], [`role`] | the parts of inputs, outputs and permissions |
+//! | [`types`], [`list`], [`coded`], [`error`], [`role`] | the parts of inputs, outputs and permissions |
 
+#[macro_use]
+pub mod coded;
 pub mod call;
 pub mod command;
+mod compat;
 pub mod database;
 pub mod error;
 #[cfg(feature = "front-ends")]

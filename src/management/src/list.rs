@@ -7,8 +7,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use unicode_normalization::UnicodeNormalization;
 
+use crate::coded::Result;
 use crate::command::ErasedSchema;
-use crate::error::{Result, invalid_input};
 
 /// Which part of a list is wanted.
 #[derive(Debug, Default, Deserialize, JsonSchema)]
@@ -64,17 +64,21 @@ impl Paging {
     }
 
     /// The cursor as a number, for a list that is sorted by a descending number. `u64::MAX` on the first page.
-    pub fn descending_cursor(&self) -> Result<u64> {
+    pub fn upper_bound(&self) -> Result<u64> {
         self.numeric_cursor().map(|number| number.unwrap_or(u64::MAX))
     }
 
     /// The cursor as an offset, for a list that is paginated by position.
-    pub fn offset(&self) -> Result<u64> {
+    pub fn position(&self) -> Result<u64> {
         self.numeric_cursor().map(|number| number.unwrap_or(0).min(u32::MAX.into()))
     }
 
     fn numeric_cursor(&self) -> Result<Option<u64>> {
-        self.cursor.as_deref().map(str::parse).transpose().map_err(|_| invalid_input("invalid cursor"))
+        self.cursor
+            .as_deref()
+            .map(str::parse)
+            .transpose()
+            .map_err(|_| invalid!("cursor-invalid", "invalid cursor").at("cursor"))
     }
 
     /// Builds a page from items that start at the cursor.
@@ -85,9 +89,9 @@ impl Paging {
         Page { items, next, total: None }
     }
 
-    /// Builds a page from items that start at [`Paging::offset`].
-    pub fn page_at_offset<T>(&self, items: Vec<T>, total: u64) -> Result<Page<T>> {
-        let next = self.offset()? + self.fetch_limit() - 1;
+    /// Builds a page from items that start at [`Paging::position`].
+    pub fn page_at_position<T>(&self, items: Vec<T>, total: u64) -> Result<Page<T>> {
+        let next = self.position()? + self.fetch_limit() - 1;
         Ok(Page { total: Some(total), ..self.build_page(items, |_| next.to_string()) })
     }
 
@@ -119,16 +123,16 @@ impl Listing {
     }
 
     /// Filters a whole list by the search term, and returns the requested page. `name` is the searched text and the default sort key.
-    pub fn search_and_page<T: Serialize + JsonSchema>(
+    pub fn searched_page<T: Serialize + JsonSchema>(
         &self,
         items: impl IntoIterator<Item = T>,
         name: impl Fn(&T) -> String,
     ) -> Result<Page<T>> {
-        self.sort_and_page(items.into_iter().filter(|item| self.matches_search(&name(item))), &name)
+        self.sorted_page(items.into_iter().filter(|item| self.matches_search(&name(item))), &name)
     }
 
     /// Sorts items that are already filtered, and returns the requested page. `key` must be unique, and is the default sort key.
-    pub fn sort_and_page<T: Serialize + JsonSchema>(
+    pub fn sorted_page<T: Serialize + JsonSchema>(
         &self,
         items: impl IntoIterator<Item = T>,
         key: impl Fn(&T) -> String,
@@ -141,8 +145,8 @@ impl Listing {
         self.paginate(self.sorted(items)?)
     }
 
-    /// Like [`Listing::search_and_page`], for a short list that keeps its own order by default. Without a `limit`, it returns a single page.
-    pub fn search_and_page_short_list<T: Serialize + JsonSchema>(
+    /// Like [`Listing::searched_page`], for a short list that keeps its own order by default. Without a `limit`, it returns a single page.
+    pub fn searched_short_list<T: Serialize + JsonSchema>(
         &self,
         items: Vec<T>,
         name: impl Fn(&T) -> &str,
@@ -156,11 +160,11 @@ impl Listing {
 
     fn paginate<T>(&self, items: Vec<T>) -> Result<Page<T>> {
         let total = items.len() as u64;
-        self.paging.page_at_offset(items.into_iter().skip(self.paging.offset()? as usize).collect(), total)
+        self.paging.page_at_position(items.into_iter().skip(self.paging.position()? as usize).collect(), total)
     }
 
     /// The field to sort by, which must be one of `T`'s.
-    pub fn sort_field<T: JsonSchema>(&self) -> Result<Option<&str>> {
+    pub fn sorted_field<T: JsonSchema>(&self) -> Result<Option<&str>> {
         self.sort_field_of(ErasedSchema::of::<T>())
     }
 
@@ -169,14 +173,18 @@ impl Listing {
         let schema = schema.generate(Default::default());
         let fields = schema.get("properties").and_then(Value::as_object);
         let names = Vec::from_iter(fields.into_iter().flat_map(|fields| fields.keys().map(String::as_str)));
-        match names.contains(&field) {
+        let (is_known, names) = (names.contains(&field), names.join(", "));
+        match is_known {
             true => Ok(Some(field)),
-            false => Err(invalid_input(format!("cannot sort by {field:?}; the fields are {}", names.join(", ")))),
+            false => {
+                Err(invalid!("sort-field-unknown", "cannot sort by {field:?}; the fields are {names}", field, names)
+                    .at("sort"))
+            }
         }
     }
 
     fn sorted<T: Serialize + JsonSchema>(&self, mut items: Vec<T>) -> Result<Vec<T>> {
-        match (self.sort_field::<T>()?, self.descending) {
+        match (self.sorted_field::<T>()?, self.descending) {
             (Some(field), descending) => {
                 sort(&mut items, descending, &|item| sort_key(serde_json::to_value(item).unwrap_or_default(), field))
             }
@@ -196,7 +204,7 @@ fn sort<T>(items: &mut [T], descending: bool, key: &dyn Fn(&T) -> SortKey) {
 
 /// Numbers sort numerically, and strings without regard to case and accents. A missing value sorts first.
 fn sort_key(mut item: Value, field: &str) -> SortKey {
-    match item[field].take() {
+    match vesta_notice::in_english(item[field].take()) {
         Value::Null => (0, String::new()),
         Value::Number(number) => (number.as_u64().unwrap_or(0), String::new()),
         Value::String(text) => (0, fold(&text)),
@@ -261,7 +269,7 @@ mod tests {
 
     fn select_page(input: &Value) -> Result<Page<Row>> {
         let rows = [("oak", 10), ("Cloak", 9), ("ash", 100), ("soak", 11)].map(|(name, size)| Row { name, size });
-        serde_json::from_value::<Listing>(input.clone()).unwrap().search_and_page(rows, |row| row.name.into())
+        serde_json::from_value::<Listing>(input.clone()).unwrap().searched_page(rows, |row| row.name.into())
     }
 
     fn names_on_all_pages(mut input: Value) -> Vec<&'static str> {
@@ -300,6 +308,6 @@ mod tests {
     #[test]
     fn an_unknown_sort_field_is_refused() {
         let error = select_page(&json!({ "sort": "age" })).unwrap_err();
-        assert_eq!(error.detail, "cannot sort by \"age\"; the fields are name, size");
+        assert_eq!(error.to_string(), "cannot sort by \"age\"; the fields are name, size");
     }
 }

@@ -4,7 +4,8 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::CommandContext;
-use crate::error::Result;
+use crate::coded::Result;
+pub use crate::compat::page_of_people;
 use crate::list::{Listing, Page};
 
 /// A row that is about a user.
@@ -29,7 +30,7 @@ pub struct Named<T> {
 }
 
 /// Searches a whole list by key, address and name, and returns the requested page.
-pub async fn page_of_people<T: Person>(
+pub async fn page_with_names<T: Person>(
     call: &CommandContext,
     listing: &Listing,
     rows: Vec<T>,
@@ -44,7 +45,7 @@ pub async fn page_of_people<T: Person>(
             || listing.matches_address(row.address())
             || name.as_deref().is_some_and(|name| listing.matches_search(name))
     });
-    listing.sort_and_page(rows, |it| it.row.key())
+    listing.sorted_page(rows, |it| it.row.key())
 }
 
 /// Looks up the name of each row's user.

@@ -13,7 +13,8 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element};
 
 use crate::CommandContext;
-use crate::error::{ErrorKind, Result};
+use crate::coded::{self, unreadable_response};
+pub use crate::compat::{answer, register};
 
 /// A typed request to a module on a shard. Routers of two versions exchange requests during an upgrade, so new fields need defaults.
 pub trait Request: Serialize + DeserializeOwned + Send + Sync + 'static {
@@ -26,9 +27,9 @@ pub trait Request: Serialize + DeserializeOwned + Send + Sync + 'static {
 
 /// Answers a [`Request`].
 #[async_trait]
-pub trait Respond<R: Request>: Send + Sync + 'static {
+pub trait Respond<R: Request, E = crate::Error>: Send + Sync + 'static {
     /// Handles a request. The context's account is the request's recipient.
-    async fn respond(&self, context: &mut Context<'_>, request: R) -> Result<R::Response>;
+    async fn respond(&self, context: &mut Context<'_>, request: R) -> Result<R::Response, E>;
 }
 
 fn encode(namespace: &str, value: &impl Serialize) -> Element {
@@ -39,29 +40,32 @@ fn encode(namespace: &str, value: &impl Serialize) -> Element {
 
 impl CommandContext {
     /// Sends a request to a virtual host, an account, a service or a service entity such as a room.
-    pub async fn send<R: Request>(&self, to: &BareJid, request: R) -> Result<R::Response> {
-        let response = self.send_iq(to, true, encode(R::NAME, &request)).await?;
-        serde_json::from_str(&response.text())
-            .map_err(|error| ErrorKind::Unavailable.with_detail(format!("cannot read a module's answer: {error}")))?
+    pub async fn send_json<R: Request>(&self, to: &BareJid, request: R) -> coded::Result<R::Response> {
+        let response = self.exchange(to, true, encode(R::NAME, &request)).await?;
+        serde_json::from_str(&response.text()).map_err(unreadable_response)?
     }
 }
 
 /// Registers `responder` for requests of type `R` to the host and its accounts.
-pub fn register<R: Request>(hooks: &mut Hooks, responder: Arc<dyn Respond<R>>) {
+pub fn register_json<R: Request, E: Serialize + 'static>(hooks: &mut Hooks, responder: Arc<dyn Respond<R, E>>) {
     hooks.admin(R::NAME, Arc::new(IqHandlerAdapter(responder)));
 }
 
 /// Answers a request of type `R` in [`Service::administer`](vesta_engine::service::Service::administer).
-pub async fn answer<R: Request>(responder: &dyn Respond<R>, context: &mut Context<'_>, payload: &Element) -> IqAnswer {
+pub async fn answer_json<R: Request, E: Serialize + 'static>(
+    responder: &dyn Respond<R, E>,
+    context: &mut Context<'_>,
+    payload: &Element,
+) -> IqAnswer {
     let request = serde_json::from_str(&payload.text()).map_err(|_| Condition::BadRequest)?;
     Ok(Some(encode(R::NAME, &responder.respond(context, request).await)))
 }
 
-struct IqHandlerAdapter<R: Request>(Arc<dyn Respond<R>>);
+struct IqHandlerAdapter<R: Request, E>(Arc<dyn Respond<R, E>>);
 
 #[async_trait]
-impl<R: Request> IqHandler for IqHandlerAdapter<R> {
+impl<R: Request, E: Serialize + 'static> IqHandler for IqHandlerAdapter<R, E> {
     async fn answer(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> IqAnswer {
-        answer(&*self.0, context, &request.payload()?).await
+        answer_json(&*self.0, context, &request.payload()?).await
     }
 }

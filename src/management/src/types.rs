@@ -11,7 +11,8 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use vesta_xmpp::payload::date_time::DateTime;
 use vesta_xmpp::{BareJid, Jid, Secret};
 
-use crate::error::{Result, invalid_input};
+use crate::coded::{Notice, Result};
+pub use crate::compat::{done_response, parse_document, saved_response};
 
 /// Milliseconds per day.
 pub const DAY_MS: u64 = 24 * 3600 * 1000;
@@ -146,12 +147,13 @@ pub struct Properties {
 #[derive(Debug, Serialize, JsonSchema)]
 pub struct Done {
     /// What has happened.
-    message: String,
+    message: Notice,
 }
 
-/// Returns a successful result with a message.
-pub fn done_response(message: impl Into<String>) -> Result<Done> {
-    Ok(Done { message: message.into() })
+impl From<Notice> for Done {
+    fn from(message: Notice) -> Self {
+        Self { message }
+    }
 }
 
 /// The result of creating or updating an object.
@@ -159,14 +161,16 @@ pub fn done_response(message: impl Into<String>) -> Result<Done> {
 #[schemars(transform = print_only_first_field)]
 pub struct Saved<T> {
     /// What has happened.
-    message: String,
+    message: Notice,
     #[serde(flatten)]
     object: T,
 }
 
-/// Returns a successful result with a message and the created or updated object.
-pub fn saved_response<T>(message: impl Into<String>, object: T) -> Result<Saved<T>> {
-    Ok(Saved { message: message.into(), object })
+impl<T> Saved<T> {
+    /// A message, and the created or updated object.
+    pub fn new(message: Notice, object: T) -> Self {
+        Self { message, object }
+    }
 }
 
 /// A schema transform. `vesta ctl` prints an output's other fields only with `--json`.
@@ -186,8 +190,8 @@ pub fn mark_fields_unchanged_if_omitted(schema: &mut Schema) {
 }
 
 /// Parses XML that may begin with a byte order mark and a declaration.
-pub fn parse_document(text: &str) -> Result<vesta_xmpp::Element> {
+pub fn parse_xml(text: &str) -> Result<vesta_xmpp::Element> {
     let text = text.trim_start_matches('\u{feff}').trim();
     let text = text.strip_prefix("<?xml").and_then(|rest| rest.split_once("?>")).map_or(text, |(_, rest)| rest.trim());
-    vesta_xmpp::Element::parse(text.as_bytes()).map_err(|error| invalid_input(format!("invalid XML: {error}")))
+    vesta_xmpp::Element::parse(text.as_bytes()).map_err(|cause| invalid!("xml-invalid", "invalid XML: {cause}", cause))
 }

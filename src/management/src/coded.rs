@@ -1,0 +1,128 @@
+//! The error of a command as a value with a stable code. The plain [`Error`](crate::Error) has only a text, and `?` converts either way.
+
+use serde::{Deserialize, Serialize};
+use vesta_engine::StoreError;
+pub use vesta_notice::{Notice, notice};
+use vesta_xmpp::StanzaError;
+use vesta_xmpp::payload::PayloadError;
+
+use crate::error::Error as PlainError;
+pub use crate::error::ErrorKind;
+
+/// A failed command.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "Encoding", into = "Encoding")]
+pub struct Error {
+    /// The category of the failure.
+    pub kind: ErrorKind,
+    /// The cause.
+    pub notice: Notice,
+}
+
+/// A command's outcome.
+pub type Result<T> = std::result::Result<T, Error>;
+
+/// An [`Error`] of the given kind. The other arguments are those of [`notice!`].
+#[macro_export]
+macro_rules! failure {
+    ($kind:ident, $($notice:tt)*) => { $crate::ErrorKind::$kind.because($crate::coded::notice!($($notice)*)) };
+}
+
+/// An [`ErrorKind::Invalid`] error, for wrong input.
+#[macro_export]
+macro_rules! invalid {
+    ($($notice:tt)*) => { $crate::failure!(Invalid, $($notice)*) };
+}
+
+/// An [`ErrorKind::NotFound`] error.
+#[macro_export]
+macro_rules! not_found {
+    ($($notice:tt)*) => { $crate::failure!(NotFound, $($notice)*) };
+}
+
+/// A successful result that is [`Done`](crate::types::Done).
+#[macro_export]
+macro_rules! done {
+    ($($notice:tt)*) => { Ok($crate::types::Done::from($crate::coded::notice!($($notice)*))) };
+}
+
+impl ErrorKind {
+    /// A failure of this kind.
+    pub fn because(self, notice: impl Into<Notice>) -> Error {
+        Error { kind: self, notice: notice.into() }
+    }
+}
+
+impl Error {
+    /// The notice's code, or else the name of the kind.
+    pub fn code(&self) -> &str {
+        self.notice.code().unwrap_or(match self.kind {
+            ErrorKind::Invalid => "invalid",
+            ErrorKind::Unauthenticated => "unauthenticated",
+            ErrorKind::Forbidden => "forbidden",
+            ErrorKind::NotFound => "not-found",
+            ErrorKind::Conflict => "conflict",
+            ErrorKind::Throttled => "throttled",
+            ErrorKind::Unavailable => "unavailable",
+        })
+    }
+
+    /// Names the input field that the error is about.
+    pub fn at(self, field: &str) -> Self {
+        self.kind.because(self.notice.at(field))
+    }
+}
+
+/// The error for a domain that is no virtual host.
+pub fn no_domain(domain: impl std::fmt::Display) -> Error {
+    not_found!("domain-not-found", "there is no domain {domain}", domain)
+}
+
+/// The error for an account that does not exist.
+pub fn no_account(account: impl std::fmt::Display) -> Error {
+    not_found!("account-not-found", "there is no account {account}", account)
+}
+
+/// The error for a shard's response that cannot be decoded.
+pub fn unreadable_response(cause: impl std::fmt::Display) -> Error {
+    failure!(Unavailable, "response-unreadable", "cannot read a module's answer: {cause}", cause)
+}
+
+/// Turns "not found" into `None`.
+pub fn none_if_not_found<T>(outcome: Result<T>) -> Result<Option<T>> {
+    outcome.map(Some).or_else(|error| if error.kind == ErrorKind::NotFound { Ok(None) } else { Err(error) })
+}
+
+impl std::fmt::Display for Error {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        self.notice.fmt(formatter)
+    }
+}
+
+impl std::error::Error for Error {}
+
+/// The JSON of a plain error, with a field that earlier releases ignore and omit.
+#[derive(Serialize, Deserialize)]
+struct Encoding {
+    kind: ErrorKind,
+    detail: String,
+    notice: Option<Notice>,
+}
+
+macro_rules! conversions {
+    ($(|$it:ident: $from:ty| -> $to:ty $body:block)*) => {$(
+        impl From<$from> for $to {
+            fn from($it: $from) -> Self $body
+        }
+    )*};
+}
+
+conversions! {
+    |it: Encoding| -> Error { it.kind.because(it.notice.unwrap_or_else(|| it.detail.into())) }
+    |it: Error| -> Encoding { Self { kind: it.kind, detail: it.to_string(), notice: Some(it.notice) } }
+    |it: PlainError| -> Error { it.kind.because(it.detail) }
+    |it: Error| -> PlainError { Self { kind: it.kind, detail: it.notice.into() } }
+    |it: Error| -> StanzaError { PlainError::from(it).into() }
+    |cause: StoreError| -> Error { failure!(Unavailable, "database-failed", "{cause}", cause) }
+    |cause: PayloadError| -> Error { unreadable_response(cause) }
+}
