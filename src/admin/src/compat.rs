@@ -1,8 +1,16 @@
 //! The names that earlier releases have published.
 
+use std::sync::Arc;
+
+use schemars::JsonSchema;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+use vesta_management::command::DeclaredCommand;
+use vesta_management::{Result, Role};
 use vesta_xmpp::{BareJid, Element};
 
-use crate::error::Result;
+use crate::command_registry::{Call, Caller, Command, Input, Registry};
 use crate::state::Admin;
 use crate::state::settings::{BAN_KEY, HOST_KEY, PLUGIN_LIST_KEYS, SECRET_KEYS};
 
@@ -28,6 +36,45 @@ impl Admin {
     pub async fn ask(&self, to: &BareJid, is_set: bool, payload: Element) -> Result<Element> {
         self.send_iq(to, is_set, payload).await
     }
+
+    /// Sends an IQ with all rights to an account, a service, or a service entity such as a room. An empty result is an empty element.
+    pub async fn send_iq(&self, to: &BareJid, is_set: bool, payload: Element) -> Result<Element> {
+        Ok(self.exchange(to, is_set, payload).await?)
+    }
+
+    /// Sends a message from a virtual host.
+    pub async fn send_message(&self, host: &str, body: &str, to: &[String]) -> Result<()> {
+        Ok(self.announce(host, body, to).await?)
+    }
+
+    /// [`Admin::run`] with the output in English, and a plain error.
+    pub async fn call(self: &Arc<Self>, caller: &Caller, name: &str, input: Input) -> Result<Value> {
+        Ok(vesta_notice::in_english(self.run(caller, name, input).await?))
+    }
+}
+
+impl Registry {
+    /// Registers a command, as [`Declarations::add_command`](vesta_management::Declarations::add_command) does.
+    pub fn add<I, O, F>(
+        &mut self,
+        name: &'static str,
+        route: &'static str,
+        role: Role,
+        text: &'static str,
+        function: fn(Call, I) -> F,
+    ) -> &mut Command
+    where
+        I: DeserializeOwned + JsonSchema + Send + 'static,
+        O: Serialize + JsonSchema,
+        F: Future<Output = Result<O>> + Send + 'static,
+    {
+        self.insert(DeclaredCommand::define(name, route, role, text, function), |call| call)
+    }
+}
+
+/// The command with this name.
+pub fn command(name: &str) -> Result<&'static Command> {
+    Ok(crate::commands::catalog::command(name)?)
 }
 
 #[cfg(test)]

@@ -1,3 +1,3 @@
 //! The error type of commands, and its constructors.
 
-pub(crate) use vesta_management::error::*;
+pub(crate) use vesta_management::coded::*;

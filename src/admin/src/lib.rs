@@ -10,6 +10,11 @@
 //! | `state` | [`Admin`], the applied [`settings`], and the reports of [`nodes`] |
 //! | `support`, [`types`], `error` | templates, translations, [`mail`], and each node's [`health`] and [`http`] endpoints |
 
+#[macro_use]
+extern crate vesta_management;
+#[macro_use]
+extern crate vesta_notice;
+
 mod command_registry;
 mod commands;
 mod compat;
@@ -36,7 +41,8 @@ pub mod registry {
     pub use crate::command_registry::{
         Call, Command, Effect, FILE_BYTES_MAX, Field, Input, Kind, Registry, SCOPE_FIELDS, text_of,
     };
-    pub use crate::commands::catalog::{command, commands, extend, extend_modules, module_declarations};
+    pub use crate::commands::catalog::{commands, extend, extend_modules, module_declarations};
+    pub use crate::compat::command;
 }
 
 /// Hosts, settings and bans that change at run time.

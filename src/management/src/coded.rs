@@ -123,6 +123,6 @@ conversions! {
     |it: PlainError| -> Error { it.kind.because(it.detail) }
     |it: Error| -> PlainError { Self { kind: it.kind, detail: it.notice.into() } }
     |it: Error| -> StanzaError { PlainError::from(it).into() }
-    |cause: StoreError| -> Error { failure!(Unavailable, "database-failed", "{cause}", cause) }
+    |cause: StoreError| -> Error { failure!(Unavailable, "database-failed", "{rest}", rest = cause.to_string()) }
     |cause: PayloadError| -> Error { unreadable_response(cause) }
 }

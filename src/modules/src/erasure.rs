@@ -2,8 +2,9 @@
 //! the change itself, so that its cache stays consistent.
 
 use vesta_engine::DomainKind;
+use vesta_management::CommandContext;
+use vesta_management::coded::Result;
 use vesta_management::personal_data::Erasure;
-use vesta_management::{CommandContext, Result};
 use vesta_xmpp::{BareJid, Element, Jid};
 
 use crate::entity::parse_stored_xml;
@@ -35,7 +36,7 @@ pub(crate) async fn erase_from_values(
             let mut page = call.database().data_by_account(&domain, key, after.as_ref(), PAGE_SIZE).await?;
             for (owner, value) in &page {
                 if let Some(request) = eraser(&parse_stored_xml(value)?, &erasure.account) {
-                    erasure.record_outcome(owner, call.send_iq(owner, true, request).await)?;
+                    erasure.record_outcome(owner, call.exchange(owner, true, request).await.map_err(Into::into))?;
                 }
             }
             let Some((last, _)) = page.pop() else { break };

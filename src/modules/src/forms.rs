@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use schemars::JsonSchema;
 use serde::Serialize;
-use vesta_management::error::{Result, invalid_input};
+use vesta_management::coded::Result;
 use vesta_management::list::Page;
 use vesta_xmpp::payload::data_form::{Field, FieldKind, Form, FormKind};
 
@@ -48,7 +48,7 @@ pub(crate) fn parse_setting_lines(form_type: &str, prefix: &str, lines: &[String
             || String::from_iter(line.chars().take_while(|it| it.is_alphanumeric() || "_#".contains(*it)));
         let (name, value) = line
             .split_once('=')
-            .ok_or_else(|| invalid_input(format!("{:?} is not in the form NAME=VALUE", safe_prefix())))?;
+            .ok_or_else(|| invalid!("?", "{name:?} is not in the form NAME=VALUE", name = safe_prefix()))?;
         fields.entry(if name.contains('#') { name.into() } else { [prefix, name].concat() }).or_default().push(value);
     }
     Ok(fields
@@ -65,7 +65,7 @@ pub(crate) fn setting_lines(name: &str, value: Option<&str>) -> Vec<String> {
 pub(crate) fn check_names(submitted: &Form, offered: &Form, prefix: &str) -> Result<()> {
     match submitted.fields.iter().filter_map(|field| field.name.as_deref()).find(|name| offered.field(name).is_none()) {
         Some(name) => {
-            Err(invalid_input(format!("there is no setting {:?}", name.strip_prefix(prefix).unwrap_or(name))))
+            Err(invalid!("?", "there is no setting {value:?}", value = name.strip_prefix(prefix).unwrap_or(name)))
         }
         None => Ok(()),
     }
@@ -74,7 +74,7 @@ pub(crate) fn check_names(submitted: &Form, offered: &Form, prefix: &str) -> Res
 /// Adds the `typed` fields to a form that was built from `NAME=VALUE` lines. A field that is in both is an error.
 pub(crate) fn merge_fields(form: Form, typed: Vec<Field>) -> Result<Form> {
     match typed.iter().filter_map(|field| field.name.as_deref()).find(|name| form.field(name).is_some()) {
-        Some(name) => Err(invalid_input(format!("{name} is given twice: as a field, and in settings"))),
+        Some(name) => Err(invalid!("?", "{name} is given twice: as a field, and in settings", name)),
         None => Ok(typed.into_iter().fold(form, Form::with)),
     }
 }

@@ -6,6 +6,11 @@
 //! To add a module, add a file or folder named like `xepNNNN_name.rs`, and an entry in the list at the end of this file. Then run
 //! `VESTA_UPDATE=1 tests/run tidy` to update the manual's XEP table and `doap.xml`.
 
+#[macro_use]
+extern crate vesta_management;
+#[macro_use]
+extern crate vesta_notice;
+
 pub mod access_lists;
 mod account;
 pub mod announcements;

@@ -13,7 +13,7 @@ use vesta_engine::hooks::{
 use vesta_engine::login::identity_key;
 use vesta_engine::module::{Module, Spec, Status};
 use vesta_engine::{DomainKind, RouteTable, StoreError, admin_requests};
-use vesta_management::error::none_if_not_found;
+use vesta_management::coded::none_if_not_found;
 use vesta_management::{CommandContext, Declarations};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope, Jid, StanzaError};
@@ -54,20 +54,21 @@ impl Module for Guests {
 }
 
 pub(crate) fn declare(declarations: &mut Declarations) {
-    declarations.add_job("anonymous", SWEEP_INTERVAL, remove_abandoned_guests);
+    declarations.define_job("anonymous", SWEEP_INTERVAL, remove_abandoned_guests);
 }
 
 /// Removes guest accounts that were left behind because the guest never bound a resource, or because the server was killed.
-async fn remove_abandoned_guests(call: CommandContext, host: BareJid) -> vesta_management::Result<()> {
+async fn remove_abandoned_guests(call: CommandContext, host: BareJid) -> vesta_management::coded::Result<()> {
     let created_before = call.now().0.saturating_sub(SWEEP_INTERVAL.as_millis() as u64);
     for account in
         call.database().accounts_created_before(host.as_str(), &identity_key("anonymous"), created_before).await?
     {
         // The session count comes from the leader of the account's shard, so an unreachable router cannot make a guest look offline.
-        let devices =
-            none_if_not_found(call.send_iq(&account, false, Element::new(admin_requests::NAMESPACE, "devices")).await)?;
+        let devices = none_if_not_found(
+            call.exchange(&account, false, Element::new(admin_requests::NAMESPACE, "devices")).await,
+        )?;
         if devices.is_some_and(|it| it.attribute("sessions") == Some("0")) {
-            none_if_not_found(call.remove_account(&account).await)?;
+            none_if_not_found(call.remove_account(&account).await.map_err(Into::into))?;
         }
     }
     Ok(())

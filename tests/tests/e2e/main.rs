@@ -30,6 +30,7 @@ mod membership;
 mod messenger;
 mod monitoring;
 mod network;
+mod notices;
 mod operations;
 mod outages;
 mod outbound_tls;

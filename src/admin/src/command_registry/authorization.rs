@@ -14,17 +14,24 @@ impl Command {
             return Ok(());
         }
         if caller.is_back_end {
-            return Err(ErrorKind::Forbidden.with_detail(format!("a back-end token may not run {}", self.name)));
+            return Err(failure!(Forbidden, "?", "a back-end token may not run {name}", name = self.name));
         }
         let scope = if caller.grant.role >= self.role { " for all domains" } else { "" };
-        Err(ErrorKind::Forbidden.with_detail(format!("{} needs the role {}{scope}", self.name, self.role.name())))
+        Err(failure!(
+            Forbidden,
+            "?",
+            "{name} needs the role {value}{scope}",
+            scope,
+            name = self.name,
+            value = self.role.name()
+        ))
     }
 }
 
 impl Admin {
     /// Checks the caller's role and domain, and fills in an omitted domain. Returns the virtual host that the call acts on.
     pub(super) async fn authorize(&self, caller: &Caller, command: &Command, input: &mut Input) -> Result<String> {
-        let forbidden = |text: String| Err(ErrorKind::Forbidden.with_detail(text));
+        let forbidden = |text: String| Err(ErrorKind::Forbidden.because(text));
         let own_domain = caller.grant.domain.as_ref();
         command.check_permitted_for(caller)?;
         if let Some(field) = command.input("domain")
@@ -77,9 +84,8 @@ impl Admin {
     /// Fails if `account` has more rights than the caller. A caller must not change or create such an account.
     pub(crate) async fn check_may_manage(&self, caller: &Caller, account: &BareJid) -> Result<()> {
         if caller.is_back_end {
-            let refusal = || {
-                ErrorKind::Forbidden.with_detail(format!("a back-end token cannot act on {account}, who has a role"))
-            };
+            let refusal =
+                || failure!(Forbidden, "?", "a back-end token cannot act on {account}, who has a role", account);
             return self.effective_grants(account).await?.is_empty().then_some(()).ok_or_else(refusal);
         }
         if caller.grant == Grant::UNRESTRICTED {
@@ -89,7 +95,7 @@ impl Admin {
         let is_own = caller.account.as_ref() == Some(account) && caller.token.is_none();
         match is_own || self.effective_grants(account).await?.iter().all(|grant| caller.grant.covers(grant)) {
             true => Ok(()),
-            false => Err(ErrorKind::Forbidden.with_detail(format!("{account} has more rights than you"))),
+            false => Err(failure!(Forbidden, "?", "{account} has more rights than you", account)),
         }
     }
 
@@ -98,7 +104,7 @@ impl Admin {
         let is_notified =
             || self.configuration.plugins().rules.iter().any(|it| account_lists::contains(&it.notify, account));
         match caller.grant.role < Role::Administrator && caller.account.as_ref() != Some(account) && is_notified() {
-            true => Err(ErrorKind::Forbidden.with_detail(format!("{account} has more rights than you"))),
+            true => Err(failure!(Forbidden, "?", "{account} has more rights than you", account)),
             false => Ok(()),
         }
     }

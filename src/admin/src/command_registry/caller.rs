@@ -6,7 +6,7 @@ use vesta_storage::roles::StoredRole;
 use vesta_xmpp::BareJid;
 
 use super::back_end::TokenRole;
-use crate::error::{ErrorKind, Result};
+use crate::error::Result;
 
 /// A role, for one domain or for all.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -43,7 +43,7 @@ impl Grant {
 
 fn parse_role<T: serde::de::DeserializeOwned>(stored: &StoredRole) -> Result<T> {
     serde_json::from_value(stored.role.as_str().into())
-        .map_err(|error| ErrorKind::Unavailable.with_detail(format!("a stored role is unknown: {error}")))
+        .map_err(|error| failure!(Unavailable, "?", "a stored role is unknown: {error}", error))
 }
 
 /// The authenticated identity that runs an administration command.

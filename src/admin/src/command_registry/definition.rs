@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
-use vesta_management::command::{BackEndAccess, DeclaredCommand, Effect, Handler, Input};
+use vesta_management::command::{BackEndAccess, CodedHandler, DeclaredCommand, Effect, Input};
 
 use super::fields::Field;
 use super::{Caller, Role};
@@ -65,7 +65,7 @@ pub struct Command {
     pub(crate) allows_notified_account: bool,
     /// The read-only fields of the object that the command writes. An input may include them, so that a GET's result can be written back.
     pub(super) read_only_fields: Vec<String>,
-    pub(crate) handler: Handler<Call>,
+    pub(crate) handler: CodedHandler<Call>,
 }
 
 /// Collects the commands.
@@ -75,7 +75,7 @@ pub struct Registry(pub(crate) Vec<Command>);
 impl Registry {
     /// Registers a command. `route` is a method and a path: a GET reads, a DELETE is destructive, and other methods change data. `text` is
     /// the title, optionally followed by a full stop and the details.
-    pub fn add<I, O, F>(
+    pub(crate) fn define<I, O, F>(
         &mut self,
         name: &'static str,
         route: &'static str,
@@ -88,25 +88,30 @@ impl Registry {
         O: Serialize + JsonSchema,
         F: Future<Output = Result<O>> + Send + 'static,
     {
-        self.insert(DeclaredCommand::new(name, route, role, text, handler))
+        self.insert(DeclaredCommand::define(name, route, role, text, handler), |call| call)
     }
 
-    pub(crate) fn insert(&mut self, declared: DeclaredCommand<Call>) -> &mut Command {
-        let DeclaredCommand { name, route, role, description, effect, input_schema, output_schema, handler, .. } =
-            declared;
+    pub(crate) fn insert<C: Send + 'static>(
+        &mut self,
+        mut declared: DeclaredCommand<C>,
+        convert: fn(Call) -> C,
+    ) -> &mut Command {
+        let DeclaredCommand { name, route, role, description, effect, back_end, group_description, .. } = declared;
+        let output_schema = declared.output_schema.take();
         let (method, path) = route.split_once(' ').expect("a route is a method and a path");
         let (title, details) = description.split_once(". ").unwrap_or((description, ""));
         let items = output_schema.pointer("/properties/items/items");
         let (outputs, is_list) = (Field::from_schema(items.unwrap_or(&output_schema)), items.is_some());
-        let inputs = Field::from_schema(&input_schema);
+        let inputs = Field::from_schema(&declared.input_schema);
+        let handler = declared.into_handler();
         self.0.push_mut(Command {
             name,
             method,
             path,
             role,
             effect,
-            back_end: declared.back_end,
-            group_description: declared.group_description,
+            back_end,
+            group_description,
             title,
             details,
             inputs,
@@ -117,7 +122,7 @@ impl Registry {
             allows_notified_account: false,
             output_schema,
             read_only_fields: Vec::new(),
-            handler,
+            handler: Arc::new(move |call, input| handler(convert(call), input)),
         })
     }
 

@@ -8,7 +8,7 @@ use vesta_management::Declarations;
 use vesta_management::command::{Effect, Input};
 
 use super::{Call, Caller, Command, fields};
-use crate::error::{ErrorKind, Result, not_found_error};
+use crate::error::{Notice, Result};
 use crate::state::Admin;
 
 static CATALOG: OnceLock<Catalog> = OnceLock::new();
@@ -32,16 +32,19 @@ impl Catalog {
     }
 
     pub(crate) fn command(&self, name: &str) -> Result<&Command> {
-        self.commands.iter().find(|it| it.name == name).ok_or_else(|| not_found_error(format!("command {name:?}")))
+        self.commands
+            .iter()
+            .find(|it| it.name == name)
+            .ok_or_else(|| not_found!("?", "there is no command {name:?}", name))
     }
 }
 
 impl Admin {
-    /// Runs a command.
+    /// Runs a command. The notices in its output are still values.
     ///
     /// # Errors
     /// The caller is not authorized, the input is invalid, or the command fails.
-    pub async fn call(self: &Arc<Self>, caller: &Caller, name: &str, mut input: Input) -> Result<Value> {
+    pub async fn run(self: &Arc<Self>, caller: &Caller, name: &str, mut input: Input) -> Result<Value> {
         let command = Catalog::get().command(name)?;
         input.retain(|_, value| !value.is_null());
         let ignored = Vec::from_iter(
@@ -58,16 +61,21 @@ impl Admin {
         self.router.spawn(async move {
             let _ = sender.send((Catalog::get().run_audited)(command, call, domain, input).await);
         });
-        let mut output = outcome.await.map_err(|_| ErrorKind::Unavailable.with_detail("the router is stopping"))??;
-        if let Some(Value::String(message)) = output.get_mut("message").filter(|_| !ignored.is_empty()) {
-            *message += &format!(" These fields can only be read, and were ignored: {}.", ignored.join(", "));
+        let mut output = outcome.await.map_err(|_| failure!(Unavailable, "?", "the router is stopping"))??;
+        if let Some(message) = output.get_mut("message").filter(|_| !ignored.is_empty())
+            && let Ok(notice) = serde_json::from_value::<Notice>(message.clone())
+        {
+            let fields = ignored.join(", ");
+            let next = notice!("fields-ignored", "These fields can only be read, and were ignored: {fields}.", fields);
+            *message = serde_json::json!(notice.followed_by(next));
         }
         Ok(output)
     }
 
-    /// [`Admin::call`] with a JSON object.
+    /// [`Admin::run`] with a JSON object, and the output in English.
     pub(crate) async fn call_with_json(self: &Arc<Self>, caller: &Caller, name: &str, input: Value) -> Result<Value> {
-        self.call(caller, name, if let Value::Object(input) = input { input } else { Input::new() }).await
+        let input = if let Value::Object(input) = input { input } else { Input::new() };
+        self.run(caller, name, input).await.map(vesta_notice::in_english)
     }
 
     /// The items of all pages of a list, up to `limit`.

@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use super::Input;
-use crate::error::{Result, invalid_input};
+use crate::error::Result;
 
 const TEXT_BYTES_MAX: usize = 64 * 1024;
 /// The largest file in an input.
@@ -169,13 +169,13 @@ pub(crate) fn is_storable_text(text: &str) -> bool {
 /// Refuses unknown and missing fields, values of the wrong type, and text that XML or SQL cannot hold.
 pub(super) fn validate_input(fields: &[Field], input: &Input) -> Result<()> {
     if let Some(field) = fields.iter().find(|field| field.is_required && !input.contains_key(&field.name)) {
-        return Err(invalid_input(format!("{} is required", field.name)));
+        return Err(invalid!("?", "{name} is required", name = field.name));
     }
     for (name, value) in input {
         let field = fields.iter().find(|field| field.name == *name);
-        let field = field.ok_or_else(|| invalid_input(format!("there is no field {name:?}")))?;
+        let field = field.ok_or_else(|| invalid!("?", "there is no field {name:?}", name))?;
         if field.is_file() && value.as_str().is_some_and(|text| text.len() > FILE_BYTES_MAX.div_ceil(3) * 4) {
-            return Err(invalid_input(format!("{name} must be at most 512 KiB")));
+            return Err(invalid!("?", "{name} must be at most 512 KiB", name));
         }
         let expected = match (field.kind, value) {
             (Kind::Text, Value::String(_)) | (Kind::Number, Value::Number(_)) | (Kind::Flag, Value::Bool(_)) => None,
@@ -188,7 +188,7 @@ pub(super) fn validate_input(fields: &[Field], input: &Input) -> Result<()> {
         let text = text_of(value);
         let is_storable = (field.is_file() || text.len() <= TEXT_BYTES_MAX) && !text.contains(is_forbidden);
         if let Some(expected) = expected.or((!is_storable).then_some("at most 64 KiB, without control characters")) {
-            return Err(invalid_input(format!("{name} must be {expected}")));
+            return Err(invalid!("?", "{name} must be {expected}", name, expected));
         }
     }
     Ok(())

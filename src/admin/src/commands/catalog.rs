@@ -21,7 +21,7 @@ pub(crate) fn load() -> &'static Catalog {
         let builtin_count = registry.0.len() + modules.commands.len();
         EXTENSION_MODULES.get().inspect(|declare| declare(&mut modules));
         for command in std::mem::take(&mut modules.commands) {
-            registry.insert(command.map_context(|call: Call| call.to_module_call()));
+            registry.insert(command, |call: Call| call.to_module_call());
         }
         EXTENSION_COMMANDS.get().inspect(|register| register(&mut registry));
         registry.0[..builtin_count].iter_mut().for_each(|command| command.is_builtin = true);
@@ -54,7 +54,7 @@ pub fn commands() -> &'static [Command] {
 ///
 /// # Errors
 /// No command has this name.
-pub fn command(name: &str) -> Result<&'static Command> {
+pub(crate) fn command(name: &str) -> Result<&'static Command> {
     load().command(name)
 }
 

@@ -6,7 +6,7 @@ use vesta_storage::administration::users::StoredUser;
 use vesta_xmpp::Element;
 
 use crate::command_registry::Call;
-use crate::error::{ErrorKind, Result, not_found_error};
+use crate::error::{Result, no_account};
 use crate::types::{Account, Domain};
 
 pub(super) fn attribute_or_empty(element: &Element, name: &str) -> String {
@@ -22,16 +22,15 @@ pub(super) fn domain_or_empty(domain: &Option<Domain>) -> &str {
 /// same table as accounts.
 pub(super) async fn require_account(call: &Call, account: &Account) -> Result<StoredUser> {
     let stored = call.store.user(account).await?;
-    stored
-        .filter(|_| call.check_host(account.domain()).is_ok())
-        .ok_or_else(|| not_found_error(format!("account {account}")))
+    stored.filter(|_| call.require_host(account.domain()).is_ok()).ok_or_else(|| no_account(account))
 }
 
 /// Refuses a caller whose role is limited to one domain. Identity settings decide where secrets are sent and who gets a role (threat T47).
 pub(super) fn require_all_domains(call: &Call) -> Result<()> {
     match call.caller.grant.domain {
-        Some(_) => Err(ErrorKind::Forbidden
-            .with_detail("only an administrator of all domains can change or test how users log in")),
+        Some(_) => {
+            Err(failure!(Forbidden, "?", "only an administrator of all domains can change or test how users log in"))
+        }
         None => Ok(()),
     }
 }

@@ -45,5 +45,5 @@ pub(crate) fn credentials<'a>(headers: &'a HeaderMap, scheme: &str) -> Option<&'
 pub(crate) async fn read_body(body: Body) -> crate::error::Result<bytes::Bytes> {
     axum::body::to_bytes(body, 1024 * 1024)
         .await
-        .map_err(|_| crate::error::invalid_input("the body is incomplete or larger than 1 MiB"))
+        .map_err(|_| invalid!("?", "the body is incomplete or larger than 1 MiB"))
 }

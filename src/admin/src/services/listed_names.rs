@@ -114,7 +114,7 @@ impl Admin {
                 tracing::info!(account = %old, scope = %entry.scope, key = %entry.key, "updated a setting that named a removed or renamed account");
             }
         }
-        self.refresh_settings().await
+        self.refresh_settings().await.map_err(Into::into)
     }
 
     /// Fails if a new account of this name would get rights that the caller cannot grant.
@@ -127,7 +127,7 @@ impl Admin {
         let is_listed = !is_privileged && (self.is_listed_in_file(name) || self.is_listed_at_run_time(name).await?);
         if is_listed || self.is_retired(name).await? {
             let text = format!("a setting or rule names {name}, so only an administrator can assign that name");
-            return Err(ErrorKind::Forbidden.with_detail(text));
+            return Err(ErrorKind::Forbidden.because(text));
         }
         Ok(())
     }

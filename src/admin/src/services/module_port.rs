@@ -10,7 +10,7 @@ use object_store::path::Path;
 use vesta_engine::login::CredentialGeneration;
 use vesta_engine::{Engine, Timestamp};
 use vesta_management::call::Server;
-use vesta_management::{Database, Result};
+use vesta_management::{Database, Result, coded};
 use vesta_wire::administration::AccountAction;
 use vesta_xmpp::{BareJid, Element};
 
@@ -87,23 +87,35 @@ impl Server for ModulePort {
     }
 
     async fn check_may_manage(&self, account: &BareJid) -> Result<()> {
+        Ok(self.require_may_manage(account).await?)
+    }
+
+    async fn require_may_manage(&self, account: &BareJid) -> coded::Result<()> {
         self.admin.check_may_manage(&self.caller, account).await
     }
 
     async fn send_iq(&self, to: &BareJid, is_set: bool, payload: Element) -> Result<Element> {
-        self.admin.send_iq(to, is_set, payload).await
+        Ok(self.exchange(to, is_set, payload).await?)
+    }
+
+    async fn exchange(&self, to: &BareJid, is_set: bool, payload: Element) -> coded::Result<Element> {
+        self.admin.exchange(to, is_set, payload).await
     }
 
     async fn check_not_synchronized(&self, host: &str, group: &str, room: Option<&BareJid>) -> Result<()> {
+        Ok(self.require_unsynchronized(host, group, room).await?)
+    }
+
+    async fn require_unsynchronized(&self, host: &str, group: &str, room: Option<&BareJid>) -> coded::Result<()> {
         super::directory::check_not_synchronized(&self.admin, host, group, room).await
     }
 
     fn controls_settings_of_group(&self, host: &str, group: &str) -> Result<bool> {
-        self.admin.controls_settings_of_group(&self.caller, host, group)
+        self.admin.controls_settings_of_group(&self.caller, host, group).map_err(Into::into)
     }
 
     async fn synchronized_groups(&self, host: &str) -> Result<BTreeSet<String>> {
-        super::directory::synchronized_groups(&self.admin, host).await
+        super::directory::synchronized_groups(&self.admin, host).await.map_err(Into::into)
     }
 
     async fn full_names(&self, accounts: &[String]) -> BTreeMap<String, String> {
@@ -114,7 +126,7 @@ impl Server for ModulePort {
     }
 
     async fn remove_account(&self, account: &BareJid) -> Result<()> {
-        self.admin.run_account_action(account, AccountAction::Remove).await.map(drop)
+        self.admin.run_account_action(account, AccountAction::Remove).await.map(drop).map_err(Into::into)
     }
 
     /// Deletes the uploaded files in `folder`, and returns their number. The connection managers' periodic cleanup deletes any that this

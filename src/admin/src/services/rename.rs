@@ -18,7 +18,7 @@ use vesta_storage::traces::MessageCursor;
 use vesta_xmpp::{BareJid, Element};
 
 use crate::command_registry::Catalog;
-use crate::error::{Error, ErrorKind, Result};
+use crate::error::{Error, Result};
 use crate::state::Admin;
 
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
@@ -27,7 +27,7 @@ const DRAIN_INTERVAL: Duration = Duration::from_millis(50);
 const DRAIN_ATTEMPTS: usize = 100;
 
 pub(crate) fn name_taken_error(name: &BareJid) -> Error {
-    ErrorKind::Conflict.with_detail(format!("the account {name} exists already"))
+    failure!(Conflict, "?", "the account {name} exists already", name)
 }
 
 async fn read_pending(admin: &Admin, rename: &Rename) -> Result<Option<PendingRename>> {
@@ -42,12 +42,12 @@ pub(crate) async fn is_pending(admin: &Admin, rename: &Rename) -> Result<bool> {
 pub(crate) async fn begin(admin: &Admin, rename: &Rename) -> Result<()> {
     finish_removal(admin, &rename.new).await?;
     for _ in 0..DRAIN_ATTEMPTS {
-        if admin.send_iq(&rename.old, true, rename.request(RenameStep::Drain)).await?.name() != "busy" {
+        if admin.request(&rename.old, rename.step(RenameStep::Drain)).await?.is_none() {
             break;
         }
         tokio::time::sleep(DRAIN_INTERVAL).await;
     }
-    admin.send_iq(&rename.old, true, rename.request(RenameStep::Move)).await?;
+    admin.request(&rename.old, rename.step(RenameStep::Move)).await?;
     if admin.store.account_exists(&rename.old).await? { Err(name_taken_error(&rename.new)) } else { Ok(()) }
 }
 
@@ -66,11 +66,11 @@ async fn run_remaining_steps(admin: &Arc<Admin>, rename: &Rename) -> Result<()> 
     let call = admin.unrestricted_module_call();
     admin.store.keep_id_after_rename(rename).await?;
     if pending.blocks_login {
-        admin.send_iq(&rename.new, true, rename.request(RenameStep::Adopt)).await?;
+        admin.request(&rename.new, rename.step(RenameStep::Adopt)).await?;
         update_holders(admin, &call, rename).await?;
         admin.replace_in_settings(&rename.old, Some(&rename.new)).await?;
         admin.store.readdress_conversations(rename, &admin.hosts()).await?;
-        admin.send_iq(&rename.new, true, rename.request(RenameStep::Resubscribe)).await?;
+        admin.request(&rename.new, rename.step(RenameStep::Resubscribe)).await?;
         admin.store.allow_login_after_rename(rename).await?;
     }
     call.reload_after_rename(&rename.new, rename).await?;
@@ -112,7 +112,7 @@ async fn update_holders(admin: &Admin, call: &CommandContext, rename: &Rename) -
     while !holders.is_empty() {
         for holder in holders {
             let outcome = call.update_renamed_address(&holder, rename).await;
-            outcome.map_err(|error| error.kind.with_detail(format!("{holder}: {error}")))?;
+            outcome.map_err(|error| error.kind.because(format!("{holder}: {error}")))?;
             updated.insert(holder);
         }
         holders = &admin.store.holders_of_address(&rename.old, &keys).await? - &updated;
@@ -121,7 +121,7 @@ async fn update_holders(admin: &Admin, call: &CommandContext, rename: &Rename) -
 }
 
 pub(crate) async fn finish_removal(admin: &Admin, name: &BareJid) -> Result<()> {
-    admin.send_iq(name, true, Element::new(admin_requests::NAMESPACE, "finish-removal")).await.map(drop)
+    admin.exchange(name, true, Element::new(admin_requests::NAMESPACE, "finish-removal")).await.map(drop)
 }
 
 /// Completes the renames of this router's accounts that have been pending for a whole interval. Runs until the router stops.
@@ -137,7 +137,7 @@ pub(crate) async fn complete_interrupted(admin: Arc<Admin>) {
         for pending in &current {
             let account = &pending.rename.new;
             if previous.contains(pending)
-                && admin.check_host(account.domain()).is_ok()
+                && admin.require_host(account.domain()).is_ok()
                 && admin.router.leads_shard_of(account)
                 && let Err(error) = complete(&admin, &pending.rename).await
             {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::error::{ErrorKind, Result, invalid_input};
+use crate::error::{ErrorKind, Result};
 use crate::state::Admin;
 use crate::state::settings::Entry;
 use crate::support::crypto::digest;
@@ -41,9 +41,10 @@ impl Admin {
     /// The [value](crate::state::settings::Setting::value) of a setting that this router has applied to a virtual host.
     pub(crate) fn applied_value(&self, host: &str, key: &str) -> Result<String> {
         let entries = self.settings.get().map(|(_, entries)| entries).unwrap_or_default();
-        let settings = self.configuration.describe(&entries, Some(host)).map_err(invalid_input)?;
+        let settings =
+            self.configuration.describe(&entries, Some(host)).map_err(|cause| ErrorKind::Invalid.because(cause))?;
         let value = settings.into_iter().find(|setting| setting.key == key).map(|setting| setting.value);
-        value.ok_or_else(|| invalid_input(format!("{key} is not a run-time setting")))
+        value.ok_or_else(|| invalid!("?", "{key} is not a run-time setting", key))
     }
 
     pub(crate) async fn load_setting_entries(&self) -> Result<Vec<Entry>> {
@@ -54,7 +55,7 @@ impl Admin {
     ///
     /// # Errors
     /// The database is unavailable.
-    pub async fn refresh_settings(&self) -> Result<()> {
+    pub async fn refresh_settings(&self) -> vesta_management::Result<()> {
         let entries = self.load_setting_entries().await?;
         let mut current = self.settings.0.write();
         if let Err(error) = self.configuration.apply(&entries) {
@@ -73,7 +74,7 @@ impl Admin {
     pub(crate) async fn put_entries(&self, scope: &str, changes: &[(&str, Option<&str>)]) -> Result<()> {
         self.check_entries(&self.load_setting_entries().await?, scope, changes)?;
         self.store.put_settings(scope, changes, now()).await?;
-        self.refresh_settings().await
+        self.refresh_settings().await.map_err(Into::into)
     }
 
     /// Fails unless these changes to the rows `before` give a valid configuration.
@@ -82,15 +83,17 @@ impl Admin {
         let entries = with_changes(before, scope, changes);
         let adds_rows = changes.iter().any(|(_, value)| value.is_some());
         if adds_rows && entries.len() > SETTING_ROWS_MAX {
-            return Err(ErrorKind::Conflict
-                .with_detail(format!("there can be at most {SETTING_ROWS_MAX} domains, settings and bans")));
+            return Err(failure!(
+                Conflict,
+                "?",
+                "there can be at most {count} domains, settings and bans",
+                count = SETTING_ROWS_MAX
+            ));
         }
         // If the stored settings are already invalid, allow any deletion, so that they can be repaired.
         if adds_rows || was_valid {
-            self.configuration.describe(&entries, None).map_err(invalid_input)?;
-            self.configuration
-                .check_addresses(before, &entries)
-                .map_err(|cause| ErrorKind::Conflict.with_detail(cause))?;
+            self.configuration.describe(&entries, None).map_err(|cause| ErrorKind::Invalid.because(cause))?;
+            self.configuration.check_addresses(before, &entries).map_err(|cause| ErrorKind::Conflict.because(cause))?;
         }
         Ok(())
     }

@@ -9,7 +9,7 @@ use vesta_modules::xep0054_vcard::summary::Summary;
 use vesta_storage::administration::user_index::{IndexedProfile, StaleEntry};
 use vesta_xmpp::BareJid;
 
-use crate::error::{ErrorKind, Result};
+use crate::error::Result;
 use crate::state::Admin;
 
 const UPDATE_INTERVAL: Duration = Duration::from_secs(20);
@@ -45,7 +45,7 @@ pub(crate) async fn update(admin: &Admin, domain: &str, time_limit: Duration) ->
         after.clone_from(&last.account);
         let entries = tokio::task::spawn_blocking(move || Vec::from_iter(stale.into_iter().map(with_profile)))
             .await
-            .map_err(|error| ErrorKind::Unavailable.with_detail(format!("cannot read the vCards: {error}")))?;
+            .map_err(|error| failure!(Unavailable, "?", "cannot read the vCards: {error}", error))?;
         admin.store.update_user_entries(&entries).await?;
     }
 }
@@ -58,7 +58,7 @@ pub(crate) async fn names(admin: &Admin, accounts: BTreeSet<&str>) -> BTreeMap<S
     let accounts = Vec::from_iter(accounts);
     for batch in accounts.chunks(LOOKUP_BATCH_SIZE) {
         let outcome = tokio::time::timeout(LOOKUP_TIMEOUT, look_up(admin, batch, indexing_deadline)).await;
-        match outcome.unwrap_or_else(|_| Err(ErrorKind::Unavailable.with_detail("the database timed out"))) {
+        match outcome.unwrap_or_else(|_| Err(failure!(Unavailable, "?", "the database timed out"))) {
             Ok(found) => names.extend(found),
             Err(error) => {
                 tracing::warn!(%error, "listing users without their full names");

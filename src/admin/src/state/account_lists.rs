@@ -5,7 +5,7 @@ use vesta_plugins::config::{Action, Rule};
 use vesta_xmpp::BareJid;
 
 use super::settings::Entry;
-use crate::error::{Result, invalid_input};
+use crate::error::Result;
 
 const ALLOWED_KEY: &str = "modules.access_lists.allowed";
 /// A block follows a rename, and outlives a removal as a ban does.
@@ -69,7 +69,7 @@ pub(crate) fn granting_fields<'a>(rule: &'a Rule, account: &BareJid) -> Vec<(&'s
 pub(crate) fn rewrite(entry: &Entry, old: &BareJid, new: Option<&BareJid>) -> Result<Option<String>> {
     if entry.key == "rules" {
         return rewrite_rule(&entry.value, old, new)
-            .map_err(|error| invalid_input(format!("{} is corrupt: {error}", entry.scope)));
+            .map_err(|error| invalid!("?", "{scope} is corrupt: {error}", error, scope = entry.scope));
     }
     let moves_block = entry.key == BLOCKED_KEY && new.is_some();
     if !moves_block && !GRANTING_KEYS.contains(&entry.key.as_str()) {

@@ -4,15 +4,16 @@ use std::sync::{Arc, OnceLock};
 
 use tokio_util::sync::CancellationToken;
 use vesta_engine::admin_requests;
+use vesta_engine::shard_request::{Encoded, ShardRequest};
 use vesta_router::router::Router;
 use vesta_storage::SqlStore;
 use vesta_wire::administration::{AccountAction, AccountCommand, Administration, CommandOutcome};
-use vesta_xmpp::{BareJid, Element, Secret};
+use vesta_xmpp::{BareJid, Element, Jid, Secret};
 
 use super::configuration::Configuration;
 use super::nodes::{Nodes, Warning};
 use super::settings::AppliedSettings;
-use crate::error::{ErrorKind, Result, not_found_error};
+use crate::error::{ErrorKind, Result, no_domain, unreadable_response};
 use crate::support::health::Health;
 
 /// The settings of the administration layer.
@@ -91,20 +92,15 @@ impl Admin {
     }
 
     pub(crate) fn identity_settings(&self, host: &str) -> Result<super::configuration::IdentitySettings> {
-        self.configuration.identity(host).ok_or_else(|| not_found_error(format!("domain {host}")))
+        self.configuration.identity(host).ok_or_else(|| no_domain(host))
     }
 
     pub(crate) fn jwt_settings(&self, host: &str) -> Result<vesta_identity::jwt::Config> {
-        self.configuration.jwt(host).ok_or_else(|| not_found_error(format!("domain {host}")))
+        self.configuration.jwt(host).ok_or_else(|| no_domain(host))
     }
 
-    pub(crate) fn check_host(&self, domain: &str) -> Result<()> {
-        self.router
-            .engine()
-            .routes()
-            .is_host(domain)
-            .then_some(())
-            .ok_or_else(|| not_found_error(format!("domain {domain}")))
+    pub(crate) fn require_host(&self, domain: &str) -> Result<()> {
+        self.router.engine().routes().is_host(domain).then_some(()).ok_or_else(|| no_domain(domain))
     }
 
     pub(crate) async fn run_account_action(&self, account: &BareJid, action: AccountAction) -> Result<CommandOutcome> {
@@ -115,30 +111,34 @@ impl Admin {
     /// pass over pending removals.
     pub(crate) async fn finish_account_removal(&self, account: &BareJid) -> Result<()> {
         self.store.mark_removal_pending(account).await?;
-        self.send_iq(account, true, Element::new(admin_requests::NAMESPACE, "finish-removal")).await.map(drop)
+        self.request(account, admin_requests::FinishRemoval {}).await
     }
 
     /// Sends an IQ with all rights to an account, a service, or a service entity such as a room. A result without a payload is returned as
     /// an empty element.
-    pub async fn send_iq(&self, to: &BareJid, is_set: bool, payload: Element) -> Result<Element> {
+    pub(crate) async fn exchange(&self, to: &BareJid, is_set: bool, payload: Element) -> Result<Element> {
         match self.run_account_action(to, AccountAction::SendIq { is_set, payload }).await {
             Ok(CommandOutcome::Answered(answer)) => Ok(answer),
-            Ok(CommandOutcome::Done) => Ok(Element::new("", "empty")),
-            Err(error) if error.kind == ErrorKind::NotFound => Err(not_found_error(format!("such item at {to}"))),
+            Ok(CommandOutcome::Done) => Ok(().encode()),
+            Err(error) if error.kind == ErrorKind::NotFound => {
+                Err(not_found!("item-not-found", "there is no such item at {to}"))
+            }
             Err(error) => Err(error),
         }
     }
 
-    /// Sends an IQ to an account on behalf of the account's own user.
-    pub(crate) async fn send_iq_as_owner(&self, account: &BareJid, is_set: bool, payload: Element) -> Result<Element> {
-        self.send_iq(account, is_set, Element::new(admin_requests::NAMESPACE, "as-owner").with_child(payload)).await
+    /// Sends a typed request through [`Admin::exchange`].
+    pub(crate) async fn request<R: ShardRequest>(&self, to: &BareJid, request: R) -> Result<R::Response> {
+        let (is_set, payload) = request.to_iq();
+        let response = self.exchange(to, is_set, payload).await?;
+        Encoded::decode(&response).ok_or_else(|| unreadable_response(response.name()))
     }
 
     /// Sends a message from a virtual host.
-    pub async fn send_message(&self, host: &str, body: &str, to: &[String]) -> Result<()> {
-        let element = |name, text: &str| Element::new(admin_requests::NAMESPACE, name).with_text(text);
-        let message = Element::new(admin_requests::NAMESPACE, "message").with_child(element("body", body));
-        let host = BareJid::parse(host).map_err(|_| not_found_error(format!("domain {host}")))?;
-        self.send_iq(&host, true, message.with_children(to.iter().map(|to| element("to", to)))).await.map(drop)
+    pub(crate) async fn announce(&self, host: &str, body: &str, to: &[String]) -> Result<()> {
+        let (body, to) =
+            (admin_requests::Body { text: body.into() }, to.iter().flat_map(|to| Jid::parse(to)).collect());
+        let host = BareJid::parse(host).map_err(|_| no_domain(host))?;
+        self.request(&host, admin_requests::SendMessage { body, to }).await
     }
 }

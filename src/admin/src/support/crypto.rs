@@ -2,7 +2,7 @@
 
 use vesta_xmpp::sasl::Hash;
 
-use crate::error::{ErrorKind, Result};
+use crate::error::Result;
 
 /// The SHA-256 digest of `bytes`, in hexadecimal.
 pub(crate) fn digest(bytes: impl AsRef<[u8]>) -> String {
@@ -11,6 +11,6 @@ pub(crate) fn digest(bytes: impl AsRef<[u8]>) -> String {
 
 pub(crate) fn random_secret() -> Result<String> {
     let mut random = [0; 32];
-    aws_lc_rs::rand::fill(&mut random).map_err(|_| ErrorKind::Unavailable.with_detail("no randomness is available"))?;
+    aws_lc_rs::rand::fill(&mut random).map_err(|_| failure!(Unavailable, "?", "no randomness is available"))?;
     Ok(format!("vesta_{}", digest(random)))
 }

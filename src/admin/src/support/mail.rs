@@ -13,7 +13,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::crypto::{digest, random_secret};
-use crate::error::{ErrorKind, Result, invalid_input};
+use crate::error::{ErrorKind, Result};
 
 const SEND_TIMEOUT: Duration = Duration::from_secs(20);
 
@@ -125,7 +125,7 @@ impl Smtp {
 
     /// Sends a plain-text email. The error is `Unavailable` if another attempt may succeed.
     pub(crate) async fn send(&self, to: &Address, subject: &str, body: &str) -> Result<()> {
-        let misconfigured = |(key, reason): InvalidKey| ErrorKind::Conflict.with_detail(format!("{key}: {reason}"));
+        let misconfigured = |(key, reason): InvalidKey| failure!(Conflict, "?", "{key}: {reason}", key, reason);
         let (sender, config) = (self.sender().map_err(misconfigured)?, self.clone());
         let message = Message::builder()
             .message_id(Some(format!("<{}@{}>", &digest(random_secret()?)[..32], sender.email.domain())))
@@ -134,17 +134,17 @@ impl Smtp {
             .subject(subject)
             .raw_header(HeaderValue::new(HeaderName::new_from_ascii_str("Auto-Submitted"), "auto-generated".into()))
             .singlepart(lettre::message::SinglePart::builder().header(ContentType::TEXT_PLAIN).body(body.to_owned()))
-            .map_err(|error| invalid_input(error.to_string()))?;
+            .map_err(|error| ErrorKind::Invalid.because(error.to_string()))?;
         let transport = tokio::task::spawn_blocking(move || config.transport()).await;
         let transport =
-            transport.map_err(|error| ErrorKind::Unavailable.with_detail(error.to_string()))?.map_err(misconfigured)?;
+            transport.map_err(|error| ErrorKind::Unavailable.because(error.to_string()))?.map_err(misconfigured)?;
         let (kind, reason) = match tokio::time::timeout(SEND_TIMEOUT, transport.send(message)).await {
             Ok(Ok(_)) => return Ok(()),
             Ok(Err(error)) if error.is_permanent() => (ErrorKind::Conflict, error.to_string()),
             Ok(Err(error)) => (ErrorKind::Unavailable, vesta_common::tls::with_remedy(error)),
             Err(_) => (ErrorKind::Unavailable, "timed out".into()),
         };
-        Err(kind.with_detail(format!("the mail server has not accepted the email: {reason}")))
+        Err(kind.because(format!("the mail server has not accepted the email: {reason}")))
     }
 }
 

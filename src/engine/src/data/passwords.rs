@@ -130,7 +130,7 @@ mod tests {
     #[test]
     fn a_password_that_saslprep_clients_cannot_use_is_refused() {
         for typed in ["שלום123", "abcשלום", "שלום🔑", "a\u{fffd}", "a\u{1f130}"] {
-            assert!(all_forms(typed).is_err_and(|reason| reason.contains("SASLprep")), "{typed}");
+            assert!(all_forms(typed).is_err_and(|reason| reason.english().contains("SASLprep")), "{typed}");
         }
     }
 }

@@ -1,8 +1,7 @@
 //! Turns a message's bounce into a command's error.
 
 use vesta_engine::extension::format_optional_jid;
-use vesta_management::error::not_found_error;
-use vesta_management::{Error, ErrorKind};
+use vesta_management::coded::{Error, ErrorKind};
 use vesta_xmpp::stanza_error::{Condition, ErrorType};
 use vesta_xmpp::{Envelope, StanzaError};
 
@@ -18,7 +17,7 @@ pub(super) enum Refuser {
 pub(super) fn explain(refuser: Refuser, message: &Envelope, error: &StanzaError) -> Error {
     let (from, to) = (format_optional_jid(&message.from), format_optional_jid(&message.to));
     let kind = match (error.condition, refuser) {
-        (Condition::ItemNotFound, Refuser::Room) => return not_found_error(format!("room {to}")),
+        (Condition::ItemNotFound, Refuser::Room) => return not_found!("?", "there is no room {to}", to),
         (Condition::BadRequest | Condition::JidMalformed, Refuser::Room) => ErrorKind::Invalid,
         (Condition::Conflict, _) => ErrorKind::Conflict,
         (Condition::PolicyViolation, _) if error.kind == ErrorType::Wait => ErrorKind::Throttled,
@@ -38,5 +37,5 @@ pub(super) fn explain(refuser: Refuser, message: &Envelope, error: &StanzaError)
         (Refuser::Recipient | Refuser::Room, _) => format!("{to} has refused the message"),
     };
     let text = error.text.as_ref().map(|text| format!(": {text}")).unwrap_or_default();
-    kind.with_detail(format!("{cause} ({}{text})", error.condition.name()))
+    kind.because(format!("{cause} ({}{text})", error.condition.name()))
 }

@@ -2,9 +2,9 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use vesta_management::error::{invalid_input, not_found_error};
+use vesta_management::coded::{ErrorKind, Result, no_domain};
 use vesta_management::types::{Account, Prose, Room, Time, print_only_first_field};
-use vesta_management::{CommandContext, Declarations, ErrorKind, Result, Role};
+use vesta_management::{CommandContext, Declarations, Role};
 use vesta_xmpp::{BareJid, MessageType};
 
 use super::draft::Draft;
@@ -13,13 +13,13 @@ use super::{NAME, idempotency};
 pub(crate) fn declare(declarations: &mut Declarations) {
     let text = "Send as user. The message is filtered, archived and delivered like one from the user's own client.";
     declarations
-        .add_command("message.send-as", "POST /users/{account}/messages", Role::Administrator, text, send_direct)
+        .define("message.send-as", "POST /users/{account}/messages", Role::Administrator, text, send_direct)
         .allow_back_end_chat();
     let text = "Send to room. The sender is a user, who need not have joined, or the room itself.";
     declarations
-        .add_command("room.send", "POST /rooms/{room}/messages", Role::Administrator, text, send_to_room)
+        .define("room.send", "POST /rooms/{room}/messages", Role::Administrator, text, send_to_room)
         .allow_back_end_chat();
-    declarations.add_job(NAME, idempotency::PRUNE_INTERVAL, idempotency::prune);
+    declarations.define_job(NAME, idempotency::PRUNE_INTERVAL, idempotency::prune);
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -70,24 +70,24 @@ struct Sent {
 }
 
 async fn send_direct(call: CommandContext, DirectMessage { account, to, content }: DirectMessage) -> Result<Sent> {
-    call.check_host(account.domain())?;
+    call.require_host(account.domain())?;
     let host = enabled_host(&call, &account)?;
     if call.engine().routes().kind(to.domain()) == Some(vesta_engine::DomainKind::Service) {
-        return Err(invalid_input(format!("{to} is not a user; for a room, use POST /rooms/{{room}}/messages")));
+        return Err(invalid!("?", "{to} is not a user; for a room, use POST /rooms/{{room}}/messages", to));
     }
     send(&call, &host, Draft::new(MessageType::Chat, account.0, to.0), content).await
 }
 
 async fn send_to_room(call: CommandContext, RoomMessage { room, from, nick, content }: RoomMessage) -> Result<Sent> {
     let host = enabled_host(&call, &room)?;
-    if !call.services("muc", &host)?.contains(&room.to_domain()) {
-        return Err(not_found_error(format!("room {room}")));
+    if !call.services_of("muc", &host)?.contains(&room.to_domain()) {
+        return Err(not_found!("?", "there is no room {room}", room));
     }
     if let Some(from) = &from {
-        call.check_host(from.domain())?;
+        call.require_host(from.domain())?;
         enabled_host(&call, from)?;
     } else if nick.is_some() {
-        return Err(invalid_input("nick needs from, because the room itself has no nickname"));
+        return Err(invalid!("?", "nick needs from, because the room itself has no nickname"));
     }
     let from = from.map_or_else(|| room.0.clone(), |from| from.0);
     send(&call, &host, Draft { nick, ..Draft::new(MessageType::Groupchat, from, room.0) }, content).await
@@ -96,10 +96,10 @@ async fn send_to_room(call: CommandContext, RoomMessage { room, from, nick, cont
 /// The virtual host of an account or room. Fails if the module is off there.
 fn enabled_host(call: &CommandContext, address: &BareJid) -> Result<String> {
     let (engine, domain) = (call.engine(), address.domain());
-    let host = engine.host_of(domain).ok_or_else(|| not_found_error(format!("domain {domain}")))?;
+    let host = engine.host_of(domain).ok_or_else(|| no_domain(domain))?;
     if !engine.hooks(host).is_some_and(|hooks| hooks.has_module(NAME)) {
         let text = format!("sending through the API is off at {host}; set modules.{NAME}.enabled = true");
-        return Err(ErrorKind::Conflict.with_detail(text));
+        return Err(ErrorKind::Conflict.because(text));
     }
     Ok(host.to_owned())
 }

@@ -7,8 +7,8 @@ use vesta_engine::extension::Decision;
 use vesta_engine::message_store::{StoredId, StoredMessage};
 use vesta_engine::submission::{self, Step};
 use vesta_engine::{Engine, Timestamp};
-use vesta_management::error::not_found_error;
-use vesta_management::{CommandContext, ErrorKind, Result};
+use vesta_management::CommandContext;
+use vesta_management::coded::{ErrorKind, Result};
 use vesta_xmpp::{BareJid, Envelope, MessageType, StanzaError, StanzaType};
 
 use super::bounce::{Refuser, explain};
@@ -36,15 +36,17 @@ impl Attempt {
         let engine = call.engine();
         let (Some(sender), Some(recipient)) = (message.sender_bare_jid(), engine.recipient(&message)) else {
             let domain = message.to.as_ref().map_or("", |to| to.domain());
-            return Err(not_found_error(format!(
-                "route to {domain}: it is not served here, and federation with it is off"
-            )));
+            return Err(not_found!(
+                "?",
+                "there is no route to {domain}: it is not served here, and federation with it is off",
+                domain
+            ));
         };
         let (recipient, is_direct) = (recipient.to_bare(), message.kind == StanzaType::Message(MessageType::Chat));
         let routes = engine.routes();
         if routes.is_host(recipient.domain()) {
             // Routing would accept the message, to hide from clients which accounts exist (T14).
-            call.check_account_exists(&recipient).await?;
+            call.require_account(&recipient).await?;
         }
         let is_late = self.is_repeat && call.now().0.abs_diff(self.first_started_at.0) > DEDUPLICATED_MS;
         if is_late && self.is_stored(call, if is_direct { &sender } else { &recipient }).await? {
@@ -80,7 +82,7 @@ impl Attempt {
         let Some(bounce) = run_step(call, recipient, Step::Deliver, message).await? else { return Ok(()) };
         let error = explain(refuser, message, &bounce);
         if error.kind == ErrorKind::Unavailable {
-            return Err(unknown_outcome(&error.detail));
+            return Err(unknown_outcome(&error.to_string()));
         }
         // Filters and rate limits come before deduplication, so they can refuse the copy of a message that another attempt has delivered.
         if self.is_stored(call, recipient).await? {
@@ -120,7 +122,7 @@ async fn apply_rules(engine: &Engine, message: Envelope) -> Result<Envelope> {
         Decision::Stop(Some(bounce)) => {
             Err(explain(Refuser::Rule, &message, &StanzaError::from_element(&submission::refusal(&bounce))))
         }
-        Decision::Stop(None) => Err(ErrorKind::Forbidden.with_detail("a rule or plug-in has dropped the message")),
+        Decision::Stop(None) => Err(failure!(Forbidden, "?", "a rule or plug-in has dropped the message")),
     }
 }
 
@@ -131,12 +133,15 @@ async fn run_step(
     step: Step,
     message: &Envelope,
 ) -> Result<Option<StanzaError>> {
-    let answer = call.send_iq(owner, true, step.request(message)).await;
-    Ok(submission::parse_refusal(&answer.map_err(|error| unknown_outcome(&error.detail))?))
+    let answer = call.exchange(owner, true, step.request(message)).await;
+    Ok(submission::parse_refusal(&answer.map_err(|error| unknown_outcome(&error.to_string()))?))
 }
 
-fn unknown_outcome(cause: &str) -> vesta_management::Error {
-    ErrorKind::Unavailable.with_detail(format!(
-        "the message may have been sent; repeat the request with the same idempotency key ({cause})"
-    ))
+fn unknown_outcome(cause: &str) -> vesta_management::coded::Error {
+    failure!(
+        Unavailable,
+        "?",
+        "the message may have been sent; repeat the request with the same idempotency key ({cause})",
+        cause
+    )
 }

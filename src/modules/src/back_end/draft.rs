@@ -1,8 +1,7 @@
 //! Builds the stanza for a request, and checks it as a connection manager checks a client's.
 
 use vesta_engine::{Engine, submission};
-use vesta_management::Result;
-use vesta_management::error::invalid_input;
+use vesta_management::coded::Result;
 use vesta_xmpp::payload::stanza_id::OriginId;
 use vesta_xmpp::scan::{Item, Limits, Scanner};
 use vesta_xmpp::{BareJid, Element, Envelope, Flags, MessageType, StanzaType, ns};
@@ -39,7 +38,7 @@ impl Draft {
     pub(super) fn to_message(&self, id: &str, engine: &Engine) -> Result<Envelope> {
         let payload = parse_payload(&self.payload)?;
         if self.body.is_empty() && payload.children().next().is_none() {
-            return Err(invalid_input("a message needs a body or a payload"));
+            return Err(invalid!("?", "a message needs a body or a payload"));
         }
         let mut message =
             Envelope::new(StanzaType::Message(self.kind)).with_from(self.from.clone()).with_to(self.to.clone());
@@ -49,7 +48,7 @@ impl Draft {
         }
         if let Some(nick) = &self.nick {
             let occupant = self.to.with_resource(nick).ok().filter(|_| !nick.trim().is_empty());
-            let occupant = occupant.ok_or_else(|| invalid_input("nick is not a valid nickname"))?;
+            let occupant = occupant.ok_or_else(|| invalid!("?", "nick is not a valid nickname"))?;
             message.append(&Element::new(submission::NAMESPACE, "nick").with_text(occupant.resource()));
         }
         message.append(&OriginId { id: id.into() }.to_element());
@@ -82,7 +81,7 @@ fn trimmed(payload: &str) -> &str {
 /// Returns a message element whose children are the payload's elements.
 fn parse_payload(payload: &str) -> Result<Element> {
     // The parser's own error may quote the payload, which must not reach the audit log.
-    let malformed = || invalid_input("payload must be well-formed XML elements, without comments or text between them");
+    let malformed = || invalid!("?", "payload must be well-formed XML elements, without comments or text between them");
     let message =
         Envelope::read_standalone(format!("<message xmlns='jabber:client'>{}</message>", trimmed(payload)).as_bytes());
     let message = message.ok().and_then(|it| it.to_element().ok()).ok_or_else(malformed)?;
@@ -92,16 +91,21 @@ fn parse_payload(payload: &str) -> Result<Element> {
     for child in message.children() {
         let (namespace, name) = (child.namespace(), child.name());
         if RESERVED_NAMESPACES.contains(&namespace) || namespace.starts_with("urn:vesta:") {
-            return Err(invalid_input(format!(
-                "payload must not contain <{name}/> of {namespace}, which only the server adds"
-            )));
+            return Err(invalid!(
+                "?",
+                "payload must not contain <{name}/> of {namespace}, which only the server adds",
+                name,
+                namespace
+            ));
         }
         if ["", ns::CLIENT, "jabber:server", "jabber:component:accept"].contains(&namespace)
             && !child.is(ns::CLIENT, "thread")
         {
-            return Err(invalid_input(format!(
-                "payload's <{name}/> needs a namespace of its own, such as xmlns='urn:example:app'"
-            )));
+            return Err(invalid!(
+                "?",
+                "payload's <{name}/> needs a namespace of its own, such as xmlns='urn:example:app'",
+                name
+            ));
         }
     }
     Ok(message)
@@ -110,15 +114,17 @@ fn parse_payload(payload: &str) -> Result<Element> {
 /// Reads a message with the limits of a client's stream.
 fn scan(message: &str, stanza_bytes: usize) -> Result<Envelope> {
     if message.len() > stanza_bytes {
-        return Err(invalid_input(format!(
-            "the message has {} bytes, and limits.stanza is {stanza_bytes}",
-            message.len()
-        )));
+        return Err(invalid!(
+            "?",
+            "the message has {count} bytes, and limits.stanza is {stanza_bytes}",
+            stanza_bytes,
+            count = message.len()
+        ));
     }
     let mut scanner = Scanner::new(Limits { stanza_bytes, ..Limits::AUTHENTICATED });
     match scanner.next(&mut STREAM_HEADER.as_bytes()).and_then(|_| scanner.next(&mut message.as_bytes())) {
         Ok(Some(Item::Stanza(message))) => Ok(message),
-        Ok(_) => Err(invalid_input("the message is not a valid stanza")),
-        Err(error) => Err(invalid_input(format!("the message is not a valid stanza: {error}"))),
+        Ok(_) => Err(invalid!("?", "the message is not a valid stanza")),
+        Err(error) => Err(invalid!("?", "the message is not a valid stanza: {error}", error)),
     }
 }

@@ -4,10 +4,10 @@
 use std::time::Duration;
 
 use vesta_engine::{Timestamp, submission};
+use vesta_management::CommandContext;
+use vesta_management::coded::Result;
 use vesta_management::database::KeyedRequest;
-use vesta_management::error::invalid_input;
 use vesta_management::types::DAY_MS;
-use vesta_management::{CommandContext, ErrorKind, Result};
 use vesta_xmpp::BareJid;
 use vesta_xmpp::hash::digest128;
 
@@ -52,7 +52,7 @@ async fn take_key(
     attempt: &Attempt,
 ) -> Result<KeyedRequest> {
     if key.trim().is_empty() || key.len() > KEY_BYTES_MAX {
-        return Err(invalid_input(format!("an idempotency key must have 1 to {KEY_BYTES_MAX} bytes")));
+        return Err(invalid!("?", "an idempotency key must have 1 to {count} bytes", count = KEY_BYTES_MAX));
     }
     let Draft { from, to, nick, body, payload, .. } = draft;
     let request = KeyedRequest {
@@ -65,7 +65,7 @@ async fn take_key(
         is_complete: false,
     };
     let holder = call.database().begin_keyed_attempt(&request, expiry_cutoff(call)).await?;
-    holder.ok_or_else(|| ErrorKind::Conflict.with_detail("this idempotency key was used for a different message"))
+    holder.ok_or_else(|| failure!(Conflict, "?", "this idempotency key was used for a different message"))
 }
 
 fn digest<const N: usize>(parts: [&str; N]) -> String {

@@ -53,6 +53,6 @@ impl Module for BackEnd {
     }
 
     fn register(self: Arc<Self>, hooks: &mut Hooks) {
-        vesta_management::request::register::<sender::CheckSender>(hooks, Arc::new(sender::SenderChecks));
+        vesta_management::request::register_json::<sender::CheckSender, _>(hooks, Arc::new(sender::SenderChecks));
     }
 }

@@ -4,9 +4,9 @@ use async_trait::async_trait;
 use serde::{Deserialize, Serialize};
 use vesta_engine::hooks::Context;
 use vesta_engine::submission::to_text;
-use vesta_management::error::{invalid_input, not_found_error};
+use vesta_management::CommandContext;
+use vesta_management::coded::{Error, ErrorKind, Result, no_account};
 use vesta_management::request::{Request, Respond};
-use vesta_management::{CommandContext, ErrorKind, Result};
 use vesta_xmpp::{BareJid, Envelope};
 
 use super::bounce::{Refuser, explain};
@@ -34,28 +34,27 @@ pub(super) async fn check(
     message: &Envelope,
 ) -> Result<Option<(Envelope, bool)>> {
     let checked =
-        call.send(sender, CheckSender { message: to_text(message) }).await.map_err(|error| match error.kind {
+        call.send_json(sender, CheckSender { message: to_text(message) }).await.map_err(|error| match error.kind {
             // The message is valid, so the sender's router has not enabled the module yet.
-            ErrorKind::Invalid => ErrorKind::Unavailable.with_detail(error.detail),
+            ErrorKind::Invalid => ErrorKind::Unavailable.because(error.to_string()),
             _ => error,
         })?;
     checked.map(|it| Ok((parse(&it.message)?, it.is_archived))).transpose()
 }
 
 fn parse(message: &str) -> Result<Envelope> {
-    Envelope::read_standalone(message.as_bytes()).map_err(|error| invalid_input(error.to_string()))
+    Envelope::read_standalone(message.as_bytes()).map_err(|error| ErrorKind::Invalid.because(error.to_string()))
 }
 
 pub(super) struct SenderChecks;
 
 #[async_trait]
-impl Respond<CheckSender> for SenderChecks {
+impl Respond<CheckSender, Error> for SenderChecks {
     async fn respond(&self, context: &mut Context<'_>, request: CheckSender) -> Result<Option<Checked>> {
         let (sender, message) = (&context.account.jid, parse(&request.message)?);
-        let access =
-            context.store().access(sender).await?.ok_or_else(|| not_found_error(format!("account {sender}")))?;
+        let access = context.store().access(sender).await?.ok_or_else(|| no_account(sender))?;
         if access.check_credential(None).is_err() {
-            return Err(ErrorKind::Forbidden.with_detail(format!("the account {sender} is locked or disabled")));
+            return Err(failure!(Forbidden, "?", "the account {sender} is locked or disabled", sender));
         }
         let checked = context
             .check_outbound(message.clone())

@@ -10,9 +10,9 @@ use vesta_engine::message_store::{StoredId, StoredMessage, StoredQuery, View};
 use vesta_engine::retraction::{self, author, is_tombstone, sender_assigned_ids};
 use vesta_engine::{Store, StoreError, Timestamp, audit};
 use vesta_management::Role::Administrator;
-use vesta_management::error::{invalid_input, not_found_error};
+use vesta_management::coded::Error;
 use vesta_management::request::{self, Request, Respond};
-use vesta_management::types::{Account, Done, done_response};
+use vesta_management::types::{Account, Done};
 use vesta_management::{CommandContext, Declarations};
 use vesta_xmpp::payload::date_time::DateTime;
 use vesta_xmpp::{BareJid, Element, Envelope, Flags, Jid, MessageType, StanzaType, ns};
@@ -35,12 +35,12 @@ pub(crate) fn register(hooks: &mut Hooks, policy: RetractedMessages) {
     let handler = Arc::new(Retractor(policy));
     hooks.outbound_message(Order::Records, handler.clone());
     hooks.inbound_message(Order::Records, handler.clone());
-    request::register::<Remove>(hooks, handler);
+    request::register_json::<Remove, _>(hooks, handler);
 }
 
 pub(crate) fn declare(it: &mut Declarations) {
     let text = "Remove message. Removes one chat message from the archives of both participants.";
-    it.add_command("archive.remove-message", "DELETE /users/{account}/messages/{id}", Administrator, text, remove);
+    it.define("archive.remove-message", "DELETE /users/{account}/messages/{id}", Administrator, text, remove);
 }
 
 fn conversation(view: View, peer: Option<&BareJid>) -> StoredQuery {
@@ -158,7 +158,7 @@ async fn load(
     store: &dyn Store,
     account: &BareJid,
     id: u64,
-) -> vesta_management::Result<(StoredMessage, Element, StoredQuery)> {
+) -> vesta_management::coded::Result<(StoredMessage, Element, StoredQuery)> {
     for view in VIEWS {
         let query = StoredQuery { ids: Some(vec![StoredId(id)]), ..conversation(view, None) };
         if let Some(stored) = store.log_page(account, &query).await?.pop() {
@@ -169,12 +169,12 @@ async fn load(
             return Ok((stored, message, query));
         }
     }
-    Err(not_found_error("such message"))
+    Err(not_found!("?", "there is no such message"))
 }
 
 #[async_trait]
-impl Respond<Remove> for Retractor {
-    async fn respond(&self, context: &mut Context<'_>, Remove(id): Remove) -> vesta_management::Result<()> {
+impl Respond<Remove, Error> for Retractor {
+    async fn respond(&self, context: &mut Context<'_>, Remove(id): Remove) -> vesta_management::coded::Result<()> {
         let (stored, _, conversation) = load(context.store(), &context.account.jid, id).await?;
         tombstone(context, &context.random_id(), self.0 == RetractedMessages::Keep)
             .store(context, &stored, conversation)
@@ -196,15 +196,15 @@ struct OneMessage {
 async fn remove(
     call: CommandContext,
     OneMessage { account, id, reason }: OneMessage,
-) -> vesta_management::Result<Done> {
-    call.check_account_exists(&account).await?;
+) -> vesta_management::coded::Result<Done> {
+    call.require_account(&account).await?;
     if reason.trim().is_empty() {
-        return Err(invalid_input("a removal needs a reason"));
+        return Err(invalid!("?", "a removal needs a reason"));
     }
-    let id = id.trim().parse().map_err(|_| not_found_error("such message"))?;
+    let id = id.trim().parse().map_err(|_| not_found!("?", "there is no such message"))?;
     let (stored, message, query) = load(call.database(), &account, id).await?;
     let is_managed = |peer: &BareJid| {
-        call.check_host(peer.domain()).is_ok() && call.caller_domain().is_none_or(|it| it == peer.domain())
+        call.require_host(peer.domain()).is_ok() && call.caller_domain().is_none_or(|it| it == peer.domain())
     };
     let (mut peer, mut known_as) = (query.peer.map(|it| it.to_bare()), BareJid::clone(&account));
     // The sender of a private message in a room has stored it under the room's address.
@@ -219,10 +219,14 @@ async fn remove(
     if let Some(peer) = &peer
         && let Some(copy) = find_copy(call.database(), peer, &known_as, stored.id, &message).await?
     {
-        call.send(peer, Remove(copy.0)).await?;
+        call.send_json(peer, Remove(copy.0)).await?;
     }
-    call.send(&account, Remove(id)).await?;
-    done_response(if peer.is_some() { "Removed the message." } else { "Removed the message from this archive only." })
+    call.send_json(&account, Remove(id)).await?;
+    done!(
+        "?",
+        "{text}",
+        text = if peer.is_some() { "Removed the message." } else { "Removed the message from this archive only." }
+    )
 }
 
 /// The entry in `owner`'s store with the same message as the entry `id` of `peer`. Of equal messages, the closest in time.

@@ -2,9 +2,10 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use vesta_engine::admin_requests::{GetAsOwner, SetAsOwner};
 use vesta_management::Role::{UserManager, Viewer};
-use vesta_management::error::{Result, invalid_input, none_if_not_found};
-use vesta_management::types::{Account, Done, OneAccount, Prose, done_response, parse_document};
+use vesta_management::coded::{Result, none_if_not_found};
+use vesta_management::types::{Account, Done, OneAccount, Prose, parse_xml};
 use vesta_management::{CommandContext, Declarations};
 use vesta_xmpp::{BareJid, Element, ns};
 
@@ -13,7 +14,7 @@ use crate::entity::parse_stored_xml;
 
 pub(crate) fn declare_commands(declarations: &mut Declarations) {
     declarations
-        .add_command(
+        .define(
             "user.profile",
             "GET /users/{account}/profile",
             Viewer,
@@ -22,7 +23,7 @@ pub(crate) fn declare_commands(declarations: &mut Declarations) {
         )
         .allow_back_end();
     declarations
-        .add_command(
+        .define(
             "user.set-profile",
             "PUT /users/{account}/profile",
             UserManager,
@@ -30,8 +31,8 @@ pub(crate) fn declare_commands(declarations: &mut Declarations) {
             set_profile,
         )
         .allow_back_end();
-    declarations.add_command("user.vcard", "GET /users/{account}/vcard", Viewer, "Whole vCard", show_vcard);
-    declarations.add_command("user.set-vcard", "PUT /users/{account}/vcard", UserManager, "Replace vCard", set_vcard);
+    declarations.define("user.vcard", "GET /users/{account}/vcard", Viewer, "Whole vCard", show_vcard);
+    declarations.define("user.set-vcard", "PUT /users/{account}/vcard", UserManager, "Replace vCard", set_vcard);
 }
 
 /// The common fields of a vCard.
@@ -63,10 +64,10 @@ const VCARD_FIELDS: [(&str, Option<&str>); 6] = [
 
 /// An account's whole vCard.
 pub async fn fetch_vcard(call: &CommandContext, account: &BareJid) -> Result<Element> {
-    call.check_account_exists(account).await?;
+    call.require_account(account).await?;
     check_enabled(call, account.domain())?;
     let empty = Element::new(ns::VCARD, "vCard");
-    Ok(none_if_not_found(call.send_iq_as_owner(account, false, empty.clone()).await)?.unwrap_or(empty))
+    Ok(none_if_not_found(call.request(account, GetAsOwner { query: empty.clone() }).await)?.unwrap_or(empty))
 }
 
 fn read_field(card: &Element, (outer, inner): (&str, Option<&str>)) -> Option<String> {
@@ -113,7 +114,7 @@ pub async fn write_profile(call: &CommandContext, account: &BareJid, profile: Pr
             write_field(&mut card, field, value);
         }
     }
-    call.send_iq_as_owner(account, true, card).await.map(drop)
+    call.request(account, SetAsOwner { query: card }).await
 }
 
 /// Replaces the first occurrence of a field, which stays ahead of the others.
@@ -135,7 +136,7 @@ fn write_field(card: &mut Element, (outer, inner): (&'static str, Option<&'stati
 pub fn check_enabled(call: &CommandContext, domain: &str) -> Result<()> {
     match call.engine().hooks(domain).is_none_or(|hooks| hooks.has_module("vcard")) {
         true => Ok(()),
-        false => Err(invalid_input(format!("modules.vcard is disabled at {domain}"))),
+        false => Err(invalid!("?", "modules.vcard is disabled at {domain}", domain)),
     }
 }
 
@@ -149,7 +150,7 @@ struct NewProfile {
 
 async fn set_profile(call: CommandContext, NewProfile { account, profile }: NewProfile) -> Result<Done> {
     save_profile(&call, &account, profile).await?;
-    done_response(format!("Saved the profile of {account}."))
+    done!("?", "Saved the profile of {account}.", account)
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -171,10 +172,10 @@ struct NewVCard {
 }
 
 async fn set_vcard(call: CommandContext, NewVCard { account, vcard }: NewVCard) -> Result<Done> {
-    let card = vcard.map_or_else(|| Ok(Element::new(ns::VCARD, "vCard")), |text| parse_document(&text))?;
+    let card = vcard.map_or_else(|| Ok(Element::new(ns::VCARD, "vCard")), |text| parse_xml(&text))?;
     if !card.is(ns::VCARD, "vCard") {
-        return Err(invalid_input(format!("the element must be <vCard xmlns='{}'>", ns::VCARD)));
+        return Err(invalid!("?", "the element must be <vCard xmlns='{name}'>", name = ns::VCARD));
     }
-    call.send_iq_as_owner(&account, true, card).await?;
-    done_response(format!("Saved the vCard of {account}."))
+    call.request(&account, SetAsOwner { query: card }).await?;
+    done!("?", "Saved the vCard of {account}.", account)
 }

@@ -1,7 +1,9 @@
 //! Reads and replaces the photo in an account's vCard. XEP-0398 keeps it equal to the PEP avatar.
 
 use serde::Serialize;
-use vesta_management::{CommandContext, Result};
+use vesta_engine::admin_requests::SetAsOwner;
+use vesta_management::CommandContext;
+use vesta_management::coded::Result;
 use vesta_xmpp::sasl::{decode_base64, encode_base64};
 use vesta_xmpp::{BareJid, Element, ns};
 
@@ -59,5 +61,5 @@ pub async fn save(call: &CommandContext, account: &BareJid, photo: Option<Photo>
             Element::new(ns::VCARD, "PHOTO").with_children([field("TYPE", media_type), field("BINVAL", &base64)]),
         );
     }
-    call.send_iq_as_owner(account, true, card).await.map(drop)
+    call.request(account, SetAsOwner { query: card }).await
 }

@@ -1,6 +1,6 @@
 //! Extracts the fields of a stored vCard by which administrators find its owner.
 
-use vesta_management::Result;
+use vesta_management::coded::Result;
 use vesta_xmpp::{Element, ns};
 
 use super::vcard4::to_vcard_temp;

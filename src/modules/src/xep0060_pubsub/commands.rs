@@ -3,11 +3,11 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use vesta_management::Role::{Operator, Viewer};
+use vesta_management::coded::{Result, none_if_not_found};
 use vesta_management::command::Effect;
-use vesta_management::error::{Result, invalid_input, none_if_not_found, not_found_error};
 use vesta_management::list::{Listing, Page};
-use vesta_management::people::{Named, Person, page_of_people};
-use vesta_management::types::{Address, Domain, Done, Prose, Saved, done_response, saved_response};
+use vesta_management::people::{Named, Person, page_with_names};
+use vesta_management::types::{Address, Domain, Done, Prose, Saved};
 use vesta_management::{CommandContext, Declarations};
 use vesta_xmpp::payload::data_form::{Form, FormKind};
 use vesta_xmpp::payload::disco::Items;
@@ -23,9 +23,9 @@ use crate::forms::{self, Setting};
 const FIELD_PREFIX: &str = "pubsub#";
 
 pub(crate) fn declare_commands(declarations: &mut Declarations) {
-    declarations.add_command("pubsub.list", "GET /domains/{domain}/nodes", Viewer, "Pubsub nodes", list_nodes);
-    declarations.add_command("pubsub.create", "POST /domains/{domain}/nodes", Operator, "Create node", create_node);
-    declarations.add_command(
+    declarations.define("pubsub.list", "GET /domains/{domain}/nodes", Viewer, "Pubsub nodes", list_nodes);
+    declarations.define("pubsub.create", "POST /domains/{domain}/nodes", Operator, "Create node", create_node);
+    declarations.define(
         "pubsub.get",
         "GET /domains/{domain}/nodes/{node}",
         Viewer,
@@ -33,43 +33,43 @@ pub(crate) fn declare_commands(declarations: &mut Declarations) {
         get_node,
     );
     let text = "Edit node. Omitted fields keep their values.";
-    declarations.add_command("pubsub.update", "PATCH /domains/{domain}/nodes/{node}", Operator, text, update_node);
-    declarations.add_command(
+    declarations.define("pubsub.update", "PATCH /domains/{domain}/nodes/{node}", Operator, text, update_node);
+    declarations.define(
         "pubsub.show",
         "GET /domains/{domain}/nodes/{node}/settings",
         Viewer,
         "Settings",
         show_settings,
     );
-    declarations.add_command(
+    declarations.define(
         "pubsub.configure",
         "PATCH /domains/{domain}/nodes/{node}/settings",
         Operator,
         "Configure node",
         configure,
     );
-    declarations.add_command(
+    declarations.define(
         "pubsub.set",
         "PUT /domains/{domain}/nodes/{node}/settings/{name}",
         Operator,
         "Change. Changes one of the node's settings.",
         set_setting,
     );
-    declarations.add_command(
+    declarations.define(
         "pubsub.affiliations",
         "GET /domains/{domain}/nodes/{node}/affiliations",
         Viewer,
         "Affiliations. Lists the addresses that are affiliated with the node.",
         list_affiliations,
     );
-    declarations.add_command(
+    declarations.define(
         "pubsub.affiliation",
         "PUT /domains/{domain}/nodes/{node}/affiliations/{member}",
         Operator,
         "Set affiliation",
         set_affiliation,
     );
-    declarations.add_command(
+    declarations.define(
         "pubsub.subscriptions",
         "GET /domains/{domain}/nodes/{node}/subscriptions",
         Viewer,
@@ -77,7 +77,7 @@ pub(crate) fn declare_commands(declarations: &mut Declarations) {
         list_subscriptions,
     );
     declarations
-        .add_command(
+        .define(
             "pubsub.items",
             "GET /domains/{domain}/nodes/{node}/items",
             Operator,
@@ -85,14 +85,14 @@ pub(crate) fn declare_commands(declarations: &mut Declarations) {
             list_items,
         )
         .effect = Effect::AuditedRead;
-    declarations.add_command(
+    declarations.define(
         "pubsub.purge",
         "DELETE /domains/{domain}/nodes/{node}/items",
         Operator,
         "Purge. Deletes all items of the node.",
         purge,
     );
-    declarations.add_command(
+    declarations.define(
         "pubsub.delete",
         "DELETE /domains/{domain}/nodes/{node}",
         Operator,
@@ -111,10 +111,10 @@ struct Node {
 
 impl Node {
     async fn send_request(&self, call: &CommandContext, is_set: bool, request: Element) -> Result<Element> {
-        let entity = node_address(&call.service("pubsub", self.domain.as_str())?, &self.node);
-        let entity = entity.filter(|_| !self.node.is_empty()).ok_or_else(|| invalid_input("the node needs a name"))?;
-        none_if_not_found(call.send_iq(&entity, is_set, request).await)?
-            .ok_or_else(|| not_found_error(format!("node {:?}", self.node)))
+        let entity = node_address(&call.service_of("pubsub", self.domain.as_str())?, &self.node);
+        let entity = entity.filter(|_| !self.node.is_empty()).ok_or_else(|| invalid!("?", "the node needs a name"))?;
+        none_if_not_found(call.exchange(&entity, is_set, request).await)?
+            .ok_or_else(|| not_found!("?", "there is no node {node:?}", node = self.node))
     }
 
     async fn send_owner_request(
@@ -153,11 +153,11 @@ struct NodeRow {
 }
 
 async fn list_nodes(call: CommandContext, ListNodes { domain, listing }: ListNodes) -> Result<Page<NodeRow>> {
-    let (service, mut rows) = (call.service("pubsub", domain.as_str())?, Vec::new());
+    let (service, mut rows) = (call.service_of("pubsub", domain.as_str())?, Vec::new());
     let mut position = rsm::Position::First;
     loop {
         let request = Items::default().to_element().with_child(rsm::Request { max: None, position }.to_element());
-        let nodes = Items::parse(&call.send_iq(&service, false, request).await?)?.items;
+        let nodes = Items::parse(&call.exchange(&service, false, request).await?)?.items;
         let Some(last) = nodes.last().and_then(|last| last.node.clone()) else { break };
         rows.extend(nodes.into_iter().map(|it| NodeRow { node: it.node.unwrap_or_default(), title: it.name }));
         position = rsm::Position::After(last);
@@ -165,7 +165,7 @@ async fn list_nodes(call: CommandContext, ListNodes { domain, listing }: ListNod
     rows.retain(|it| {
         listing.matches_search(&it.node) || it.title.as_ref().is_some_and(|title| listing.matches_search(title))
     });
-    listing.sort_and_page(rows, |it| it.node.clone())
+    listing.sorted_page(rows, |it| it.node.clone())
 }
 
 async fn show_settings(call: CommandContext, node: Node) -> Result<Page<Setting>> {
@@ -215,19 +215,19 @@ async fn create_node(
     let create = Element::new(ns::PUBSUB, "create").with("node", &target.node);
     let configure = Element::new(ns::PUBSUB, "configure").with_child(build_config_form(&settings, &configuration)?);
     target.send_request(&call, true, Element::new(ns::PUBSUB, "pubsub").with_children([create, configure])).await?;
-    saved_response(format!("Created the node {:?}.", target.node), get_node(call, target).await?)
+    Ok(Saved::new(notice!("?", "Created the node {node:?}.", node = target.node), get_node(call, target).await?))
 }
 
 async fn update_node(call: CommandContext, Details { target, configuration }: Details) -> Result<Saved<Details>> {
     target.send_owner_request(&call, true, "configure", Some(build_config_form(&[], &configuration)?)).await?;
-    saved_response(format!("Saved the node {:?}.", target.node), get_node(call, target).await?)
+    Ok(Saved::new(notice!("?", "Saved the node {node:?}.", node = target.node), get_node(call, target).await?))
 }
 
 async fn configure(call: CommandContext, Settings { target, settings }: Settings) -> Result<Done> {
     target
         .send_owner_request(&call, true, "configure", Some(build_config_form(&settings, &Configuration::default())?))
         .await?;
-    done_response(format!("Configured the node {:?}.", target.node))
+    done!("?", "Configured the node {node:?}.", node = target.node)
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -274,7 +274,7 @@ async fn list_affiliations(
         member: attribute_or_empty(it, "jid"),
         affiliation: attribute_or_empty(it, "affiliation"),
     }));
-    page_of_people(&call, &listing, rows).await
+    page_with_names(&call, &listing, rows).await
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -298,7 +298,7 @@ async fn list_subscriptions(
         subscriber: attribute_or_empty(it, "jid"),
         state: attribute_or_empty(it, "subscription"),
     }));
-    page_of_people(&call, &listing, rows).await
+    page_with_names(&call, &listing, rows).await
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -319,7 +319,7 @@ async fn set_affiliation(
     let change =
         Element::new(ns::PUBSUB_OWNER, "affiliation").with("jid", member.bare_str()).with("affiliation", &affiliation);
     target.send_owner_request(&call, true, "affiliations", Some(change)).await?;
-    done_response(format!("The affiliation of {member} is now {affiliation}."))
+    done!("?", "The affiliation of {member} is now {affiliation}.", member, affiliation)
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -342,10 +342,10 @@ async fn list_items(call: CommandContext, node: Node) -> Result<Page<Item>> {
 
 async fn purge(call: CommandContext, node: Node) -> Result<Done> {
     node.send_owner_request(&call, true, "purge", None).await?;
-    done_response(format!("Purged the node {:?}.", node.node))
+    done!("?", "Purged the node {name:?}.", name = node.node)
 }
 
 async fn delete(call: CommandContext, node: Node) -> Result<Done> {
     node.send_owner_request(&call, true, "delete", None).await?;
-    done_response(format!("Deleted the node {:?}.", node.node))
+    done!("?", "Deleted the node {name:?}.", name = node.node)
 }

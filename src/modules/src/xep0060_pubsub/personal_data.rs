@@ -3,10 +3,12 @@
 use std::collections::BTreeSet;
 
 use async_trait::async_trait;
+use vesta_engine::admin_requests::SetAsOwner;
 use vesta_engine::rename::Rename;
 use vesta_engine::{DomainKind, Timestamp};
+use vesta_management::coded::Result;
 use vesta_management::personal_data::{Erasure, Export, PersonalData};
-use vesta_management::{CommandContext, Database, Result, database};
+use vesta_management::{CommandContext, Database, database};
 use vesta_xmpp::{BareJid, Element, ns};
 
 use super::Item;
@@ -25,13 +27,18 @@ pub(crate) struct PubsubPersonalData {
 
 #[async_trait]
 impl PersonalData for PubsubPersonalData {
-    async fn export(&self, database: &dyn Database, account: &BareJid, export: &mut Export) -> Result<()> {
+    async fn export(
+        &self,
+        database: &dyn Database,
+        account: &BareJid,
+        export: &mut Export,
+    ) -> vesta_management::Result<()> {
         let key = member_key(account);
         export.add_memberships(database, "pubsub", &key, &key).await
     }
 
     /// Makes the new address the publisher of the account's items, and updates the accounts that have muted it.
-    async fn rename(&self, call: &CommandContext, rename: &Rename) -> Result<()> {
+    async fn rename(&self, call: &CommandContext, rename: &Rename) -> vesta_management::Result<()> {
         let ([old, new], mut after) = ([&rename.old, &rename.new].map(stored_item_prefix), database::Item::default());
         loop {
             let (mut items, mut owners) = (call.database().items_after(&after, old.len()).await?, BTreeSet::new());
@@ -55,9 +62,9 @@ impl PersonalData for PubsubPersonalData {
         }
     }
 
-    async fn erase(&self, call: &CommandContext, erasure: &mut Erasure) -> Result<()> {
+    async fn erase(&self, call: &CommandContext, erasure: &mut Erasure) -> vesta_management::Result<()> {
         erase_from_values(call, erasure, DomainKind::Service, NODES_KEY, erase_request).await?;
-        if erasure.keep_conversations { Ok(()) } else { retract_items(self, call, erasure).await }
+        if erasure.keep_conversations { Ok(()) } else { retract_items(self, call, erasure).await.map_err(Into::into) }
     }
 }
 
@@ -79,11 +86,11 @@ async fn retract_items(data: &PubsubPersonalData, call: &CommandContext, erasure
             let retract = Element::new(ns::PUBSUB, "retract").with("node", node);
             let retract = retract.with_child(Element::new(ns::PUBSUB, "item").with("id", &item.key));
             let request = Element::new(ns::PUBSUB, "pubsub").with_child(retract);
-            let outcome = match call.check_host(owner.domain()) {
-                Ok(()) => call.send_iq_as_owner(&owner, true, request).await,
-                Err(_) => call.send_iq(&owner, true, request).await,
+            let outcome = match call.require_host(owner.domain()) {
+                Ok(()) => call.request(&owner, SetAsOwner { query: request }).await,
+                Err(_) => call.exchange(&owner, true, request).await.map(drop),
             };
-            erasure.record_outcome(&owner, outcome)?;
+            erasure.record_outcome(&owner, outcome.map_err(Into::into))?;
         }
         let Some(last) = items.pop() else { return Ok(()) };
         after = last;

@@ -2,18 +2,19 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use vesta_engine::admin_requests::{GetAsOwner, SetAsOwner};
 use vesta_management::Role::UserManager;
-use vesta_management::error::{ErrorKind, Result, not_found_error};
+use vesta_management::coded::Result;
 use vesta_management::list::Page;
-use vesta_management::types::{Account, Done, OneAccount, done_response};
+use vesta_management::types::{Account, Done, OneAccount};
 use vesta_management::{CommandContext, Declarations};
 use vesta_xmpp::{Element, ns};
 
 use crate::xep0060_pubsub::item_collection;
 
 pub(crate) fn declare_commands(declarations: &mut Declarations) {
-    declarations.add_command("user.nodes", "GET /users/{account}/nodes", UserManager, "Personal nodes", list_nodes);
-    declarations.add_command(
+    declarations.define("user.nodes", "GET /users/{account}/nodes", UserManager, "Personal nodes", list_nodes);
+    declarations.define(
         "user.remove-node",
         "DELETE /users/{account}/nodes/{node}",
         UserManager,
@@ -31,8 +32,8 @@ struct Node {
 }
 
 async fn node_names(call: &CommandContext, account: &Account) -> Result<Vec<String>> {
-    call.check_account_exists(account).await?;
-    let items = call.send_iq_as_owner(account, false, Element::new(ns::DISCO_ITEMS, "query")).await?;
+    call.require_account(account).await?;
+    let items = call.request(account, GetAsOwner { query: Element::new(ns::DISCO_ITEMS, "query") }).await?;
     Ok(items.children().filter_map(|item| item.attribute("node")).map(str::to_owned).collect())
 }
 
@@ -55,13 +56,13 @@ struct OneNode {
 
 async fn remove_node(call: CommandContext, OneNode { account, node }: OneNode) -> Result<Done> {
     if !node_names(&call, &account).await?.contains(&node) {
-        return Err(not_found_error(format!("node {node:?}")));
+        return Err(not_found!("?", "there is no node {node:?}", node));
     }
     let delete = Element::new(ns::PUBSUB_OWNER, "delete").with("node", &node);
-    call.send_iq_as_owner(&account, true, Element::new(ns::PUBSUB_OWNER, "pubsub").with_child(delete)).await?;
+    call.request(&account, SetAsOwner { query: Element::new(ns::PUBSUB_OWNER, "pubsub").with_child(delete) }).await?;
     // The delete request returns no result, so list the nodes again to check that the node is gone.
     match node_names(&call, &account).await?.contains(&node) {
-        true => Err(ErrorKind::Unavailable.with_detail("the node could not be removed; try again")),
-        false => done_response(format!("Removed the node {node:?}.")),
+        true => Err(failure!(Unavailable, "?", "the node could not be removed; try again")),
+        false => done!("?", "Removed the node {node:?}.", node),
     }
 }

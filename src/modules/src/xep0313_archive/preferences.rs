@@ -75,7 +75,9 @@ pub(crate) struct PreferencesPersonalData;
 #[async_trait::async_trait]
 impl PersonalData for PreferencesPersonalData {
     async fn erase(&self, call: &CommandContext, erasure: &mut Erasure) -> vesta_management::Result<()> {
-        crate::erasure::erase_from_values(call, erasure, DomainKind::Host, STORAGE_KEY, erase_request).await
+        crate::erasure::erase_from_values(call, erasure, DomainKind::Host, STORAGE_KEY, erase_request)
+            .await
+            .map_err(Into::into)
     }
 }
 

@@ -8,10 +8,10 @@ use serde::{Deserialize, Serialize};
 use vesta_engine::hooks::{Context, Hooks, IqAnswer};
 use vesta_engine::push::{Content, Health, Kind, Notification, Platform};
 use vesta_management::Role::{UserManager, Viewer};
-use vesta_management::error::{Error, ErrorKind, Result, not_found_error};
+use vesta_management::coded::{Error, Result};
 use vesta_management::list::Page;
 use vesta_management::request::{self, Request, Respond};
-use vesta_management::types::{Account, Done, OneAccount, OneDomain, Time, done_response};
+use vesta_management::types::{Account, Done, OneAccount, OneDomain, Time};
 use vesta_management::{CommandContext, Declarations};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element};
@@ -25,7 +25,7 @@ const DEVICE_ID_DIGITS: usize = 12;
 
 pub(crate) fn declare(declarations: &mut Declarations) {
     declarations
-        .add_command(
+        .define(
             "push.apps",
             "GET /domains/{domain}/push-apps",
             Viewer,
@@ -33,21 +33,21 @@ pub(crate) fn declare(declarations: &mut Declarations) {
             list_apps,
         )
         .describe_group("List push apps, and manage users' devices");
-    declarations.add_command(
+    declarations.define(
         "push.devices",
         "GET /users/{account}/push-devices",
         Viewer,
         "Push devices. Lists the devices that the account has registered for the domain's apps.",
         list_devices,
     );
-    declarations.add_command(
+    declarations.define(
         "push.remove-device",
         "DELETE /users/{account}/push-devices/{id}",
         UserManager,
         "Remove push device. The device gets no notifications until it registers again.",
         remove_device,
     );
-    declarations.add_command(
+    declarations.define(
         "push.test",
         "POST /users/{account}/push-devices/{id}/test",
         UserManager,
@@ -57,14 +57,14 @@ pub(crate) fn declare(declarations: &mut Declarations) {
 }
 
 pub(super) fn register(hooks: &mut Hooks) {
-    request::register::<RemoveDevice>(hooks, Arc::new(DeviceRemover));
+    request::register_json::<RemoveDevice, _>(hooks, Arc::new(DeviceRemover));
 }
 
 /// Answers the commands' requests to the service.
 pub(super) async fn answer(server: &AppServer, context: &mut Context<'_>, payload: &Element) -> IqAnswer {
     match payload.namespace() {
-        ListApps::NAME => request::answer::<ListApps>(server, context, payload).await,
-        SendTest::NAME => request::answer::<SendTest>(server, context, payload).await,
+        ListApps::NAME => request::answer_json::<ListApps, _>(server, context, payload).await,
+        SendTest::NAME => request::answer_json::<SendTest, _>(server, context, payload).await,
         _ => Err(Condition::ServiceUnavailable.into()),
     }
 }
@@ -95,16 +95,16 @@ impl Request for ListApps {
 }
 
 async fn list_apps(call: CommandContext, OneDomain { domain }: OneDomain) -> Result<Page<App>> {
-    call.check_host(domain.as_str())?;
-    let apps = match call.services("push", domain.as_str())?.first() {
-        Some(service) => call.send(service, ListApps).await?,
+    call.require_host(domain.as_str())?;
+    let apps = match call.services_of("push", domain.as_str())?.first() {
+        Some(service) => call.send_json(service, ListApps).await?,
         None => Vec::new(),
     };
     Ok(apps.into_iter().collect())
 }
 
 #[async_trait]
-impl Respond<ListApps> for AppServer {
+impl Respond<ListApps, Error> for AppServer {
     async fn respond(&self, _: &mut Context<'_>, _: ListApps) -> Result<Vec<App>> {
         let rows = self.gateway.apps().into_iter().map(|app| {
             let Health { queued, sent, failed, last_error } = self.gateway.health(&app);
@@ -134,7 +134,7 @@ fn device_id(registration: &Registration) -> Option<String> {
 }
 
 async fn list_devices(call: CommandContext, OneAccount { account }: OneAccount) -> Result<Page<Device>> {
-    call.check_account_exists(&account).await?;
+    call.require_account(&account).await?;
     let row = |registration: Registration| {
         let (id, native) = (device_id(&registration)?, registration.native?);
         Some(Device {
@@ -159,8 +159,8 @@ struct OneDevice {
 
 impl OneDevice {
     async fn check(&self, call: &CommandContext) -> Result<()> {
-        call.check_account_exists(&self.account).await?;
-        call.check_may_manage(&self.account).await
+        call.require_account(&self.account).await?;
+        call.require_may_manage(&self.account).await
     }
 
     fn matches(&self, registration: &Registration) -> bool {
@@ -168,7 +168,7 @@ impl OneDevice {
     }
 
     fn not_found(&self) -> Error {
-        not_found_error(format!("push device {:?} of {}", self.id, self.account))
+        not_found!("?", "there is no push device {id:?} of {account}", id = self.id, account = self.account)
     }
 }
 
@@ -182,14 +182,14 @@ impl Request for RemoveDevice {
 
 async fn remove_device(call: CommandContext, device: OneDevice) -> Result<Done> {
     device.check(&call).await?;
-    call.send(&device.account.clone(), RemoveDevice(device)).await?;
-    done_response("Removed the push device.")
+    call.send_json(&device.account.clone(), RemoveDevice(device)).await?;
+    done!("?", "Removed the push device.")
 }
 
 struct DeviceRemover;
 
 #[async_trait]
-impl Respond<RemoveDevice> for DeviceRemover {
+impl Respond<RemoveDevice, Error> for DeviceRemover {
     async fn respond(&self, context: &mut Context<'_>, RemoveDevice(device): RemoveDevice) -> Result<()> {
         let count = stored::remove(context, |it| device.matches(it)).await?;
         (count > 0).then_some(()).ok_or_else(|| device.not_found())
@@ -217,16 +217,14 @@ async fn send_test(call: CommandContext, device: OneDevice) -> Result<TestOutcom
     let host = device.account.domain();
     // The test waits for the provider at an address of its own, so that it delays no account's messages.
     let address = |service: BareJid| BareJid::parse(&format!("test-{}@{service}", hash_name(&device.id))).ok();
-    let Some(tester) = call.services("push", host)?.pop().and_then(address) else {
-        return Err(
-            ErrorKind::Conflict.with_detail(format!("{host} has no app in push.apps, or modules.push is disabled"))
-        );
+    let Some(tester) = call.services_of("push", host)?.pop().and_then(address) else {
+        return Err(failure!(Conflict, "?", "{host} has no app in push.apps, or modules.push is disabled", host));
     };
-    call.send(&tester, SendTest(device)).await
+    call.send_json(&tester, SendTest(device)).await
 }
 
 #[async_trait]
-impl Respond<SendTest> for AppServer {
+impl Respond<SendTest, Error> for AppServer {
     async fn respond(&self, context: &mut Context<'_>, SendTest(device): SendTest) -> Result<TestOutcome> {
         let found =
             stored::read_valid(context.store(), &device.account).await?.into_iter().find(|it| device.matches(it));

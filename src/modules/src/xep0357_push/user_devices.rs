@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::Serialize;
 use vesta_management::Role::Viewer;
-use vesta_management::error::{Result, invalid_input};
+use vesta_management::coded::{ErrorKind, Result};
 use vesta_management::list::Page;
 use vesta_management::types::OneAccount;
 use vesta_management::{CommandContext, Declarations};
@@ -17,7 +17,7 @@ use crate::xep0060_pubsub::item_collection;
 const DEVICE_LIST_NODES: [&str; 2] = ["eu.siacs.conversations.axolotl.devicelist", "urn:xmpp:omemo:2:devices"];
 
 pub(crate) fn declare(declarations: &mut Declarations) {
-    declarations.add_command(
+    declarations.define(
         "user.devices",
         "GET /users/{account}/devices",
         Viewer,
@@ -41,7 +41,7 @@ fn collect_descendants<'a>(element: &'a Element, found: &mut Vec<&'a Element>) {
 }
 
 async fn list_omemo_devices(call: CommandContext, OneAccount { account }: OneAccount) -> Result<Page<Device>> {
-    call.check_account_exists(&account).await?;
+    call.require_account(&account).await?;
     let mut values =
         Vec::from_iter(call.database().data(&account, STORAGE_KEY).await?.map(|value| ("push", "jid", value)));
     for list in DEVICE_LIST_NODES {
@@ -56,7 +56,7 @@ async fn list_omemo_devices(call: CommandContext, OneAccount { account }: OneAcc
     let mut devices = Vec::new();
     for (kind, name, value) in values {
         let (root, mut elements) =
-            (Element::parse(&value).map_err(|error| invalid_input(error.to_string()))?, Vec::new());
+            (Element::parse(&value).map_err(|error| ErrorKind::Invalid.because(error.to_string()))?, Vec::new());
         collect_descendants(&root, &mut elements);
         elements.retain(|element| element.attribute(name).is_some() && (kind == "push" || element.name() == "device"));
         // `push.devices` lists those of the built-in app server.

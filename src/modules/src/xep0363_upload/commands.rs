@@ -4,11 +4,12 @@ use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use vesta_engine::rename::Rename;
+use vesta_management::coded::Result;
 use vesta_management::command::Effect;
 use vesta_management::list::{Listing, Page};
 use vesta_management::personal_data::{Erasure, Export, ExportPart, PersonalData};
 use vesta_management::types::{Account, Time};
-use vesta_management::{CommandContext, Database, Declarations, Result, Role};
+use vesta_management::{CommandContext, Database, Declarations, Role};
 use vesta_xmpp::BareJid;
 
 use super::owners::{former_entities, home_entity, records_by_owner};
@@ -16,7 +17,7 @@ use super::records::FileRecord;
 
 pub(crate) fn declare_commands(declarations: &mut Declarations) {
     declarations
-        .add_command("user.files", "GET /users/{account}/files", Role::Administrator, "Uploaded files", list_files)
+        .define("user.files", "GET /users/{account}/files", Role::Administrator, "Uploaded files", list_files)
         .effect = Effect::AuditedRead;
     declarations.personal_data.push(Box::new(UploadedFiles));
 }
@@ -55,7 +56,7 @@ struct File {
 }
 
 async fn list_files(call: CommandContext, ListFiles { account, listing }: ListFiles) -> Result<Page<File>> {
-    call.check_account_exists(&account).await?;
+    call.require_account(&account).await?;
     let file = |(_, FileRecord { id, name, size_bytes: size, expires_at, .. })| File {
         name,
         size,
@@ -67,14 +68,19 @@ async fn list_files(call: CommandContext, ListFiles { account, listing }: ListFi
         .into_iter()
         .map(file)
         .filter(|it| listing.matches_search(&it.name));
-    listing.sort_and_page(files, |it| format!("{} {}", it.name, it.id))
+    listing.sorted_page(files, |it| format!("{} {}", it.name, it.id))
 }
 
 struct UploadedFiles;
 
 #[async_trait]
 impl PersonalData for UploadedFiles {
-    async fn export(&self, database: &dyn Database, account: &BareJid, export: &mut Export) -> Result<()> {
+    async fn export(
+        &self,
+        database: &dyn Database,
+        account: &BareJid,
+        export: &mut Export,
+    ) -> vesta_management::Result<()> {
         for (entity, FileRecord { id, name, .. }) in stored_files(database, account).await? {
             export
                 .add(ExportPart::File { object_path: [folder(account.domain(), &entity), vec![id]].concat(), name })
@@ -83,18 +89,18 @@ impl PersonalData for UploadedFiles {
         Ok(())
     }
 
-    async fn rename(&self, call: &CommandContext, rename: &Rename) -> Result<()> {
+    async fn rename(&self, call: &CommandContext, rename: &Rename) -> vesta_management::Result<()> {
         let Some(entity) = home_entity(&rename.old) else { return Ok(()) };
         call.update_renamed_address(&entity, rename).await
     }
 
     /// Counts the files now, because their stored metadata is deleted with the account.
-    async fn prepare_erasure(&self, call: &CommandContext, erasure: &mut Erasure) -> Result<()> {
+    async fn prepare_erasure(&self, call: &CommandContext, erasure: &mut Erasure) -> vesta_management::Result<()> {
         erasure.remaining_file_count += stored_files(call.database(), &erasure.account).await?.len();
         Ok(())
     }
 
-    async fn erase(&self, call: &CommandContext, erasure: &mut Erasure) -> Result<()> {
+    async fn erase(&self, call: &CommandContext, erasure: &mut Erasure) -> vesta_management::Result<()> {
         let Some(home) = home_entity(&erasure.account) else { return Ok(()) };
         // The periodic cleanup deletes the files under former names, and those that share a folder with a renamed account's.
         let (_, others) = records_by_owner(call.database(), &home, &erasure.account).await?;

@@ -4,10 +4,11 @@ use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use vesta_engine::DomainKind;
+use vesta_management::coded::Result;
 use vesta_management::list::Page;
 use vesta_management::personal_data::{Erasure, PersonalData};
 use vesta_management::types::Domain;
-use vesta_management::{CommandContext, Declarations, Result, Role};
+use vesta_management::{CommandContext, Declarations, Role};
 use vesta_xmpp::{BareJid, Element};
 
 use super::{ADMIN_NAMESPACE, REPORTS_KEY};
@@ -15,7 +16,7 @@ use crate::entity::attribute_or_empty;
 use crate::erasure::{erase_from_values, refers_to};
 
 pub(crate) fn declare_commands(declarations: &mut Declarations) {
-    declarations.add_command(
+    declarations.define(
         "report.list",
         "GET /domains/{domain}/reports",
         Role::UserManager,
@@ -29,8 +30,8 @@ struct ReportsAboutAccount;
 
 #[async_trait]
 impl PersonalData for ReportsAboutAccount {
-    async fn erase(&self, call: &CommandContext, erasure: &mut Erasure) -> Result<()> {
-        erase_from_values(call, erasure, DomainKind::Host, REPORTS_KEY, erase_request).await
+    async fn erase(&self, call: &CommandContext, erasure: &mut Erasure) -> vesta_management::Result<()> {
+        erase_from_values(call, erasure, DomainKind::Host, REPORTS_KEY, erase_request).await.map_err(Into::into)
     }
 }
 
@@ -63,9 +64,9 @@ struct Report {
 }
 
 async fn list_reports(call: CommandContext, ListReports { domain, cursor }: ListReports) -> Result<Page<Report>> {
-    call.check_host(domain.as_str())?;
+    call.require_host(domain.as_str())?;
     let page =
-        call.send_iq(&domain, false, Element::new(ADMIN_NAMESPACE, "list").with_optional("after", cursor)).await?;
+        call.exchange(&domain, false, Element::new(ADMIN_NAMESPACE, "list").with_optional("after", cursor)).await?;
     let report = |it: &Element| {
         let [time, reported, reason, by, messages] =
             ["at", "jid", "reason", "by", "messages"].map(|name| attribute_or_empty(it, name));

@@ -6,10 +6,10 @@ use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use vesta_management::Role::UserManager;
-use vesta_management::error::{ErrorKind, Result, invalid_input, none_if_not_found, not_found_error};
+use vesta_management::coded::{ErrorKind, Result, none_if_not_found};
 use vesta_management::list::Page;
 use vesta_management::personal_data::{Erasure, PersonalData};
-use vesta_management::types::{Address, Domain, Done, OneDomain, done_response};
+use vesta_management::types::{Address, Domain, Done, OneDomain};
 use vesta_management::{CommandContext, Declarations};
 use vesta_xmpp::{BareJid, Element, Jid};
 
@@ -18,7 +18,7 @@ use crate::entity::{attribute_or_empty, parse_stored_xml};
 use crate::erasure::refers_to;
 
 pub(crate) fn declare_commands(declarations: &mut Declarations) {
-    declarations.add_command(
+    declarations.define(
         "invite.list",
         "GET /domains/{domain}/invitations",
         UserManager,
@@ -26,20 +26,14 @@ pub(crate) fn declare_commands(declarations: &mut Declarations) {
         list_invitations,
     );
     let text = "Create invitation. It needs modules.invitations.accounts.";
-    declarations.add_command("invite.create", "POST /invitations", UserManager, text, invite);
-    declarations.add_command(
-        "invite.revoke",
-        "DELETE /domains/{domain}/invitations/{id}",
-        UserManager,
-        "Revoke",
-        revoke,
-    );
-    declarations.add_job("invitations", Duration::from_secs(6 * 3600), delete_unusable_invitations);
+    declarations.define("invite.create", "POST /invitations", UserManager, text, invite);
+    declarations.define("invite.revoke", "DELETE /domains/{domain}/invitations/{id}", UserManager, "Revoke", revoke);
+    declarations.define_job("invitations", Duration::from_secs(6 * 3600), delete_unusable_invitations);
     declarations.personal_data.push(Box::new(AccountInvitations));
 }
 
 async fn delete_unusable_invitations(call: CommandContext, host: BareJid) -> Result<()> {
-    call.send(&call.service("invitations", host.as_str())?, DeleteUnusableInvitations).await
+    call.send_json(&call.service_of("invitations", host.as_str())?, DeleteUnusableInvitations).await
 }
 
 struct AccountInvitations;
@@ -48,7 +42,7 @@ struct AccountInvitations;
 impl PersonalData for AccountInvitations {
     /// Deletes the invitations that the account has created, and those issued or claimed for its user name. They can be deleted directly
     /// from the database, because the service does not cache them.
-    async fn erase(&self, call: &CommandContext, erasure: &mut Erasure) -> Result<()> {
+    async fn erase(&self, call: &CommandContext, erasure: &mut Erasure) -> vesta_management::Result<()> {
         let account = &erasure.account;
         let Some(service) = token_store_address(account.domain()) else { return Ok(()) };
         for (key, value) in call.database().data_with_prefix(&service, KEY_PREFIX).await? {
@@ -66,9 +60,9 @@ impl PersonalData for AccountInvitations {
 }
 
 async fn call_service(call: &CommandContext, host: &str, request: Element) -> Result<Element> {
-    call.check_host(host)?;
-    call.send_iq(
-        &token_store_address(host).ok_or_else(|| invalid_input("the domain is too long to have invitations"))?,
+    call.require_host(host)?;
+    call.exchange(
+        &token_store_address(host).ok_or_else(|| invalid!("?", "the domain is too long to have invitations"))?,
         true,
         request,
     )
@@ -120,13 +114,13 @@ struct Link {
 /// The address of a new account at `domain`.
 async fn with_user_name(call: &CommandContext, domain: &Jid, name: &str) -> Result<Jid> {
     if domain.local().is_some() {
-        return Err(invalid_input("the user name is given twice"));
+        return Err(invalid!("?", "the user name is given twice"));
     }
     let name = name.strip_suffix(&format!("@{}", domain.domain())).unwrap_or(name);
     let address = Jid::from_parts(Some(name), domain.domain(), None)
-        .map_err(|_| invalid_input("the invited user name is not valid"))?;
+        .map_err(|_| invalid!("?", "the invited user name is not valid"))?;
     match call.database().account_exists(&address.to_bare()).await? {
-        true => Err(ErrorKind::Conflict.with_detail("the invited user name is taken")),
+        true => Err(failure!(Conflict, "?", "the invited user name is taken")),
         false => Ok(address),
     }
 }
@@ -137,7 +131,7 @@ async fn invite(call: CommandContext, Invited { invited, user_name }: Invited) -
         None => invited.0,
     };
     // An invitation must not create an account that the configuration names as an administrator.
-    call.check_may_manage(&invited.to_bare()).await?;
+    call.require_may_manage(&invited.to_bare()).await?;
     let request = Element::new(NAMESPACE, "create").with("account", "true").with_optional("username", invited.local());
     let request = match call.caller_identity() {
         Some((issuer, generation)) => {
@@ -151,7 +145,7 @@ async fn invite(call: CommandContext, Invited { invited, user_name }: Invited) -
     };
     let answer = call_service(&call, invited.domain(), request).await?;
     Ok(Link {
-        link: answer.attribute("uri").ok_or_else(|| invalid_input(answer.text()))?.into(),
+        link: answer.attribute("uri").ok_or_else(|| ErrorKind::Invalid.because(answer.text()))?.into(),
         url: answer.attribute("url").map(str::to_owned),
         expires: attribute_or_empty(&answer, "expires"),
     })
@@ -166,10 +160,10 @@ struct OneInvitation {
 }
 
 async fn revoke(call: CommandContext, OneInvitation { domain, id }: OneInvitation) -> Result<Done> {
-    call.check_host(domain.as_str())?;
+    call.require_host(domain.as_str())?;
     let revoked = none_if_not_found(
         call_service(&call, domain.as_str(), Element::new(NAMESPACE, "revoke").with("id", &id)).await,
     )?;
-    revoked.ok_or_else(|| not_found_error(format!("open invitation {id:?}")))?;
-    done_response("Revoked the invitation.")
+    revoked.ok_or_else(|| not_found!("?", "there is no open invitation {id:?}", id))?;
+    done!("?", "Revoked the invitation.")
 }

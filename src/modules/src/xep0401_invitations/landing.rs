@@ -3,9 +3,9 @@
 use async_trait::async_trait;
 use serde::{Deserialize, Serialize};
 use vesta_engine::hooks::{Context, IqRequest, RegistrationHandler, Scope};
-use vesta_management::error::none_if_not_found;
+use vesta_management::CommandContext;
+use vesta_management::coded::{Error, ErrorKind, Result, none_if_not_found};
 use vesta_management::request::{Request, Respond};
-use vesta_management::{CommandContext, ErrorKind, Result};
 use vesta_xmpp::payload::register::Register;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Envelope, IqType, Jid, ns};
@@ -31,9 +31,11 @@ pub struct OpenInvitation {
 
 /// Looks up an invitation without using it.
 pub async fn find(call: &CommandContext, host: &str, token: &str) -> Result<Option<OpenInvitation>> {
-    let Ok(service) = call.check_host(host).and_then(|()| call.service("invitations", host)) else { return Ok(None) };
+    let Ok(service) = call.require_host(host).and_then(|()| call.service_of("invitations", host)) else {
+        return Ok(None);
+    };
     let request = Element::new(NAMESPACE, "show").with("id", hash_name(token));
-    let found = none_if_not_found(call.send_iq(&service, true, request).await)?.map(|it| OpenInvitation {
+    let found = none_if_not_found(call.exchange(&service, true, request).await)?.map(|it| OpenInvitation {
         uri: invitation_uri(&it, host, token),
         contact: it.attribute("contact").and(it.attribute("creator")).map(str::to_owned),
         can_register: it.attribute("account").is_some() && call.engine().accepts_invitations(host),
@@ -60,7 +62,7 @@ impl Request for RegisterInvited {
 }
 
 #[async_trait]
-impl Respond<RegisterInvited> for Invitations {
+impl Respond<RegisterInvited, Error> for Invitations {
     async fn respond(&self, context: &mut Context<'_>, request: RegisterInvited) -> Result<()> {
         let username = context.account.jid.local().map(Into::into);
         let query = Register { username, password: Some(request.password.as_str().into()), ..Register::default() };
@@ -75,7 +77,7 @@ impl Respond<RegisterInvited> for Invitations {
                 Condition::NotAcceptable | Condition::BadRequest => ErrorKind::Invalid,
                 _ => ErrorKind::Unavailable,
             };
-            kind.with_detail(error.text.unwrap_or_else(|| error.condition.name().into()))
+            kind.because(error.text.unwrap_or_else(|| error.condition.name().into()))
         })
     }
 }

@@ -135,7 +135,7 @@ impl Module for Invitations {
         self.config.administrators.iter().for_each(|it| hooks.grant_privilege(it.0.clone(), Privilege::UserManager));
         if self.config.accounts != Accounts::Nobody {
             hooks.registration(self.clone());
-            vesta_management::request::register::<landing::RegisterInvited>(hooks, self.clone());
+            vesta_management::request::register_json::<landing::RegisterInvited, _>(hooks, self.clone());
         }
         hooks.service(service.domain().to_owned(), self);
     }

@@ -11,6 +11,7 @@ use vesta_engine::hooks::{AccountError, Context, IqAnswer};
 use vesta_engine::login::CredentialGeneration;
 use vesta_engine::service::{Service, is_service_itself};
 use vesta_engine::store::Change;
+use vesta_management::coded::Error;
 use vesta_management::request::{self as typed, Request, Respond};
 use vesta_xmpp::payload::date_time::DateTime;
 use vesta_xmpp::stanza_error::Condition;
@@ -209,8 +210,12 @@ impl Request for DeleteUnusableInvitations {
 }
 
 #[async_trait]
-impl Respond<DeleteUnusableInvitations> for Invitations {
-    async fn respond(&self, context: &mut Context<'_>, _: DeleteUnusableInvitations) -> vesta_management::Result<()> {
+impl Respond<DeleteUnusableInvitations, Error> for Invitations {
+    async fn respond(
+        &self,
+        context: &mut Context<'_>,
+        _: DeleteUnusableInvitations,
+    ) -> vesta_management::coded::Result<()> {
         context.wait_for_fence().await?;
         let (_, unusable) = partition_usable(context).await?;
         if !unusable.is_empty() {
@@ -231,7 +236,7 @@ impl Service for Invitations {
         let request = request.ok_or(Condition::BadRequest)?;
         match request.namespace() {
             DeleteUnusableInvitations::NAME => {
-                return typed::answer::<DeleteUnusableInvitations>(self, context, &request).await;
+                return typed::answer_json::<DeleteUnusableInvitations, _>(self, context, &request).await;
             }
             NAMESPACE => {}
             _ => return Err(Condition::BadRequest.into()),

@@ -8,12 +8,12 @@ use serde::{Deserialize, Serialize};
 use vesta_engine::archive_ids::ArchiveIds;
 use vesta_engine::hooks::{Context, Hooks};
 use vesta_management::Role::Administrator;
+use vesta_management::coded::{Error, ErrorKind, Result};
 use vesta_management::command::Effect;
-use vesta_management::error::{ErrorKind, Result, invalid_input, not_found_error};
 use vesta_management::list::Paging;
 use vesta_management::personal_data::{Export, PersonalData};
 use vesta_management::request::{self, Request, Respond};
-use vesta_management::types::{Account, Address, Saved, Time, saved_response};
+use vesta_management::types::{Account, Address, Saved, Time};
 use vesta_management::{CommandContext, Database, Declarations};
 use vesta_xmpp::{BareJid, Element, ns};
 
@@ -28,28 +28,28 @@ use crate::xep0492_notification_settings;
 pub(crate) fn declare(it: &mut Declarations) {
     let text =
         "Inbox. Lists a user's conversations and groups, newest first, with the last message and the unread count.";
-    it.add_command("inbox.list", "GET /users/{account}/inbox", Administrator, text, list)
+    it.define("inbox.list", "GET /users/{account}/inbox", Administrator, text, list)
         .describe_group("Read users' inboxes, and mark conversations as read")
         .allow_back_end_chat()
         .effect = Effect::AuditedRead;
     let text = "Mark as read. Clears the unread count of a user's conversation or group on all devices.";
-    it.add_command("inbox.mark-read", "POST /users/{account}/inbox/read", Administrator, text, mark_read)
+    it.define("inbox.mark-read", "POST /users/{account}/inbox/read", Administrator, text, mark_read)
         .allow_back_end_chat();
     it.personal_data.push(Box::new(RoomPositions));
 }
 
 pub(super) fn register(hooks: &mut Hooks, markers: Arc<Markers>) {
-    request::register::<ListRequest>(hooks, Arc::new(Lister));
-    request::register::<Forget>(hooks, Arc::new(Lister));
-    request::register::<MarkRead>(hooks, markers);
+    request::register_json::<ListRequest, _>(hooks, Arc::new(Lister));
+    request::register_json::<Forget, _>(hooks, Arc::new(Lister));
+    request::register_json::<MarkRead, _>(hooks, markers);
 }
 
 async fn check_available(call: &CommandContext, account: &BareJid) -> Result<()> {
-    call.check_account_exists(account).await?;
+    call.require_account(account).await?;
     let domain = account.domain();
     if !call.engine().hooks(domain).is_some_and(|hooks| hooks.has_module(NAME)) {
         let detail = format!("the inbox is disabled at {domain}; set modules.inbox.enabled = true");
-        return Err(ErrorKind::Conflict.with_detail(detail));
+        return Err(ErrorKind::Conflict.because(detail));
     }
     Ok(())
 }
@@ -141,18 +141,18 @@ impl Item {
 async fn list(call: CommandContext, ListInput { account, unread_only, paging }: ListInput) -> Result<InboxPage> {
     check_available(&call, &account).await?;
     let limit = paging.fetch_limit() as usize - 1;
-    call.send(&account, ListRequest { unread_only, cursor: paging.cursor, limit }).await
+    call.send_json(&account, ListRequest { unread_only, cursor: paging.cursor, limit }).await
 }
 
 struct Lister;
 
 #[async_trait]
-impl Respond<ListRequest> for Lister {
+impl Respond<ListRequest, Error> for Lister {
     async fn respond(&self, context: &mut Context<'_>, request: ListRequest) -> Result<InboxPage> {
         let ListRequest { unread_only: is_unread_only, cursor, limit } = request;
         let place = match cursor.as_deref() {
             None | Some("") => Place::Index(0),
-            Some(text) => Place::After(Cursor::parse(text).ok_or_else(|| invalid_input("invalid cursor"))?),
+            Some(text) => Place::After(Cursor::parse(text).ok_or_else(|| invalid!("?", "invalid cursor"))?),
         };
         let page = read_page(context, PageRequest { is_unread_only, wants_messages: true, place, limit }).await?;
         let (settings, ids) = (xep0492_notification_settings::load(context).await?, context.load_archive_ids().await?);
@@ -193,22 +193,23 @@ struct Remaining {
 async fn mark_read(call: CommandContext, input: MarkRead) -> Result<Saved<Remaining>> {
     let (account, jid) = (input.account.clone(), input.jid.clone());
     check_available(&call, &account).await?;
-    let (has_changed, unread) = call.send(&account, input).await?;
+    let (has_changed, unread) = call.send_json(&account, input).await?;
     let message = match (has_changed, unread) {
         (_, 0) => format!("Marked the conversation with {jid} as read."),
         (true, _) => format!("Marked the conversation with {jid} as read up to that message."),
         (false, _) => "Nothing has changed, because no unread message has that id.".into(),
     };
-    saved_response(message, Remaining { unread })
+    Ok(Saved::new(notice!("?", "{text}", text = message), Remaining { unread }))
 }
 
 #[async_trait]
-impl Respond<MarkRead> for Markers {
+impl Respond<MarkRead, Error> for Markers {
     async fn respond(&self, context: &mut Context<'_>, request: MarkRead) -> Result<(bool, u64)> {
         let MarkRead { account, jid, id } = request;
         let marked = mark(context, &jid, id.as_deref(), self.1).await?;
-        let marked =
-            marked.ok_or_else(|| not_found_error(format!("conversation with {jid} in the inbox of {account}")))?;
+        let marked = marked.ok_or_else(|| {
+            not_found!("?", "there is no conversation with {jid} in the inbox of {account}", jid, account)
+        })?;
         self.synchronize(context, &marked).await;
         Ok((marked.advanced_to.is_some(), marked.unread))
     }
@@ -219,7 +220,12 @@ struct RoomPositions;
 
 #[async_trait]
 impl PersonalData for RoomPositions {
-    async fn export(&self, database: &dyn Database, account: &BareJid, export: &mut Export) -> Result<()> {
+    async fn export(
+        &self,
+        database: &dyn Database,
+        account: &BareJid,
+        export: &mut Export,
+    ) -> vesta_management::Result<()> {
         let key = reader_key(account.as_str());
         export.add_memberships(database, "inbox", &key, &key).await
     }
@@ -234,7 +240,7 @@ impl Request for Forget {
 }
 
 #[async_trait]
-impl Respond<Forget> for Lister {
+impl Respond<Forget, Error> for Lister {
     async fn respond(&self, context: &mut Context<'_>, Forget(peer): Forget) -> Result<()> {
         Ok(super::chats::Chats::delete(context, &[peer.0]).await?)
     }
@@ -243,7 +249,7 @@ impl Respond<Forget> for Lister {
 /// Removes a private conversation with a room's occupant from an account's inbox, also while the module is disabled.
 pub async fn forget_conversation(call: &CommandContext, account: &BareJid, occupant: vesta_xmpp::Jid) -> Result<()> {
     match call.engine().hooks(account.domain()).is_some_and(|hooks| hooks.has_module(NAME)) {
-        true => call.send(account, Forget(Address(occupant))).await,
+        true => call.send_json(account, Forget(Address(occupant))).await,
         false => Ok(call.database().delete_uncached_value(account, &super::chats::key(&occupant, false)).await?),
     }
 }

@@ -13,13 +13,13 @@ use crate::command_registry::Role::Administrator;
 use crate::command_registry::{Call, Catalog, Effect, Registry};
 use crate::commands::common::domain_or_empty;
 use crate::commands::time_range::TimeRange;
-use crate::error::{Result, invalid_input};
+use crate::error::Result;
 use crate::support::pages::Language;
 use crate::types::{Page, Time};
 
 pub(crate) fn register(registry: &mut Registry) {
     registry
-        .add("audit.list", "GET /audit", Administrator, "Audit log", list_entries)
+        .define("audit.list", "GET /audit", Administrator, "Audit log", list_entries)
         .describe_group("Read the audit log");
 }
 
@@ -89,7 +89,7 @@ fn spellings(text: &str) -> Vec<String> {
 /// One term per word. It must begin a word of a sentence, so that "locked" does not find "unlocked".
 fn sentence_terms(search: &str, language: Language) -> Result<Vec<SearchTerm<'_>>> {
     if search.split_whitespace().count() > SEARCH_TERMS_MAX {
-        return Err(invalid_input(format!("the audit log can be searched for at most {SEARCH_TERMS_MAX} words")));
+        return Err(invalid!("?", "the audit log can be searched for at most {count} words", count = SEARCH_TERMS_MAX));
     }
     let sentence = |name: &str| fold(&language.searchable_text(&format!("audited-{}", name.replace('.', "-"))));
     let sentences = Vec::from_iter(audited_names().map(|name| (name, format!(" {}", sentence(name)))));
@@ -110,10 +110,10 @@ async fn list_entries(call: Call, input: AuditSearch) -> Result<Page<Entry>> {
     let List { domain, paging } = list;
     let [text, command, outcome] = [&search, &command, &outcome].map(|it| it.as_deref().unwrap_or_default().trim());
     if range.milliseconds().is_empty() {
-        return Err(invalid_input("the period ends before it begins"));
+        return Err(invalid!("?", "the period ends before it begins"));
     }
     if !["", "done", "failed", "started"].contains(&outcome) {
-        return Err(invalid_input("outcome must be done, failed or started"));
+        return Err(invalid!("?", "outcome must be done, failed or started"));
     }
     let mut terms = match language {
         _ if text.is_empty() => Vec::new(),
@@ -122,7 +122,7 @@ async fn list_entries(call: Call, input: AuditSearch) -> Result<Page<Entry>> {
     };
     let terms = std::array::from_fn(|_| terms.pop());
     let filter = Filter { domain: domain_or_empty(&domain), terms, command, outcome, time: range.milliseconds() };
-    let start = if oldest_first && paging.cursor.is_none() { 0 } else { paging.descending_cursor()? };
+    let start = if oldest_first && paging.cursor.is_none() { 0 } else { paging.upper_bound()? };
     let rows = call.store.audit_page(&filter, start, oldest_first, paging.fetch_limit()).await?;
     let total = if with_total {
         Some(call.totals.get_or_count(&filter, call.store.count_audit_entries(&filter)).await?)

@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use vesta_engine::login::RevocationCause;
-use vesta_management::people::{Named, Person, page_of_people};
+use vesta_management::people::{Named, Person, page_with_names};
 use vesta_storage::roles::StoredRole;
 use vesta_storage::tokens::StoredToken;
 use vesta_xmpp::BareJid;
@@ -12,20 +12,17 @@ use crate::command_registry::Role::{self, Administrator};
 use crate::command_registry::back_end::TokenRole;
 use crate::command_registry::{Call, Effect, Grant, Registry};
 use crate::commands::common::{domain_or_empty, require_account};
-use crate::error::{ErrorKind, Result, invalid_input, not_found_error};
+use crate::error::{ErrorKind, Result};
 use crate::state::settings::Source;
 use crate::support::crypto::digest;
-use crate::types::{
-    Account, DAY_MS, Domain, Done, Listing, Nothing, OneAccount, Page, Paging, Period, Saved, Time, done_response,
-    saved_response,
-};
+use crate::types::{Account, DAY_MS, Domain, Done, Listing, Nothing, OneAccount, Page, Paging, Period, Saved, Time};
 
 /// The length of a token's id, which is a prefix of its hash.
 const TOKEN_ID_DIGITS: usize = 12;
 
 pub(crate) fn register(registry: &mut Registry) {
     registry
-        .add(
+        .define(
             "role.list",
             "GET /roles",
             Administrator,
@@ -33,14 +30,14 @@ pub(crate) fn register(registry: &mut Registry) {
             list_roles,
         )
         .describe_group("Manage administrators' roles");
-    registry.add(
+    registry.define(
         "role.grant",
         "PUT /roles/{account}",
         Administrator,
         "Grant role. It replaces the account's current one, and the account must log in again.",
         grant_role,
     );
-    registry.add(
+    registry.define(
         "role.get",
         "GET /roles/{account}",
         Administrator,
@@ -48,20 +45,20 @@ pub(crate) fn register(registry: &mut Registry) {
         get_role,
     );
     let text = "Edit role. Omitted fields keep their values. After a change, the account must log in again.";
-    registry.add("role.update", "PATCH /roles/{account}", Administrator, text, update_role);
-    registry.add("role.revoke", "DELETE /roles/{account}", Administrator, "Revoke role", revoke_role).effect =
+    registry.define("role.update", "PATCH /roles/{account}", Administrator, text, update_role);
+    registry.define("role.revoke", "DELETE /roles/{account}", Administrator, "Revoke role", revoke_role).effect =
         Effect::Change;
     registry
-        .add("token.list", "GET /tokens", Administrator, "API tokens", list_tokens)
+        .define("token.list", "GET /tokens", Administrator, "API tokens", list_tokens)
         .describe_group("Manage API tokens");
-    registry.add(
+    registry.define(
         "token.create",
         "POST /tokens",
         Administrator,
         "Create token. Its secret is shown only once.",
         create_token,
     );
-    registry.add(
+    registry.define(
         "token.revoke",
         "DELETE /tokens/{id}",
         Administrator,
@@ -70,7 +67,7 @@ pub(crate) fn register(registry: &mut Registry) {
     );
     super::audit::register(registry);
     registry
-        .add(
+        .define(
             "console.setup",
             "POST /setup-links",
             Administrator,
@@ -149,14 +146,16 @@ async fn list_role_assignments(call: &Call, account: Option<&BareJid>, domain: &
 
 async fn list_roles(call: Call, RoleList { domain, listing }: RoleList) -> Result<Page<Named<Holder>>> {
     let holders = list_role_assignments(&call, None, &domain).await?;
-    page_of_people(&call.to_module_call(), &listing, holders).await
+    page_with_names(&call.to_module_call(), &listing, holders).await
 }
 
 /// Returns the account's highest role among those that the caller may see.
 async fn get_role(call: Call, OneAccount { account }: OneAccount) -> Result<Holder> {
     let is_visible = |it: &Holder| call.caller.grant.domain.is_none() || it.domain == call.caller.grant.domain;
     let holders = list_role_assignments(&call, Some(&account), &None).await?.into_iter().filter(is_visible);
-    holders.max_by_key(|it| (it.role, it.domain.is_none())).ok_or_else(|| not_found_error(format!("role of {account}")))
+    holders
+        .max_by_key(|it| (it.role, it.domain.is_none()))
+        .ok_or_else(|| not_found!("?", "there is no role of {account}", account))
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -171,12 +170,10 @@ struct NewRole {
 
 fn check_role_changeable(call: &Call, account: &Account) -> Result<()> {
     if call.config.admins.contains(account) {
-        return Err(
-            ErrorKind::Conflict.with_detail(format!("{account} is in administration.admins, which takes precedence"))
-        );
+        return Err(failure!(Conflict, "?", "{account} is in administration.admins, which takes precedence", account));
     }
     if call.caller.account.as_ref() == Some(account) {
-        Err(invalid_input("you cannot change your own role"))
+        Err(invalid!("?", "you cannot change your own role"))
     } else {
         Ok(())
     }
@@ -185,11 +182,11 @@ fn check_role_changeable(call: &Call, account: &Account) -> Result<()> {
 async fn grant_role(call: Call, NewRole { account, role, domain }: NewRole) -> Result<Saved<Holder>> {
     require_account(&call, &account).await?;
     check_role_changeable(&call, &account)?;
-    domain.iter().try_for_each(|domain| call.check_host(domain.as_str()))?;
+    domain.iter().try_for_each(|domain| call.require_host(domain.as_str()))?;
     let domain = domain.map(|it| it.to_string());
     call.change_role(&account, Some(&Grant { role, domain: domain.clone() }), "").await?;
     let holder = Holder { account: account.to_string(), role, domain, source: Source::Database, provider: None };
-    saved_response(format!("{account} has the role {}.", role.name()), holder)
+    Ok(Saved::new(notice!("?", "{account} has the role {name}.", account, name = role.name()), holder))
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -212,10 +209,10 @@ async fn update_role(call: Call, RoleUpdate { account, role, domain }: RoleUpdat
     .await?;
     let domain = domain.or(old.domain.clone()).filter(|domain| !domain.trim().is_empty());
     let domain: Option<Domain> =
-        serde_json::from_value(domain.into()).map_err(|error| invalid_input(error.to_string()))?;
+        serde_json::from_value(domain.into()).map_err(|error| ErrorKind::Invalid.because(error.to_string()))?;
     let role = role.unwrap_or(old.role);
     if role == old.role && domain.as_ref().map(|it| it.as_str()) == old.domain.as_deref() {
-        return saved_response(format!("{account} has the role {}.", role.name()), old);
+        return Ok(Saved::new(notice!("?", "{account} has the role {name}.", account, name = role.name()), old));
     }
     grant_role(call, NewRole { account, role, domain }).await
 }
@@ -224,7 +221,7 @@ async fn revoke_role(call: Call, OneAccount { account }: OneAccount) -> Result<D
     check_role_changeable(&call, &account)?;
     let roles = call.store.roles(Some(&account), "").await?;
     if roles.is_empty() {
-        return Err(not_found_error(format!("role of {account}")));
+        return Err(not_found!("?", "there is no role of {account}", account));
     }
     // Revoke logins first, so that a failure cannot leave a console session with a role that is no longer listed.
     if call.store.sso_role(&account).await?.is_some() {
@@ -232,12 +229,16 @@ async fn revoke_role(call: Call, OneAccount { account }: OneAccount) -> Result<D
         call.store.set_sso_role(&account, None).await?;
     }
     call.change_role(&account, None, "").await?;
-    done_response(match roles.iter().map(|(.., provider)| provider).find(|it| !it.is_empty()) {
-        Some(provider) => format!(
-            "{account} has no role. It comes back unless the user leaves their group at the provider {provider}."
-        ),
-        None => format!("{account} has no role."),
-    })
+    done!(
+        "?",
+        "{text}",
+        text = match roles.iter().map(|(.., provider)| provider).find(|it| !it.is_empty()) {
+            Some(provider) => format!(
+                "{account} has no role. It comes back unless the user leaves their group at the provider {provider}."
+            ),
+            None => format!("{account} has no role."),
+        }
+    )
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -291,17 +292,20 @@ struct Issued {
 }
 
 async fn create_token(call: Call, NewToken { name, role, domain, lifetime }: NewToken) -> Result<Issued> {
-    domain.iter().try_for_each(|domain| call.check_host(domain.as_str()))?;
+    domain.iter().try_for_each(|domain| call.require_host(domain.as_str()))?;
     if !(1..=100).contains(&name.trim().chars().count()) {
-        return Err(invalid_input("the name must have 1 to 100 characters"));
+        return Err(invalid!("?", "the name must have 1 to 100 characters"));
     }
     let grant = Grant { role: role.required_role(), domain: domain.map(|domain| domain.to_string()) };
     // A token with more rights than its account's granted role would be refused at its first use.
     if let Some(account) = &call.caller.account
         && !call.grant_of(account).await?.is_some_and(|own| own.covers(&grant))
     {
-        return Err(ErrorKind::Forbidden
-            .with_detail("a role from single sign-on does not apply to tokens; you need a granted role"));
+        return Err(failure!(
+            Forbidden,
+            "?",
+            "a role from single sign-on does not apply to tokens; you need a granted role"
+        ));
     }
     let lifetime = lifetime.map_or(90 * DAY_MS, |period| period.as_millis() as u64);
     let role = StoredRole { role: role.name().into(), ..grant.to_stored() };
@@ -320,7 +324,11 @@ struct OneToken {
 async fn revoke_token(call: Call, OneToken { id, domain }: OneToken) -> Result<Done> {
     let name = call.store.delete_api_token(&id, domain_or_empty(&domain)).await?;
     call.store.delete_orphaned_tokens().await?;
-    done_response(format!("Revoked the token {:?}.", name.ok_or_else(|| not_found_error(format!("token {id:?}")))?))
+    done!(
+        "?",
+        "Revoked the token {value:?}.",
+        value = name.ok_or_else(|| not_found!("?", "there is no token {id:?}", id))?
+    )
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -331,7 +339,5 @@ struct SetupLink {
 
 async fn create_setup_link(call: Call, _: Nothing) -> Result<SetupLink> {
     let text = "there is an administrator already; to add one, run `vesta ctl user add` and `vesta ctl role grant`";
-    Ok(SetupLink {
-        link: call.setup_link_for(&call.caller).await?.ok_or_else(|| ErrorKind::Conflict.with_detail(text))?,
-    })
+    Ok(SetupLink { link: call.setup_link_for(&call.caller).await?.ok_or_else(|| ErrorKind::Conflict.because(text))? })
 }

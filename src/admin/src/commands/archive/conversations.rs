@@ -11,7 +11,7 @@ use super::scan::Scan;
 use super::{Message, Selection, rooms};
 use crate::command_registry::Role::Administrator;
 use crate::command_registry::{Call, Effect, Registry};
-use crate::error::{Result, invalid_input};
+use crate::error::Result;
 use crate::types::{Listing, Page, Time};
 
 const EXCERPT_CHARS_MAX: usize = 200;
@@ -19,7 +19,7 @@ const EXCERPT_CHARS_MAX: usize = 200;
 pub(super) fn register(registry: &mut Registry) {
     let text = "Conversations. Finds chats and rooms by participant, time and words, also without a search index.";
     registry
-        .add("archive.conversations", "GET /archive/conversations", Administrator, text, list)
+        .define("archive.conversations", "GET /archive/conversations", Administrator, text, list)
         .describe_group("Search the message archives")
         .effect = Effect::AuditedRead;
 }
@@ -109,7 +109,7 @@ async fn list(
 ) -> Result<Conversations> {
     let (owner, query) = selection.validate(&call)?;
     if selection.range.milliseconds().is_empty() {
-        return Err(invalid_input("the period ends before it begins"));
+        return Err(invalid!("?", "the period ends before it begins"));
     }
     let services = rooms::services(&call.to_module_call(), selection.domain.as_str())?;
     let mut tallies = BTreeMap::<_, Tally>::new();
@@ -124,7 +124,7 @@ async fn list(
     let mut rows = without_copies(tallies);
     rows.retain(|it| it.with.iter().chain([&it.archive]).any(|name| listing.matches_address(name)));
     Ok(Conversations {
-        page: Listing { search: None, ..listing }.search_and_page_short_list(rows, |it| &it.archive)?,
+        page: Listing { search: None, ..listing }.searched_short_list(rows, |it| &it.archive)?,
         searched_since: stopped_at.map(|id| Time(id.arrival_time().0 + 1)),
         indexed: call.store.has_search_index(),
     })

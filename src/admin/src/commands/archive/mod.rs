@@ -19,16 +19,16 @@ use super::common::attribute_or_empty;
 use super::time_range::TimeRange;
 use crate::command_registry::Role::{Administrator, Operator};
 use crate::command_registry::{Call, Effect, Registry};
-use crate::error::{ErrorKind, Result, invalid_input, not_found_error};
+use crate::error::Result;
 use crate::state::Admin;
-use crate::types::{Account, Address, Domain, Done, Page, Paging, Room, Time, done_response};
+use crate::types::{Account, Address, Domain, Done, Page, Paging, Room, Time};
 
 const ALL_ARCHIVED_QUERY: StoredQuery =
     StoredQuery { view: View::Archived, peer: None, after: None, before: None, ids: None, limit: 500, backwards: true };
 
 pub(super) fn register(registry: &mut Registry) {
     registry
-        .add(
+        .define(
             "archive.search",
             "GET /archive",
             Administrator,
@@ -38,7 +38,7 @@ pub(super) fn register(registry: &mut Registry) {
         .effect = Effect::AuditedRead;
     conversations::register(registry);
     transcript::register(registry);
-    registry.add(
+    registry.define(
         "archive.reindex",
         "POST /domains/{domain}/search-index",
         Administrator,
@@ -46,7 +46,7 @@ pub(super) fn register(registry: &mut Registry) {
         reindex,
     );
     registry
-        .add(
+        .define(
             "room.history",
             "GET /rooms/{room}/history",
             Operator,
@@ -78,13 +78,13 @@ struct Selection {
 impl Selection {
     /// Returns the archive's owner, or `None` for the whole domain, and the query for its messages.
     fn validate(&self, call: &Call) -> Result<(Option<BareJid>, StoredQuery)> {
-        call.check_host(self.domain.as_str())?;
+        call.require_host(self.domain.as_str())?;
         if self.reason.trim().is_empty() {
-            return Err(invalid_input("a search needs a reason"));
+            return Err(invalid!("?", "a search needs a reason"));
         }
         let owner = match (self.account.as_deref(), self.room.as_deref()) {
-            (Some(_), Some(_)) => return Err(invalid_input("specify either an account or a room")),
-            (None, None) if self.with.is_some() => return Err(invalid_input("`with` needs an account")),
+            (Some(_), Some(_)) => return Err(invalid!("?", "specify either an account or a room")),
+            (None, None) if self.with.is_some() => return Err(invalid!("?", "`with` needs an account")),
             (account, room) => account.or(room).cloned(),
         };
         let time = self.range.milliseconds();
@@ -172,7 +172,7 @@ fn upper_bound_from_cursor(paging: &Paging, end: StoredId) -> Result<(StoredId, 
     let Some(cursor) = &paging.cursor else { return Ok((end, String::new())) };
     let parsed =
         cursor.split_once(' ').and_then(|(id, archive)| Some((StoredId(id.parse().ok()?), format!("{archive} "))));
-    parsed.ok_or_else(|| invalid_input("invalid cursor"))
+    parsed.ok_or_else(|| invalid!("?", "invalid cursor"))
 }
 
 async fn message_page(call: &Call, paging: &Paging, messages: Vec<Message>) -> Result<Page<Message>> {
@@ -203,7 +203,7 @@ async fn search_by_sender(call: &Call, selection: &Selection, text: &str, paging
 }
 
 fn no_index_error() -> crate::error::Error {
-    invalid_input("a search for text needs storage.search_index; without it, specify an account or a room")
+    invalid!("?", "a search for text needs storage.search_index; without it, specify an account or a room")
 }
 
 /// One archive's messages, newest first.
@@ -234,7 +234,7 @@ async fn search(call: Call, ArchiveSearch { selection, text, paging }: ArchiveSe
     let (domain, after, before) = (selection.domain, query.after, query.before);
     match (owner, text) {
         (Some(owner), text) => read_archive(&call, &owner, query, text.as_deref(), &paging).await,
-        (None, None) => Err(invalid_input("specify an account, a room or some text")),
+        (None, None) => Err(invalid!("?", "specify an account, a room or some text")),
         _ if !call.store.has_search_index() => Err(no_index_error()),
         (None, Some(text)) => {
             let rooms = rooms::services(&call.to_module_call(), domain.as_str())?;
@@ -261,7 +261,7 @@ struct RoomHistoryQuery {
 async fn list_room_history(call: Call, RoomHistoryQuery { room, paging }: RoomHistoryQuery) -> Result<Page<Message>> {
     rooms::check_room(&call.to_module_call(), &room)?;
     if !call.store.account_exists(&room).await? {
-        return Err(not_found_error(format!("room {room}")));
+        return Err(not_found!("?", "there is no room {room}", room));
     }
     let mut page = read_archive(&call, &room, ALL_ARCHIVED_QUERY, None, &paging).await?;
     // Only a search, which needs a reason, shows what was retracted.
@@ -270,9 +270,9 @@ async fn list_room_history(call: Call, RoomHistoryQuery { room, paging }: RoomHi
 }
 
 async fn reindex(call: Call, crate::types::OneDomain { domain }: crate::types::OneDomain) -> Result<Done> {
-    call.check_host(domain.as_str())?;
+    call.require_host(domain.as_str())?;
     if !call.store.has_search_index() {
-        return Err(ErrorKind::Conflict.with_detail("storage.search_index is off"));
+        return Err(failure!(Conflict, "?", "storage.search_index is off"));
     }
     let (admin, rooms) = (call.admin.clone(), rooms::services(&call.to_module_call(), domain.as_str())?);
     call.router.spawn(async move {
@@ -283,7 +283,7 @@ async fn reindex(call: Call, crate::types::OneDomain { domain }: crate::types::O
             }
         }
     });
-    done_response("Indexing has begun. The log says when it is complete.")
+    done!("?", "Indexing has begun. The log says when it is complete.")
 }
 
 async fn index_domain(admin: &Admin, domain: &str) -> Result<usize> {

@@ -102,8 +102,7 @@ impl<'a, F: FnMut(Message) -> Option<StoredId>> Scan<'a, F> {
             if Some(before) <= self.needed_from {
                 return Ok(Some(before));
             }
-            let owner =
-                BareJid::parse(&archive).map_err(|error| ErrorKind::Unavailable.with_detail(error.to_string()))?;
+            let owner = BareJid::parse(&archive).map_err(|error| ErrorKind::Unavailable.because(error.to_string()))?;
             (self.query.before, self.query.ids, self.query.limit) = (Some(before), None, BATCH_SIZE);
             if self.uses_index() {
                 self.query.ids = self.call.store.log_search(&owner, self.text, &self.query).await?;

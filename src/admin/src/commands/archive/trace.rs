@@ -8,16 +8,16 @@ use serde::Deserialize;
 use crate::command_registry::Role::Operator;
 use crate::command_registry::{Call, Registry};
 use crate::commands::common::require_account;
-use crate::error::{ErrorKind, Result, invalid_input};
+use crate::error::Result;
 use crate::services::peers::local::Stanza;
 use crate::services::peers::requests::Request;
-use crate::types::{Account, Done, OneAccount, Page, Period, done_response};
+use crate::types::{Account, Done, OneAccount, Page, Period};
 
 const TRACE_DURATION_MAX: Duration = Duration::from_secs(3600);
 
 pub(super) fn register(registry: &mut Registry) {
     registry
-        .add(
+        .define(
             "stanzas.trace",
             "PUT /users/{account}/trace",
             Operator,
@@ -25,7 +25,7 @@ pub(super) fn register(registry: &mut Registry) {
             start_trace,
         )
         .describe_group("Watch one account's stanzas, without their text");
-    registry.add("stanzas.list", "GET /users/{account}/trace", Operator, "Traced stanzas", list_traced_stanzas);
+    registry.define("stanzas.list", "GET /users/{account}/trace", Operator, "Traced stanzas", list_traced_stanzas);
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -40,16 +40,20 @@ async fn start_trace(call: Call, StartTrace { account, duration }: StartTrace) -
     require_account(&call, &account).await?;
     let duration = duration.map_or(Duration::from_secs(600), |period| period.0);
     if duration > TRACE_DURATION_MAX {
-        return Err(invalid_input("a trace may last at most one hour"));
+        return Err(invalid!("?", "a trace may last at most one hour"));
     }
     if call.query_all_routers::<bool>(Request::Trace { account: account.clone(), duration }).await?.contains(&false) {
-        return Err(ErrorKind::Conflict.with_detail("too many accounts are being traced"));
+        return Err(failure!(Conflict, "?", "too many accounts are being traced"));
     }
-    done_response(if duration.is_zero() {
-        format!("Stopped tracing {account}.")
-    } else {
-        format!("Tracing {account} for {}.", Period(duration))
-    })
+    done!(
+        "?",
+        "{text}",
+        text = if duration.is_zero() {
+            format!("Stopped tracing {account}.")
+        } else {
+            format!("Tracing {account} for {}.", Period(duration))
+        }
+    )
 }
 
 async fn list_traced_stanzas(call: Call, OneAccount { account }: OneAccount) -> Result<Page<Stanza>> {

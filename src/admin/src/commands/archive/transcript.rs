@@ -8,7 +8,7 @@ use vesta_engine::message_store::StoredId;
 use super::{Message, Selection, message_row};
 use crate::command_registry::Role::Administrator;
 use crate::command_registry::{Call, Effect, Registry};
-use crate::error::{Result, invalid_input};
+use crate::error::Result;
 use crate::types::Page;
 
 /// The number of messages on each side of the position.
@@ -16,7 +16,7 @@ const CONTEXT_LENGTH: usize = 100;
 
 pub(super) fn register(registry: &mut Registry) {
     let text = "Transcript. Lists a conversation's 100 messages before a position and 100 from there on, newest first.";
-    registry.add("archive.transcript", "GET /archive/transcript", Administrator, text, read).effect =
+    registry.define("archive.transcript", "GET /archive/transcript", Administrator, text, read).effect =
         Effect::AuditedRead;
 }
 
@@ -45,8 +45,8 @@ struct Transcript {
 
 async fn read(call: Call, TranscriptQuery { selection, position }: TranscriptQuery) -> Result<Transcript> {
     let (owner, mut query) = selection.validate(&call)?;
-    let owner = owner.ok_or_else(|| invalid_input("specify either an account or a room"))?;
-    let position = position.map_or(Ok(u64::MAX), |it| it.parse()).map_err(|_| invalid_input("invalid position"))?;
+    let owner = owner.ok_or_else(|| invalid!("?", "specify either an account or a room"))?;
+    let position = position.map_or(Ok(u64::MAX), |it| it.parse()).map_err(|_| invalid!("?", "invalid position"))?;
     let end = query.before;
     (query.before, query.limit) = (end.min(Some(StoredId(position))), CONTEXT_LENGTH as u32 + 1);
     let older = call.store.log_page(&owner, &query).await?;

@@ -8,27 +8,27 @@ use crate::command_registry::{Call, Registry};
 use crate::error::Result;
 use crate::services::peers::requests::Request;
 use crate::services::statistics;
-use crate::types::{DAY_MS, Day, Domain, Done, OneDomain, Page, done_response, now};
+use crate::types::{DAY_MS, Day, Domain, Done, OneDomain, Page, now};
 
 pub(crate) fn register(registry: &mut Registry) {
     registry
-        .add("analytics.daily", "GET /domains/{domain}/analytics/daily", Viewer, "Daily figures", list_daily_figures)
+        .define("analytics.daily", "GET /domains/{domain}/analytics/daily", Viewer, "Daily figures", list_daily_figures)
         .describe_group("Read the daily statistics");
-    registry.add(
+    registry.define(
         "analytics.rooms",
         "GET /domains/{domain}/analytics/rooms",
         Viewer,
         "Busiest rooms",
         list_room_activity,
     );
-    registry.add(
+    registry.define(
         "analytics.clients",
         "GET /domains/{domain}/analytics/clients",
         Viewer,
         "Client software. Counts the users of the last 30 days by their last client.",
         list_client_usage,
     );
-    registry.add(
+    registry.define(
         "analytics.refresh",
         "POST /domains/{domain}/analytics/refresh",
         Operator,
@@ -68,7 +68,7 @@ struct DailyFigures {
 }
 
 async fn list_daily_figures(call: Call, range: DayRange) -> Result<Page<DailyFigures>> {
-    call.check_host(range.domain.as_str())?;
+    call.require_host(range.domain.as_str())?;
     let first = range.first_day();
     let values = call.store.daily_totals(range.domain.as_str(), first).await?;
     let figures = |day| {
@@ -95,7 +95,7 @@ struct RoomActivity {
 }
 
 async fn list_room_activity(call: Call, range: DayRange) -> Result<Page<RoomActivity>> {
-    call.check_host(range.domain.as_str())?;
+    call.require_host(range.domain.as_str())?;
     let rooms = call.store.busiest_rooms(range.domain.as_str(), range.first_day()).await?;
     Ok(rooms.into_iter().map(|(room, messages)| RoomActivity { room, messages }).collect())
 }
@@ -107,13 +107,13 @@ struct ClientUsage {
 }
 
 async fn list_client_usage(call: Call, OneDomain { domain }: OneDomain) -> Result<Page<ClientUsage>> {
-    call.check_host(domain.as_str())?;
+    call.require_host(domain.as_str())?;
     let clients = call.store.client_counts(domain.as_str()).await?;
     Ok(clients.into_iter().map(|(client, users)| ClientUsage { client, users }).collect())
 }
 
 async fn refresh_statistics(call: Call, OneDomain { domain }: OneDomain) -> Result<Done> {
-    call.check_host(domain.as_str())?;
+    call.require_host(domain.as_str())?;
     call.query_all_routers::<()>(Request::FlushStatistics).await?;
     statistics::roll_up(&call, domain.as_str()).await?;
     if call.increment_counter(&format!("storage of {domain}"), 600).await? == 1 {
@@ -124,5 +124,5 @@ async fn refresh_statistics(call: Call, OneDomain { domain }: OneDomain) -> Resu
             }
         });
     }
-    done_response("Updated today's figures.")
+    done!("?", "Updated today's figures.")
 }

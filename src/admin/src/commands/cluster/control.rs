@@ -8,57 +8,57 @@ use vesta_wire::administration::{ClusterCommand, ClusterStatus, GroupStatus};
 use super::nodes::{LogFilter, all_warnings};
 use crate::command_registry::Role::{Administrator, Operator, Viewer};
 use crate::command_registry::{Call, Effect, Registry};
-use crate::error::{ErrorKind, Result, not_found_error};
+use crate::error::Result;
 use crate::state::nodes::{Load, Order, TimeRange, Warning};
-use crate::types::{Done, Nothing, Page, Paging, Time, done_response};
+use crate::types::{Done, Nothing, Page, Paging, Time};
 
 pub(crate) fn register(registry: &mut Registry) {
-    registry.add(
+    registry.define(
         "cluster.load",
         "GET /cluster/load",
         Viewer,
         "Load. Shows the cluster's sessions, traffic and delivery latency.",
         show_load,
     );
-    registry.add(
+    registry.define(
         "cluster.samples",
         "GET /cluster/samples",
         Viewer,
         "Load history. A sample has its interval's mean rates, and its peak sessions and latency.",
         list_load_samples,
     );
-    registry.add(
+    registry.define(
         "cluster.health",
         "GET /cluster",
         Viewer,
         "Health. Shows the status of the cluster, its shards and its database.",
         show_health,
     );
-    registry.add("cluster.managers", "GET /cluster/managers", Viewer, "Connection managers", list_managers);
-    registry.add("cluster.routers", "GET /cluster/routers", Viewer, "Session routers", list_routers);
-    registry.add(
+    registry.define("cluster.managers", "GET /cluster/managers", Viewer, "Connection managers", list_managers);
+    registry.define("cluster.routers", "GET /cluster/routers", Viewer, "Session routers", list_routers);
+    registry.define(
         "cluster.shards",
         "GET /cluster/shards",
         Viewer,
         "Shards. Lists each shard's leader, replicas and session count.",
         list_shards,
     );
-    registry.add("cluster.warnings", "GET /cluster/warnings", Operator, "Recent warnings", list_warnings);
-    registry.add(
+    registry.define("cluster.warnings", "GET /cluster/warnings", Operator, "Recent warnings", list_warnings);
+    registry.define(
         "cluster.drain",
         "DELETE /cluster/managers/{manager}",
         Operator,
         "Drain. The connection manager moves its clients to the others, and exits.",
         drain_manager,
     );
-    registry.add(
+    registry.define(
         "cluster.decommission",
         "DELETE /cluster/routers/{router}",
         Operator,
         "Decommission. The router's shards move to the others, and it leaves the cluster.",
         decommission,
     );
-    registry.add(
+    registry.define(
         "cluster.clear-cache",
         "POST /cluster/clear-cache",
         Operator,
@@ -66,7 +66,7 @@ pub(crate) fn register(registry: &mut Registry) {
         clear_cache,
     );
     registry
-        .add(
+        .define(
             "cluster.size",
             "PUT /cluster/size",
             Operator,
@@ -75,7 +75,7 @@ pub(crate) fn register(registry: &mut Registry) {
         )
         .effect = Effect::Destructive;
     registry
-        .add(
+        .define(
             "cluster.reshard",
             "PUT /cluster/shards",
             Administrator,
@@ -84,7 +84,7 @@ pub(crate) fn register(registry: &mut Registry) {
         )
         .effect = Effect::Destructive;
     registry
-        .add(
+        .define(
             "cluster.restart",
             "POST /cluster/restart",
             Administrator,
@@ -93,7 +93,7 @@ pub(crate) fn register(registry: &mut Registry) {
         )
         .effect = Effect::Destructive;
     registry
-        .add(
+        .define(
             "cluster.shutdown",
             "POST /cluster/shutdown",
             Administrator,
@@ -106,7 +106,7 @@ pub(crate) fn register(registry: &mut Registry) {
 async fn clear_cache(call: Call, _: Nothing) -> Result<Done> {
     call.store.increment_cache_epoch().await?;
     call.router.clear_caches();
-    done_response("All routers clear their caches within a second.")
+    done!("?", "All routers clear their caches within a second.")
 }
 
 async fn show_load(call: Call, _: Nothing) -> Result<Load> {
@@ -296,11 +296,11 @@ struct OneManager {
 
 async fn drain_manager(call: Call, OneManager { manager }: OneManager) -> Result<Done> {
     if call.nodes.reports().iter().all(|(name, report)| *name == manager || report.is_draining) {
-        return Err(ErrorKind::Conflict.with_detail("no other connection manager could take the clients"));
+        return Err(failure!(Conflict, "?", "no other connection manager could take the clients"));
     }
     match call.nodes.queue_order(Some(&manager), Order::Stop) {
-        0 => Err(not_found_error(format!("connection manager {manager:?}"))),
-        _ => done_response(format!("{manager} is being drained.")),
+        0 => Err(not_found!("?", "there is no connection manager {manager:?}", manager)),
+        _ => done!("?", "{manager} is being drained.", manager),
     }
 }
 
@@ -312,7 +312,7 @@ struct OneRouter {
 
 async fn decommission(call: Call, OneRouter { router }: OneRouter) -> Result<Done> {
     call.backend.run_cluster_command(ClusterCommand::Decommission { router: router.clone() }).await?;
-    done_response(format!("{router} is handing over its shards."))
+    done!("?", "{router} is handing over its shards.", router)
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -323,10 +323,14 @@ struct ClusterSize {
 
 async fn resize_cluster(call: Call, ClusterSize { routers }: ClusterSize) -> Result<Done> {
     call.backend.run_cluster_command(ClusterCommand::Resize { size: routers }).await?;
-    done_response(routers.map_or_else(
-        || "The cluster has no maximum size.".into(),
-        |size| format!("The cluster has at most {size} routers."),
-    ))
+    done!(
+        "?",
+        "{text}",
+        text = routers.map_or_else(
+            || "The cluster has no maximum size.".into(),
+            |size| format!("The cluster has at most {size} routers."),
+        )
+    )
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -337,13 +341,13 @@ struct ShardCount {
 
 async fn reshard(call: Call, ShardCount { shards }: ShardCount) -> Result<Done> {
     call.backend.run_cluster_command(ClusterCommand::Reshard { shards }).await?;
-    done_response(format!("The number of shards is set to {shards}."))
+    done!("?", "The number of shards is set to {shards}.", shards)
 }
 
 async fn restart(call: Call, _: Nothing) -> Result<Done> {
-    done_response(format!("Restarting {} nodes.", call.nodes.queue_order(None, Order::Restart)))
+    done!("?", "Restarting {estart} nodes.", estart = call.nodes.queue_order(None, Order::Restart))
 }
 
 async fn shutdown(call: Call, _: Nothing) -> Result<Done> {
-    done_response(format!("Stopping {} nodes.", call.nodes.queue_order(None, Order::Stop)))
+    done!("?", "Stopping {top} nodes.", top = call.nodes.queue_order(None, Order::Stop))
 }

@@ -16,10 +16,10 @@ use crate::types::{Nothing, Page, Time};
 
 pub(crate) fn register(registry: &mut Registry) {
     let text = "Nodes. Lists each process with its state, version, start time and listeners.";
-    registry.add("cluster.nodes", "GET /cluster/nodes", Viewer, text, list_nodes);
+    registry.define("cluster.nodes", "GET /cluster/nodes", Viewer, text, list_nodes);
     // Informational lines name the accounts and addresses of all domains.
     let text = "Recent log lines. Lists each node's last 50 warnings and errors, and its last 50 informational lines.";
-    registry.add("cluster.log", "GET /cluster/log", Administrator, text, list_log_lines);
+    registry.define("cluster.log", "GET /cluster/log", Administrator, text, list_log_lines);
 }
 
 #[derive(Default, Serialize, JsonSchema)]

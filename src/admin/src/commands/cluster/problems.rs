@@ -27,7 +27,7 @@ const BACKUP_OVERDUE_MS: u64 = 26 * 3_600_000;
 
 pub(crate) fn register(registry: &mut Registry) {
     let text = "Problems. Lists what needs attention, most urgent first.";
-    registry.add("cluster.problems", "GET /cluster/problems", Viewer, text, list_problems);
+    registry.define("cluster.problems", "GET /cluster/problems", Viewer, text, list_problems);
 }
 
 // In the order of urgency.
@@ -102,7 +102,7 @@ async fn list_problems(call: Call, _: Nothing) -> Result<Page<Problem>> {
             running.push(async move {
                 match tokio::time::timeout(CHECK_TIMEOUT, check).await {
                     Ok(Ok(problems)) => problems,
-                    Ok(Err(error)) => vec![Kind::CheckFailed.of(name, error.detail)],
+                    Ok(Err(error)) => vec![Kind::CheckFailed.of(name, error.to_string())],
                     Err(_) => vec![Kind::CheckFailed.of(name, "the check timed out")],
                 }
             });

@@ -9,13 +9,13 @@ use vesta_xmpp::payload::date_time::DateTime;
 
 use crate::command_registry::Role::{Administrator, Viewer};
 use crate::command_registry::{Call, Registry};
-use crate::error::{ErrorKind, Result, not_found_error};
+use crate::error::Result;
 use crate::services::domains::certificate_status::{AcmeState, Certificate, EXPIRY_WARNING_MS};
 use crate::services::domains::upload::{self, Upload};
 use crate::state::certificates::{CertificateSource, UPLOAD_KEY};
 use crate::state::deployment::ascii_name;
 use crate::state::nodes::REPORT_INTERVAL;
-use crate::types::{Domain, Done, File, Listing, OneDomain, Page, Paging, Time, done_response, now};
+use crate::types::{Domain, Done, File, Listing, OneDomain, Page, Paging, Time, now};
 
 /// All uploads reach a connection manager in one frame, with the other run-time settings.
 const ALL_UPLOADS_BYTES_MAX: usize = 4 << 20;
@@ -23,19 +23,19 @@ const MANAGER_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 pub(crate) fn register(registry: &mut Registry) {
     let text = "Certificates. Lists the connection managers' certificates and when they expire.";
-    registry.add("cluster.certificates", "GET /cluster/certificates", Viewer, text, list_expiries);
+    registry.define("cluster.certificates", "GET /cluster/certificates", Viewer, text, list_expiries);
     let text = "Certificates. Lists each name's certificate with its issuer, source and ACME state.";
     registry
-        .add("certificate.list", "GET /certificates", Viewer, text, list_certificates)
+        .define("certificate.list", "GET /certificates", Viewer, text, list_certificates)
         .describe_group("Manage the domains' uploaded certificates");
     let text = "Certificate. Shows the certificate that clients of a domain get.";
-    registry.add("certificate.get", "GET /certificates/{domain}", Viewer, text, get_certificate);
+    registry.define("certificate.get", "GET /certificates/{domain}", Viewer, text, get_certificate);
     let text = "Upload certificate. New connections to all nodes get it within seconds.";
-    registry.add("certificate.upload", "PUT /certificates/{domain}", Administrator, text, upload_certificate);
+    registry.define("certificate.upload", "PUT /certificates/{domain}", Administrator, text, upload_certificate);
     let text = "Remove uploaded certificate. The domain returns to its certificate from ACME or a local CA.";
-    registry.add("certificate.remove", "DELETE /certificates/{domain}", Administrator, text, remove_certificate);
+    registry.define("certificate.remove", "DELETE /certificates/{domain}", Administrator, text, remove_certificate);
     let text = "Retry ACME. Repeats the failed orders of a domain and its services, and asks the CA whether to renew the others.";
-    registry.add("certificate.retry", "POST /certificates/{domain}/retry", Administrator, text, retry_acme);
+    registry.define("certificate.retry", "POST /certificates/{domain}/retry", Administrator, text, retry_acme);
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -84,14 +84,16 @@ async fn list_certificates(
     call: Call,
     CertificateSearch { domain, listing }: CertificateSearch,
 ) -> Result<Page<Certificate>> {
-    domain.iter().try_for_each(|domain| call.check_host(domain.as_str()))?;
+    domain.iter().try_for_each(|domain| call.require_host(domain.as_str()))?;
     let host = domain.map(|domain| domain.to_string());
     let certificates = call.certificates().into_values().filter(|it| host.is_none() || call.host_of(&it.name) == host);
-    listing.search_and_page(certificates, |it| it.name.clone())
+    listing.searched_page(certificates, |it| it.name.clone())
 }
 
 async fn get_certificate(call: Call, OneDomain { domain }: OneDomain) -> Result<Certificate> {
-    call.certificates().remove(domain.as_str()).ok_or_else(|| not_found_error(format!("certificate for {domain}")))
+    call.certificates()
+        .remove(domain.as_str())
+        .ok_or_else(|| not_found!("?", "there is no certificate for {domain}", domain))
 }
 
 // The files are plain strings, because the error for an invalid `File` quotes the value.
@@ -120,9 +122,12 @@ async fn upload_certificate(
     if call.deployment(host)?.has_certificate_file
         || call.certificates().get(host).is_some_and(|it| it.source == CertificateSource::File)
     {
-        return Err(ErrorKind::Conflict.with_detail(format!(
-            "the configuration file names the certificate of {host}; replace its files, or remove hosts.certificate and hosts.key"
-        )));
+        return Err(failure!(
+            Conflict,
+            "?",
+            "the configuration file names the certificate of {host}; replace its files, or remove hosts.certificate and hosts.key",
+            host
+        ));
     }
     let Upload { pem, unused_count } =
         upload::prepare(host, &[("certificate", Some(certificate)), ("private_key", private_key), ("chain", chain)])?;
@@ -130,27 +135,34 @@ async fn upload_certificate(
     let others_bytes: usize =
         entries.iter().filter(|it| it.key == UPLOAD_KEY && it.scope != host).map(|it| it.value.len()).sum();
     if others_bytes + pem.len() > ALL_UPLOADS_BYTES_MAX {
-        return Err(ErrorKind::Conflict.with_detail("all uploaded certificates together can have at most 4 MiB"));
+        return Err(failure!(Conflict, "?", "all uploaded certificates together can have at most 4 MiB"));
     }
     call.put_entry(host, UPLOAD_KEY, Some(&pem)).await?;
-    done_response(match (wait_for_managers(&call).await, unused_count) {
-        (false, _) => format!("Stored the certificate of {host}. Not all connection managers have confirmed it yet."),
-        (true, 0) => format!("{host} uses the new certificate."),
-        (true, _) => {
-            format!("{host} uses the new certificate. Certificates outside its chain were left out: {unused_count}.")
+    done!(
+        "?",
+        "{text}",
+        text = match (wait_for_managers(&call).await, unused_count) {
+            (false, _) =>
+                format!("Stored the certificate of {host}. Not all connection managers have confirmed it yet."),
+            (true, 0) => format!("{host} uses the new certificate."),
+            (true, _) => {
+                format!(
+                    "{host} uses the new certificate. Certificates outside its chain were left out: {unused_count}."
+                )
+            }
         }
-    })
+    )
 }
 
 async fn remove_certificate(call: Call, OneDomain { domain }: OneDomain) -> Result<Done> {
     let host = domain.as_str();
     check_may_change(&call, host)?;
     if !call.load_setting_entries().await?.iter().any(|it| it.key == UPLOAD_KEY && it.scope == host) {
-        return Err(not_found_error(format!("uploaded certificate for {host}")));
+        return Err(not_found!("?", "there is no uploaded certificate for {host}", host));
     }
     call.put_entry(host, UPLOAD_KEY, None).await?;
     wait_for_managers(&call).await;
-    done_response(format!("The uploaded certificate of {host} is removed."))
+    done!("?", "The uploaded certificate of {host} is removed.", host)
 }
 
 async fn retry_acme(call: Call, OneDomain { domain }: OneDomain) -> Result<Done> {
@@ -159,17 +171,21 @@ async fn retry_acme(call: Call, OneDomain { domain }: OneDomain) -> Result<Done>
         call.certificates().into_values().filter(|it| it.acme != AcmeState::Off && is_selected(&it.name)),
     );
     if certificates.is_empty() {
-        return Err(ErrorKind::Conflict.with_detail(format!("{domain} does not get its certificate by ACME")));
+        return Err(failure!(Conflict, "?", "{domain} does not get its certificate by ACME", domain));
     }
     let retries = certificates.iter().map(|it| (it.name.clone(), it.acme_failed_at.as_ref().map(|at| at.0)));
     call.nodes.queue_acme_retries(&retries.collect());
     let limited = certificates.iter().find_map(|it| Some((&it.name, it.acme_rate_limited_until.as_ref()?.0)));
-    done_response(match limited {
-        Some((name, until)) => {
-            format!("The CA's rate limit delays the order for {name} until {}.", DateTime::from_unix_ms(until))
+    done!(
+        "?",
+        "{text}",
+        text = match limited {
+            Some((name, until)) => {
+                format!("The CA's rate limit delays the order for {name} until {}.", DateTime::from_unix_ms(until))
+            }
+            None => format!("Contacting the CA for {domain} now."),
         }
-        None => format!("Contacting the CA for {domain} now."),
-    })
+    )
 }
 
 /// Refuses a domain's own administrator if other domains depend on its certificate. The first host's certificate is the default for
@@ -181,9 +197,12 @@ fn check_may_change(call: &Call, host: &str) -> Result<()> {
     let is_shared =
         host == call.config.default_domain || shared_names.any(|name| format!(".{name}").ends_with(&suffix));
     if is_shared && call.caller.grant.domain.is_some() && call.hosts().len() > 1 {
-        return Err(ErrorKind::Forbidden.with_detail(format!(
-            "other domains depend on the certificate of {host}; ask an administrator of all domains"
-        )));
+        return Err(failure!(
+            Forbidden,
+            "?",
+            "other domains depend on the certificate of {host}; ask an administrator of all domains",
+            host
+        ));
     }
     Ok(())
 }

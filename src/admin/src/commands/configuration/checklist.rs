@@ -11,7 +11,7 @@ use crate::command_registry::{Call, Registry};
 use crate::error::Result;
 use crate::services::domains::certificate_status::Status;
 use crate::state::deployment::{Outcome, is_local};
-use crate::types::{DAY_MS, Done, Nothing, Page, Time, done_response, now};
+use crate::types::{DAY_MS, Done, Nothing, Page, Time, now};
 
 /// The key of the settings row that lists the skipped steps, in JSON.
 const SKIPPED_KEY: &str = "checklist-skipped";
@@ -21,10 +21,10 @@ const BACKUP_FRESH_MS: u64 = 30 * DAY_MS;
 pub(crate) fn register(registry: &mut Registry) {
     let text = "Set-up checklist. Shows the state of the first domain that is not local, and of backups.";
     registry
-        .add("checklist.show", "GET /checklist", Viewer, text, show_checklist)
+        .define("checklist.show", "GET /checklist", Viewer, text, show_checklist)
         .describe_group("Review the set-up checklist");
     let text = "Skip steps. Replaces the list of steps that this server does not need.";
-    registry.add("checklist.skip", "PUT /checklist/skipped", Administrator, text, skip_steps);
+    registry.define("checklist.skip", "PUT /checklist/skipped", Administrator, text, skip_steps);
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
@@ -140,5 +140,5 @@ struct SkippedSteps {
 async fn skip_steps(call: Call, SkippedSteps { steps }: SkippedSteps) -> Result<Done> {
     let value = (!steps.is_empty()).then(|| serde_json::json!(steps).to_string());
     call.put_entry("", SKIPPED_KEY, value.as_deref()).await?;
-    done_response("The checklist is saved.")
+    done!("?", "The checklist is saved.")
 }

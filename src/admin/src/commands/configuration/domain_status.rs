@@ -16,9 +16,9 @@ use crate::types::{Domain, Listing, OneDomain, Page, Time};
 
 pub(crate) fn register(registry: &mut Registry) {
     let text = "Domain status. Lists the hosted domains with the state of their certificates.";
-    registry.add("domain.status", "GET /domain-status", Viewer, text, list_statuses);
+    registry.define("domain.status", "GET /domain-status", Viewer, text, list_statuses);
     let text = "Check DNS. Looks up the records that clients and other servers need, and shows the ones to add.";
-    registry.add("domain.dns", "GET /dns/{domain}", Viewer, text, check_dns);
+    registry.define("domain.dns", "GET /dns/{domain}", Viewer, text, check_dns);
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -45,7 +45,7 @@ struct HostStatus {
 }
 
 async fn list_statuses(call: Call, StatusSearch { domain, listing }: StatusSearch) -> Result<Page<HostStatus>> {
-    domain.iter().try_for_each(|domain| call.check_host(domain.as_str()))?;
+    domain.iter().try_for_each(|domain| call.require_host(domain.as_str()))?;
     let ((_, entries), certificates) = (call.settings.get().unwrap_or_default(), call.certificates());
     let rows = BTreeSet::from_iter(entries.iter().map(|it| (it.scope.as_str(), it.key.as_str())));
     let federation = call.router.engine().settings().peers.federation.is_some();
@@ -63,7 +63,7 @@ async fn list_statuses(call: Call, StatusSearch { domain, listing }: StatusSearc
             federation,
         }
     });
-    listing.search_and_page(statuses, |it| it.name.clone())
+    listing.searched_page(statuses, |it| it.name.clone())
 }
 
 async fn check_dns(call: Call, OneDomain { domain }: OneDomain) -> Result<Page<Record>> {

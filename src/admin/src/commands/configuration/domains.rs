@@ -9,43 +9,43 @@ use vesta_xmpp::BareJid;
 use crate::command_registry::Role::{Administrator, Viewer};
 use crate::command_registry::{Call, Effect, Registry};
 use crate::commands::common::{domain_or_empty, require_all_domains};
-use crate::error::{ErrorKind, Result, invalid_input, not_found_error};
+use crate::error::{ErrorKind, Result, no_domain};
 use crate::services::settings::with_changes;
 use crate::state::setting_details::{HIDDEN, is_secret_key, is_url_key};
 use crate::state::settings::{HOST_KEY, Setting, Source};
-use crate::types::{Domain, Done, Listing, Page, Paging, Prose, Saved, done_response, matches, saved_response};
+use crate::types::{Domain, Done, Listing, Page, Paging, Prose, Saved, matches};
 
 pub(crate) fn register(registry: &mut Registry) {
-    registry.add("domain.list", "GET /domains", Viewer, "Domains. Lists the hosted domains.", list_hosts);
-    registry.add(
+    registry.define("domain.list", "GET /domains", Viewer, "Domains. Lists the hosted domains.", list_hosts);
+    registry.define(
         "domain.add",
         "POST /domains",
         Administrator,
         "Add domain. All nodes serve it within seconds, with a certificate from a local CA or by ACME.",
         add_host,
     );
-    registry.add(
+    registry.define(
         "domain.get",
         "GET /domains/{name}",
         Viewer,
         "Domain. Shows one hosted domain and where it is configured.",
         get_host,
     );
-    registry.add(
+    registry.define(
         "domain.remove",
         "DELETE /domains/{name}",
         Administrator,
         "Remove domain. It must have no accounts and no rooms.",
         remove_host,
     );
-    registry.add(
+    registry.define(
         "setting.list",
         "GET /settings",
         Viewer,
         "Settings. A key in the configuration file takes precedence.",
         list_settings,
     );
-    registry.add(
+    registry.define(
         "setting.set",
         "PUT /settings/{key}",
         Administrator,
@@ -53,7 +53,7 @@ pub(crate) fn register(registry: &mut Registry) {
         set_setting,
     );
     registry
-        .add(
+        .define(
             "setting.reset",
             "DELETE /settings/{key}",
             Administrator,
@@ -79,15 +79,11 @@ async fn host_rows(call: &Call) -> Result<Vec<Host>> {
 }
 
 async fn list_hosts(call: Call, listing: Listing) -> Result<Page<Host>> {
-    listing.search_and_page(host_rows(&call).await?, |host| host.name.clone())
+    listing.searched_page(host_rows(&call).await?, |host| host.name.clone())
 }
 
 async fn get_host(call: Call, OneHost { name }: OneHost) -> Result<Host> {
-    host_rows(&call)
-        .await?
-        .into_iter()
-        .find(|host| host.name == name.as_str())
-        .ok_or_else(|| not_found_error(format!("domain {name}")))
+    host_rows(&call).await?.into_iter().find(|host| host.name == name.as_str()).ok_or_else(|| no_domain(&name))
 }
 
 /// Its field is not called `domain`, because a domain's own administrator may not run these commands.
@@ -99,11 +95,11 @@ struct OneHost {
 
 async fn add_host(call: Call, OneHost { name }: OneHost) -> Result<Saved<Host>> {
     if let Some(host) = call.host_of(name.as_str()) {
-        return Err(ErrorKind::Conflict.with_detail(format!("{name} is served already, by {host}")));
+        return Err(failure!(Conflict, "?", "{name} is served already, by {host}", name, host));
     }
     check_data_ownership(&call, name.as_str(), &[(HOST_KEY, Some(""))]).await?;
     call.put_entry(name.as_str(), HOST_KEY, Some("")).await?;
-    saved_response(format!("Added {name}."), Host { name: name.to_string(), source: Source::Database })
+    Ok(Saved::new(notice!("?", "Added {name}.", name), Host { name: name.to_string(), source: Source::Database }))
 }
 
 /// Fails if writing or deleting these settings rows would give a virtual host the stored data of another host (threat T63). Data whose owner
@@ -114,7 +110,9 @@ pub(crate) async fn check_data_ownership(call: &Call, scope: &str, changes: &[(&
     // corrected.
     let Ok(before) = call.configuration.data_owners_by_domain(&entries) else { return Ok(()) };
     let entries = with_changes(&entries, scope, changes);
-    for (domain, host) in call.configuration.data_owners_by_domain(&entries).map_err(invalid_input)? {
+    for (domain, host) in
+        call.configuration.data_owners_by_domain(&entries).map_err(|cause| ErrorKind::Invalid.because(cause))?
+    {
         let cause = match before.get(&domain) {
             Some(owner) if *owner == host => continue,
             Some(owner) => format!("{domain} holds data of {owner}, so it cannot be assigned to {host}"),
@@ -122,24 +120,29 @@ pub(crate) async fn check_data_ownership(call: &Call, scope: &str, changes: &[(&
             None => format!("{domain} has stored data of an earlier service; ask an administrator of all domains"),
         };
         if !call.store.accounts(&domain, None, 1).await?.is_empty() {
-            return Err(ErrorKind::Conflict.with_detail(cause));
+            return Err(ErrorKind::Conflict.because(cause));
         }
     }
     Ok(())
 }
 
 async fn remove_host(call: Call, OneHost { name }: OneHost) -> Result<Done> {
-    call.check_host(name.as_str())?;
+    call.require_host(name.as_str())?;
     if !call.load_setting_entries().await?.iter().any(|entry| entry.key == HOST_KEY && entry.scope == name.as_str()) {
-        return Err(ErrorKind::Conflict.with_detail(format!("{name} is in the configuration file; remove it there")));
+        return Err(failure!(Conflict, "?", "{name} is in the configuration file; remove it there", name));
     }
     let room_services = rooms::claimed_domains(&call.router.engine(), name.as_str());
     for domain in [name.to_string()].into_iter().chain(room_services) {
         // A room service's own record holds only its defaults.
         let records = call.store.accounts(domain.as_str(), None, 2).await?;
         if let Some(record) = records.iter().find(|record| record.account.as_str() != domain) {
-            return Err(ErrorKind::Conflict
-                .with_detail(format!("{name} still has accounts or rooms, such as {}", record.account)));
+            return Err(failure!(
+                Conflict,
+                "?",
+                "{name} still has accounts or rooms, such as {account}",
+                name,
+                account = record.account
+            ));
         }
     }
     check_data_ownership(&call, name.as_str(), &[(HOST_KEY, None)]).await?;
@@ -149,15 +152,15 @@ async fn remove_host(call: Call, OneHost { name }: OneHost) -> Result<Done> {
     }
     call.store.remove_host(name.as_str()).await?;
     call.refresh_settings().await?;
-    done_response(format!("Removed {name}."))
+    done!("?", "Removed {name}.", name)
 }
 
 pub(crate) async fn describe_settings(call: &Call, domain: &Option<Domain>) -> Result<Vec<Setting>> {
-    domain.iter().try_for_each(|domain| call.check_host(domain.as_str()))?;
+    domain.iter().try_for_each(|domain| call.require_host(domain.as_str()))?;
     let domain = domain.as_ref().map(|domain| domain.as_str());
     let described = call.configuration.describe(&call.load_setting_entries().await?, domain);
     // If the stored settings are invalid, list the keys as if nothing were stored, so that the invalid settings can still be reset.
-    described.or_else(|_| call.configuration.describe(&[], domain)).map_err(invalid_input)
+    described.or_else(|_| call.configuration.describe(&[], domain)).map_err(|cause| ErrorKind::Invalid.because(cause))
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -191,7 +194,7 @@ pub(crate) async fn change_setting(call: &Call, domain: &Option<Domain>, key: &s
 
 pub(crate) fn find_setting<'a>(settings: &'a [Setting], key: &str) -> Result<&'a Setting> {
     let setting = settings.iter().find(|setting| setting.key == key);
-    setting.ok_or_else(|| not_found_error(format!("setting {key:?} that can change at run time")))
+    setting.ok_or_else(|| not_found!("?", "there is no setting {key:?} that can change at run time", key))
 }
 
 /// Fails unless the caller may give the setting this value, or reset it if `value` is `None`.
@@ -208,12 +211,17 @@ pub(crate) fn check_setting_change(call: &Call, setting: &Setting, value: Option
     if let Some(own) = &call.caller.grant.domain
         && let Some(other) = accounts.find(|it| {
             it.domain() != own
-                && call.check_host(it.domain()).is_ok()
+                && call.require_host(it.domain()).is_ok()
                 && !setting.value.split(", ").any(|known| known == it.as_str())
         })
     {
-        return Err(ErrorKind::Forbidden
-            .with_detail(format!("your role is limited to {own}, so you cannot give rights to {other}")));
+        return Err(failure!(
+            Forbidden,
+            "?",
+            "your role is limited to {own}, so you cannot give rights to {other}",
+            own,
+            other
+        ));
     }
     let subdomains = value.filter(|_| key == rooms::ADDITIONAL_SERVICES_SETTING).unwrap_or_default();
     let is_subdomain = |name: &str| {
@@ -221,23 +229,22 @@ pub(crate) fn check_setting_change(call: &Call, setting: &Setting, value: Option
             && !name.split('.').any(str::is_empty)
     };
     if let Some(name) = subdomains.split([',', '\n']).map(str::trim).find(|it| !it.is_empty() && !is_subdomain(it)) {
-        return Err(invalid_input(format!("{name:?} is not a subdomain, such as \"conference\"")));
+        return Err(invalid!("?", "{name:?} is not a subdomain, such as \"conference\"", name));
     }
     // A longer list, as from an import, may stay or shrink.
     let count = |list: &str| list.split([',', '\n']).filter(|name| !name.trim().is_empty()).count();
     if count(subdomains) > rooms::ADDITIONAL_SERVICES_MAX.max(count(&setting.value)) {
-        return Err(invalid_input(format!(
-            "a domain can have {} additional room services",
-            rooms::ADDITIONAL_SERVICES_MAX
-        )));
+        return Err(invalid!(
+            "?",
+            "a domain can have {name} additional room services",
+            name = rooms::ADDITIONAL_SERVICES_MAX
+        ));
     }
     if setting.source == Source::File && value.is_some() {
-        return Err(
-            ErrorKind::Conflict.with_detail(format!("{key} is set in the configuration file, which takes precedence"))
-        );
+        return Err(failure!(Conflict, "?", "{key} is set in the configuration file, which takes precedence", key));
     }
     if value.is_some_and(|it| it.contains(HIDDEN)) && (is_secret_key(key) || is_url_key(key)) {
-        return Err(invalid_input("the hidden part of the value must be entered again"));
+        return Err(invalid!("?", "the hidden part of the value must be entered again"));
     }
     Ok(())
 }
@@ -260,10 +267,10 @@ struct NewValue {
 
 async fn set_setting(call: Call, NewValue { target, value }: NewValue) -> Result<Done> {
     change_setting(&call, &target.domain, &target.key, Some(&value)).await?;
-    done_response(format!("Changed {}.", target.key))
+    done!("?", "Changed {key}.", key = target.key)
 }
 
 async fn reset_setting(call: Call, OneSetting { key, domain }: OneSetting) -> Result<Done> {
     change_setting(&call, &domain, &key, None).await?;
-    done_response(format!("Reset {key}."))
+    done!("?", "Reset {key}.", key)
 }

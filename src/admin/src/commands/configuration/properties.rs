@@ -8,10 +8,10 @@ use serde::{Deserialize, Serialize};
 use super::property_secrets::is_secret;
 use crate::command_registry::Role::Administrator;
 use crate::command_registry::{Call, Registry};
-use crate::error::{Result, invalid_input, not_found_error};
+use crate::error::Result;
 use crate::state::Admin;
 use crate::state::settings::PROPERTY_KEY_PREFIX;
-use crate::types::{Domain, Done, Listing, Page, done_response};
+use crate::types::{Domain, Done, Listing, Page};
 
 /// Stands for a secret value.
 pub(crate) const HIDDEN: &str = "(hidden)";
@@ -22,11 +22,11 @@ const VALUE_BYTES_MAX: usize = 4_096;
 pub(crate) fn register(registry: &mut Registry) {
     let text = "Properties. Lists the values that scripts have stored for a domain.";
     registry
-        .add("property.list", "GET /domains/{domain}/properties", Administrator, text, list)
+        .define("property.list", "GET /domains/{domain}/properties", Administrator, text, list)
         .describe_group("Manage the values that scripts store for a domain");
     let text = "Set property. It has no effect. Of a secret, only the key is stored.";
-    registry.add("property.set", "PUT /domains/{domain}/properties/{key}", Administrator, text, set);
-    registry.add(
+    registry.define("property.set", "PUT /domains/{domain}/properties/{key}", Administrator, text, set);
+    registry.define(
         "property.remove",
         "DELETE /domains/{domain}/properties/{key}",
         Administrator,
@@ -59,7 +59,7 @@ struct Property {
 }
 
 async fn load(call: &Call, domain: &Domain) -> Result<Vec<Property>> {
-    call.check_host(domain.as_str())?;
+    call.require_host(domain.as_str())?;
     let entries = call.load_setting_entries().await?.into_iter().filter(|entry| entry.scope == domain.as_str());
     Ok(entries
         .filter_map(|it| Some(Property { key: it.key.strip_prefix(PROPERTY_KEY_PREFIX)?.into(), value: it.value }))
@@ -75,7 +75,7 @@ struct PropertySearch {
 }
 
 async fn list(call: Call, PropertySearch { domain, listing }: PropertySearch) -> Result<Page<Property>> {
-    listing.search_and_page(load(&call, &domain).await?, |it| it.key.clone())
+    listing.searched_page(load(&call, &domain).await?, |it| it.key.clone())
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -96,23 +96,26 @@ struct NewValue {
 
 async fn set(call: Call, NewValue { target: OneProperty { domain, key }, value }: NewValue) -> Result<Done> {
     if key.is_empty() || key.len() > KEY_BYTES_MAX || value.len() > VALUE_BYTES_MAX {
-        return Err(invalid_input(format!(
-            "a key has 1 to {KEY_BYTES_MAX} bytes, and a value at most {VALUE_BYTES_MAX}"
-        )));
+        return Err(invalid!(
+            "?",
+            "a key has 1 to {count} bytes, and a value at most {name}",
+            count = KEY_BYTES_MAX,
+            name = VALUE_BYTES_MAX
+        ));
     }
     if load(&call, &domain).await?.iter().filter(|it| it.key != key).count() >= PROPERTIES_PER_DOMAIN_MAX {
-        return Err(invalid_input(format!("a domain can have {PROPERTIES_PER_DOMAIN_MAX} properties")));
+        return Err(invalid!("?", "a domain can have {count} properties", count = PROPERTIES_PER_DOMAIN_MAX));
     }
     // Nothing would ever read a secret, so the database need not hold it.
     let value = if described_service(&key).is_none() && is_secret(&key, &value) { HIDDEN } else { &value };
     call.put_entry(domain.as_str(), &format!("{PROPERTY_KEY_PREFIX}{key}"), Some(value)).await?;
-    done_response(format!("Saved {key}."))
+    done!("?", "Saved {key}.", key)
 }
 
 async fn remove(call: Call, OneProperty { domain, key }: OneProperty) -> Result<Done> {
     if load(&call, &domain).await?.iter().all(|it| it.key != key) {
-        return Err(not_found_error(format!("property {key:?}")));
+        return Err(not_found!("?", "there is no property {key:?}", key));
     }
     call.put_entry(domain.as_str(), &format!("{PROPERTY_KEY_PREFIX}{key}"), None).await?;
-    done_response(format!("Removed {key}."))
+    done!("?", "Removed {key}.", key)
 }

@@ -11,27 +11,33 @@ use vesta_xmpp::BareJid;
 use super::properties::{description_key, service_descriptions};
 use crate::command_registry::Role::{Administrator, Viewer};
 use crate::command_registry::{Call, Registry, text_of};
-use crate::error::{ErrorKind, Result, invalid_input};
+use crate::error::Result;
 use crate::services::settings;
-use crate::types::{Domain, Done, Listing, Page, done_response};
+use crate::types::{Domain, Done, Listing, Page};
 
 /// Serializes this router's changes to the lists of services, which are read and written back.
 static CHANGE: tokio::sync::Semaphore = tokio::sync::Semaphore::const_new(1);
 
 pub(crate) fn register(registry: &mut Registry) {
-    registry.add("room.services", "GET /domains/{domain}/room-services", Viewer, "Room services", list);
-    registry.add("room.add-service", "POST /domains/{domain}/room-services", Administrator, "Add room service", add);
+    registry.define("room.services", "GET /domains/{domain}/room-services", Viewer, "Room services", list);
+    registry.define("room.add-service", "POST /domains/{domain}/room-services", Administrator, "Add room service", add);
     let text = "Edit room service. Omitted fields keep their values.";
-    registry.add("room.update-service", "PATCH /domains/{domain}/room-services/{name}", Administrator, text, update);
+    registry.define("room.update-service", "PATCH /domains/{domain}/room-services/{name}", Administrator, text, update);
     let text = "Remove room service. It must have no rooms.";
-    registry.add("room.remove-service", "DELETE /domains/{domain}/room-services/{name}", Administrator, text, remove);
+    registry.define(
+        "room.remove-service",
+        "DELETE /domains/{domain}/room-services/{name}",
+        Administrator,
+        text,
+        remove,
+    );
 }
 
 /// The address of a service, which need not exist.
 pub(crate) fn address(domain: &str, name: &str) -> Result<BareJid> {
     let is_valid = !name.contains([',', '@']) && !name.split('.').any(str::is_empty);
     let address = BareJid::parse(&format!("{name}.{domain}")).ok().filter(|_| is_valid);
-    address.ok_or_else(|| invalid_input(format!("{name:?} is not a subdomain, such as \"conference\"")))
+    address.ok_or_else(|| invalid!("?", "{name:?} is not a subdomain, such as \"conference\"", name))
 }
 
 fn subdomain<'a>(domain: &str, service: &'a BareJid) -> &'a str {
@@ -89,7 +95,7 @@ async fn list(call: Call, ListServices { domain, listing }: ListServices) -> Res
         let (description, main, hidden) = (descriptions.remove(&name), rows.is_empty(), hidden.contains(&name));
         rows.push(ServiceRow { name, address: service.to_string(), description, main, hidden, rooms });
     }
-    listing.search_and_page_short_list(rows, |row| row.address.as_str())
+    listing.searched_short_list(rows, |row| row.address.as_str())
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -146,7 +152,7 @@ pub(crate) async fn create(
     if let Err(error) = save_details(call, domain, name, description, Some(is_hidden)).await {
         return Err(match set_listed(call, domain, ADDITIONAL_SERVICES_SETTING, name, false).await {
             Ok(()) => error,
-            Err(cause) => error.kind.with_detail(format!("{error}; the new service could not be removed: {cause}")),
+            Err(cause) => error.kind.because(format!("{error}; the new service could not be removed: {cause}")),
         });
     }
     drop(permit);
@@ -179,27 +185,27 @@ async fn add(call: Call, ServiceFields { service, description, hidden }: Service
     let address = address(domain, &service.name)?;
     rooms::main_service(&server, domain)?;
     if rooms::services(&server, domain)?.contains(&address) {
-        return Err(ErrorKind::Conflict.with_detail(format!("the room service {:?} exists already", service.name)));
+        return Err(failure!(Conflict, "?", "the room service {name:?} exists already", name = service.name));
     }
     create(&call, domain, &service.name, description.as_deref(), hidden == Some(true)).await?;
-    done_response(format!("Added the room service {address}."))
+    done!("?", "Added the room service {address}.", address)
 }
 
 async fn update(call: Call, ServiceFields { service, description, hidden }: ServiceFields) -> Result<Done> {
     let (domain, _permit) = (service.domain.as_str(), CHANGE.acquire().await);
     let address = rooms::service_named(&call.admin.unrestricted_module_call(), domain, &service.name)?;
     save_details(&call, domain, subdomain(domain, &address), description.as_deref(), hidden).await?;
-    done_response(format!("Saved the room service {address}."))
+    done!("?", "Saved the room service {address}.", address)
 }
 
 async fn remove(call: Call, OneService { domain, name }: OneService) -> Result<Done> {
     let (server, domain) = (call.admin.unrestricted_module_call(), domain.as_str());
     let address = rooms::service_named(&server, domain, &name)?;
     if address == rooms::main_service(&server, domain)? {
-        return Err(ErrorKind::Conflict.with_detail("the main room service cannot be removed"));
+        return Err(failure!(Conflict, "?", "the main room service cannot be removed"));
     }
     if !remove_if_empty(&call, domain, &address).await? {
-        return Err(ErrorKind::Conflict.with_detail(format!("{address} still has rooms; destroy them first")));
+        return Err(failure!(Conflict, "?", "{address} still has rooms; destroy them first", address));
     }
-    done_response(format!("Removed the room service {address}."))
+    done!("?", "Removed the room service {address}.", address)
 }

@@ -9,23 +9,23 @@ use super::domains;
 use crate::command_registry::Role::{Administrator, Viewer};
 use crate::command_registry::{Call, Registry};
 use crate::commands::common::domain_or_empty;
-use crate::error::{Error, ErrorKind, Result, invalid_input, not_found_error};
+use crate::error::{Error, ErrorKind, Result};
 use crate::state::setting_details::{HIDDEN, SettingDetail};
 use crate::state::settings::{Entry, Source};
-use crate::types::{Domain, Done, Page, done_response};
+use crate::types::{Domain, Done, Page};
 
 /// Replaces the cause for a role that is limited to one domain, because the cause may be about another.
 const CONFLICT_WITHOUT_CAUSE: &str = "the stored settings are invalid; ask an administrator of all domains";
 
 pub(crate) fn register(registry: &mut Registry) {
-    registry.add(
+    registry.define(
         "setting.describe",
         "GET /configuration",
         Viewer,
         "Configuration. Lists every key with its type, value and default, including those that only the file can set.",
         describe,
     ).describe_group("Manage settings at run time");
-    registry.add(
+    registry.define(
         "setting.update",
         "PATCH /settings",
         Administrator,
@@ -52,14 +52,14 @@ struct Description {
 
 async fn describe(call: Call, Selection { domain, topic }: Selection) -> Result<Description> {
     let domain = domain.as_ref().map(|domain| domain.as_str());
-    domain.iter().try_for_each(|domain| call.check_host(domain))?;
+    domain.iter().try_for_each(|domain| call.require_host(domain))?;
     let entries = call.load_setting_entries().await?;
     let mut conflict = call.configuration.describe(&entries, None).err();
-    let mut items = call.configuration.details(&entries, domain).map_err(invalid_input)?;
+    let mut items = call.configuration.details(&entries, domain).map_err(|cause| ErrorKind::Invalid.because(cause))?;
     if let Some(topic) = topic {
         items.retain(|it| it.topic == topic);
         if items.is_empty() {
-            return Err(not_found_error(format!("topic {topic:?}")));
+            return Err(not_found!("?", "there is no topic {topic:?}", topic));
         }
     }
     if call.caller.grant.domain.is_some() {
@@ -96,7 +96,7 @@ struct Update {
 type Change<'a> = (&'a str, Option<&'a str>);
 
 fn refusal(key: &str, cause: &Error) -> Error {
-    cause.kind.with_detail(format!("{key} is refused, so none of the settings was changed: {}", cause.detail))
+    cause.kind.because(format!("{key} is refused, so none of the settings was changed: {cause}"))
 }
 
 async fn update(call: Call, update: Update) -> Result<Done> {
@@ -107,31 +107,33 @@ async fn update(call: Call, update: Update) -> Result<Done> {
         return Err(attribute_error(&call, &before, scope, &changes, error).await);
     }
     call.put_entries(scope, &changes).await?;
-    done_response("Saved the settings.")
+    done!("?", "Saved the settings.")
 }
 
 /// Checks each change on its own, and returns the values in their stored form.
 async fn checked_values(call: &Call, update: &Update) -> Result<BTreeMap<String, Option<String>>> {
     let mut changes: Vec<Change> = update.reset.iter().map(|key| (key.trim(), None)).collect();
     for assignment in &update.set {
-        let (key, value) = assignment.split_once('=').ok_or_else(|| invalid_input("set must list KEY=VALUE"))?;
+        let (key, value) = assignment.split_once('=').ok_or_else(|| invalid!("?", "set must list KEY=VALUE"))?;
         changes.push((key.trim(), Some(value)));
     }
     if changes.is_empty() {
-        return Err(invalid_input("name at least one setting to set or reset"));
+        return Err(invalid!("?", "name at least one setting to set or reset"));
     }
     let settings = domains::describe_settings(call, &update.domain).await?;
     let mut values = BTreeMap::new();
     for (key, text) in changes {
         let setting = domains::find_setting(&settings, key)?;
         let value = text.map(|text| call.configuration.stored_form(key, text)).transpose();
-        let value = value.map_err(|cause| refusal(key, &invalid_input(cause)))?;
+        let value = value.map_err(|cause| refusal(key, &ErrorKind::Invalid.because(cause)))?;
         domains::check_setting_change(call, setting, value.as_deref()).map_err(|cause| refusal(key, &cause))?;
         if let Some(value) = &value {
-            call.configuration.check_value(key, value).map_err(|cause| refusal(key, &invalid_input(cause)))?;
+            call.configuration
+                .check_value(key, value)
+                .map_err(|cause| refusal(key, &ErrorKind::Invalid.because(cause)))?;
         }
         if values.insert(key.to_owned(), value).is_some() {
-            return Err(refusal(key, &invalid_input("a setting can be set or reset only once")));
+            return Err(refusal(key, &invalid!("?", "a setting can be set or reset only once")));
         }
     }
     Ok(values)
@@ -145,18 +147,18 @@ async fn check_together(call: &Call, before: &[Entry], scope: &str, changes: &[C
 /// Finds the change that causes `error`: the one that it names, or else the first without which it does not occur.
 async fn attribute_error(call: &Call, before: &[Entry], scope: &str, changes: &[Change<'_>], error: Error) -> Error {
     if call.caller.grant.domain.is_some() && call.configuration.describe(before, None).is_err() {
-        return ErrorKind::Conflict.with_detail(CONFLICT_WITHOUT_CAUSE);
+        return ErrorKind::Conflict.because(CONFLICT_WITHOUT_CAUSE);
     }
     for &(key, _) in changes {
-        if let Some(cause) = error.detail.strip_prefix(&format!("{key}: ")) {
-            return refusal(key, &error.kind.with_detail(cause.to_owned()));
+        if let Some(cause) = error.to_string().strip_prefix(&format!("{key}: ")) {
+            return refusal(key, &error.kind.because(cause.to_owned()));
         }
     }
     for index in 0..changes.len() {
         let others = [&changes[..index], &changes[index + 1..]].concat();
         match check_together(call, before, scope, &others).await {
             // A check takes milliseconds of CPU time, and may not have awaited anything.
-            Err(other) if other.detail == error.detail => tokio::task::yield_now().await,
+            Err(other) if other.to_string() == error.to_string() => tokio::task::yield_now().await,
             _ => return refusal(changes[index].0, &error),
         }
     }

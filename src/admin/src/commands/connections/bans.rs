@@ -8,20 +8,20 @@ use serde::{Deserialize, Serialize};
 
 use crate::command_registry::Role::{Operator, Viewer};
 use crate::command_registry::{Call, Effect, Registry};
-use crate::error::{Result, invalid_input};
+use crate::error::Result;
 use crate::state::settings::BAN_KEY;
-use crate::types::{Done, Page, Paging, Period, Time, done_response, now};
+use crate::types::{Done, Page, Paging, Period, Time, now};
 
 pub(crate) fn register(registry: &mut Registry) {
-    registry.add("ban.list", "GET /bans", Viewer, "Banned addresses", list_bans);
-    registry.add(
+    registry.define("ban.list", "GET /bans", Viewer, "Banned addresses", list_bans);
+    registry.define(
         "ban.add",
         "POST /bans",
         Operator,
         "Ban address. New connections are refused, and open ones stay.",
         ban_network,
     );
-    registry.add("ban.lift", "DELETE /bans/{network}", Operator, "Lift", lift_ban).effect = Effect::Change;
+    registry.define("ban.lift", "DELETE /bans/{network}", Operator, "Lift", lift_ban).effect = Effect::Change;
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -60,7 +60,7 @@ impl Network {
             .network
             .trim()
             .parse()
-            .map_err(|_| invalid_input(format!("{:?} is not an IP address", self.network)))?;
+            .map_err(|_| invalid!("?", "{network:?} is not an IP address", network = self.network))?;
         let network = vesta_common::client_address::network_of(address);
         call.put_entry(&network.to_string(), BAN_KEY, Some(&until.to_string())).await?;
         Ok(network)
@@ -77,9 +77,9 @@ struct NewBan {
 
 async fn ban_network(call: Call, NewBan { network, duration }: NewBan) -> Result<Done> {
     let until = now() + duration.map_or(3_600_000, |duration| duration.as_millis() as u64);
-    done_response(format!("Banned {} until {}.", network.ban_until(&call, until).await?, Time(until)))
+    done!("?", "Banned {range} until {name}.", range = network.ban_until(&call, until).await?, name = Time(until))
 }
 
 async fn lift_ban(call: Call, network: Network) -> Result<Done> {
-    done_response(format!("{} is not banned.", network.ban_until(&call, now()).await?))
+    done!("?", "{range} is not banned.", range = network.ban_until(&call, now()).await?)
 }

@@ -19,10 +19,10 @@ const PEER_TEST_POLL_SCHEDULE: (Duration, u32) = (Duration::from_millis(200), 12
 
 pub(crate) fn register(registry: &mut Registry) {
     registry
-        .add("federation.list", "GET /federation/peers", Viewer, "Servers and components", list_peers)
+        .define("federation.list", "GET /federation/peers", Viewer, "Servers and components", list_peers)
         .describe_group("Inspect and test the streams to other servers and components");
     let text = "Test connection. Connects to another server unless a stream exists, and reports each step.";
-    registry.add("federation.test", "POST /federation/tests", Operator, text, test_peer);
+    registry.define("federation.test", "POST /federation/tests", Operator, text, test_peer);
 }
 
 async fn all_peers(call: &Call, dial: Option<String>) -> Result<Vec<(Peer, String)>> {
@@ -69,7 +69,7 @@ async fn test_peer(call: Call, TestPeer { peer, local }: TestPeer) -> Result<Pag
         _ => Some(format!("{peer} is a domain of this server")),
     };
     if let Some(problem) = problem {
-        return Err(ErrorKind::Invalid.with_detail(problem));
+        return Err(ErrorKind::Invalid.because(problem));
     }
     all_peers(&call, Some(format!("{local}@{peer}"))).await?;
     for _ in 0..PEER_TEST_POLL_SCHEDULE.1 {
@@ -81,6 +81,10 @@ async fn test_peer(call: Call, TestPeer { peer, local }: TestPeer) -> Result<Pag
             return Ok((1..).zip(steps.lines().map(outcome)).map(Step::new).collect());
         }
     }
-    Err(ErrorKind::Unavailable
-        .with_detail(format!("still connecting to {peer}; `vesta ctl federation list` will show the outcome")))
+    Err(failure!(
+        Unavailable,
+        "?",
+        "still connecting to {peer}; `vesta ctl federation list` will show the outcome",
+        peer
+    ))
 }

@@ -10,23 +10,23 @@ use crate::command_registry::Role::{Operator, UserManager, Viewer};
 use crate::command_registry::{Call, Registry};
 use crate::commands::common::require_account;
 use crate::commands::configuration::domains;
-use crate::error::{ErrorKind, Result, not_found_error};
+use crate::error::Result;
 use crate::services::peers::requests::Request;
 use crate::services::peers::session_query::{Count, Filter, SortOrder, SortedRow};
 use crate::services::peers::session_row::Row;
-use crate::types::{Account, Address, Domain, Done, Page, Paging, Prose, done_response};
+use crate::types::{Account, Address, Domain, Done, Page, Paging, Prose};
 
 pub(crate) fn register(registry: &mut Registry) {
-    registry.add("session.list", "GET /sessions", Viewer, "Sessions", list);
-    registry.add("session.count", "GET /session-count", Viewer, "Count sessions", count_sessions);
-    registry.add(
+    registry.define("session.list", "GET /sessions", Viewer, "Sessions", list);
+    registry.define("session.count", "GET /session-count", Viewer, "Count sessions", count_sessions);
+    registry.define(
         "session.show",
         "GET /sessions/{session}",
         Viewer,
         "Session. Shows one session's details.",
         show_session,
     );
-    registry.add(
+    registry.define(
         "session.close",
         "DELETE /sessions/{session}",
         UserManager,
@@ -34,7 +34,7 @@ pub(crate) fn register(registry: &mut Registry) {
         close,
     );
     registry
-        .add(
+        .define(
             "message.send",
             "POST /messages",
             UserManager,
@@ -42,21 +42,21 @@ pub(crate) fn register(registry: &mut Registry) {
             send_message,
         )
         .describe_group("Send messages and announcements to users");
-    registry.add(
+    registry.define(
         "message.broadcast",
         "POST /broadcasts",
         Operator,
         "Broadcast. Sends a message to everyone who is online.",
         broadcast,
     );
-    registry.add(
+    registry.define(
         "message.motd",
         "PUT /domains/{domain}/motd",
         Operator,
         "Message of the day. Each user gets it once, when they next come online.",
         set_motd,
     );
-    registry.add(
+    registry.define(
         "message.welcome",
         "PUT /domains/{domain}/welcome",
         Operator,
@@ -80,7 +80,7 @@ fn check_supported(call: &Call, filter: &Filter, order: SortOrder) -> Result<()>
     if call.router.feature_level() >= levels::SESSION_QUERIES || (filter.is_basic() && order == SortOrder::default()) {
         return Ok(());
     }
-    Err(ErrorKind::Conflict.with_detail("this search, filter or order works once all routers are upgraded"))
+    Err(failure!(Conflict, "?", "this search, filter or order works once all routers are upgraded"))
 }
 
 async fn list(call: Call, ListSessions { filter, order, paging }: ListSessions) -> Result<Page<Named<Row>>> {
@@ -122,7 +122,7 @@ async fn show_session(call: Call, OneSession { session }: OneSession) -> Result<
     rows.into_iter()
         .flatten()
         .find(|row| row.session == session.as_str())
-        .ok_or_else(|| not_found_error(format!("session {session}")))
+        .ok_or_else(|| not_found!("?", "there is no session {session}", session))
 }
 
 async fn close(call: Call, OneSession { session }: OneSession) -> Result<Done> {
@@ -131,7 +131,7 @@ async fn close(call: Call, OneSession { session }: OneSession) -> Result<Done> {
         AccountAction::CloseSessions { resource: session.resource().map(str::to_owned) },
     )
     .await?;
-    done_response(format!("Closed {session}."))
+    done!("?", "Closed {session}.", session)
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -144,8 +144,8 @@ struct Message {
 
 async fn send_message(call: Call, Message { to, body }: Message) -> Result<Done> {
     require_account(&call, &Account(to.to_bare())).await?;
-    call.send_message(to.domain(), &body, &[to.to_string()]).await?;
-    done_response(format!("Sent the message to {to}."))
+    call.announce(to.domain(), &body, &[to.to_string()]).await?;
+    done!("?", "Sent the message to {to}.", to)
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -157,11 +157,11 @@ struct Broadcast {
 }
 
 async fn broadcast(call: Call, Broadcast { body, domain }: Broadcast) -> Result<Done> {
-    domain.iter().try_for_each(|domain| call.check_host(domain.as_str()))?;
+    domain.iter().try_for_each(|domain| call.require_host(domain.as_str()))?;
     let counts = call
         .query_all_routers::<usize>(Request::Broadcast { domain: domain.map(|it| it.to_string()), body: body.0 })
         .await?;
-    done_response(format!("Sent the message to {} sessions.", counts.iter().sum::<usize>()))
+    done!("?", "Sent the message to {name} sessions.", name = counts.iter().sum::<usize>())
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -174,7 +174,7 @@ struct Announcement {
 
 async fn save_announcement(call: &Call, key: &str, Announcement { domain, body }: Announcement) -> Result<Done> {
     domains::change_setting(call, &Some(domain), key, body.as_ref().map(|body| body.as_str())).await?;
-    done_response(if body.is_some() { "Saved the message." } else { "Removed the message." })
+    done!("?", "{text}", text = if body.is_some() { "Saved the message." } else { "Removed the message." })
 }
 
 async fn set_motd(call: Call, announcement: Announcement) -> Result<Done> {

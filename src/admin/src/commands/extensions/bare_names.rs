@@ -6,7 +6,7 @@ use serde_json::Value;
 use vesta_xmpp::BareJid;
 
 use crate::command_registry::{Call, Input};
-use crate::error::{Result, invalid_input};
+use crate::error::Result;
 
 /// Gives the default domain to the user names in `entry`. The addresses that `stored` has already keep their meaning.
 pub(super) async fn complete(call: &Call, entry: &mut Input, stored: &Input) -> Result<()> {
@@ -40,9 +40,15 @@ async fn account_named(call: &Call, field: &str, name: &str) -> Result<Option<Ba
         (true, false) => Ok(Some(account)),
         (false, true) => Ok(None),
         // Do not prefer the user: whoever registered a domain as their name would then capture the rules for that domain.
-        (true, true) => {
-            Err(invalid_input(format!("{field}: write {account} for the user, or *@{name} for the domain")))
+        (true, true) => Err(invalid!(
+            "?",
+            "{field}: write {account} for the user, or *@{name} for the domain",
+            field,
+            account,
+            name
+        )),
+        (false, false) => {
+            Err(invalid!("?", "{field}: {domain} has no user {name}; write a whole address", field, domain, name))
         }
-        (false, false) => Err(invalid_input(format!("{field}: {domain} has no user {name}; write a whole address"))),
     }
 }

@@ -10,14 +10,14 @@ use crate::command_registry::{Call, Registry};
 use crate::commands::common::attribute_or_empty as text;
 use crate::error::Result;
 use crate::services::bridges::NAMESPACE;
-use crate::types::{Nothing, Page, Time, now, parse_document};
+use crate::types::{Nothing, Page, Time, now, parse_xml};
 
 /// A bridge is listed as `silent` after this long without a report: three report intervals.
 const REPORT_TIMEOUT_MS: u64 = 30_000;
 
 pub(crate) fn register(registry: &mut Registry) {
     registry
-        .add(
+        .define(
             "bridge.list",
             "GET /bridges",
             Viewer,
@@ -25,14 +25,14 @@ pub(crate) fn register(registry: &mut Registry) {
             list_bridges,
         )
         .describe_group("Inspect the bridges to other networks");
-    registry.add(
+    registry.define(
         "bridge.links",
         "GET /bridges/links",
         Viewer,
         "Links. Lists each bridge's links and routes, with their status and last error.",
         list_links,
     );
-    registry.add(
+    registry.define(
         "bridge.drops",
         "GET /bridges/drops",
         Viewer,
@@ -131,7 +131,7 @@ async fn read_reports(call: &Call) -> Result<Vec<Report>> {
     let mut reports = Vec::new();
     for (bridge, report, time) in call.store.bridge_reports().await? {
         if call.router.engine().routes().kind(&bridge) == Some(DomainKind::Component) {
-            reports.push(Report { bridge, content: parse_document(&report)?, time });
+            reports.push(Report { bridge, content: parse_xml(&report)?, time });
         }
     }
     Ok(reports)

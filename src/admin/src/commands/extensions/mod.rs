@@ -11,8 +11,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::command_registry::{Call, Input, Registry};
-use crate::error::{Error, ErrorKind, Result, invalid_input, not_found_error};
-use crate::types::{Done, done_response};
+use crate::error::{Error, ErrorKind, Result};
+use crate::types::Done;
 
 pub(super) fn register(registry: &mut Registry) {
     plugins::register(registry);
@@ -51,8 +51,13 @@ fn is_in_file<L: ExtensionList>(call: &Call, name: &str) -> bool {
 }
 
 fn in_file_error<L: ExtensionList>(name: &str) -> Error {
-    ErrorKind::Conflict
-        .with_detail(format!("the configuration file defines the {} {name}, so change it there", L::DISPLAY_NAME))
+    failure!(
+        Conflict,
+        "?",
+        "the configuration file defines the {count} {name}, so change it there",
+        name,
+        count = L::DISPLAY_NAME
+    )
 }
 
 /// The stored settings of the plug-in, webhook or rule called `name`, if there are any.
@@ -61,7 +66,7 @@ async fn stored_entry<L: ExtensionList>(call: &Call, name: &str) -> Result<Optio
     let scope = entry_scope::<L>(name);
     match call.load_setting_entries().await?.iter().find(|it| it.scope == scope) {
         Some(entry) => {
-            serde_json::from_str(&entry.value).map_err(|error| ErrorKind::Unavailable.with_detail(error.to_string()))
+            serde_json::from_str(&entry.value).map_err(|error| ErrorKind::Unavailable.because(error.to_string()))
         }
         None if L::is_configured(&call.configuration.plugins(), name) => Err(in_file_error::<L>(name)),
         None => Ok(None),
@@ -69,7 +74,9 @@ async fn stored_entry<L: ExtensionList>(call: &Call, name: &str) -> Result<Optio
 }
 
 async fn require_entry<L: ExtensionList>(call: &Call, name: &str) -> Result<Input> {
-    stored_entry::<L>(call, name).await?.ok_or_else(|| not_found_error(format!("{} {name}", L::DISPLAY_NAME)))
+    stored_entry::<L>(call, name)
+        .await?
+        .ok_or_else(|| not_found!("?", "there is no {count} {name}", name, count = L::DISPLAY_NAME))
 }
 
 async fn save_entry<L: ExtensionList>(call: &Call, name: &str, mut entry: Input) -> Result<()> {
@@ -85,7 +92,7 @@ async fn save_entry<L: ExtensionList>(call: &Call, name: &str, mut entry: Input)
 /// Converts the form of a plug-in, webhook or rule to its `name` field and the JSON object to store, omitting null fields.
 fn form_to_entry(form: &impl Serialize) -> Result<(String, Input)> {
     let Ok(Value::Object(mut entry)) = serde_json::to_value(form) else {
-        return Err(invalid_input("the input is not an object"));
+        return Err(invalid!("?", "the input is not an object"));
     };
     entry.retain(|_, value| !value.is_null());
     Ok((entry.get("name").and_then(Value::as_str).unwrap_or_default().to_owned(), entry))
@@ -94,7 +101,7 @@ fn form_to_entry(form: &impl Serialize) -> Result<(String, Input)> {
 async fn add<L: ExtensionList>(call: &Call, form: impl Serialize) -> Result<String> {
     let (name, entry) = form_to_entry(&form)?;
     if stored_entry::<L>(call, &name).await?.is_some() {
-        return Err(ErrorKind::Conflict.with_detail(format!("the {} {name} exists already", L::DISPLAY_NAME)));
+        return Err(failure!(Conflict, "?", "the {count} {name} exists already", name, count = L::DISPLAY_NAME));
     }
     save_entry::<L>(call, &name, entry).await?;
     Ok(format!("Added the {} {name}.", L::DISPLAY_NAME))
@@ -123,20 +130,26 @@ async fn replace<L: ExtensionList>(call: Call, form: impl Serialize) -> Result<D
         entry.entry(key).or_insert(value);
     }
     save_entry::<L>(&call, &name, entry).await?;
-    done_response(format!("Changed the {} {name}.", L::DISPLAY_NAME))
+    done!("?", "Changed the {count} {name}.", name, count = L::DISPLAY_NAME)
 }
 
 async fn set_enabled<L: ExtensionList, const ENABLED: bool>(call: Call, Named { name }: Named) -> Result<Done> {
     let mut entry = require_entry::<L>(&call, &name).await?;
     entry.insert("enabled".into(), ENABLED.into());
     save_entry::<L>(&call, &name, entry).await?;
-    done_response(format!("{} the {} {name}.", if ENABLED { "Enabled" } else { "Disabled" }, L::DISPLAY_NAME))
+    done!(
+        "?",
+        "{isabled} the {count} {name}.",
+        name,
+        isabled = if ENABLED { "Enabled" } else { "Disabled" },
+        count = L::DISPLAY_NAME
+    )
 }
 
 async fn remove<L: ExtensionList>(call: Call, Named { name }: Named) -> Result<Done> {
     require_entry::<L>(&call, &name).await?;
     call.put_entry(&entry_scope::<L>(&name), L::SETTINGS_KEY, None).await?;
-    done_response(format!("Removed the {} {name}.", L::DISPLAY_NAME))
+    done!("?", "Removed the {count} {name}.", name, count = L::DISPLAY_NAME)
 }
 
 /// Serializes a password field's real value instead of redacting it, so that the entry can be stored.

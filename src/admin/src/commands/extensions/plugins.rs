@@ -12,33 +12,33 @@ use crate::command_registry::Role::{Administrator, Operator};
 use crate::command_registry::{Call, Registry};
 use crate::error::Result;
 use crate::services::peers::requests::Request;
-use crate::types::{Nothing, Page, Password, Period, done_response};
+use crate::types::{Nothing, Page, Password, Period};
 
 pub(super) fn register(registry: &mut Registry) {
-    registry.add("plugin.list", "GET /plugins", Operator, "Plug-ins", list).describe_group("Manage gRPC plug-ins");
+    registry.define("plugin.list", "GET /plugins", Operator, "Plug-ins", list).describe_group("Manage gRPC plug-ins");
     let text = "Add plug-in. It sees the stanzas that it selects, and can send as any user.";
-    registry.add("plugin.add", "POST /plugins", Administrator, text, |call: Call, form: PluginForm| async move {
-        done_response(add::<PluginList>(&call, form).await?)
+    registry.define("plugin.add", "POST /plugins", Administrator, text, |call: Call, form: PluginForm| async move {
+        done!("?", "{text}", text = add::<PluginList>(&call, form).await?)
     });
     let text = "Edit. Replaces all fields, but keeps the secret unless a new one is given.";
-    registry.add("plugin.set", "PUT /plugins/{name}", Administrator, text, |call, form: PluginForm| {
+    registry.define("plugin.set", "PUT /plugins/{name}", Administrator, text, |call, form: PluginForm| {
         replace::<PluginList>(call, form)
     });
-    registry.add(
+    registry.define(
         "plugin.enable",
         "POST /plugins/{name}/enable",
         Administrator,
         "Enable. Turns the plug-in on.",
         set_enabled::<PluginList, true>,
     );
-    registry.add(
+    registry.define(
         "plugin.disable",
         "POST /plugins/{name}/disable",
         Administrator,
         "Disable. Turns the plug-in off and keeps its settings.",
         set_enabled::<PluginList, false>,
     );
-    registry.add(
+    registry.define(
         "plugin.remove",
         "DELETE /plugins/{name}",
         Administrator,

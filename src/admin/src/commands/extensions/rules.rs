@@ -9,45 +9,51 @@ use vesta_xmpp::BareJid;
 use super::{ExtensionList, Named, add, is_in_file, remove, replace, set_enabled, update};
 use crate::command_registry::Role::{Administrator, Operator};
 use crate::command_registry::{Call, Registry};
-use crate::error::{Result, invalid_input, none_if_not_found, not_found_error};
-use crate::types::{Domain, Done, Listing, Page, Saved, mark_fields_unchanged_if_omitted, saved_response};
+use crate::error::{Result, none_if_not_found};
+use crate::types::{Domain, Done, Listing, Page, Saved, mark_fields_unchanged_if_omitted};
 
 pub(super) fn register(registry: &mut Registry) {
     registry
-        .add("rule.list", "GET /rules", Operator, "Rules. Lists the rules that filter stanzas.", list)
+        .define("rule.list", "GET /rules", Operator, "Rules. Lists the rules that filter stanzas.", list)
         .describe_group("Manage the rules that filter stanzas");
     let text = "Add rule. A stanza must meet all its conditions.";
-    registry.add("rule.add", "POST /rules", Administrator, text, add_rule);
-    registry.add(
+    registry.define("rule.add", "POST /rules", Administrator, text, add_rule);
+    registry.define(
         "rule.get",
         "GET /rules/{name}",
         Operator,
         "Rule. Shows one rule's conditions and action.",
         |call: Call, Named { name }| async move { find_rule(&call, &name) },
     );
-    registry.add(
+    registry.define(
         "rule.update",
         "PATCH /rules/{name}",
         Administrator,
         "Edit rule. Omitted fields keep their values.",
         update_rule,
     );
-    registry.add("rule.set", "PUT /rules/{name}", Administrator, "Edit. Replaces all fields.", replace_rule);
-    registry.add(
+    registry.define("rule.set", "PUT /rules/{name}", Administrator, "Edit. Replaces all fields.", replace_rule);
+    registry.define(
         "rule.enable",
         "POST /rules/{name}/enable",
         Administrator,
         "Enable. Turns the rule on.",
         set_enabled::<RuleList, true>,
     );
-    registry.add(
+    registry.define(
         "rule.disable",
         "POST /rules/{name}/disable",
         Administrator,
         "Disable. Turns the rule off and keeps its settings.",
         set_enabled::<RuleList, false>,
     );
-    registry.add("rule.remove", "DELETE /rules/{name}", Administrator, "Remove. Deletes the rule.", remove::<RuleList>);
+    registry.define(
+        "rule.remove",
+        "DELETE /rules/{name}",
+        Administrator,
+        "Remove. Deletes the rule.",
+        remove::<RuleList>,
+    );
 }
 
 struct RuleList;
@@ -92,12 +98,15 @@ struct RuleUpdate {
 
 async fn add_rule(call: Call, form: Form) -> Result<Saved<Row>> {
     check_groups(&call, &form).await?;
-    saved_response(add::<RuleList>(&call, &form).await?, find_rule(&call, &form.name)?)
+    Ok(Saved::new(notice!("?", "{text}", text = add::<RuleList>(&call, &form).await?), find_rule(&call, &form.name)?))
 }
 
 async fn update_rule(call: Call, RuleUpdate { form }: RuleUpdate) -> Result<Saved<Row>> {
     check_groups(&call, &form).await?;
-    saved_response(update::<RuleList>(&call, &form).await?, find_rule(&call, &form.name)?)
+    Ok(Saved::new(
+        notice!("?", "{text}", text = update::<RuleList>(&call, &form).await?),
+        find_rule(&call, &form.name)?,
+    ))
 }
 
 async fn replace_rule(call: Call, form: Form) -> Result<Done> {
@@ -111,9 +120,10 @@ async fn check_groups<A>(call: &Call, form: &Form<A>) -> Result<()> {
         let Some((name, domain)) = party.trim().strip_prefix("group:").and_then(|it| it.rsplit_once('@')) else {
             continue;
         };
-        let host = BareJid::parse(domain).map_err(|_| invalid_input(format!("{domain:?} is not a domain")))?;
+        let host = BareJid::parse(domain).map_err(|_| invalid!("?", "{domain:?} is not a domain", domain))?;
         let members = Group { domain: Domain(host), name: name.into() }.members(&call.to_module_call()).await;
-        none_if_not_found(members)?.ok_or_else(|| not_found_error(format!("group {name}@{domain}")))?;
+        none_if_not_found(members)?
+            .ok_or_else(|| not_found!("?", "there is no group {name}@{domain}", name, domain))?;
     }
     Ok(())
 }
@@ -151,9 +161,12 @@ fn rule_rows(call: &Call) -> Vec<Row> {
 }
 
 fn find_rule(call: &Call, name: &str) -> Result<Row> {
-    rule_rows(call).into_iter().find(|row| row.name == name).ok_or_else(|| not_found_error(format!("rule {name}")))
+    rule_rows(call)
+        .into_iter()
+        .find(|row| row.name == name)
+        .ok_or_else(|| not_found!("?", "there is no rule {name}", name))
 }
 
 async fn list(call: Call, listing: Listing) -> Result<Page<Row>> {
-    listing.search_and_page_short_list(rule_rows(&call), |row| &row.name)
+    listing.searched_short_list(rule_rows(&call), |row| &row.name)
 }

@@ -11,16 +11,15 @@ use super::{ExtensionList, Named, add, is_in_file, remove, replace, set_enabled,
 use crate::command_registry::Role::Administrator;
 use crate::command_registry::{Call, Registry};
 use crate::commands::common::Step;
-use crate::error::{Result, invalid_input, not_found_error};
+use crate::error::{ErrorKind, Result};
 use crate::services::plugins::webhooks::{Queue, new_delivery_id};
 use crate::types::{
-    Done, Listing, Page, Paging, Password, Saved, Time, done_response, mark_fields_unchanged_if_omitted, now,
-    print_only_first_field, saved_response,
+    Done, Listing, Page, Paging, Password, Saved, Time, mark_fields_unchanged_if_omitted, now, print_only_first_field,
 };
 
 pub(super) fn register(registry: &mut Registry) {
     registry
-        .add(
+        .define(
             "webhook.list",
             "GET /webhooks",
             Administrator,
@@ -28,50 +27,62 @@ pub(super) fn register(registry: &mut Registry) {
             list,
         )
         .describe_group("Manage webhooks and their deliveries");
-    registry.add(
+    registry.define(
         "webhook.add",
         "POST /webhooks",
         Administrator,
         "Add webhook. A generated secret is shown only once.",
         create,
     );
-    registry.add("webhook.get", "GET /webhooks/{name}", Administrator, "Webhook. Shows one webhook's settings.", get);
+    registry.define(
+        "webhook.get",
+        "GET /webhooks/{name}",
+        Administrator,
+        "Webhook. Shows one webhook's settings.",
+        get,
+    );
     let text = "Edit webhook. Omitted fields keep their values.";
-    registry.add("webhook.update", "PATCH /webhooks/{name}", Administrator, text, update_webhook);
+    registry.define("webhook.update", "PATCH /webhooks/{name}", Administrator, text, update_webhook);
     let text = "Edit. Replaces all fields, but keeps the secret unless a new one is given.";
-    registry.add("webhook.set", "PUT /webhooks/{name}", Administrator, text, |call, form: Form| {
+    registry.define("webhook.set", "PUT /webhooks/{name}", Administrator, text, |call, form: Form| {
         replace::<WebhookList>(call, form)
     });
-    registry.add(
+    registry.define(
         "webhook.test",
         "POST /webhooks/{name}/tests",
         Administrator,
         "Test. Sends an event of the type test.",
         test_webhook,
     );
-    registry.add(
+    registry.define(
         "webhook.enable",
         "POST /webhooks/{name}/enable",
         Administrator,
         "Enable. Turns the webhook on.",
         set_enabled::<WebhookList, true>,
     );
-    registry.add(
+    registry.define(
         "webhook.disable",
         "POST /webhooks/{name}/disable",
         Administrator,
         "Disable. Turns the webhook off and keeps its settings.",
         set_enabled::<WebhookList, false>,
     );
-    registry.add("webhook.remove", "DELETE /webhooks/{name}", Administrator, "Remove. Its queue is deleted.", delete);
-    registry.add(
+    registry.define(
+        "webhook.remove",
+        "DELETE /webhooks/{name}",
+        Administrator,
+        "Remove. Its queue is deleted.",
+        delete,
+    );
+    registry.define(
         "webhook.deliveries",
         "GET /webhooks/{name}/deliveries",
         Administrator,
         "Deliveries. Lists the webhook's deliveries and their status.",
         list_deliveries,
     );
-    registry.add(
+    registry.define(
         "webhook.retry",
         "POST /webhooks/{name}/retries",
         Administrator,
@@ -139,7 +150,10 @@ struct WebhookUpdate {
 
 async fn update_webhook(call: Call, WebhookUpdate { mut form }: WebhookUpdate) -> Result<Saved<Row>> {
     form.secret.take_if(|secret| secret.expose() == SECRET_PLACEHOLDER.as_bytes());
-    saved_response(update::<WebhookList>(&call, &form).await?, get(call, Named { name: form.name }).await?)
+    Ok(Saved::new(
+        notice!("?", "{text}", text = update::<WebhookList>(&call, &form).await?),
+        get(call, Named { name: form.name }).await?,
+    ))
 }
 
 async fn delete(call: Call, Named { name }: Named) -> Result<Done> {
@@ -157,7 +171,7 @@ fn find_webhook(call: &Call, name: &str) -> Result<Webhook> {
         .webhooks
         .into_iter()
         .find(|it| it.name == name)
-        .ok_or_else(|| not_found_error(format!("webhook {name}")))
+        .ok_or_else(|| not_found!("?", "there is no webhook {name}", name))
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -201,11 +215,12 @@ async fn list(call: Call, listing: Listing) -> Result<Page<Row>> {
     for webhook in call.configuration.plugins().webhooks {
         rows.push(webhook_row(&call, webhook).await?);
     }
-    listing.search_and_page_short_list(rows, |row| &row.name)
+    listing.searched_short_list(rows, |row| &row.name)
 }
 
 async fn test_webhook(call: Call, Named { name }: Named) -> Result<Page<Step>> {
-    let sender = Sender::new(&find_webhook(&call, &name)?, &call.configuration.plugins()).map_err(invalid_input)?;
+    let sender = Sender::new(&find_webhook(&call, &name)?, &call.configuration.plugins())
+        .map_err(|cause| ErrorKind::Invalid.because(cause))?;
     let body = json!({ "type": "test", "timestamp": Time(now()), "data": {} }).to_string();
     Ok([Step::new((1, sender.send(&new_delivery_id(now()), &body, now()).await))].into_iter().collect())
 }
@@ -253,5 +268,5 @@ async fn retry_deliveries(call: Call, Named { name }: Named) -> Result<Done> {
     for queue in Queue::names(&name) {
         count += call.store.retry_deliveries(&queue, now()).await?;
     }
-    done_response(format!("Events to send again: {count}."))
+    done!("?", "Events to send again: {count}.", count)
 }

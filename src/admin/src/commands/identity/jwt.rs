@@ -15,8 +15,8 @@ use super::providers::{Switch, configure_provider, numbered_steps, show_provider
 use crate::command_registry::Role::{Administrator, UserManager};
 use crate::command_registry::{Call, Registry};
 use crate::commands::common::{Step, require_account, require_all_domains};
-use crate::error::{ErrorKind, Result, invalid_input};
-use crate::types::{Account, Domain, Done, OneAccount, Page, Password, done_response, now};
+use crate::error::{ErrorKind, Result};
+use crate::types::{Account, Domain, Done, OneAccount, Page, Password, now};
 
 const NAME_CHARACTERS_MAX: usize = 256;
 
@@ -24,18 +24,18 @@ type TestStep = std::result::Result<String, String>;
 
 pub(crate) fn register(registry: &mut Registry) {
     registry
-        .add("jwt.show", "GET /domains/{domain}/jwt", Administrator, "App tokens", |call, domain| {
+        .define("jwt.show", "GET /domains/{domain}/jwt", Administrator, "App tokens", |call, domain| {
             show_provider::<JwtForm>(call, domain, PROVIDER_NAME)
         })
         .describe_group("Set up, test and revoke your app's login tokens");
-    registry.add(
+    registry.define(
         "jwt.configure",
         "PATCH /domains/{domain}/jwt",
         Administrator,
         "Edit app tokens. Omitted fields keep their values.",
         configure,
     );
-    registry.add(
+    registry.define(
         "jwt.test",
         "POST /domains/{domain}/jwt/tests",
         Administrator,
@@ -43,7 +43,7 @@ pub(crate) fn register(registry: &mut Registry) {
         test,
     );
     registry
-        .add(
+        .define(
             "jwt.add-user",
             "PUT /users/{account}/jwt",
             UserManager,
@@ -52,7 +52,7 @@ pub(crate) fn register(registry: &mut Registry) {
         )
         .allow_back_end();
     registry
-        .add(
+        .define(
             "jwt.revoke",
             "POST /users/{account}/jwt/revocations",
             UserManager,
@@ -97,11 +97,10 @@ async fn configure(call: Call, JwtChange { domain, form, secret }: JwtChange) ->
 
 /// The domain's login policy. Fails unless it accepts the app's tokens.
 fn require_provider(call: &Call, domain: &str) -> Result<Policy> {
-    call.check_host(domain)?;
+    call.require_host(domain)?;
     let policy = call.router.engine().login_policy(domain).filter(|policy| policy.has(PROVIDER_NAME)).cloned();
-    policy.ok_or_else(|| {
-        invalid_input(format!("{domain} accepts no app tokens; add \"jwt\" to authentication.providers"))
-    })
+    policy
+        .ok_or_else(|| invalid!("?", "{domain} accepts no app tokens; add \"jwt\" to authentication.providers", domain))
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -114,10 +113,11 @@ struct JwtTest {
 
 async fn test(call: Call, JwtTest { domain, token }: JwtTest) -> Result<Page<Step>> {
     require_all_domains(&call)?;
-    let provider = AppTokens::new(&call.jwt_settings(domain.as_str())?, domain.as_str()).map_err(invalid_input)?;
+    let provider = AppTokens::new(&call.jwt_settings(domain.as_str())?, domain.as_str())
+        .map_err(|cause| ErrorKind::Invalid.because(cause))?;
     let (mut steps, identity) = provider.run_diagnostics(token.as_deref()).await;
     if let Err(error) = require_provider(&call, domain.as_str()) {
-        steps.0.push(Err(error.detail));
+        steps.0.push(Err(error.to_string()));
     } else if let Some((identity, token)) = identity.zip(token) {
         steps.0.push(check_account(&call, &identity, provider.token_issued_at(&token)).await?);
     }
@@ -153,7 +153,7 @@ async fn check_login(call: &Call, account: &BareJid, issued_at: Option<Timestamp
     let request = Element::new(NAMESPACE, "check-login")
         .with("provider", PROVIDER_NAME)
         .with_optional("issued", issued_at.map(|time| time.0.to_string()));
-    let answer = call.send_iq(account, false, request).await?;
+    let answer = call.exchange(account, false, request).await?;
     Ok(match answer.name() {
         "revoked" if issued_at == Some(Timestamp(0)) => {
             Err(format!("the tokens of {account} were revoked, so a new one needs the claim \"iat\""))
@@ -176,7 +176,7 @@ struct NewAppUser {
 async fn add_user(call: Call, NewAppUser { account, name }: NewAppUser) -> Result<Done> {
     let policy = require_provider(&call, account.domain())?;
     if name.as_ref().is_some_and(|name| name.chars().count() > NAME_CHARACTERS_MAX || name.contains(char::is_control)) {
-        return Err(invalid_input(format!("name must be one line of at most {NAME_CHARACTERS_MAX} characters")));
+        return Err(invalid!("?", "name must be one line of at most {count} characters", count = NAME_CHARACTERS_MAX));
     }
     if call.store.access(&account).await?.is_none() {
         call.check_may_assign_name(&call.caller, &account).await?;
@@ -185,15 +185,15 @@ async fn add_user(call: Call, NewAppUser { account, name }: NewAppUser) -> Resul
         let identity = Identity { profile, ..Identity::new(PROVIDER_NAME, BareJid::clone(&account)) };
         let lookup = policy.look_up(&account).await;
         let Err(error) = call.provision_account(&identity, lookup.as_ref()).await else {
-            return done_response(format!("Created {account}."));
+            return done!("?", "Created {account}.", account);
         };
         // The user's first login may have created the account meanwhile.
         if error.kind != ErrorKind::Forbidden || call.store.access(&account).await?.is_none() {
             return Err(error);
         }
     }
-    let state = check_login(&call, &account, None).await?.map_err(|cause| ErrorKind::Conflict.with_detail(cause))?;
-    done_response(state + ".")
+    let state = check_login(&call, &account, None).await?.map_err(|cause| ErrorKind::Conflict.because(cause))?;
+    done!("?", "{text}", text = state + ".")
 }
 
 async fn revoke(call: Call, OneAccount { account }: OneAccount) -> Result<Done> {
@@ -201,6 +201,6 @@ async fn revoke(call: Call, OneAccount { account }: OneAccount) -> Result<Done> 
     require_account(&call, &account).await?;
     // A revocation spares the tokens of its own second, so wait for the next one.
     tokio::time::sleep(Duration::from_millis(1000 - now() % 1000)).await;
-    call.send_iq(&account, true, Element::new(NAMESPACE, "revoke-tokens")).await?;
-    done_response(format!("Ended the sessions of {account}, and revoked its tokens. A new one needs \"iat\"."))
+    call.exchange(&account, true, Element::new(NAMESPACE, "revoke-tokens")).await?;
+    done!("?", "Ended the sessions of {account}, and revoked its tokens. A new one needs \"iat\".", account)
 }

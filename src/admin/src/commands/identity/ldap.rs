@@ -9,14 +9,14 @@ use super::providers::{Switch, configure_provider, numbered_steps, show_provider
 use crate::command_registry::Role::{Administrator, Operator, Viewer};
 use crate::command_registry::{Call, Effect, Registry};
 use crate::commands::common::{Step, require_all_domains};
-use crate::error::{ErrorKind, Result, invalid_input};
+use crate::error::{ErrorKind, Result};
 use crate::services::access::parse_login_name;
 use crate::services::directory::{self, Report};
 use crate::types::{Domain, Done, OneDomain, Page, Password};
 
 pub(crate) fn register(registry: &mut Registry) {
     registry
-        .add(
+        .define(
             "ldap.show",
             "GET /domains/{domain}/ldap",
             Administrator,
@@ -24,31 +24,37 @@ pub(crate) fn register(registry: &mut Registry) {
             |call, domain| show_provider::<LdapForm>(call, domain, ldap::PROVIDER_NAME),
         )
         .describe_group("Set up, test and synchronize a directory");
-    registry.add(
+    registry.define(
         "ldap.configure",
         "PATCH /domains/{domain}/ldap",
         Administrator,
         "Edit directory. Omitted fields keep their values.",
         configure_ldap,
     );
-    registry.add(
+    registry.define(
         "ldap.test",
         "POST /domains/{domain}/ldap/tests",
         Administrator,
         "Test directory. Connects with the saved settings, and reports each step.",
         test_ldap,
     );
-    registry.add(
+    registry.define(
         "ldap.status",
         "GET /domains/{domain}/ldap/synchronization",
         Viewer,
         "Last synchronization",
         show_sync_status,
     );
-    registry.add("ldap.sync", "POST /domains/{domain}/ldap/synchronization", Operator, "Synchronize now", synchronize);
+    registry.define(
+        "ldap.sync",
+        "POST /domains/{domain}/ldap/synchronization",
+        Operator,
+        "Synchronize now",
+        synchronize,
+    );
     let text = "Confirm removal. Applies the mass removal that the last synchronization has reported.";
     registry
-        .add("ldap.confirm", "POST /domains/{domain}/ldap/confirmations", Administrator, text, confirm_removal)
+        .define("ldap.confirm", "POST /domains/{domain}/ldap/confirmations", Administrator, text, confirm_removal)
         .effect = Effect::Destructive;
 }
 
@@ -112,22 +118,23 @@ async fn test_ldap(call: Call, LdapTest { domain, user, password }: LdapTest) ->
     require_all_domains(&call)?;
     let parse = |user: String| {
         parse_login_name(&user, domain.as_str())
-            .map_err(|error| invalid_input(format!("{user:?} is not a user name: {error}")))
+            .map_err(|error| invalid!("?", "{user:?} is not a user name: {error}", user, error))
     };
     let account = user.map(|user| parse(user.trim().into())).transpose()?;
-    let ldap = Ldap::new(&call.identity_settings(domain.as_str())?.ldap, domain.as_str()).map_err(invalid_input)?;
+    let ldap = Ldap::new(&call.identity_settings(domain.as_str())?.ldap, domain.as_str())
+        .map_err(|cause| ErrorKind::Invalid.because(cause))?;
     Ok(numbered_steps(ldap.run_diagnostics(account.as_ref(), password.as_deref()).await))
 }
 
 async fn show_sync_status(call: Call, OneDomain { domain }: OneDomain) -> Result<Report> {
-    call.check_host(domain.as_str())?;
+    call.require_host(domain.as_str())?;
     Ok(directory::load_state(&call, domain.as_str()).await?.report)
 }
 
 fn require_directory(call: &Call, domain: &Domain) -> Result<()> {
     match call.hosts_with_provider(ldap::PROVIDER_NAME).contains(&domain.to_string()) {
         true => Ok(()),
-        false => Err(ErrorKind::Conflict.with_detail(format!("\"ldap\" is not among the providers of {domain}"))),
+        false => Err(failure!(Conflict, "?", "\"ldap\" is not among the providers of {domain}", domain)),
     }
 }
 
@@ -151,13 +158,12 @@ async fn confirm_removal(call: Call, Confirmation { domain, id }: Confirmation) 
         require_all_domains(&call)?;
     }
     let pending = directory::load_state(&call, domain.as_str()).await?.report.pending_removal;
-    let pending = pending.ok_or_else(|| ErrorKind::Conflict.with_detail("no removal waits for confirmation"))?;
+    let pending = pending.ok_or_else(|| failure!(Conflict, "?", "no removal waits for confirmation"))?;
     let report = directory::synchronize(&call.admin, domain.as_str(), Some(&id.unwrap_or(pending.id))).await?;
     match report.pending_removal {
         None => Ok(report),
         Some(_) => {
-            Err(ErrorKind::Conflict
-                .with_detail("the directory has changed or is unavailable; review the removal again"))
+            Err(failure!(Conflict, "?", "the directory has changed or is unavailable; review the removal again"))
         }
     }
 }

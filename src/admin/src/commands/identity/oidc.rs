@@ -11,24 +11,24 @@ use super::providers::{Switch, configure_provider, numbered_steps, show_provider
 use crate::command_registry::Role::Administrator;
 use crate::command_registry::{Call, Registry};
 use crate::commands::common::{Step, require_all_domains};
-use crate::error::{Result, invalid_input};
+use crate::error::{ErrorKind, Result};
 use crate::services::access::sso::redirect_uri;
 use crate::types::{Domain, Done, Page, Password};
 
 pub(crate) fn register(registry: &mut Registry) {
     registry
-        .add("oidc.show", "GET /domains/{domain}/oidc", Administrator, "OpenID provider", |call, domain| {
+        .define("oidc.show", "GET /domains/{domain}/oidc", Administrator, "OpenID provider", |call, domain| {
             show_provider::<OidcForm>(call, domain, oidc::PROVIDER_NAME)
         })
         .describe_group("Set up and test single sign-on");
-    registry.add(
+    registry.define(
         "oidc.configure",
         "PATCH /domains/{domain}/oidc",
         Administrator,
         "Edit provider. Omitted fields keep their values.",
         configure_oidc,
     );
-    registry.add(
+    registry.define(
         "oidc.test",
         "POST /domains/{domain}/oidc/tests",
         Administrator,
@@ -96,7 +96,8 @@ struct OidcTest {
 
 async fn test_oidc(call: Call, OidcTest { domain, token }: OidcTest) -> Result<Page<Step>> {
     require_all_domains(&call)?;
-    let oidc = Oidc::new(&call.identity_settings(domain.as_str())?.oidc, domain.as_str()).map_err(invalid_input)?;
+    let oidc = Oidc::new(&call.identity_settings(domain.as_str())?.oidc, domain.as_str())
+        .map_err(|cause| ErrorKind::Invalid.because(cause))?;
     let (mut steps, user) = oidc.run_diagnostics(token.as_deref(), &redirect_uri(&call)).await;
     if let Some(user) = user {
         steps.0.extend(check_account(&call, &user.identity).await?);

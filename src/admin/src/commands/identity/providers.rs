@@ -12,7 +12,7 @@ use crate::commands::configuration::domains;
 use crate::error::{ErrorKind, Result};
 use crate::state::setting_details::redact_url;
 use crate::state::settings::Source;
-use crate::types::{Domain, Done, OneDomain, Page, Password, done_response};
+use crate::types::{Domain, Done, OneDomain, Page, Password};
 
 const PROVIDERS_KEY: &str = "authentication.providers";
 
@@ -55,7 +55,7 @@ pub(super) async fn show_provider<Form: DeserializeOwned>(
             values[key] = values[key].as_str().map(redact_url).into();
         }
     }
-    serde_json::from_value(values).map_err(|error| ErrorKind::Unavailable.with_detail(error.to_string()))
+    serde_json::from_value(values).map_err(|error| ErrorKind::Unavailable.because(error.to_string()))
 }
 
 /// Saves the fields that differ from the current values.
@@ -103,15 +103,19 @@ pub(super) async fn configure_provider(
     if let Some(file_setting) =
         settings.iter().find(|it| it.source == Source::File && changes.iter().any(|(key, _)| *key == it.key))
     {
-        return Err(ErrorKind::Conflict
-            .with_detail(format!("{} is set in the configuration file, which takes precedence", file_setting.key)));
+        return Err(failure!(
+            Conflict,
+            "?",
+            "{key} is set in the configuration file, which takes precedence",
+            key = file_setting.key
+        ));
     }
     call.put_entries(
         domain.as_str(),
         &Vec::from_iter(changes.iter().map(|(key, value)| (key.as_str(), Some(value.as_str())))),
     )
     .await?;
-    done_response("Saved the settings. Test them next.")
+    done!("?", "Saved the settings. Test them next.")
 }
 
 pub(super) fn numbered_steps(steps: DiagnosticSteps) -> Page<Step> {

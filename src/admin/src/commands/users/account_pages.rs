@@ -7,21 +7,21 @@ use serde::{Deserialize, Serialize};
 use super::recovery::{self, require_access};
 use crate::command_registry::Role::{Administrator, UserManager, Viewer};
 use crate::command_registry::{Call, Registry};
-use crate::error::{ErrorKind, Result, invalid_input};
+use crate::error::Result;
 use crate::services::access::sso::CALLBACK_PAGE;
 use crate::services::access::user_tokens::ResetOrigin;
 use crate::services::account_pages::link_url;
 use crate::support::pages::Language;
-use crate::types::{Done, OneAccount, OneDomain, Time, done_response};
+use crate::types::{Done, OneAccount, OneDomain, Time};
 
 pub(crate) fn register(registry: &mut Registry) {
     let text = "Create reset link. With it, the user can choose a new password once. Earlier links end.";
-    registry.add("user.reset-link", "POST /users/{account}/reset-link", UserManager, text, create_reset_link);
+    registry.define("user.reset-link", "POST /users/{account}/reset-link", UserManager, text, create_reset_link);
     let text = "Account page. Shows its URL, and what the domain's users can do there.";
-    registry.add("domain.account-page", "GET /domains/{domain}/account-page", Viewer, text, show_account_page);
+    registry.define("domain.account-page", "GET /domains/{domain}/account-page", Viewer, text, show_account_page);
     let text = "Send test email. It goes through the mail server that sends reset links.";
     registry
-        .add("mail.test", "POST /mail/test", Administrator, text, send_test_email)
+        .define("mail.test", "POST /mail/test", Administrator, text, send_test_email)
         .describe_group("Test the outgoing mail server");
     recovery::register(registry);
 }
@@ -36,7 +36,7 @@ struct Link {
 }
 
 async fn create_reset_link(call: Call, OneAccount { account }: OneAccount) -> Result<Link> {
-    let refused = |reason: &str| ErrorKind::Conflict.with_detail(format!("cannot create a reset link: {reason}"));
+    let refused = |reason: &str| failure!(Conflict, "?", "cannot create a reset link: {reason}", reason);
     let access = require_access(&call, &account).await?;
     if !call.manages_password(&account, &access) {
         return Err(refused("an identity provider manages the password"));
@@ -70,7 +70,7 @@ struct AccountPage {
 
 async fn show_account_page(call: Call, OneDomain { domain }: OneDomain) -> Result<AccountPage> {
     let (domain, engine) = (domain.as_str(), call.router.engine().clone());
-    call.check_host(domain)?;
+    call.require_host(domain)?;
     let policy = call.configuration.account_policy(domain);
     Ok(AccountPage {
         sso_redirect_uri: policy.url.clone().map(|url| url + CALLBACK_PAGE),
@@ -94,13 +94,13 @@ struct TestEmail {
 
 async fn send_test_email(call: Call, TestEmail { recipient }: TestEmail) -> Result<Done> {
     let pages = &call.account_pages;
-    let address = recipient.trim().parse().map_err(|_| invalid_input("the recipient is not an email address"))?;
+    let address = recipient.trim().parse().map_err(|_| invalid!("?", "the recipient is not an email address"))?;
     let smtp = pages.config.smtp.as_ref();
-    let smtp = smtp
-        .ok_or_else(|| ErrorKind::Conflict.with_detail("no mail server is configured; set smtp.host and smtp.from"))?;
+    let smtp =
+        smtp.ok_or_else(|| failure!(Conflict, "?", "no mail server is configured; set smtp.host and smtp.from"))?;
     let [subject, body] = ["mail-test-email.subject", "mail-test-email"].map(|id| {
         Language::ENGLISH.text(id, &FluentArgs::from_iter([("name", pages.operator_name(&call.config.default_domain))]))
     });
     smtp.send(&address, &subject, &body).await?;
-    done_response(format!("The mail server has accepted an email to {address}."))
+    done!("?", "The mail server has accepted an email to {address}.", address)
 }

@@ -15,41 +15,40 @@ use crate::command_registry::Role::{self, Administrator, UserManager, Viewer};
 use crate::command_registry::{Call, Effect, Grant, Registry};
 use crate::commands::common::require_account;
 use crate::commands::connections::sessions;
-use crate::error::{Result, invalid_input};
+use crate::error::Result;
 use crate::services::peers::session_query::Filter;
 use crate::types::{
-    Account, Done, OneAccount, OneDomain, Password, Properties, Saved, Time, done_response,
-    mark_fields_unchanged_if_omitted, saved_response,
+    Account, Done, OneAccount, OneDomain, Password, Properties, Saved, Time, mark_fields_unchanged_if_omitted,
 };
 
 pub(crate) fn register(registry: &mut Registry) {
-    registry.add("user.count", "GET /domains/{domain}/user-count", Viewer, "Count users", count_users);
-    registry.add("user.add", "POST /users", UserManager, "Create user", add).allow_back_end();
+    registry.define("user.count", "GET /domains/{domain}/user-count", Viewer, "Count users", count_users);
+    registry.define("user.add", "POST /users", UserManager, "Create user", add).allow_back_end();
     registry
-        .add("user.show", "GET /users/{account}", Viewer, "Account. Shows one account's details.", show_user)
+        .define("user.show", "GET /users/{account}", Viewer, "Account. Shows one account's details.", show_user)
         .allow_back_end();
-    registry.add(
+    registry.define(
         "user.update",
         "PATCH /users/{account}",
         UserManager,
         "Edit user. Omitted fields keep their values.",
         update,
     );
-    registry.add(
+    registry.define(
         "user.properties",
         "GET /users/{account}/properties",
         Viewer,
         "Properties. Shows the account's custom key-value pairs.",
         show_properties,
     );
-    registry.add(
+    registry.define(
         "user.set-properties",
         "PUT /users/{account}/properties",
         UserManager,
         "Edit properties. They are notes for administrators and scripts, and have no effect.",
         set_properties,
     );
-    registry.add(
+    registry.define(
         "user.passwd",
         "PUT /users/{account}/password",
         UserManager,
@@ -57,7 +56,7 @@ pub(crate) fn register(registry: &mut Registry) {
         set_password,
     );
     registry
-        .add(
+        .define(
             "user.lock",
             "PUT /users/{account}/lock",
             UserManager,
@@ -65,7 +64,7 @@ pub(crate) fn register(registry: &mut Registry) {
             lock,
         )
         .allow_back_end();
-    registry.add(
+    registry.define(
         "user.set-provider",
         "PUT /users/{account}/provider",
         Administrator,
@@ -73,7 +72,7 @@ pub(crate) fn register(registry: &mut Registry) {
         set_provider,
     );
     registry
-        .add(
+        .define(
             "user.unlock",
             "DELETE /users/{account}/lock",
             UserManager,
@@ -83,7 +82,7 @@ pub(crate) fn register(registry: &mut Registry) {
         .allow_back_end()
         .effect = Effect::Change;
     registry
-        .add(
+        .define(
             "user.remove",
             "DELETE /users/{account}",
             UserManager,
@@ -123,7 +122,7 @@ struct Count {
 }
 
 async fn count_users(call: Call, OneDomain { domain }: OneDomain) -> Result<Count> {
-    call.check_host(domain.as_str())?;
+    call.require_host(domain.as_str())?;
     let (users, locked) = call.store.count_users(domain.as_str()).await?;
     Ok(Count { users, locked })
 }
@@ -212,7 +211,7 @@ async fn add(call: Call, NewUser { account, password, name, email, locked }: New
         })?;
         return Err(error);
     }
-    saved_response(format!("Created {account}."), show_user(call, OneAccount { account }).await?)
+    Ok(Saved::new(notice!("?", "Created {account}.", account), show_user(call, OneAccount { account }).await?))
 }
 
 async fn set_up_account(call: &Call, account: &Account, profile: Profile, locked: bool) -> Result<()> {
@@ -262,7 +261,7 @@ async fn update(
     if new != old {
         profiles::save_profile(&call.to_module_call(), &account, new).await?;
     }
-    saved_response(format!("Saved {account}."), show_user(call, OneAccount { account }).await?)
+    Ok(Saved::new(notice!("?", "Saved {account}.", account), show_user(call, OneAccount { account }).await?))
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -275,7 +274,7 @@ struct NewPassword {
 
 async fn set_password(call: Call, NewPassword { account, password }: NewPassword) -> Result<Done> {
     call.run_account_action(&account, AccountAction::SetPassword { password: password.0 }).await?;
-    done_response(format!("{account} has a new password."))
+    done!("?", "{account} has a new password.", account)
 }
 
 /// A provider that an account can be handed to.
@@ -325,32 +324,37 @@ struct NewProvider {
 async fn set_provider(call: Call, NewProvider { account, provider, password }: NewProvider) -> Result<Done> {
     require_account(&call, &account).await?;
     if call.caller.account.as_ref() == Some(&account) {
-        return Err(invalid_input("you cannot change the provider of your own account"));
+        return Err(invalid!("?", "you cannot change the provider of your own account"));
     }
     let provider = provider.name();
     if !providers_of(&call, account.domain()).contains(&provider) {
-        return Err(invalid_input(format!("{provider} is not among the providers of {}", account.domain())));
+        return Err(invalid!(
+            "?",
+            "{provider} is not among the providers of {domain}",
+            provider,
+            domain = account.domain()
+        ));
     }
     let password = match (provider, password) {
-        (INTERNAL_PROVIDER, None) => return Err(invalid_input("an internal account needs a new password")),
+        (INTERNAL_PROVIDER, None) => return Err(invalid!("?", "an internal account needs a new password")),
         (INTERNAL_PROVIDER, Some(password)) => vesta_xmpp::sasl::encode_base64(password.expose()),
         (_, None) => String::new(),
-        (_, Some(_)) => return Err(invalid_input(format!("{provider} manages the password, so leave it out"))),
+        (_, Some(_)) => return Err(invalid!("?", "{provider} manages the password, so leave it out", provider)),
     };
     let request = Element::new(NAMESPACE, "set-provider").with("provider", provider).with_text(password);
-    call.send_iq(&account, true, request).await?;
+    call.exchange(&account, true, request).await?;
     // Revoke the roles that came from the previous provider's groups.
     call.store.set_sso_role(&account, None).await?;
     if call.store.roles(Some(&account), "").await?.iter().any(|(.., source)| !source.is_empty() && source != provider) {
         call.store.set_role(&account, None, "").await?;
     }
-    done_response(format!("{account} belongs to the provider {provider}."))
+    done!("?", "{account} belongs to the provider {provider}.", account, provider)
 }
 
 async fn set_locked(call: &Call, account: &Account, locked: bool) -> Result<()> {
     if locked {
         if call.caller.account.as_ref() == Some(account) {
-            return Err(invalid_input("you cannot lock your own account"));
+            return Err(invalid!("?", "you cannot lock your own account"));
         }
         call.store_lock(&call.caller, account).await?;
         call.revoke_logins(account, RevocationCause::Lock).await?;
@@ -368,28 +372,28 @@ async fn set_locked(call: &Call, account: &Account, locked: bool) -> Result<()> 
 async fn lock(call: Call, OneAccount { account }: OneAccount) -> Result<Done> {
     require_account(&call, &account).await?;
     set_locked(&call, &account, true).await?;
-    done_response(format!("Locked {account}."))
+    done!("?", "Locked {account}.", account)
 }
 
 async fn unlock(call: Call, OneAccount { account }: OneAccount) -> Result<Done> {
     require_account(&call, &account).await?;
     set_locked(&call, &account, false).await?;
-    done_response(format!("Unlocked {account}."))
+    done!("?", "Unlocked {account}.", account)
 }
 
 async fn remove(call: Call, OneAccount { account }: OneAccount) -> Result<Done> {
     // In the console, "select all" includes the viewer.
     if call.caller.front_end == "console" && call.caller.account.as_ref() == Some(&account) {
-        return Err(invalid_input("you cannot remove your own account; ask another administrator"));
+        return Err(invalid!("?", "you cannot remove your own account; ask another administrator"));
     }
     call.check_may_unlock(&call.caller, &account).await?;
     call.run_account_action(&account, AccountAction::Remove).await?;
-    done_response(format!("Removed {account}."))
+    done!("?", "Removed {account}.", account)
 }
 
 async fn show_properties(call: Call, OneAccount { account }: OneAccount) -> Result<Properties> {
     require_account(&call, &account).await?;
-    call.to_module_call().properties(&account).await
+    call.to_module_call().properties(&account).await.map_err(Into::into)
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -402,6 +406,6 @@ struct NewProperties {
 
 async fn set_properties(call: Call, NewProperties { account, properties }: NewProperties) -> Result<Done> {
     require_account(&call, &account).await?;
-    call.to_module_call().set_properties(&account, &properties).await?;
-    done_response(format!("Saved the properties of {account}."))
+    call.to_module_call().save_properties(&account, &properties).await?;
+    done!("?", "Saved the properties of {account}.", account)
 }

@@ -8,13 +8,13 @@ use vesta_xmpp::Element;
 use crate::command_registry::Role::{UserManager, Viewer};
 use crate::command_registry::{Call, Registry};
 use crate::commands::common::{attribute_or_empty, require_account};
-use crate::error::{Result, none_if_not_found, not_found_error};
-use crate::types::{Account, Done, OneAccount, Page, Time, done_response};
+use crate::error::{Result, none_if_not_found};
+use crate::types::{Account, Done, OneAccount, Page, Time};
 
 pub(crate) fn register(registry: &mut Registry) {
-    registry.add("user.clients", "GET /users/{account}/clients", Viewer, "Logged-in devices", list_devices);
+    registry.define("user.clients", "GET /users/{account}/clients", Viewer, "Logged-in devices", list_devices);
     let text = "Revoke. The device's tokens and sessions end. It can log in again if it knows the password.";
-    registry.add("user.revoke", "DELETE /users/{account}/clients/{id}", UserManager, text, revoke_device);
+    registry.define("user.revoke", "DELETE /users/{account}/clients/{id}", UserManager, text, revoke_device);
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -40,7 +40,7 @@ async fn list_devices(call: Call, OneAccount { account }: OneAccount) -> Result<
             ["first", "last"].map(|name| Time(attribute_or_empty(it, name).parse().unwrap_or(0)));
         Client { id, software, device, connected, has_token, provider, first_seen, last_seen }
     };
-    Ok(call.send_iq(&account, false, Element::new(NAMESPACE, "devices")).await?.children().map(client).collect())
+    Ok(call.exchange(&account, false, Element::new(NAMESPACE, "devices")).await?.children().map(client).collect())
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -53,7 +53,7 @@ struct OneClient {
 
 async fn revoke_device(call: Call, OneClient { account, id }: OneClient) -> Result<Done> {
     let revoked =
-        none_if_not_found(call.send_iq(&account, true, Element::new(NAMESPACE, "revoke").with("id", &id)).await)?;
-    revoked.ok_or_else(|| not_found_error(format!("device {id:?} of {account}")))?;
-    done_response(format!("Revoked the device {id}."))
+        none_if_not_found(call.exchange(&account, true, Element::new(NAMESPACE, "revoke").with("id", &id)).await)?;
+    revoked.ok_or_else(|| not_found!("?", "there is no device {id:?} of {account}", id, account))?;
+    done!("?", "Revoked the device {id}.", id)
 }

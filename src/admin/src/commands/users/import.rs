@@ -4,6 +4,7 @@ use futures_util::{StreamExt, stream};
 use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::json;
+use vesta_engine::admin_requests::SetAsOwner;
 use vesta_engine::{Store, Timestamp};
 use vesta_migration::users::{self, Target, User};
 use vesta_migration::{Line, Report};
@@ -11,7 +12,7 @@ use vesta_modules::xep0054_vcard::commands::{check_enabled, fetch_vcard};
 
 use crate::command_registry::Role::UserManager;
 use crate::command_registry::{Call, Registry};
-use crate::error::{ErrorKind, Result, invalid_input};
+use crate::error::{ErrorKind, Result};
 use crate::support::crypto::random_secret;
 use crate::types::{Domain, File, Page, now};
 
@@ -21,7 +22,7 @@ const CONCURRENT_IMPORTS: usize = 8;
 
 pub(crate) fn register(registry: &mut Registry) {
     let text = "Import users. Reads up to 2,000 users from a CSV file with the columns username and password, and optionally name and email.";
-    registry.add("user.import", "POST /domains/{domain}/user-import", UserManager, text, import);
+    registry.define("user.import", "POST /domains/{domain}/user-import", UserManager, text, import);
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -39,10 +40,10 @@ struct Import {
 }
 
 async fn import(call: Call, input: Import) -> Result<Page<Line>> {
-    call.check_host(input.domain.as_str())?;
+    call.require_host(input.domain.as_str())?;
     let (engine, mut report) = (call.router.engine(), Report::default());
     let is_allowed = |domain: &str| {
-        call.caller.grant.domain.as_ref().is_none_or(|own| own == domain) && call.check_host(domain).is_ok()
+        call.caller.grant.domain.as_ref().is_none_or(|own| own == domain) && call.require_host(domain).is_ok()
     };
     let rules = |domain: &str| {
         Some(
@@ -58,12 +59,13 @@ async fn import(call: Call, input: Import) -> Result<Page<Line>> {
         &Target { domain: input.domain.as_str(), rules: &rules, now: Timestamp(now()) },
         &mut report,
     )
-    .map_err(|error| invalid_input(error.to_string()))?;
+    .map_err(|error| ErrorKind::Invalid.because(error.to_string()))?;
     if users.len() > USERS_PER_IMPORT_MAX {
-        return Err(invalid_input(format!(
-            "the file has {} users, and the limit is 2,000; use `vesta import csv`",
-            users.len()
-        )));
+        return Err(invalid!(
+            "?",
+            "the file has {count} users, and the limit is 2,000; use `vesta import csv`",
+            count = users.len()
+        ));
     }
     let (call, input) = (&call, &input);
     let mut outcomes = stream::iter(users)
@@ -75,7 +77,7 @@ async fn import(call: Call, input: Import) -> Result<Page<Line>> {
                 report.record_imported("accounts", is_new.into());
                 user.report_changes(is_new, &mut report);
             }
-            Err(error) => report.record_skipped("accounts", user.report_label, error.detail),
+            Err(error) => report.record_skipped("accounts", user.report_label, error.to_string()),
         }
     }
     Ok(report.lines().collect())
@@ -85,7 +87,7 @@ async fn import(call: Call, input: Import) -> Result<Page<Line>> {
 async fn import_user(call: &Call, input: &Import, user: &User) -> Result<bool> {
     let is_new = !call.store.account_exists(&user.account).await?;
     if !is_new && !input.overwrite {
-        return Err(ErrorKind::Conflict.with_detail("already there; overwrite replaces its password"));
+        return Err(failure!(Conflict, "?", "already there; overwrite replaces its password"));
     }
     let has_profile = user.name.is_some() || user.email.is_some();
     if has_profile {
@@ -98,7 +100,7 @@ async fn import_user(call: &Call, input: &Import, user: &User) -> Result<bool> {
             update_access(call, user).await?;
         }
         if has_profile && let Some(card) = user.vcard(Some(fetch_vcard(&call.to_module_call(), &user.account).await?)) {
-            call.send_iq_as_owner(&user.account, true, card).await?;
+            call.request(&user.account, SetAsOwner { query: card }).await?;
         }
         if let Some(email) = &user.email {
             call.to_module_call().database().set_default_recovery_email(&user.account, email).await?;

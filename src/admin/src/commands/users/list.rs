@@ -9,7 +9,7 @@ use vesta_storage::administration::user_search::{FoundUser, UserQuery};
 use super::accounts::{User, user_row};
 use crate::command_registry::Role::Viewer;
 use crate::command_registry::{Call, Registry};
-use crate::error::{ErrorKind, Result, invalid_input};
+use crate::error::Result;
 use crate::services::peers::online_users;
 use crate::services::user_index;
 use crate::types::{Domain, Listing, Page};
@@ -23,7 +23,7 @@ const SEARCH_BYTES_MAX: usize = 2_048;
 
 pub(crate) fn register(registry: &mut Registry) {
     let text = "Users. The search covers user names, full names and email addresses, and ignores case and accents.";
-    registry.add("user.list", "GET /users", Viewer, text, list);
+    registry.define("user.list", "GET /users", Viewer, text, list);
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -54,11 +54,11 @@ struct ListedUser {
 
 async fn list(call: Call, ListUsers { domain, locked, online, listing }: ListUsers) -> Result<Page<ListedUser>> {
     let (domain, search) = (domain.as_str(), listing.search.as_deref().unwrap_or_default().trim());
-    call.check_host(domain)?;
+    call.require_host(domain)?;
     if search.len() > SEARCH_BYTES_MAX {
-        return Err(invalid_input(format!("search must be at most {SEARCH_BYTES_MAX} bytes")));
+        return Err(invalid!("?", "search must be at most {count} bytes", count = SEARCH_BYTES_MAX));
     }
-    let sort = listing.sort_field::<ListedUser>()?.unwrap_or("account");
+    let sort = listing.sorted_field::<ListedUser>()?.unwrap_or("account");
     update_index(&call, domain, !search.is_empty() || matches!(sort, "name" | "email")).await?;
     let online_accounts =
         if online.is_some() || sort == "online" { online_users::in_domain(&call, domain).await? } else { Vec::new() };
@@ -68,8 +68,9 @@ async fn list(call: Call, ListUsers { domain, locked, online, listing }: ListUse
         let found = call.store.users(query, paging.start_key(), paging.fetch_limit()).await?;
         paging.build_page(found, |it| it.user.account.clone())
     } else {
-        let found = call.store.sorted_users(query, (sort, listing.descending), paging.offset()?, paging.fetch_limit());
-        paging.page_at_offset(found.await?, 0)?
+        let found =
+            call.store.sorted_users(query, (sort, listing.descending), paging.position()?, paging.fetch_limit());
+        paging.page_at_position(found.await?, 0)?
     };
     let total = if paging.start_key().is_empty() && next.is_none() {
         items.len() as u64
@@ -85,7 +86,7 @@ async fn update_index(call: &Call, domain: &str, must_be_complete: bool) -> Resu
     let time_limit = if must_be_complete { SEARCH_INDEXING_TIME } else { LIST_INDEXING_TIME };
     match user_index::update(call, domain, time_limit).await? || !must_be_complete {
         true => Ok(()),
-        false => Err(ErrorKind::Unavailable.with_detail("the users' names are still being indexed; try again shortly")),
+        false => Err(failure!(Unavailable, "?", "the users' names are still being indexed; try again shortly")),
     }
 }
 

@@ -8,7 +8,7 @@ use vesta_xmpp::BareJid;
 
 use crate::command_registry::Role::Viewer;
 use crate::command_registry::{Call, Registry};
-use crate::error::{Result, not_found_error};
+use crate::error::{Result, no_account};
 use crate::services::logins::diagnosis::{Evidence, Finding};
 use crate::services::logins::history::{self, Login};
 use crate::types::{OneAccount, Page, now};
@@ -18,14 +18,14 @@ const DIRECTORY_TIMEOUT: Duration = Duration::from_secs(3);
 
 pub(crate) fn register(registry: &mut Registry) {
     let text = "Recent logins. Lists successful and failed attempts, newest first.";
-    registry.add("user.logins", "GET /users/{account}/logins", Viewer, text, list_logins);
+    registry.define("user.logins", "GET /users/{account}/logins", Viewer, text, list_logins);
     let text = "Login diagnosis. Explains why the user cannot log in, and what to do about it.";
-    registry.add("user.diagnose", "GET /users/{account}/login-diagnosis", Viewer, text, diagnose);
+    registry.define("user.diagnose", "GET /users/{account}/login-diagnosis", Viewer, text, diagnose);
 }
 
 async fn load_account(call: &Call, account: &BareJid) -> Result<(AccountAccess, Policy)> {
     let policy = call.router.engine().login_policy(account.domain()).cloned();
-    call.store.access(account).await?.zip(policy).ok_or_else(|| not_found_error(format!("account {account}")))
+    call.store.access(account).await?.zip(policy).ok_or_else(|| no_account(account))
 }
 
 async fn list_logins(call: Call, OneAccount { account }: OneAccount) -> Result<Page<Login>> {

@@ -18,19 +18,19 @@ use vesta_xmpp::BareJid;
 use crate::command_registry::Role::Administrator;
 use crate::command_registry::{Call, Catalog, Effect, Registry, text_of};
 use crate::commands::common::require_account;
-use crate::error::{Result, invalid_input, not_found_error};
+use crate::error::Result;
 use crate::services::audit::pseudonyms::ErasureScope;
 use crate::services::erasure::{self, Options, Report};
 use crate::state::Admin;
-use crate::types::{Account, Done, OneAccount, done_response};
+use crate::types::{Account, Done, OneAccount};
 
 pub(crate) fn register(registry: &mut Registry) {
     let text = "Export data. Downloads everything about the account, with its messages and files, as a ZIP archive.";
-    let command = registry.add("user.export", "GET /users/{account}/export", Administrator, text, export);
+    let command = registry.define("user.export", "GET /users/{account}/export", Administrator, text, export);
     command.effect = Effect::AuditedRead;
     command.download = Some(export_download_response);
     let text = "Erase. Removes the account, and also its messages in rooms and in others' archives, its entries in rosters, and its name in the audit log.";
-    registry.add("user.erase", "DELETE /users/{account}/personal-data", Administrator, text, erase);
+    registry.define("user.erase", "DELETE /users/{account}/personal-data", Administrator, text, erase);
 }
 
 async fn export(call: Call, OneAccount { account }: OneAccount) -> Result<Value> {
@@ -53,7 +53,7 @@ impl Write for BodyWriter {
 
 fn export_download_response(admin: Arc<Admin>, output: Value) -> Response {
     let Ok(account) = BareJid::parse(&text_of(&output["account"])) else {
-        return not_found_error("such account").into_response();
+        return not_found!("?", "there is no such account").into_response();
     };
     let name = account.as_str().replace(|it: char| !it.is_ascii_alphanumeric() && !".@-".contains(it), "_");
     let ((sender, mut parts), runtime) = (mpsc::channel(4), tokio::runtime::Handle::current());
@@ -95,13 +95,13 @@ struct EraseAccount {
 }
 
 async fn erase(call: Call, EraseAccount { account, keep_conversations }: EraseAccount) -> Result<Done> {
-    call.check_host(account.domain())?;
+    call.require_host(account.domain())?;
     // Erasing the caller would remove their name from the audit log, including the entry for this erasure.
     if call.caller.account.as_ref() == Some(&account) {
-        return Err(invalid_input("you cannot erase your own account; ask another administrator"));
+        return Err(invalid!("?", "you cannot erase your own account; ask another administrator"));
     }
     let options = Options { keep_conversations, audit_scope: ErasureScope::for_caller(&call.caller) };
-    done_response(describe_erasure(&account, &erasure::erase(&call, &account, options).await?))
+    done!("?", "{text}", text = describe_erasure(&account, &erasure::erase(&call, &account, options).await?))
 }
 
 fn describe_erasure(account: &BareJid, report: &Report) -> String {

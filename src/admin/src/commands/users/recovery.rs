@@ -10,27 +10,27 @@ use vesta_storage::administration::recovery_emails::RecoveryEmail;
 
 use crate::command_registry::Role::{Administrator, UserManager};
 use crate::command_registry::{Call, Registry};
-use crate::error::{ErrorKind, Result, invalid_input, not_found_error};
+use crate::error::{Result, no_account};
 use crate::services::account_pages::is_eligible;
 use crate::services::user_index;
-use crate::types::{Account, Done, OneAccount, OneDomain, done_response};
+use crate::types::{Account, Done, OneAccount, OneDomain};
 
 const INDEXING_TIME: Duration = Duration::from_secs(10);
 
 pub(crate) fn register(registry: &mut Registry) {
     let text = "Recovery email. Shows the address to which the user's password reset links go.";
-    registry.add("user.recovery-email", "GET /users/{account}/recovery-email", UserManager, text, show);
+    registry.define("user.recovery-email", "GET /users/{account}/recovery-email", UserManager, text, show);
     let text = "Set recovery email. It replaces an address that the user has confirmed.";
-    registry.add("user.set-recovery-email", "PUT /users/{account}/recovery-email", UserManager, text, set);
+    registry.define("user.set-recovery-email", "PUT /users/{account}/recovery-email", UserManager, text, set);
     let text = "Adopt email addresses. Users without a recovery email get the address that is in their profile now.";
     registry
-        .add("domain.adopt-emails", "POST /domains/{domain}/adopt-emails", Administrator, text, adopt)
+        .define("domain.adopt-emails", "POST /domains/{domain}/adopt-emails", Administrator, text, adopt)
         .describe_group("Manage virtual hosts at run time");
 }
 
 pub(crate) async fn require_access(call: &Call, account: &Account) -> Result<AccountAccess> {
-    let access = call.store.access(account).await?.filter(|_| call.check_host(account.domain()).is_ok());
-    access.ok_or_else(|| not_found_error(format!("account {account}")))
+    let access = call.store.access(account).await?.filter(|_| call.require_host(account.domain()).is_ok());
+    access.ok_or_else(|| no_account(account))
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -64,18 +64,18 @@ async fn set(call: Call, NewRecoveryEmail { account, email }: NewRecoveryEmail) 
     require_access(&call, &account).await?;
     let email = email.map(|it| it.trim().to_owned()).filter(|it| !it.is_empty());
     if email.as_ref().is_some_and(|it| it.parse::<lettre::Address>().is_err()) {
-        return Err(invalid_input("the recovery email is not an email address"));
+        return Err(invalid!("?", "the recovery email is not an email address"));
     }
     if email != call.store.recovery_email(&account).await?.map(|it| it.email) {
         call.replace_recovery_email(&account, email.map(|email| RecoveryEmail { email, is_confirmed: false })).await?;
     }
-    done_response(format!("Saved the recovery email of {account}."))
+    done!("?", "Saved the recovery email of {account}.", account)
 }
 
 async fn adopt(call: Call, OneDomain { domain }: OneDomain) -> Result<Done> {
-    call.check_host(domain.as_str())?;
+    call.require_host(domain.as_str())?;
     if !user_index::update(&call, domain.as_str(), INDEXING_TIME).await? {
-        return Err(ErrorKind::Unavailable.with_detail("the users' names are still being indexed; try again shortly"));
+        return Err(failure!(Unavailable, "?", "the users' names are still being indexed; try again shortly"));
     }
     let (mut count, mut after) = (0, String::new());
     loop {
@@ -84,5 +84,5 @@ async fn adopt(call: Call, OneDomain { domain }: OneDomain) -> Result<Done> {
         let Some(last) = accounts.into_iter().max() else { break };
         after = last;
     }
-    done_response(format!("Users with a new recovery email: {count}."))
+    done!("?", "Users with a new recovery email: {count}.", count)
 }

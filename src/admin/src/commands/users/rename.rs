@@ -11,13 +11,13 @@ use vesta_xmpp::Jid;
 use crate::command_registry::Role::UserManager;
 use crate::command_registry::{Call, Registry};
 use crate::commands::common::require_account;
-use crate::error::{ErrorKind, Result, invalid_input};
+use crate::error::{ErrorKind, Result};
 use crate::services::rename;
 use crate::state::account_lists;
-use crate::types::{Account, Saved, saved_response};
+use crate::types::{Account, Saved};
 
 pub(crate) fn register(registry: &mut Registry) {
-    let command = registry.add(
+    let command = registry.define(
         "user.rename",
         "POST /users/{account}/rename",
         UserManager,
@@ -44,13 +44,13 @@ struct Renamed {
 
 async fn rename_user(call: Call, NewName { account, new_name }: NewName) -> Result<Saved<Renamed>> {
     let new = Jid::from_parts(Some(new_name.trim()), account.domain(), None)
-        .map_err(|error| invalid_input(format!("{new_name:?} is not a user name without a domain: {error}")))?;
+        .map_err(|error| invalid!("?", "{new_name:?} is not a user name without a domain: {error}", new_name, error))?;
     let rename = Rename { old: account.0.clone(), new: new.to_bare() };
     call.check_may_manage(&call.caller, &rename.new).await?;
     if !rename::is_pending(&call, &rename).await? {
         require_account(&call, &account).await?;
         if rename.old == rename.new {
-            return saved_response(format!("{account} has this name already."), Renamed { account });
+            return Ok(Saved::new(notice!("?", "{account} has this name already.", account), Renamed { account }));
         }
         call.check_may_unlock(&call.caller, &account).await?;
         check_names(&call, &rename).await?;
@@ -60,9 +60,9 @@ async fn rename_user(call: Call, NewName { account, new_name }: NewName) -> Resu
     }
     rename::complete(&call.admin, &rename).await.map_err(|error| {
         let text = format!("{account} is now {new}, but the rename is incomplete and continues by itself: {error}");
-        ErrorKind::Unavailable.with_detail(text)
+        ErrorKind::Unavailable.because(text)
     })?;
-    saved_response(format!("Renamed {account} to {new}."), Renamed { account: Account(rename.new) })
+    Ok(Saved::new(notice!("?", "Renamed {account} to {new}.", account, new), Renamed { account: Account(rename.new) }))
 }
 
 async fn check_names(call: &Call, Rename { old, new }: &Rename) -> Result<()> {
@@ -74,7 +74,7 @@ async fn check_names(call: &Call, Rename { old, new }: &Rename) -> Result<()> {
     for (name, is_exempt) in [(old, privileges_follow), (new, false)] {
         if call.config.admins.contains(name) || (!is_exempt && call.router.engine().is_privileged(name)) {
             let text = format!("the configuration gives {name} privileges; remove the name there before the rename");
-            return Err(ErrorKind::Forbidden.with_detail(text));
+            return Err(ErrorKind::Forbidden.because(text));
         }
     }
     Ok(())
@@ -85,16 +85,19 @@ fn check_rules(call: &Call, Rename { old, new }: &Rename) -> Result<()> {
     let loses_account = |list: &[String]| account_lists::contains(list, old) && !account_lists::contains(list, new);
     if loses_account(&call.configuration.file_items(account_lists::BLOCKED_KEY)) {
         let key = account_lists::BLOCKED_KEY;
-        return Err(invalid_input(format!("the rule {key} names {old}; add {new} to it before the rename")));
+        return Err(invalid!("?", "the rule {key} names {old}; add {new} to it before the rename", key, old, new));
     }
     for rule in call.configuration.plugins().rules {
         let is_in_file = call.configuration.file_plugins().is_some_and(|file| file.rules.contains(&rule));
         let follows = account_lists::is_permissive(&rule) && !is_in_file;
         if !follows && (loses_account(&rule.senders) || loses_account(&rule.recipients)) {
-            return Err(invalid_input(format!(
-                "the rule {} names {old}; add {new} to it before the rename",
-                rule.name
-            )));
+            return Err(invalid!(
+                "?",
+                "the rule {name} names {old}; add {new} to it before the rename",
+                old,
+                new,
+                name = rule.name
+            ));
         }
     }
     Ok(())
@@ -104,9 +107,12 @@ async fn check_account(call: &Call, account: &Account) -> Result<()> {
     let access = call.store.access(account).await?.unwrap_or_default();
     if access.is_external() || !access.has_password {
         let provider = access.owning_provider().unwrap_or("its identity provider");
-        return Err(invalid_input(format!(
-            "{account} gets its name from {provider}; make it internal with `user set-provider` before the rename"
-        )));
+        return Err(invalid!(
+            "?",
+            "{account} gets its name from {provider}; make it internal with `user set-provider` before the rename",
+            account,
+            provider
+        ));
     }
     let unfinished = if call.router.feature_level() < levels::RENAME {
         "the upgrade of all routers"
@@ -117,5 +123,5 @@ async fn check_account(call: &Call, account: &Account) -> Result<()> {
     } else {
         return Ok(());
     };
-    Err(ErrorKind::Unavailable.with_detail(format!("{account} cannot be renamed until {unfinished} is complete")))
+    Err(failure!(Unavailable, "?", "{account} cannot be renamed until {unfinished} is complete", account, unfinished))
 }

@@ -3,24 +3,31 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use vesta_engine::admin_requests;
+use vesta_engine::admin_requests::{GetAsOwner, SetAsOwner};
 use vesta_xmpp::{Element, ns};
 
 use crate::command_registry::Role::UserManager;
 use crate::command_registry::{Call, Registry};
 use crate::commands::common::{attribute_or_empty, require_account};
-use crate::error::{Result, invalid_input};
-use crate::types::{Account, Address, Done, Listing, Page, done_response};
+use crate::error::Result;
+use crate::types::{Account, Address, Done, Listing, Page};
 
 pub(crate) fn register(registry: &mut Registry) {
-    registry.add(
+    registry.define(
         "user.roster",
         "GET /users/{account}/roster",
         UserManager,
         "Contacts. Lists the contacts in the account's roster.",
         list_contacts,
     );
-    registry.add("user.set-contact", "PUT /users/{account}/roster/{contact}", UserManager, "Set contact", set_contact);
-    registry.add(
+    registry.define(
+        "user.set-contact",
+        "PUT /users/{account}/roster/{contact}",
+        UserManager,
+        "Set contact",
+        set_contact,
+    );
+    registry.define(
         "user.remove-contact",
         "DELETE /users/{account}/roster/{contact}",
         UserManager,
@@ -47,7 +54,7 @@ struct Contact {
 
 async fn list_contacts(call: Call, RosterSearch { account, listing }: RosterSearch) -> Result<Page<Contact>> {
     require_account(&call, &account).await?;
-    let roster = call.send_iq_as_owner(&account, false, Element::new(ns::ROSTER, "query")).await?;
+    let roster = call.request(&account, GetAsOwner { query: Element::new(ns::ROSTER, "query") }).await?;
     let contacts = roster.children().map(|item| Contact {
         contact: attribute_or_empty(item, "jid"),
         name: item.attribute("name").map(str::to_owned),
@@ -55,7 +62,7 @@ async fn list_contacts(call: Call, RosterSearch { account, listing }: RosterSear
         groups: item.children().map(Element::text).collect(),
     });
     let is_match = |it: &Contact| [&it.contact].into_iter().chain(&it.name).any(|text| listing.matches_search(text));
-    listing.sort_and_page(contacts.filter(is_match), |it| it.contact.clone())
+    listing.sorted_page(contacts.filter(is_match), |it| it.contact.clone())
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -82,24 +89,24 @@ struct NewContact {
 
 async fn change_roster(call: &Call, OneContact { account, contact }: &OneContact, item: Element) -> Result<()> {
     let query = Element::new(ns::ROSTER, "query").with_child(item.with("jid", contact.as_str()));
-    call.send_iq_as_owner(account, true, query).await.map(drop)
+    call.request(account, SetAsOwner { query }).await
 }
 
 async fn set_contact(call: Call, NewContact { target, name, subscription, groups }: NewContact) -> Result<Done> {
     if subscription.as_deref().is_some_and(|it| !["none", "to", "from", "both"].contains(&it)) {
-        return Err(invalid_input("subscription must be none, to, from or both"));
+        return Err(invalid!("?", "subscription must be none, to, from or both"));
     }
     let groups = groups.into_iter().map(|group| Element::new(ns::ROSTER, "group").with_text(group));
     change_roster(&call, &target, Element::new(ns::ROSTER, "item").with_optional("name", name).with_children(groups))
         .await?;
     if let Some(value) = subscription {
         let request = Element::new(admin_requests::NAMESPACE, "subscription").with("jid", target.contact.as_str());
-        call.send_iq(&target.account, true, request.with("value", value)).await?;
+        call.exchange(&target.account, true, request.with("value", value)).await?;
     }
-    done_response(format!("Saved the contact {}.", target.contact))
+    done!("?", "Saved the contact {contact}.", contact = target.contact)
 }
 
 async fn remove_contact(call: Call, target: OneContact) -> Result<Done> {
     change_roster(&call, &target, Element::new(ns::ROSTER, "item").with("subscription", "remove")).await?;
-    done_response(format!("Removed the contact {}.", target.contact))
+    done!("?", "Removed the contact {contact}.", contact = target.contact)
 }

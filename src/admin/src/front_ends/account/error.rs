@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use vesta_engine::StoreError;
 
 use crate::error::{Error, ErrorKind};
-use crate::support::pages::{Language, ServerText};
+use crate::support::pages::Language;
 
 pub(super) type PageResult<T = axum::response::Response> = Result<T, PageError>;
 
@@ -20,7 +20,7 @@ enum Text {
     /// An attribute of the Fluent message `account-error`.
     Attribute(&'static str),
     /// A command's English error.
-    Command(String),
+    Command(vesta_notice::Notice),
 }
 
 impl PageError {
@@ -50,7 +50,7 @@ impl PageError {
     pub(super) fn to_view(&self, language: Language) -> Value {
         let text = match &self.text {
             Text::Attribute(name) => language.text(&format!("account-error.{name}"), &FluentArgs::new()),
-            Text::Command(english) => ServerText::new(language, english).text,
+            Text::Command(notice) => language.render(notice),
         };
         json!({ "kind": self.kind, "text": text, "field": self.field })
     }
@@ -66,7 +66,7 @@ impl From<Error> for PageError {
             }
             ErrorKind::Throttled => Self::THROTTLED,
             ErrorKind::Unauthenticated => Self::new(error.kind, "session"),
-            kind => Self { kind, text: Text::Command(error.detail), field: None },
+            kind => Self { kind, text: Text::Command(error.notice), field: None },
         }
     }
 }

@@ -10,7 +10,7 @@ use vesta_wire::pages::{Header, Message, PageRequest, PageResponse};
 
 use super::routes;
 use super::visit::Visit;
-use crate::error::{Result, invalid_input};
+use crate::error::{ErrorKind, Result};
 use crate::state::Admin;
 use crate::support::crypto::random_secret;
 
@@ -38,9 +38,9 @@ pub(crate) async fn answer(admin: Arc<Admin>, request: Bytes) -> Bytes {
 
 async fn respond(admin: &Arc<Admin>, request: Bytes) -> Result<PageResponse> {
     let (request, pages) =
-        (PageRequest::decode(request).map_err(|it| invalid_input(it.to_string()))?, &admin.account_pages);
+        (PageRequest::decode(request).map_err(|it| ErrorKind::Invalid.because(it.to_string()))?, &admin.account_pages);
     if let Some(key) = &request.continuation {
-        return pages.downloads.next_part(key).await.ok_or_else(|| invalid_input("a download has failed or timed out"));
+        return pages.downloads.next_part(key).await.ok_or_else(|| invalid!("?", "a download has failed or timed out"));
     }
     let visit = Visit::new(admin.clone(), request)?;
     let response = match pages.requests.try_take(visit.limited_network(), 1) {
@@ -66,7 +66,7 @@ async fn to_first_part(admin: &Admin, mut response: Response) -> Result<PageResp
     }
     if response.body().size_hint().exact().is_some() {
         let body = axum::body::to_bytes(response.into_body(), vesta_wire::grpc::MESSAGE_BYTES_MAX / 2).await;
-        part.body = body.map_err(|error| invalid_input(error.to_string()))?;
+        part.body = body.map_err(|error| ErrorKind::Invalid.because(error.to_string()))?;
     } else {
         let key = part.continuation.insert(random_secret()?).clone();
         admin.router.spawn(admin.account_pages.downloads.begin(key, response));

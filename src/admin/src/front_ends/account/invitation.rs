@@ -75,7 +75,7 @@ async fn create_account(visit: &Visit) -> PageResult<BareJid> {
     let address = Jid::from_parts(Some(name), &visit.domain, None);
     let account = address.map_err(|_| PageError::invalid("user_name", "user-name"))?.to_bare();
     let request = RegisterInvited { token: visit.query("token").into(), password: visit.new_password()?.into() };
-    visit.admin.unrestricted_module_call().send(&account, request).await.map_err(|error| match error.kind {
+    visit.admin.unrestricted_module_call().send_json(&account, request).await.map_err(|error| match error.kind {
         ErrorKind::Conflict => PageError::invalid("user_name", "name-taken"),
         ErrorKind::NotFound => UNUSABLE_INVITATION,
         _ => PageError::from(error).at("new_password"),

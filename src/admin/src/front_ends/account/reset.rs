@@ -25,7 +25,7 @@ pub(super) fn show_request_form(visit: &Visit) -> PageResult {
 /// Reads nothing about the account. A full queue is not reported either, because only existing accounts' requests take long.
 pub(super) async fn request_email(visit: &Visit) -> PageResult {
     let admin = &visit.admin;
-    let account = visit.named_account().filter(|account| admin.check_host(account.domain()).is_ok());
+    let account = visit.named_account().filter(|account| admin.require_host(account.domain()).is_ok());
     let email = visit.field("account").trim().parse::<lettre::Address>().ok();
     let is_offered = match (&account, &email) {
         (_, Some(_)) => any_host_offers_email(visit),

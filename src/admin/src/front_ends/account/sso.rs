@@ -25,7 +25,7 @@ fn login_error(failure: Failure) -> PageError {
             tracing::info!(reason, "refused a single sign-on to the account pages");
             REFUSED
         }
-        Failure::Unavailable(cause) => ErrorKind::Unavailable.with_detail(cause).into(),
+        Failure::Unavailable(cause) => ErrorKind::Unavailable.because(cause).into(),
     }
 }
 
@@ -36,7 +36,7 @@ async fn provider(visit: &Visit, domain: &str) -> PageResult<(Oidc, String)> {
     let is_enabled = admin.hosts_with_provider(oidc::PROVIDER_NAME).iter().any(|host| host == domain);
     let url = admin.configuration.account_policy(domain).url.filter(|_| is_enabled).ok_or(REFUSED)?;
     let provider = Oidc::new(&admin.identity_settings(domain)?.oidc, domain);
-    Ok((provider.map_err(|reason| ErrorKind::Unavailable.with_detail(reason))?, url + CALLBACK_PAGE))
+    Ok((provider.map_err(|reason| ErrorKind::Unavailable.because(reason))?, url + CALLBACK_PAGE))
 }
 
 pub(super) async fn begin(visit: &Visit) -> PageResult {

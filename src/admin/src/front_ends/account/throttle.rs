@@ -4,7 +4,7 @@ use vesta_xmpp::BareJid;
 
 use super::error::{PageError, PageResult};
 use super::visit::Visit;
-use crate::error::{ErrorKind, Result};
+use crate::error::Result;
 use crate::state::Admin;
 use crate::support::crypto::digest;
 
@@ -35,7 +35,7 @@ impl Limit {
     async fn charge(self, admin: &Admin, party: String) -> Result<String> {
         let counter = format!("account-{} {party}", self.name);
         match admin.increment_counter(&counter, self.seconds).await? > self.count {
-            true => Err(ErrorKind::Throttled.with_detail("too many attempts")),
+            true => Err(failure!(Throttled, "?", "too many attempts")),
             false => Ok(counter),
         }
     }

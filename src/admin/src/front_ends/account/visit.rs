@@ -14,7 +14,7 @@ use vesta_wire::pages::PageRequest;
 use vesta_xmpp::BareJid;
 
 use super::error::{PageError, PageResult};
-use crate::error::{ErrorKind, Result, invalid_input};
+use crate::error::{ErrorKind, Result};
 use crate::front_ends::request::{parse_multipart, parse_urlencoded};
 use crate::state::Admin;
 use crate::support::crypto::{digest, random_secret};
@@ -42,7 +42,7 @@ pub(super) fn redirect_with_notice(page: &str, notice: &str) -> Response {
 
 impl Visit {
     pub(super) fn new(admin: Arc<Admin>, request: PageRequest) -> Result<Self> {
-        let client = request.client.parse().map_err(|_| invalid_input("the client's address is malformed"))?;
+        let client = request.client.parse().map_err(|_| invalid!("?", "the client's address is malformed"))?;
         let query = parse_urlencoded(request.query.as_bytes()).into_iter().collect();
         let (language, domain, form, error) = Default::default();
         let mut visit = Self { admin, request, client, language, domain, query, form, error };

@@ -9,7 +9,7 @@ use super::list::row_matches;
 use super::request::ConsoleRequest;
 use crate::command_registry::text_of;
 use crate::commands::catalog::command;
-use crate::error::{ErrorKind, Result, invalid_input};
+use crate::error::Result;
 
 const EXPORT_ROWS_MAX: usize = 100_000;
 
@@ -30,16 +30,18 @@ pub(super) async fn download(Path(name): Path<String>, request: ConsoleRequest) 
 async fn export(request: &ConsoleRequest, name: &str) -> Result<Vec<u8>> {
     let command = Some(command(name)?)
         .filter(|it| it.is_read() && it.is_list)
-        .ok_or_else(|| invalid_input("only lists can be exported"))?;
+        .ok_or_else(|| invalid!("?", "only lists can be exported"))?;
     let input = command.input_from_text(request.query.iter().filter(|(name, _)| name != "_search").cloned());
     let rows = request.admin.call_list_command(&request.caller, name, input.into(), EXPORT_ROWS_MAX + 1).await?;
     if rows.len() > EXPORT_ROWS_MAX {
-        return Err(invalid_input(format!(
-            "the list has more than {EXPORT_ROWS_MAX} rows; narrow the search, or use vesta ctl"
-        )));
+        return Err(invalid!(
+            "?",
+            "the list has more than {count} rows; narrow the search, or use vesta ctl",
+            count = EXPORT_ROWS_MAX
+        ));
     }
     let write_error =
-        |error: &dyn std::fmt::Display| ErrorKind::Unavailable.with_detail(format!("cannot write the file: {error}"));
+        |error: &dyn std::fmt::Display| failure!(Unavailable, "?", "cannot write the file: {error}", error);
     // Spreadsheets need the byte order mark to recognize UTF-8.
     let mut writer =
         csv::WriterBuilder::new().quote_style(csv::QuoteStyle::NonNumeric).from_writer(Vec::from("\u{feff}"));

@@ -15,8 +15,8 @@ use super::submission::{Submission, SubmittedField};
 use super::view::Variables;
 use crate::command_registry::{Command, Input, text_of};
 use crate::commands::catalog::command;
-use crate::error::{Error, ErrorKind, Result, invalid_input};
-use crate::support::pages::{ServerText, template_exists, to_value, url};
+use crate::error::{Error, Result};
+use crate::support::pages::{template_exists, to_value, url};
 
 /// The maximum number of rows in one bulk action.
 const BULK_ROWS_MAX: usize = 1_000;
@@ -24,11 +24,11 @@ const BULK_ROWS_MAX: usize = 1_000;
 fn permitted_command(request: &ConsoleRequest, name: &str, selected: &[&str]) -> Result<&'static Command> {
     let command = command(name)?;
     if !command.is_permitted_for(&request.caller) {
-        return Err(ErrorKind::Forbidden.with_detail("your role does not allow this command"));
+        return Err(failure!(Forbidden, "?", "your role does not allow this command"));
     }
     match selected.len() {
-        0 if request.parameter("_field").is_some() => Err(invalid_input("select at least one row first")),
-        count if count > BULK_ROWS_MAX => Err(invalid_input(format!("select at most {BULK_ROWS_MAX} rows"))),
+        0 if request.parameter("_field").is_some() => Err(invalid!("?", "select at least one row first")),
+        count if count > BULK_ROWS_MAX => Err(invalid!("?", "select at most {count} rows", count = BULK_ROWS_MAX)),
         _ => Ok(command),
     }
 }
@@ -83,20 +83,20 @@ async fn check_accounts(request: &ConsoleRequest, submission: &Submission) -> Re
             && request.caller.grant.domain.as_ref().is_none_or(|own| own == account.domain())
             && request.admin.store.user(&account).await?.is_none()
         {
-            return Err(invalid_input(format!("{address} has no account; to use it anyway, enter the whole address")));
+            return Err(invalid!("?", "{address} has no account; to use it anyway, enter the whole address", address));
         }
     }
     Ok(())
 }
 
 async fn run(request: &ConsoleRequest, command: &Command, input: Input) -> Result<Response> {
-    let output = request.admin.call(&request.caller, command.name, input.clone()).await?;
+    let output = request.admin.run(&request.caller, command.name, input.clone()).await?;
     if let Some(download) = command.download {
         return Ok(download(request.admin.clone(), output));
     }
     Ok(match output["message"].as_str().filter(|_| !template_exists(&format!("results/{}.html", command.name))) {
         Some(message) => {
-            finish(request, &next_path(request, &input, &output), &ServerText::new(request.language, message).text)
+            finish(request, &next_path(request, &input, &output), &request.language.render(&message.into()))
         }
         None => {
             let variables = vec![("input", to_value(&input)), ("output", to_value(&output))];
@@ -133,9 +133,9 @@ async fn run_for_each(
     let count = selected.len();
     for done in 0..count {
         input.extend(command.input_from_text([(field, selected[0])]));
-        let outcome = request.admin.call(&request.caller, command.name, input.clone()).await;
+        let outcome = request.admin.run(&request.caller, command.name, input.clone()).await;
         outcome.map_err(|error| {
-            error.kind.with_detail(format!("{done} of {count} succeeded; {} failed: {error}", selected[0]))
+            error.kind.because(format!("{done} of {count} succeeded; {} failed: {error}", selected[0]))
         })?;
         selected.remove(0);
     }
@@ -159,8 +159,9 @@ async fn show_error(
     selected: &[&str],
     error: &Error,
 ) -> Response {
-    let ServerText { text, fields } = ServerText::new(request.language, &error.detail);
-    let field = submission.field_of_error(&error.detail, &fields);
+    let (text, fields) =
+        (request.language.render(&error.notice), Vec::from_iter(error.notice.field().map(String::from)));
+    let field = submission.field_of_error(&error.to_string(), &fields);
     let entered = submission.fields.iter().map(|(name, field)| (name.clone(), field.text.clone()));
     let pairs = submission.fields.iter().map(|(name, field)| (name.clone(), to_value(&field.pairs)));
     let variables = vec![

@@ -6,7 +6,7 @@ use vesta_management::list::{fold, matches_words};
 
 use super::request::{ConsoleRequest, Parameters, parameter_value, parameter_values};
 use crate::command_registry::{Command, Effect, text_of};
-use crate::error::{Result, invalid_input};
+use crate::error::Result;
 use crate::support::pages::url;
 
 const PAGE_LENGTH: usize = 50;
@@ -138,7 +138,7 @@ impl<'a> List<'a> {
         let mut input = self.input.clone();
         input.extend(cursor.map(|cursor| ("cursor".to_owned(), cursor.to_owned())));
         input.extend((count > 1).then(|| ("limit".to_owned(), (count * PAGE_LENGTH).to_string())));
-        self.request.admin.call(&self.request.caller, self.command.name, self.command.input_from_text(input)).await
+        self.request.admin.run(&self.request.caller, self.command.name, self.command.input_from_text(input)).await
     }
 
     /// Seeking in an audited list would record reads of pages that nobody has seen.
@@ -196,9 +196,11 @@ impl<'a> List<'a> {
         let mut rows =
             request.admin.call_list_command(&request.caller, self.command.name, input, WHOLE_LIST_ROWS_MAX + 1).await?;
         if rows.len() > WHOLE_LIST_ROWS_MAX {
-            return Err(invalid_input(format!(
-                "the list has more than {WHOLE_LIST_ROWS_MAX} rows; narrow the search, or use vesta ctl"
-            )));
+            return Err(invalid!(
+                "?",
+                "the list has more than {count} rows; narrow the search, or use vesta ctl",
+                count = WHOLE_LIST_ROWS_MAX
+            ));
         }
         rows.retain(|row| row_matches(self.own_search(), row));
         if self.command.input("sort").is_none() && !self.sort.is_empty() {

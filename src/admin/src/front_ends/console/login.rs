@@ -13,7 +13,7 @@ use vesta_xmpp::Secret;
 
 use super::request::{ConsoleRequest, local_path_or_root, parameter_value};
 use crate::command_registry::Caller;
-use crate::error::{Error, ErrorKind, Result, invalid_input};
+use crate::error::{Error, ErrorKind, Result};
 use crate::front_ends::request::{ClientAddress, header_text, parse_multipart, parse_urlencoded, read_body};
 use crate::services::audit;
 use crate::state::Admin;
@@ -42,13 +42,13 @@ async fn read_same_origin_form(
         && origin != admin.config.console_url
         && origin.split_once("://").is_none_or(|(_, name)| name != host)
     {
-        return Err(ErrorKind::Forbidden.with_detail("the request came from another site"));
+        return Err(failure!(Forbidden, "?", "the request came from another site"));
     }
     let content = read_body(content).await?;
     match multer::parse_boundary(header_text(&head.headers, header::CONTENT_TYPE)) {
         Ok(boundary) => parse_multipart(content, boundary)
             .await
-            .map_err(|error| invalid_input(format!("the form is malformed: {error}"))),
+            .map_err(|error| invalid!("?", "the form is malformed: {error}", error)),
         Err(_) => Ok(parse_urlencoded(&content)),
     }
 }
@@ -67,7 +67,7 @@ impl FromRequest<Arc<Admin>> for ConsoleRequest {
                 let text = if error.kind == ErrorKind::Unauthenticated && head.method.is_safe() {
                     String::new()
                 } else {
-                    error.detail.clone()
+                    error.to_string()
                 };
                 let next = if head.method == Method::GET && head.uri.path() != "/login" {
                     path_and_query.clone()
@@ -96,9 +96,11 @@ impl FromRequest<Arc<Admin>> for ConsoleRequest {
             if !Secret::from(console_request.csrf_token().as_str())
                 .matches(parameter_value(&console_request.form, "_csrf").as_bytes())
             {
-                return Err(console_request.error_page(
-                    &ErrorKind::Forbidden.with_detail("the form belongs to an earlier login; open it again"),
-                ));
+                return Err(console_request.error_page(&failure!(
+                    Forbidden,
+                    "?",
+                    "the form belongs to an earlier login; open it again"
+                )));
             }
         }
         Ok(console_request)
@@ -144,7 +146,7 @@ fn render(status: StatusCode, view: &LoginView) -> Response {
 }
 
 pub(super) fn login_error_page(error: &Error, view: LoginView) -> Response {
-    render(error.kind.http_status(), &LoginView { error: error.detail.clone(), ..view })
+    render(error.kind.http_status(), &LoginView { error: error.to_string(), ..view })
 }
 
 /// Returns the session cookie's attributes. The cookie is `Secure` unless the browser uses loopback or a configured `http://` URL. The
@@ -156,8 +158,9 @@ pub(super) fn cookie_attributes(admin: &Admin, headers: &HeaderMap) -> Result<&'
         ["localhost", "127.0.0.1", "[::1]"].contains(&name) || admin.config.console_url == format!("http://{host}");
     match origin {
         _ if is_plain_http_allowed && !origin.starts_with("https:") => Ok("Path=/; HttpOnly; SameSite=Strict"),
-        _ if origin.starts_with("http:") => Err(invalid_input(
-            "the console needs HTTPS; set console.https, or to allow plain HTTP, set console.public_url to this address",
+        _ if origin.starts_with("http:") => Err(invalid!(
+            "?",
+            "the console needs HTTPS; set console.https, or to allow plain HTTP, set console.public_url to this address"
         )),
         _ => Ok("Path=/; HttpOnly; SameSite=Strict; Secure"),
     }
@@ -229,8 +232,7 @@ pub(super) async fn log_out(console_request: ConsoleRequest) -> Response {
 }
 
 fn expired_link_error() -> Error {
-    ErrorKind::Unauthenticated
-        .with_detail("the set-up link was used or has expired; log in, or run `vesta ctl console setup`")
+    failure!(Unauthenticated, "?", "the set-up link was used or has expired; log in, or run `vesta ctl console setup`")
 }
 
 pub(super) async fn show_setup(State(admin): State<Arc<Admin>>, RawQuery(query): RawQuery, head: Parts) -> Response {
@@ -270,7 +272,7 @@ pub(super) async fn submit_setup(
             .map_err(|error| if error.kind == ErrorKind::Unauthenticated { expired_link_error() } else { error })?;
         cookie_attributes(&admin, &head.headers)?;
         if password != repeated {
-            return Err(invalid_input("the two passwords differ"));
+            return Err(invalid!("?", "the two passwords differ"));
         }
         // As at the login, a name needs no domain. `user.add` explains what is wrong with an invalid one.
         let parsed = crate::services::access::parse_login_name(account, &admin.config.default_domain);

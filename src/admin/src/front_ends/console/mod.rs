@@ -34,7 +34,6 @@ use axum::Router;
 use axum::routing::{get, post};
 
 use self::request::ConsoleRequest;
-use crate::error::not_found_error;
 use crate::services::access::sso::CALLBACK_PATH;
 use crate::state::Admin;
 
@@ -50,5 +49,5 @@ pub(crate) fn routes() -> Router<Arc<Admin>> {
         .route("/logout", post(login::log_out))
         .route("/run/{command}", get(form::show).post(form::submit))
         .route("/export/{command}", get(export::download))
-        .fallback(async |request: ConsoleRequest| request.error_page(&not_found_error("such page")))
+        .fallback(async |request: ConsoleRequest| request.error_page(&not_found!("?", "there is no such page")))
 }

@@ -13,7 +13,7 @@ use vesta_identity::oidc::{self, Failure, Oidc, User};
 use super::login::{LoginView, cookie, cookie_attributes, login_error_page, start_session};
 use super::request::{local_path_or_root, parameter_value};
 use crate::command_registry::{Caller, Grant};
-use crate::error::{Error, ErrorKind, Result, invalid_input, not_found_error};
+use crate::error::{Error, ErrorKind, Result};
 use crate::front_ends::request::{ClientAddress, parse_urlencoded};
 use crate::services::access::sso::redirect_uri;
 use crate::services::logins::history::outcome_of_error;
@@ -26,10 +26,10 @@ const PENDING_LOGIN_COOKIE: &str = "vesta_sso";
 
 fn login_error(failure: Failure) -> Error {
     match failure {
-        Failure::Refused(reason) => ErrorKind::Unauthenticated.with_detail(reason),
+        Failure::Refused(reason) => ErrorKind::Unauthenticated.because(reason),
         Failure::Unavailable(cause) => {
             tracing::warn!(cause, "a console login has failed; run `vesta ctl oidc test`");
-            ErrorKind::Unavailable.with_detail("the identity provider is unavailable; try again later")
+            failure!(Unavailable, "?", "the identity provider is unavailable; try again later")
         }
     }
 }
@@ -37,9 +37,9 @@ fn login_error(failure: Failure) -> Error {
 async fn oidc_provider(admin: &Admin, domain: &str, ClientAddress(client): ClientAddress) -> Result<Oidc> {
     admin.throttle_sso(client).await?;
     if !admin.hosts_with_provider(oidc::PROVIDER_NAME).iter().any(|host| host == domain) {
-        return Err(not_found_error("single sign-on for this domain, or the login has expired"));
+        return Err(not_found!("?", "there is no single sign-on for this domain, or the login has expired"));
     }
-    Oidc::new(&admin.identity_settings(domain)?.oidc, domain).map_err(invalid_input)
+    Oidc::new(&admin.identity_settings(domain)?.oidc, domain).map_err(|cause| ErrorKind::Invalid.because(cause))
 }
 
 pub(super) async fn begin_login(
@@ -81,7 +81,7 @@ async fn caller_for_user(admin: &Admin, domain: &str, user: &User) -> Result<(Ca
     let group_grant = role.map(|role| Grant { role, domain: admin.role_scope(domain).map(Into::into) });
     let stored_role = admin.store.sso_role(account).await?;
     let no_role = || {
-        ErrorKind::Forbidden.with_detail(match &user.role {
+        ErrorKind::Forbidden.because(match &user.role {
             Ok(_) => format!("{account} has no role in this console"),
             Err(cause) => format!("the role of {account} is unknown: {cause}"),
         })
@@ -94,7 +94,8 @@ async fn caller_for_user(admin: &Admin, domain: &str, user: &User) -> Result<(Ca
     if group_grant.is_none() && stored_role.is_none() && admin.grant_of(account).await?.is_none() {
         return Err(no_role());
     }
-    let lookup = engine.login_policy(domain).ok_or_else(|| not_found_error("such domain"))?.look_up(account).await;
+    let lookup =
+        engine.login_policy(domain).ok_or_else(|| not_found!("?", "there is no such domain"))?.look_up(account).await;
     let mut generation = admin.provision_account(&user.identity, lookup.as_ref()).await?;
     let role = group_grant.as_ref().map(Grant::to_stored);
     if role != stored_role {
@@ -133,7 +134,7 @@ pub(super) async fn finish_login(
             let [error, description] =
                 ["error", "error_description"].map(|name| format!("{:.300}", parameter_value(&query, name)));
             tracing::info!(?error, ?description, "the OpenID provider has not completed a console login");
-            return Err(ErrorKind::Unauthenticated.with_detail("the identity provider has not completed the login"));
+            return Err(failure!(Unauthenticated, "?", "the identity provider has not completed the login"));
         }
         let user = provider
             .finish_login(

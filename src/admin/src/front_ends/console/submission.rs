@@ -14,7 +14,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::command_registry::{Command, Field, Input};
-use crate::error::{Result, invalid_input};
+use crate::error::Result;
 
 #[derive(Default)]
 pub(super) struct SubmittedField {
@@ -118,10 +118,10 @@ impl Submission {
     /// Omits the untouched fields that the command keeps, so that the form does not undo somebody else's change to them.
     pub(super) fn input_for(&self, command: &Command) -> Result<Input> {
         if let Some(name) = &self.field_with_bad_key {
-            return Err(invalid_input(format!("{name} must have a name without \"=\" in each row")));
+            return Err(invalid!("?", "{name} must have a name without \"=\" in each row", name));
         }
         if let Some((name, _)) = self.fields.iter().find(|(_, field)| field.is_bad_email()) {
-            return Err(invalid_input(format!("{name} is not an email address")));
+            return Err(invalid!("?", "{name} is not an email address", name));
         }
         let is_given = |(name, field): &(&String, &SubmittedField)| {
             let may_be_omitted = (self.is_edit && field.was.is_some()) || field.text.trim().is_empty();

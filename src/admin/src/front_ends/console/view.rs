@@ -17,8 +17,8 @@ use super::request::{ConsoleRequest, Parameters, parameter_values};
 use super::{list, navigation};
 use crate::command_registry::{Command, Effect, Field};
 use crate::commands::catalog::{command, commands};
-use crate::error::{Error, ErrorKind, Result, invalid_input};
-use crate::support::pages::{self, ServerText, query_arguments, template_error, to_value};
+use crate::error::{Error, ErrorKind, Result};
+use crate::support::pages::{self, query_arguments, template_error, to_value};
 
 /// Each rendering takes a thread, because the template engine cannot await. Further requests wait.
 static RENDERING_THREADS: Semaphore = Semaphore::const_new(32);
@@ -70,9 +70,7 @@ impl ConsoleRequest {
             let _permit = permit;
             view.render(&template, variables)
         });
-        rendering
-            .await
-            .map_err(|error| ErrorKind::Unavailable.with_detail(format!("cannot render the page: {error}")))?
+        rendering.await.map_err(|error| failure!(Unavailable, "?", "cannot render the page: {error}", error))?
     }
 
     pub(super) async fn respond(&self, status: StatusCode, template: String, variables: Variables) -> Response {
@@ -122,8 +120,8 @@ impl View {
         let stop = self.request.admin.stop_token();
         match Handle::current().block_on(stop.run_until_cancelled(timeout_at(self.deadline, reading))) {
             Some(Ok(outcome)) => outcome,
-            Some(Err(_)) => Err(ErrorKind::Unavailable.with_detail("the page took too long to load")),
-            None => Err(ErrorKind::Unavailable.with_detail("the router is stopping")),
+            Some(Err(_)) => Err(failure!(Unavailable, "?", "the page took too long to load")),
+            None => Err(failure!(Unavailable, "?", "the router is stopping")),
         }
     }
 
@@ -150,20 +148,20 @@ impl View {
 
     fn read(&self, name: &str, input: Parameters) -> Result<Value> {
         let input = read_only_command(name)?.input_from_text(input);
-        self.wait(self.request.admin.call(&self.request.caller, name, input)).map(|output| to_value(&output))
+        self.wait(self.request.admin.run(&self.request.caller, name, input)).map(|output| to_value(&output))
     }
 
     /// A list shows its own failure, so that the rest of the page and its filters stay usable.
     fn read_list(&self, name: &str, input: Parameters) -> Result<Value> {
         let mut list = list::List::new(&self.request, read_only_command(name)?, input);
         let error = self.wait(list.load()).err();
-        list.error = error.map(|error| ServerText::new(self.request.language, &error.detail).text);
+        list.error = error.map(|error| self.request.language.render(&error.notice));
         Ok(to_value(&list))
     }
 
     fn error_as_value(&self, outcome: Result<Value>) -> Value {
         outcome.unwrap_or_else(|error| {
-            let text = ServerText::new(self.request.language, &error.detail).text;
+            let text = self.request.language.render(&error.notice);
             to_value(&json!({ "error": text, "error_kind": error.kind }))
         })
     }
@@ -182,7 +180,7 @@ impl View {
 }
 
 fn read_only_command(name: &str) -> Result<&'static Command> {
-    Some(command(name)?).filter(|it| it.is_read()).ok_or_else(|| invalid_input(format!("a page cannot run {name}")))
+    Some(command(name)?).filter(|it| it.is_read()).ok_or_else(|| invalid!("?", "a page cannot run {name}", name))
 }
 
 fn describe(command: &Command) -> Value {

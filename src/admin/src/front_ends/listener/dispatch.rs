@@ -91,7 +91,7 @@ fn is_ban_route(path: &str) -> bool {
 }
 
 fn refusal_response(kind: ErrorKind, reason: &str) -> Response {
-    ([(header::CONNECTION, "close")], kind.with_detail(reason)).into_response()
+    ([(header::CONNECTION, "close")], kind.because(reason)).into_response()
 }
 
 /// Keeps the request counted against its client's connection limit until the response body is sent, which takes hours for server-sent

@@ -6,7 +6,7 @@ use axum::http::{HeaderMap, header};
 use base64::Engine as _;
 
 use crate::command_registry::Caller;
-use crate::error::{ErrorKind, Result};
+use crate::error::Result;
 use crate::front_ends::request::{credentials, header_text};
 use crate::state::Admin;
 
@@ -18,7 +18,7 @@ pub(super) async fn by_headers(admin: &Admin, headers: &HeaderMap, client: IpAdd
     if headers.contains_key(header::ORIGIN)
         || header_text(headers, header::HeaderName::from_static("sec-fetch-site")) == "cross-site"
     {
-        return Err(ErrorKind::Forbidden.with_detail("this API cannot be called from a web page"));
+        return Err(failure!(Forbidden, "?", "this API cannot be called from a web page"));
     }
     if let Some(basic) = credentials(headers, "Basic") {
         let decoded = base64::engine::general_purpose::STANDARD.decode(basic).unwrap_or_default();

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use super::call::{Call, PublicCall};
 use super::failure::Outcome;
-use crate::error::{Result, not_found_error};
+use crate::error::Result;
 use crate::services::peers::requests::Request;
 use crate::types::Time;
 
@@ -56,7 +56,7 @@ pub(super) async fn list_nodes(call: &Call) -> Outcome<Value> {
 pub(super) async fn show_node(call: &Call) -> Outcome<Value> {
     let id = call.path("nodeId");
     let node = nodes(call).await?.into_iter().find(|node| node["nodeID"] == id);
-    Ok(node.ok_or_else(|| not_found_error(format!("cluster node {id:?}")))?)
+    Ok(node.ok_or_else(|| not_found!("?", "there is no cluster node {id:?}", id))?)
 }
 
 fn probe_response(passes: bool) -> Response {

@@ -17,7 +17,7 @@ use super::routes::{Body, Handler, ROUTES, Route};
 use super::{BASE_PATH, authentication, format};
 use crate::command_registry;
 use crate::commands::catalog;
-use crate::error::{ErrorKind, Result, invalid_input, not_found_error};
+use crate::error::{ErrorKind, Result};
 use crate::front_ends::request::{ClientAddress, header_text, parse_urlencoded, read_body};
 use crate::state::Admin;
 
@@ -43,7 +43,7 @@ pub(super) async fn handle_request(
 fn list_allowed_methods(method: &Method, path: &[String]) -> Outcome<Response> {
     let allowed = Vec::from_iter(ROUTES.iter().filter(|it| it.match_path(path).is_some()).map(|it| it.method));
     if allowed.is_empty() {
-        return Err(Failure::new("NotFoundException", not_found_error("such route")));
+        return Err(Failure::new("NotFoundException", not_found!("?", "there is no such route")));
     }
     let status = if method == Method::OPTIONS { StatusCode::OK } else { StatusCode::METHOD_NOT_ALLOWED };
     Ok((status, [(header::ALLOW, allowed.join(", "))]).into_response())
@@ -70,7 +70,7 @@ async fn run_route(
     let caller = authentication::by_headers(&admin, &head.headers, client).await?;
     catalog::command(command)?.check_permitted_for(&caller)?;
     let text =
-        String::from_utf8(read_body(content).await?.into()).map_err(|_| invalid_input("the body is not UTF-8"))?;
+        String::from_utf8(read_body(content).await?.into()).map_err(|_| invalid!("?", "the body is not UTF-8"))?;
     let mut call = Call { path_parameters, ..Call::new(admin.clone(), caller, query) };
     call.body = match (&route.request, route.request.entity(call.path("affiliation"))) {
         (_, Some(entity)) => format::parse_body(entity, &text)?,
@@ -78,7 +78,7 @@ async fn run_route(
         _ => Value::Null,
     };
     if route.method == "PUT" && call.body.is_null() {
-        return Err(invalid_input("the request needs a body").into());
+        return Err(invalid!("?", "the request needs a body").into());
     }
     let entity = route.response.entity(call.path("affiliation"));
     let output =
@@ -95,7 +95,7 @@ async fn run_route(
 async fn run_to_completion<T: Send + 'static>(admin: &Admin, handler: BoxFuture<'static, T>) -> Result<T> {
     let (sender, outcome) = tokio::sync::oneshot::channel();
     admin.router.spawn(async move { drop(sender.send(handler.await)) });
-    outcome.await.map_err(|_| ErrorKind::Unavailable.with_detail("the router is stopping"))
+    outcome.await.map_err(|_| failure!(Unavailable, "?", "the router is stopping"))
 }
 
 /// Whether `Accept` gives JSON at least the weight of XML. `None` if it names neither.
@@ -123,7 +123,7 @@ fn error_response(failure: &Failure, path: &[String], is_json: bool) -> Response
     let resource = if matches!(subject, "system" | "clustering") { path.last() } else { path.get(1).or(path.first()) };
     let resource = resource.filter(|name| command_registry::is_storable_text(name));
     let body =
-        json!({ "resource": resource, "message": failure.error.detail, "exception": failure.exception(subject) });
+        json!({ "resource": resource, "message": failure.error.to_string(), "exception": failure.exception(subject) });
     let mut response = (failure.error.kind.http_status(), entity_response(&ERROR, &body, is_json)).into_response();
     if failure.error.kind == ErrorKind::Unauthenticated {
         response.headers_mut().insert(header::WWW_AUTHENTICATE, HeaderValue::from_static("Basic realm=\"Vesta\""));

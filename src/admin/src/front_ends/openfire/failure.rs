@@ -21,14 +21,16 @@ impl Failure {
     }
 
     /// A request that the current state does not allow.
-    pub(super) fn conflict(detail: impl Into<String>) -> Self {
-        Self::new("NotAllowedException", ErrorKind::Conflict.with_detail(detail))
+    pub(super) fn conflict(detail: impl Into<vesta_notice::Notice>) -> Self {
+        Self::new("NotAllowedException", ErrorKind::Conflict.because(detail))
     }
 
     /// The exception's name. `subject` is the first segment of the route's path.
     pub(super) fn exception(&self, subject: &str) -> &'static str {
         self.exception.unwrap_or(match (self.error.kind, subject) {
-            (ErrorKind::NotFound, _) if self.error.detail.starts_with("there is no group") => "GroupNotFoundException",
+            (ErrorKind::NotFound, _) if self.error.to_string().starts_with("there is no group") => {
+                "GroupNotFoundException"
+            }
             (ErrorKind::NotFound, "chatrooms") => "RoomNotFoundException",
             (ErrorKind::NotFound, "system") => "PropertyNotFoundException",
             (ErrorKind::NotFound, "clustering") => "ClusterNodeNotFoundException",
@@ -45,7 +47,11 @@ impl Failure {
     /// Adds the outcome of undoing the request's earlier steps.
     pub(super) fn after_rollback<T>(mut self, rollback: Result<T, Error>) -> Self {
         if let Err(cause) = rollback {
-            self.error.detail += &format!("; the earlier steps could not be undone: {cause}");
+            self.error.notice = self
+                .error
+                .notice
+                .clone()
+                .reworded(|it| format!("{it}; the earlier steps could not be undone: {cause}"));
         }
         self
     }

@@ -6,8 +6,8 @@ use vesta_xmpp::Element;
 use super::call::items;
 use super::entities::{Entity, Type};
 use crate::command_registry::{is_storable_text, text_of};
-use crate::error::{Result, invalid_input};
-use crate::types::{Time, parse_document};
+use crate::error::Result;
+use crate::types::{self, Time};
 
 /// Converts a command's time value to milliseconds since 1970.
 pub(super) fn to_unix_millis(time: &Value) -> Option<u64> {
@@ -56,7 +56,7 @@ pub(super) fn parse_body(entity: &'static Entity, text: &str) -> Result<Value> {
     let value = match text.trim_start_matches('\u{feff}').trim() {
         "" => Value::Null,
         xml if xml.starts_with('<') => from_xml(&parse_xml(xml)?),
-        json => serde_json::from_str(json).map_err(|error| invalid_input(format!("invalid JSON: {error}")))?,
+        json => serde_json::from_str(json).map_err(|error| invalid!("?", "invalid JSON: {error}", error))?,
     };
     decode(entity.0, &Type::Object(entity), &value)
 }
@@ -72,7 +72,7 @@ pub(super) fn parse_xml(mut text: &str) -> Result<Element> {
         kept.push_str(&text[..if is_comment { start } else { end }]);
         text = &text[end..];
     }
-    parse_document(&(kept + text))
+    types::parse_xml(&(kept + text))
 }
 
 fn from_xml(element: &Element) -> Value {
@@ -92,7 +92,7 @@ fn from_xml(element: &Element) -> Value {
 
 /// Converts a value to its declared type. It may come from XML, or from either of the plug-in's two generations of JSON.
 fn decode(name: &str, kind: &Type, value: &Value) -> Result<Value> {
-    let expected = |text: &str| invalid_input(format!("{name} must be {text}"));
+    let expected = |text: &str| invalid!("?", "{name} must be {text}", name, text);
     let is_blank = value.as_str().is_some_and(|text| text.trim().is_empty()) || *value == json!({});
     match (kind, value) {
         // Dates are read-only.
@@ -138,7 +138,7 @@ fn decode_object(Entity(entity, fields): &Entity, given: &Map<String, Value>) ->
     }
     // Another route's entity must not read as an empty one, which could clear a list.
     if decoded.is_empty() {
-        return Err(invalid_input(format!("the body has none of the fields of {entity}")));
+        return Err(invalid!("?", "the body has none of the fields of {entity}", entity));
     }
     Ok(decoded.into())
 }

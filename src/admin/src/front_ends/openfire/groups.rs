@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use super::call::{Call, batches, required, strings};
 use super::failure::{Failure, Outcome};
 use crate::command_registry::text_of;
-use crate::error::{Result, invalid_input, none_if_not_found};
+use crate::error::{Result, none_if_not_found};
 
 /// A group's properties.
 #[derive(Clone, Default, PartialEq)]
@@ -193,7 +193,7 @@ pub(super) async fn create(call: &Call) -> Outcome<()> {
 pub(super) async fn update(call: &Call) -> Outcome<()> {
     let name = call.path("groupName");
     if required(&call.body, "name").is_ok_and(|new| new != name) {
-        return Err(invalid_input("groups cannot be renamed").into());
+        return Err(invalid!("?", "groups cannot be renamed").into());
     }
     let (old_sharing, old) = (call.run("group.get", input(call, name)).await?, Group::load(call, name).await?);
     let Err(error) = old.change_to(&old.with_body(call)?, call, name).await else { return Ok(()) };

@@ -24,7 +24,7 @@ pub(super) async fn invite(call: &Call) -> Outcome<()> {
     banned.retain(|user| named.contains(user));
     if !banned.is_empty() {
         let detail = format!("all were invited except these banned users: {}", banned.join(", "));
-        return Err(ErrorKind::Forbidden.with_detail(detail).into());
+        return Err(ErrorKind::Forbidden.because(detail).into());
     }
     Ok(())
 }

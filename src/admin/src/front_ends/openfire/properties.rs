@@ -8,7 +8,7 @@ use super::call::{Call, required};
 use super::failure::{Failure, Outcome};
 use crate::command_registry::text_of;
 use crate::commands::configuration::properties::HIDDEN;
-use crate::error::{ErrorKind, Result, invalid_input, not_found_error};
+use crate::error::{ErrorKind, Result};
 
 const DOMAIN_PROPERTY: &str = "xmpp.domain";
 /// Turns on sign-up, for which its module must be enabled too.
@@ -77,7 +77,8 @@ pub(super) async fn list(call: &Call) -> Outcome<Value> {
 
 pub(super) async fn show(call: &Call) -> Outcome<Value> {
     let key = call.path("propertyKey");
-    let value = load_all(call).await?.remove(key).ok_or_else(|| not_found_error(format!("property {key:?}")))?;
+    let value =
+        load_all(call).await?.remove(key).ok_or_else(|| not_found!("?", "there is no property {key:?}", key))?;
     Ok(json!({ "key": key, "value": value }))
 }
 
@@ -88,7 +89,7 @@ pub(super) async fn set(call: &Call) -> Outcome<()> {
         return Ok(());
     }
     if value == Some(HIDDEN) {
-        return Err(invalid_input(format!("{HIDDEN} stands for a secret, and is not a value")).into());
+        return Err(invalid!("?", "{count} stands for a secret, and is not a value", count = HIDDEN).into());
     }
     // In Openfire, -1 turns a limit off. Vesta always reads a directory in pages, so it uses its default size.
     let value = match (key, value.map(str::trim)) {
@@ -100,13 +101,13 @@ pub(super) async fn set(call: &Call) -> Outcome<()> {
     write(call, key, value).await.map_err(|mut failure| {
         if failure.error.kind == ErrorKind::Invalid {
             // The configuration's parser names the Rust type of a number.
-            let is_bad_number = ["u16", "u32", "u64"].iter().any(|name| failure.error.detail.contains(name));
+            let is_bad_number = ["u16", "u32", "u64"].iter().any(|name| failure.error.to_string().contains(name));
             let cause = if is_bad_number {
                 "it must be a whole number within the setting's range"
             } else {
-                &failure.error.detail
+                &failure.error.to_string()
             };
-            failure.error.detail = format!("{key} is invalid: {cause}");
+            failure.error.notice = failure.error.notice.clone().reworded(|_| format!("{key} is invalid: {cause}"));
         }
         failure
     })
@@ -114,7 +115,7 @@ pub(super) async fn set(call: &Call) -> Outcome<()> {
 
 pub(super) async fn update(call: &Call) -> Outcome<()> {
     if show(call).await?["key"] != call.body["key"] {
-        return Err(invalid_input("the key in the body differs from that in the path").into());
+        return Err(invalid!("?", "the key in the body differs from that in the path").into());
     }
     set(call).await
 }
@@ -156,7 +157,7 @@ async fn write_setting(call: &Call, domain: Option<&str>, key: &str, value: Opti
 async fn setting_change(call: &Call, domain: Option<&str>, key: &str, value: Option<&str>) -> Outcome<Option<Value>> {
     let rows = call.list("setting.list", json!({ "domain": domain, "search": key })).await?;
     let Some(current) = rows.into_iter().find(|row| row["key"] == key) else {
-        return Err(ErrorKind::Forbidden.with_detail(format!("{key} needs a role for all domains")).into());
+        return Err(failure!(Forbidden, "?", "{key} needs a role for all domains", key).into());
     };
     let is_flag = current["value"] == "true" || current["value"] == "false";
     let value = value.map(|value| if is_flag { value.to_lowercase() } else { value.to_owned() });

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use super::call::{Call, bare_jid, required};
 use super::failure::{Failure, Outcome};
-use crate::error::{ErrorKind, Result, invalid_input, not_found_error};
+use crate::error::{ErrorKind, Result};
 
 /// The roster subscription states, indexed by Openfire's `subscriptionType`.
 const SUBSCRIPTION_STATES: [&str; 4] = ["none", "to", "from", "both"];
@@ -29,14 +29,14 @@ async fn find(call: &Call, contact: &str) -> Result<Option<Value>> {
 pub(super) async fn add(call: &Call) -> Outcome<()> {
     let contact = bare_jid(required(&call.body, "jid")?)?;
     if find(call, &contact).await?.is_some() {
-        return Err(ErrorKind::Conflict.with_detail(format!("{contact} is in the roster already")).into());
+        return Err(failure!(Conflict, "?", "{contact} is in the roster already", contact).into());
     }
     save(call, &contact, &Value::Null).await
 }
 
 pub(super) async fn update(call: &Call) -> Outcome<()> {
     let contact = bare_jid(call.path("rosterJid"))?;
-    let old = find(call, &contact).await?.ok_or_else(|| not_found_error(format!("contact {contact}")))?;
+    let old = find(call, &contact).await?.ok_or_else(|| not_found!("?", "there is no contact {contact}", contact))?;
     if call.body["subscriptionType"] == REMOVE { delete(call).await } else { save(call, &contact, &old).await }
 }
 
@@ -45,7 +45,7 @@ async fn save(call: &Call, contact: &str, old: &Value) -> Outcome<()> {
     if let Some(number) = call.body["subscriptionType"].as_i64() {
         let state = usize::try_from(number).ok().and_then(|index| SUBSCRIPTION_STATES.get(index));
         input["subscription"] =
-            json!(state.ok_or_else(|| invalid_input("subscriptionType must be 0 to 3, or -1 to remove a contact"))?);
+            json!(state.ok_or_else(|| invalid!("?", "subscriptionType must be 0 to 3, or -1 to remove a contact"))?);
     }
     for (field, name) in [("nickname", "name"), ("groups", "groups")] {
         input[name] = if call.body[field].is_null() { old[name].clone() } else { call.body[field].clone() };
@@ -57,7 +57,7 @@ async fn save(call: &Call, contact: &str, old: &Value) -> Outcome<()> {
 pub(super) async fn delete(call: &Call) -> Outcome<()> {
     let contact = bare_jid(call.path("rosterJid"))?;
     if find(call, &contact).await?.is_none() {
-        return Err(Failure::new(ITEM_NOT_FOUND, not_found_error(format!("contact {contact}"))));
+        return Err(Failure::new(ITEM_NOT_FOUND, not_found!("?", "there is no contact {contact}", contact)));
     }
     match call.run("user.remove-contact", json!({ "account": call.account()?, "contact": contact })).await {
         // A roster refuses to remove a contact only if a shared group provides it.

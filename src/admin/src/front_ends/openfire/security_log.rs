@@ -6,7 +6,6 @@ use super::call::{Call, LIST_ITEMS_MAX, items};
 use super::failure::Outcome;
 use super::format::to_unix_millis;
 use crate::command_registry::text_of;
-use crate::error::invalid_input;
 
 const DEFAULT_LIMIT: u64 = 100;
 /// The number of audit entries per query.
@@ -47,7 +46,9 @@ pub(super) async fn list(call: &Call) -> Outcome<Value> {
             }
         }
         if logs.len() > LIST_ITEMS_MAX {
-            return Err(invalid_input(format!("there are more than {LIST_ITEMS_MAX} entries; lower the limit")).into());
+            return Err(
+                invalid!("?", "there are more than {count} entries; lower the limit", count = LIST_ITEMS_MAX).into()
+            );
         }
         cursor = page["next"].take();
         if cursor.is_null() {

@@ -8,7 +8,7 @@ use super::call::{Call, required};
 use super::failure::{Failure, Outcome};
 use crate::command_registry;
 use crate::commands::configuration::room_services::{self, address};
-use crate::error::{ErrorKind, Result, invalid_input, not_found_error};
+use crate::error::Result;
 
 /// Openfire's default service. It means the main service, unless a service has this name.
 const DEFAULT_NAME: &str = "conference";
@@ -31,15 +31,16 @@ fn requested_name(call: &Call) -> &str {
 /// The service that the query names.
 pub(super) fn requested(call: &Call) -> Outcome<BareJid> {
     let name = requested_name(call);
-    find(call, name)?
-        .ok_or_else(|| Failure::new("MUCServiceNotFoundException", not_found_error(format!("room service {name:?}"))))
+    find(call, name)?.ok_or_else(|| {
+        Failure::new("MUCServiceNotFoundException", not_found!("?", "there is no room service {name:?}", name))
+    })
 }
 
 /// The address of a room at the service that the query names. Neither needs to exist.
 pub(super) fn room_address(call: &Call, name: &str) -> Result<String> {
     let service = find(call, requested_name(call))?.unwrap_or(address(&call.domain, requested_name(call))?);
     let room = BareJid::parse(&format!("{name}@{service}")).ok().filter(|room| room.domain() == service.as_str());
-    room.map(|room| room.to_string()).ok_or_else(|| invalid_input(format!("{name:?} is not a valid room name")))
+    room.map(|room| room.to_string()).ok_or_else(|| invalid!("?", "{name:?} is not a valid room name", name))
 }
 
 /// The address of the room that the path names, at an existing service.
@@ -59,7 +60,7 @@ pub(super) async fn list(call: &Call) -> Outcome<Value> {
 pub(super) async fn create(call: &Call) -> Outcome<()> {
     let name = required(&call.body, "serviceName")?;
     if find(call, name)?.is_some() {
-        let error = ErrorKind::Conflict.with_detail(format!("the room service {name:?} exists already"));
+        let error = failure!(Conflict, "?", "the room service {name:?} exists already", name);
         return Err(Failure::new("AlreadyExistsException", error));
     }
     add(call, name, call.body["description"].as_str(), call.body["hidden"] == true).await

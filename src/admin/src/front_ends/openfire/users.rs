@@ -8,7 +8,7 @@ use vesta_xmpp::Secret;
 use super::call::{CONCURRENT_COMMANDS, Call, items, localpart, required, strings};
 use super::failure::{Failure, Outcome};
 use crate::command_registry::{is_storable_text, text_of};
-use crate::error::{ErrorKind, Result, invalid_input, none_if_not_found};
+use crate::error::{ErrorKind, Result, none_if_not_found};
 use crate::types::matches;
 
 async fn details(call: &Call, account: &str) -> Result<Value> {
@@ -43,12 +43,12 @@ pub(super) async fn list(call: &Call) -> Outcome<Value> {
 fn property_lines(body: &Value) -> Result<Option<Vec<String>>> {
     let Some(properties) = body["properties"].as_array() else { return Ok(None) };
     let line = |property: &Value| match required(property, "key")? {
-        key if key.contains('=') => Err(invalid_input(format!("the property key {key:?} contains an equals sign"))),
+        key if key.contains('=') => Err(invalid!("?", "the property key {key:?} contains an equals sign", key)),
         key => Ok(format!("{key}={}", text_of(&property["value"]))),
     };
     let lines = properties.iter().map(line).collect::<Result<Vec<_>>>()?;
     if !is_storable_text(&lines.join("\n")) {
-        return Err(invalid_input("properties must be at most 64 KiB"));
+        return Err(invalid!("?", "properties must be at most 64 KiB"));
     }
     Ok(Some(lines))
 }
@@ -82,7 +82,7 @@ pub(super) async fn update(call: &Call) -> Outcome<()> {
         name => call.account_jid(&format!("{name}@{domain}"))?,
     };
     if new.rsplit('@').next() != Some(domain) {
-        return Err(invalid_input("a user cannot move to another domain").into());
+        return Err(invalid!("?", "a user cannot move to another domain").into());
     }
     if new != old {
         check_password(call, &old).await?;
@@ -99,9 +99,9 @@ pub(super) async fn check_password(call: &Call, account: &str) -> Result<()> {
     let engine = call.admin.router.engine();
     match engine.login_policy(account.rsplit('@').next().unwrap_or_default()) {
         Some(policy) if is_internal && policy.has(INTERNAL_PROVIDER) => {
-            policy.passwords.check_usable(&Secret::from(password)).map_err(invalid_input)
+            policy.passwords.check_usable(&Secret::from(password)).map_err(|cause| ErrorKind::Invalid.because(cause))
         }
-        _ => Err(invalid_input(format!("an identity provider manages the password of {account}"))),
+        _ => Err(invalid!("?", "an identity provider manages the password of {account}", account)),
     }
 }
 

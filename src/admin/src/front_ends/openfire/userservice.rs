@@ -10,7 +10,7 @@ use super::failure::Outcome;
 use super::format::xml_text;
 use super::{authentication, groups, memberships, rosters, users};
 use crate::command_registry::is_storable_text;
-use crate::error::{ErrorKind, Result, invalid_input};
+use crate::error::{ErrorKind, Result};
 
 pub(super) async fn handle(call: PublicCall) -> Response {
     let error = |name: &str| Element::new("", "error").with_text(name);
@@ -19,7 +19,7 @@ pub(super) async fn handle(call: PublicCall) -> Response {
         true => {
             Box::pin(run(call)).await.unwrap_or_else(|failure| match (failure.error.kind, failure.exception("users")) {
                 (ErrorKind::Forbidden | ErrorKind::Throttled, _) => error("RequestNotAuthorised"),
-                (ErrorKind::Unavailable, _) => error(&failure.error.detail),
+                (ErrorKind::Unavailable, _) => error(&failure.error.to_string()),
                 (_, "PasswordIsNull") => error("IllegalArgumentException"),
                 (_, rosters::ITEM_NOT_FOUND) => success(),
                 (_, exception) => error(exception),
@@ -53,7 +53,7 @@ fn group_names(call: &Call) -> Vec<String> {
 fn convert_parameters(call: &mut Call) -> Result<()> {
     let query = &call.query;
     if !query.0.iter().all(|(_, value)| is_storable_text(value)) {
-        return Err(invalid_input("a parameter must be at most 64 KiB, without control characters"));
+        return Err(invalid!("?", "a parameter must be at most 64 KiB, without control characters"));
     }
     let username = escape_username(query.raw("username").unwrap_or_default());
     let contact = query.raw("item_jid").unwrap_or_default();
@@ -65,7 +65,7 @@ fn convert_parameters(call: &mut Call) -> Result<()> {
         "email": query.raw("email"),
         "jid": contact,
         "nickname": query.raw("name").unwrap_or_default(),
-        "subscriptionType": subscription.map_err(|_| invalid_input("subscription must be a number"))?,
+        "subscriptionType": subscription.map_err(|_| invalid!("?", "subscription must be a number"))?,
         "groups": group_names(call),
     });
     call.path_parameters = vec![("username", username), ("rosterJid", contact.to_owned())];
@@ -88,7 +88,7 @@ async fn run(PublicCall { admin, client, query }: PublicCall) -> Outcome<Element
         "add_roster" => rosters::add(call).await?,
         "update_roster" => rosters::update(call).await?,
         "delete_roster" => rosters::delete(call).await?,
-        _ => return Err(invalid_input("the type is unknown").into()),
+        _ => return Err(invalid!("?", "the type is unknown").into()),
     }
     Ok(success())
 }

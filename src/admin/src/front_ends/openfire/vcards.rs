@@ -8,10 +8,10 @@ use super::failure::Outcome;
 use super::format::{parse_xml, xml_text};
 use crate::command_registry::text_of;
 use crate::error::Result;
-use crate::types::parse_document;
+use crate::types;
 
 async fn load(call: &Call) -> Result<Element> {
-    parse_document(&text_of(&call.run("user.vcard", json!({ "account": call.account()? })).await?["vcard"]))
+    types::parse_xml(&text_of(&call.run("user.vcard", json!({ "account": call.account()? })).await?["vcard"]))
 }
 
 pub(super) async fn show(call: &Call) -> Outcome<Option<String>> {
@@ -24,7 +24,7 @@ pub(super) async fn replace(call: &Call) -> Outcome<()> {
     let mut card = parse_xml(&text_of(&call.body))?;
     // The plug-in also accepts a vCard without its namespace. The fields must inherit it, so the text is parsed again.
     if card.is("", "vCard") {
-        card = parse_document(&xml_text(&card).replacen("<vCard", &format!("<vCard xmlns='{}'", ns::VCARD), 1))?;
+        card = types::parse_xml(&xml_text(&card).replacen("<vCard", &format!("<vCard xmlns='{}'", ns::VCARD), 1))?;
     }
     save(call, card).await
 }

@@ -16,7 +16,7 @@ use vesta_management::front_ends::problem_response;
 use super::request::{credentials, parse_urlencoded, read_body};
 use crate::command_registry::{Command, Input, text_of};
 use crate::commands::catalog::commands;
-use crate::error::{Result, invalid_input, not_found_error};
+use crate::error::Result;
 use crate::state::Admin;
 
 const BASE_PATH: &str = "/api/v1";
@@ -35,7 +35,7 @@ pub(crate) fn routes() -> Router<Arc<Admin>> {
         routes = routes.route(command.path, on(method.expect("commands use standard methods"), handler));
     }
     let wrong_method = async || problem_response(StatusCode::METHOD_NOT_ALLOWED, "this path does not take that method");
-    let unknown = any(async || not_found_error("such route; see /api/v1/openapi.json"));
+    let unknown = any(async || not_found!("?", "there is no such route; see /api/v1/openapi.json"));
     Router::new().nest(BASE_PATH, routes.method_not_allowed_fallback(wrong_method).fallback(unknown))
 }
 
@@ -50,31 +50,31 @@ async fn handle_command_request(
     let mut input = match read_body(content).await? {
         bytes if bytes.is_empty() => Input::new(),
         bytes => serde_json::from_slice(&bytes)
-            .map_err(|error| invalid_input(format!("the body is not a JSON object: {error}")))?,
+            .map_err(|error| invalid!("?", "the body is not a JSON object: {error}", error))?,
     };
     input.extend(command.input_from_text(parse_urlencoded(head.uri.query().unwrap_or_default().as_bytes())));
-    for (name, value) in command.input_from_text(&path.map_err(|_| invalid_input("the path is not UTF-8"))?) {
+    for (name, value) in command.input_from_text(&path.map_err(|_| invalid!("?", "the path is not UTF-8"))?) {
         let differs =
             |other: &Value| !other.is_null() && text_of(other).to_lowercase() != text_of(&value).to_lowercase();
         // Only `.update` commands refuse a body field that differs from the same parameter in the URL path. Routes from earlier releases
         // ignore the body's value.
         if command.name.ends_with(".update") && input.get(&name).is_some_and(differs) {
-            return Err(invalid_input(format!("{name} differs from the path, and cannot be changed")));
+            return Err(invalid!("?", "{name} differs from the path, and cannot be changed", name));
         }
         input.insert(name, value);
     }
     add_header_fields(command, &head.headers, &mut input)?;
-    admin.call(&caller, command.name, input).await
+    admin.run(&caller, command.name, input).await
 }
 
 /// Adds the fields that a header carries. A header's value may be in double quotes, as a string of RFC 8941 is.
 fn add_header_fields(command: &Command, headers: &HeaderMap, input: &mut Input) -> Result<()> {
     for (name, header) in command.inputs.iter().filter_map(|field| Some((&field.name, field.header()?))) {
         for value in headers.get_all(header) {
-            let text = str::from_utf8(value.as_bytes()).map_err(|_| invalid_input(format!("{header} is not UTF-8")))?;
+            let text = str::from_utf8(value.as_bytes()).map_err(|_| invalid!("?", "{header} is not UTF-8", header))?;
             let text = text.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')).unwrap_or(text);
             if input.insert(name.clone(), text.into()).is_some_and(|other| !other.is_null() && other != text) {
-                return Err(invalid_input(format!("the request has different values for {header} or {name}")));
+                return Err(invalid!("?", "the request has different values for {header} or {name}", header, name));
             }
         }
     }

@@ -17,7 +17,7 @@ use vesta_xmpp::{BareJid, Element, Envelope, ns};
 use self::commands::{COMMANDS, Execution};
 use crate::command_registry::Caller;
 use crate::commands::catalog;
-use crate::error::{Error, ErrorKind};
+use crate::error::Error;
 use crate::state::Admin;
 
 const NAMESPACE: &str = "http://jabber.org/protocol/admin";
@@ -124,7 +124,7 @@ impl DeferredIq for ServiceAdministration {
             };
             let respond = Element::new(admin_requests::NAMESPACE, "respond")
                 .with_children(response.and_then(|it| it.to_element().ok()));
-            if let Err(error) = admin.send_iq(&account, true, respond).await {
+            if let Err(error) = admin.exchange(&account, true, respond).await {
                 tracing::debug!(%account, %error, "cannot answer an ad-hoc command");
             }
             drop(permit);
@@ -139,10 +139,10 @@ async fn execute(
     stanza: &Envelope,
     command: &Command,
 ) -> Result<Element, Error> {
-    let forbidden = || ErrorKind::Forbidden.with_detail("your role does not allow this command");
+    let forbidden = || failure!(Forbidden, "?", "your role does not allow this command");
     let caller = admin.caller_for_account(account, FRONT_END_NAME).await?.ok_or_else(forbidden)?;
     let definition = COMMANDS.iter().find(|it| command_name(&command.node) == Some(it.name));
-    let definition = definition.ok_or_else(|| crate::error::not_found_error("such command"))?;
+    let definition = definition.ok_or_else(|| not_found!("?", "there is no such command"))?;
     permitted_commands(&caller).find(|(name, _)| *name == definition.name).ok_or_else(forbidden)?;
     let domain = stanza.to.as_ref().map_or(account.domain(), |to| to.domain());
     let submitted = command.form.as_ref().filter(|form| form.kind == FormKind::Submit);

@@ -17,7 +17,7 @@ use vesta_xmpp::{BareJid, Secret};
 
 use super::parse_login_name;
 use crate::command_registry::Caller;
-use crate::error::{ErrorKind, Result, invalid_input};
+use crate::error::{ErrorKind, Result};
 use crate::services::audit;
 use crate::state::Admin;
 
@@ -94,7 +94,7 @@ impl FirstAdministrator {
         }
         let outcome = match admin.increment_counter(MARKER, LOCK_SECONDS).await? {
             1 => self.complete(admin).await,
-            _ => Err(ErrorKind::Unavailable.with_detail("another router holds the lock")),
+            _ => Err(failure!(Unavailable, "?", "another router holds the lock")),
         };
         admin.store.decrement_counter(MARKER).await?;
         outcome
@@ -114,16 +114,20 @@ impl FirstAdministrator {
         } else if marker.as_deref() == Some(STARTED) && self.has_configured_password(admin).await? {
             self.grant_role(admin).await?;
         } else {
-            return Err(ErrorKind::Conflict.with_detail(format!(
-                "{account} exists already; choose another name, or if it is yours, run `vesta ctl role grant {account} administrator`"
-            )));
+            return Err(failure!(
+                Conflict,
+                "?",
+                "{account} exists already; choose another name, or if it is yours, run `vesta ctl role grant {account} administrator`",
+                account
+            ));
         }
         Ok(admin.store.set_deployment_secret(MARKER, DONE).await?)
     }
 
     fn password(&self, admin: &Admin) -> Result<Secret> {
         let engine = admin.router.engine().clone();
-        self.read_password(engine.settings().logins.get(self.account.domain())).map_err(invalid_input)
+        self.read_password(engine.settings().logins.get(self.account.domain()))
+            .map_err(|cause| ErrorKind::Invalid.because(cause))
     }
 
     async fn has_configured_password(&self, admin: &Admin) -> Result<bool> {

@@ -4,7 +4,7 @@ use vesta_engine::Store;
 use vesta_xmpp::BareJid;
 
 use crate::command_registry::{Caller, Role};
-use crate::error::{ErrorKind, Result};
+use crate::error::Result;
 use crate::state::Admin;
 
 /// The key of the role's name in the account's data. The account's leader neither reads nor caches it.
@@ -22,7 +22,7 @@ impl Admin {
     /// Fails if a higher role has locked the account. Removals and renames check this too, because they free the locked name.
     pub(crate) async fn check_may_unlock(&self, caller: &Caller, account: &BareJid) -> Result<()> {
         match self.has_higher_lock(caller, account).await? {
-            true => Err(ErrorKind::Forbidden.with_detail(format!("a higher role has locked {account}"))),
+            true => Err(failure!(Forbidden, "?", "a higher role has locked {account}", account)),
             false => Ok(()),
         }
     }

@@ -27,8 +27,7 @@ pub(crate) fn parse_login_name(name: &str, default_domain: &str) -> std::result:
 impl Admin {
     /// Logs an administrator in. The error is the same for a missing account, a wrong password and an account without a role.
     pub(crate) async fn log_in(&self, name: &str, password: &str, client: IpAddr, via: &'static str) -> Result<Caller> {
-        let refused =
-            || ErrorKind::Unauthenticated.with_detail("the account or password is wrong, or the account has no role");
+        let refused = || failure!(Unauthenticated, "?", "the account or password is wrong, or the account has no role");
         let account = parse_login_name(name, &self.config.default_domain).map_err(|_| refused())?;
         let (attempt, generation) = self.attempt_login(&account, password, client, via).await?;
         let Some((generation, grant)) = generation.zip(self.grant_of(&account).await?) else {
@@ -80,7 +79,7 @@ impl Admin {
     pub(crate) async fn check_secret(&self, expected: &Secret, given: &str, client: IpAddr) -> Result<()> {
         let attempt = self.begin_login(client, None).await?;
         if !expected.matches(given.as_bytes()) {
-            return Err(ErrorKind::Unauthenticated.with_detail("the secret is wrong"));
+            return Err(failure!(Unauthenticated, "?", "the secret is wrong"));
         }
         self.record_login_success(attempt).await
     }
@@ -102,7 +101,7 @@ impl Admin {
             },
             Outcome::Rejected | Outcome::Unknown => Ok(None),
             Outcome::Unavailable => {
-                Err(ErrorKind::Unavailable.with_detail("the identity provider is unavailable; try again later"))
+                Err(failure!(Unavailable, "?", "the identity provider is unavailable; try again later"))
             }
         }
     }
@@ -115,28 +114,28 @@ impl Admin {
     ) -> Result<CredentialGeneration> {
         let account = &identity.account;
         if self.store.is_locked(account).await? {
-            return Err(ErrorKind::Forbidden.with_detail(format!("{account} is locked")));
+            return Err(failure!(Forbidden, "?", "{account} is locked", account));
         }
         if let Some(DirectoryLookup { outcome: Outcome::Accepted(Some(listed)), .. }) = lookup {
             // A conflict means that the LDAP directory does not own the account. Ignore it, because the provider that authenticated this
             // login may still be allowed to open the account.
-            match self.send_iq(account, true, listed.to_request()).await {
+            match self.exchange(account, true, listed.to_request()).await {
                 Err(error) if error.kind != ErrorKind::Conflict => return Err(error),
                 _ => {}
             }
         }
         let request = lookup.iter().fold(identity.to_request(), |request, lookup| lookup.add_to(request));
-        self.send_iq(account, true, request).await.map_err(|error| match error.kind {
+        self.exchange(account, true, request).await.map_err(|error| match error.kind {
             ErrorKind::Conflict => {
-                let reason = error.detail.trim_start_matches("conflict: ");
+                let reason = error.notice.argument("rest").unwrap_or_default();
                 tracing::warn!(%account, provider = identity.provider, reason, "refused a console login; if the account is this user's, run `vesta ctl user set-provider`");
-                ErrorKind::Forbidden.with_detail(format!("you cannot log in as {account}: {reason}"))
+                failure!(Forbidden, "?", "you cannot log in as {account}: {reason}", account, reason)
             }
             _ => error,
         })?;
         self.validate_credential_generation(account, None)
             .await?
-            .ok_or_else(|| ErrorKind::Forbidden.with_detail(format!("{account} is disabled")))
+            .ok_or_else(|| failure!(Forbidden, "?", "{account} is disabled", account))
     }
 
     /// Returns any SCRAM verifier of the account; an imported account may have only one. It reads the verifiers of all hash functions, so
@@ -169,7 +168,7 @@ impl Admin {
         };
         let (hash, verifier) = verifier.unwrap_or_else(|| (Hash::Sha256, decoy()));
         let is_correct = tokio::task::spawn_blocking(move || verify_password(hash, verifier, password)).await;
-        let outcome = match is_correct.map_err(|error| ErrorKind::Unavailable.with_detail(error.to_string()))? {
+        let outcome = match is_correct.map_err(|error| ErrorKind::Unavailable.because(error.to_string()))? {
             _ if generation.is_none() => Outcome::Unknown,
             true => Outcome::Accepted(None),
             false => Outcome::Rejected,

@@ -43,7 +43,7 @@ impl Admin {
     pub(crate) async fn caller_for_account(&self, account: &BareJid, via: &'static str) -> Result<Option<Caller>> {
         let Some(grant) = self.grant_of(account).await? else { return Ok(None) };
         let generation = self.validate_credential_generation(account, None).await?;
-        let is_allowed = generation.is_some() || self.check_host(account.domain()).is_err();
+        let is_allowed = generation.is_some() || self.require_host(account.domain()).is_err();
         Ok(is_allowed.then(|| Caller::for_account(account, grant, generation, via)))
     }
 
@@ -51,7 +51,7 @@ impl Admin {
     pub(crate) async fn revoke_logins(&self, account: &BareJid, cause: RevocationCause) -> Result<()> {
         self.store.revoke_derived_credentials(account).await?;
         let request = Element::new(vesta_engine::admin_requests::NAMESPACE, "revoke").with("cause", cause.name());
-        self.send_iq(account, true, request).await.map(drop)
+        self.exchange(account, true, request).await.map(drop)
     }
 
     /// Increments the database counter `name` and returns its new value. The counter resets after `seconds`.

@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use vesta_common::client_address::network_of;
 use vesta_xmpp::BareJid;
 
-use crate::error::{ErrorKind, Result};
+use crate::error::Result;
 use crate::state::Admin;
 use crate::support::crypto::digest;
 
@@ -34,7 +34,7 @@ impl Admin {
         let mut counter_names = Vec::new();
         for (counter, limit) in address_counter.into_iter().chain(account_counter) {
             if self.increment_counter(&counter, THROTTLE_WINDOW_SECONDS).await? > limit {
-                return Err(ErrorKind::Throttled.with_detail("too many failed logins; try again in five minutes"));
+                return Err(failure!(Throttled, "?", "too many failed logins; try again in five minutes"));
             }
             counter_names.push(counter);
         }
@@ -49,7 +49,7 @@ impl Admin {
         match self.increment_counter(&format!("sso {}", network_of(client)), THROTTLE_WINDOW_SECONDS).await?
             > SSO_REQUESTS_PER_ADDRESS_MAX
         {
-            true => Err(ErrorKind::Throttled.with_detail("too many logins; try again in five minutes")),
+            true => Err(failure!(Throttled, "?", "too many logins; try again in five minutes")),
             false => Ok(()),
         }
     }

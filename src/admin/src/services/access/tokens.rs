@@ -11,7 +11,7 @@ use vesta_storage::tokens::StoredToken;
 use super::rights::RoleAssignment;
 use crate::command_registry::back_end::TokenRole;
 use crate::command_registry::{Caller, Grant, ParentToken};
-use crate::error::{ErrorKind, Result, invalid_input};
+use crate::error::Result;
 use crate::state::Admin;
 use crate::support::crypto::{digest, random_secret};
 use crate::types::{DAY_MS, now};
@@ -26,7 +26,7 @@ const LAST_USED_UPDATE_INTERVAL_MS: u64 = 60 * 1000;
 const TOKEN_CHAIN_DEPTH_MAX: usize = 8;
 
 pub(super) fn expired_error() -> crate::error::Error {
-    ErrorKind::Unauthenticated.with_detail("the token or session is missing, invalid or expired")
+    failure!(Unauthenticated, "?", "the token or session is missing, invalid or expired")
 }
 
 impl Admin {
@@ -54,9 +54,11 @@ impl Admin {
     ) -> Result<String> {
         let (secret, now, parent) = (random_secret()?, now(), caller.token.as_ref());
         if parent.is_some_and(|parent| parent.depth >= TOKEN_CHAIN_DEPTH_MAX) {
-            return Err(invalid_input(format!(
-                "at most {TOKEN_CHAIN_DEPTH_MAX} tokens can descend from one another; use the console or `vesta ctl`"
-            )));
+            return Err(invalid!(
+                "?",
+                "at most {count} tokens can descend from one another; use the console or `vesta ctl`",
+                count = TOKEN_CHAIN_DEPTH_MAX
+            ));
         }
         let token = StoredToken {
             hash: digest(&secret),
@@ -104,7 +106,7 @@ impl Admin {
         let ((role, grant), mut credential_generation) = (Grant::of_api_token(&token.role)?, None);
         let is_back_end = role == TokenRole::BackEnd;
         if is_back_end && front_end != "rest" {
-            return Err(ErrorKind::Forbidden.with_detail("a back-end token is valid only for /api/v1"));
+            return Err(failure!(Forbidden, "?", "a back-end token is valid only for /api/v1"));
         }
         if let Some(account) = &token.account {
             self.grant_of(account).await?.filter(|own| own.covers(&grant)).ok_or_else(expired_error)?;
@@ -164,7 +166,7 @@ impl Admin {
     ///
     /// # Errors
     /// The database is unavailable.
-    pub async fn has_administrator(&self) -> Result<bool> {
+    pub async fn has_administrator(&self) -> vesta_management::Result<bool> {
         let is_administrator = |assignment: &RoleAssignment| {
             assignment.grant == Grant::UNRESTRICTED && assignment.provider != oidc::PROVIDER_NAME
         };
@@ -175,8 +177,8 @@ impl Admin {
     ///
     /// # Errors
     /// The database is unavailable.
-    pub async fn setup_link(&self) -> Result<Option<String>> {
-        self.setup_link_for(&Caller::ctl()).await
+    pub async fn setup_link(&self) -> vesta_management::Result<Option<String>> {
+        self.setup_link_for(&Caller::ctl()).await.map_err(Into::into)
     }
 
     pub(crate) async fn setup_link_for(&self, caller: &Caller) -> Result<Option<String>> {

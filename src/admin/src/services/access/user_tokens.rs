@@ -70,7 +70,7 @@ impl Admin {
     async fn find_user_token(&self, kind: &str, secret: &str) -> Result<(BareJid, StoredToken)> {
         let (token, _) = self.find_valid_token(kind, secret).await?;
         let account =
-            token.account.clone().filter(|it| self.check_host(it.domain()).is_ok()).ok_or_else(expired_error)?;
+            token.account.clone().filter(|it| self.require_host(it.domain()).is_ok()).ok_or_else(expired_error)?;
         self.validate_credential_generation(&account, token.generation).await?.ok_or_else(expired_error)?;
         Ok((account, token))
     }

@@ -84,15 +84,15 @@ async fn update_account<'a>(
     identity: Option<&Identity>,
 ) -> (&'a BareJid, Result<bool>) {
     let disable = || Element::new(admin_requests::NAMESPACE, "disable").with("provider", ldap::PROVIDER_NAME);
-    let outcome = match admin.send_iq(account, true, identity.map_or_else(disable, Identity::to_request)).await {
+    let outcome = match admin.exchange(account, true, identity.map_or_else(disable, Identity::to_request)).await {
         Ok(_) if identity.is_some() => Ok(true),
         Ok(_) => {
             tracing::info!(%account, "ended the access of a user who is disabled or missing in the directory");
             Ok(false)
         }
         Err(error) if error.kind == ErrorKind::Conflict => {
-            let reason = error.detail.trim_start_matches("conflict: ");
-            Err(error.kind.with_detail(format!(
+            let reason = error.notice.argument("rest").unwrap_or_default();
+            Err(error.kind.because(format!(
                 "{reason}; if it is the directory user's, run `vesta ctl user set-provider {account} ldap`"
             )))
         }

@@ -9,7 +9,7 @@ use vesta_xmpp::Jid;
 
 use super::plan::{Plan, PlannedGroup, Selection};
 use super::state::{GroupSource, Report, SyncState};
-use crate::error::{ErrorKind, Result, invalid_input, none_if_not_found};
+use crate::error::{ErrorKind, Result, none_if_not_found};
 use crate::types::Domain;
 
 pub(super) struct GroupWriter<'a> {
@@ -37,7 +37,7 @@ impl GroupWriter<'_> {
             let outcome = match planned.selection {
                 _ if is_possible => self.claim_group(name, planned, state).await,
                 Selection::Room => continue,
-                _ => Err(invalid_input("unshared_groups needs modules.groups, and all routers upgraded")),
+                _ => Err(invalid!("?", "unshared_groups needs modules.groups, and all routers upgraded")),
             };
             claimed.extend(report.record_failure(format!("the group {name:?}"), outcome).map(|()| name.clone()));
         }
@@ -165,9 +165,7 @@ fn check_takeover(planned: &PlannedGroup<'_>, members: &BTreeSet<Jid>, sharing: 
         Selection::Room => *sharing == Sharing::Nobody && (members.is_empty() || *members == wanted),
     };
     is_harmless.then_some(()).ok_or_else(|| {
-        ErrorKind::Conflict.with_detail(
-            "a local group has this name, and is left alone. Delete it, or give it to the directory: remove its members, and name \
-             it in shared_groups or unshared_groups",
-        )
+        failure!(Conflict, "?", "a local group has this name, and is left alone. Delete it, or give it to the directory: remove its members, and name \
+             it in shared_groups or unshared_groups")
     })
 }

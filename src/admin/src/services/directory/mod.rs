@@ -33,7 +33,7 @@ use self::removal::PendingRemoval;
 use self::rooms::{RoomWriter, has_groups_module};
 pub(crate) use self::state::{Report, load_state};
 use self::state::{SyncState, save_state};
-use crate::error::{ErrorKind, Result, not_found_error};
+use crate::error::{ErrorKind, Result, no_domain};
 use crate::state::Admin;
 use crate::types::{Domain, Time, now};
 
@@ -89,13 +89,13 @@ async fn synchronize_if_due(admin: &Arc<Admin>, host: String, interval: Duration
 /// Synchronizes one host with its directory. A mass removal is applied only if its id is `confirmed`.
 pub(crate) async fn synchronize(admin: &Arc<Admin>, host: &str, confirmed: Option<&str>) -> Result<Report> {
     let config = &admin.identity_settings(host)?.ldap;
-    let domain = &Domain(BareJid::parse(host).map_err(|_| not_found_error(format!("domain {host}")))?);
+    let domain = &Domain(BareJid::parse(host).map_err(|_| no_domain(host))?);
     // Read the accounts before the directory, so that a user created after the listing is not mistaken for a removed one.
     let existing = accounts::read_accounts(admin, host).await?;
     let names = Vec::from_iter(existing.keys().cloned());
     let listing = async { Ldap::new(config, host)?.list_including(&names).await }
         .await
-        .map_err(|cause| ErrorKind::Unavailable.with_detail(cause));
+        .map_err(|cause| ErrorKind::Unavailable.because(cause));
     let (mut state, mut report) = (load_state(admin, host).await?, Report::default());
     let mut pending = state.report.pending_removal.take();
     if let Some(listing) = &report.record_failure("the directory", listing) {
@@ -182,7 +182,7 @@ pub(crate) async fn check_not_synchronized(
         }
         _ => return Ok(()),
     };
-    Err(crate::error::invalid_input(text))
+    Err(ErrorKind::Invalid.because(text))
 }
 
 /// The names of a host's groups whose members the directory decides.

@@ -13,7 +13,7 @@ use vesta_xmpp::payload::muc::{Affiliation, Item, admin};
 
 use super::plan::{Members, Plan, PlannedRoom};
 use super::state::{Report, SyncState};
-use crate::error::{Result, none_if_not_found, not_found_error};
+use crate::error::{Result, none_if_not_found};
 use crate::types::Domain;
 
 /// The number of room affiliations that one request changes.
@@ -45,13 +45,13 @@ impl RoomWriter<'_> {
     }
 
     async fn update_room(&self, address: &str, state: &mut SyncState) -> Result<()> {
-        let room = BareJid::parse(address).map_err(|_| not_found_error("such room"))?;
+        let room = BareJid::parse(address).map_err(|_| not_found!("?", "there is no such room"))?;
         let (planned, unplanned) = (self.plan.rooms.get(address), PlannedRoom::default());
         let host = self.call.engine().host_of(room.domain()).and_then(|host| BareJid::parse(host).ok());
         let Some((host, existing)) = host.zip(none_if_not_found(rooms::groups_of(self.call, &room).await)?) else {
             state.rooms.remove(address);
             state.references.remove(address);
-            return planned.map_or(Ok(()), |_| Err(not_found_error("such room; create it first")));
+            return planned.map_or(Ok(()), |_| Err(not_found!("?", "there is no such room; create it first")));
         };
         let planned = planned.unwrap_or(&unplanned);
         let references = match host.as_str() == self.host {
@@ -156,7 +156,7 @@ impl RoomWriter<'_> {
 
     async fn members_with_nick(&self, room: &BareJid) -> Result<BTreeSet<BareJid>> {
         let query = admin::Query { items: vec![Item { affiliation: Some(Affiliation::Member), ..Item::default() }] };
-        let list = admin::Query::parse(&self.call.send_iq(room, false, query.to_element()).await?)?;
+        let list = admin::Query::parse(&self.call.exchange(room, false, query.to_element()).await?)?;
         Ok(list.items.into_iter().filter_map(|item| Some(item.nick.and(item.jid)?.to_bare())).collect())
     }
 }

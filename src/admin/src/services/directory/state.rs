@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::removal::PendingRemoval;
-use crate::error::{Result, invalid_input};
+use crate::error::Result;
 use crate::state::Admin;
 use crate::types::Time;
 
@@ -84,7 +84,7 @@ pub(super) struct GroupSource {
 pub(crate) async fn load_state(admin: &Admin, host: &str) -> Result<SyncState> {
     let text = admin.store.directory_sync_state(host).await?.unwrap_or_else(|| "{}".into());
     serde_json::from_str(&text)
-        .map_err(|error| invalid_input(format!("the stored state of the directory is corrupt: {error}")))
+        .map_err(|error| invalid!("?", "the stored state of the directory is corrupt: {error}", error))
 }
 
 pub(super) async fn save_state(admin: &Admin, host: &str, state: &SyncState) -> Result<()> {

@@ -4,7 +4,7 @@ use tokio_rustls::rustls::pki_types::PrivateKeyDer;
 use vesta_xmpp::sasl::decode_base64;
 use x509_parser::parse_x509_certificate;
 
-use crate::error::{Result, invalid_input};
+use crate::error::Result;
 
 const PEM_BEGIN: &str = "-----BEGIN ";
 /// The encoded object identifier 1.2.840.113549.1, which the number of a PKCS standard follows.
@@ -28,7 +28,9 @@ impl Contents {
     /// Adds the file of an input field, which is in base64 or is PEM text.
     pub(super) fn add_file(&mut self, field: &str, value: &str) -> Result<()> {
         let bytes = if value.contains(PEM_BEGIN) { Ok(value.as_bytes().to_vec()) } else { decode_lines(value) };
-        bytes.and_then(|bytes| self.add_bytes(bytes)).map_err(|problem| invalid_input(format!("{field} {problem}")))
+        bytes
+            .and_then(|bytes| self.add_bytes(bytes))
+            .map_err(|problem| invalid!("?", "{field} {problem}", field, problem))
     }
 
     fn add_bytes(&mut self, bytes: Vec<u8>) -> std::result::Result<(), &'static str> {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::dns::{Record, RecordStatus, check_host};
-use crate::error::{ErrorKind, Result, not_found_error};
+use crate::error::{ErrorKind, Result, no_domain};
 use crate::state::Admin;
 use crate::state::deployment::{Deployment, Outcome, Service};
 use crate::types::now;
@@ -28,8 +28,8 @@ impl Admin {
         };
         let mut cache = self.dns_cache.0.lock();
         cache.insert(host.into(), (now(), outcome));
-        cache.retain(|host, _| self.check_host(host).is_ok());
-        records.map_err(|cause| ErrorKind::Unavailable.with_detail(cause))
+        cache.retain(|host, _| self.require_host(host).is_ok());
+        records.map_err(|cause| ErrorKind::Unavailable.because(cause))
     }
 
     /// Returns the last outcome. If that is old, a new check starts in the background.
@@ -51,7 +51,7 @@ impl Admin {
     }
 
     pub(crate) fn deployment(&self, host: &str) -> Result<Deployment> {
-        self.configuration.deployment(host).ok_or_else(|| not_found_error(format!("domain {host}")))
+        self.configuration.deployment(host).ok_or_else(|| no_domain(host))
     }
 
     /// Gives the services the ports that the connection managers report, because a router's file need not have their listeners.

@@ -8,7 +8,7 @@ use x509_parser::prelude::{GeneralName, X509Certificate};
 use x509_parser::time::ASN1Time;
 
 use super::certificate_files::Contents;
-use crate::error::{Result, invalid_input};
+use crate::error::Result;
 use crate::state::deployment::ascii_name;
 use crate::types::{Time, now};
 
@@ -43,10 +43,10 @@ pub(crate) fn prepare(domain: &str, files: &[(&str, Option<String>)]) -> Result<
     certificates.sort();
     certificates.dedup();
     let key = match &keys[..] {
-        _ if certificates.is_empty() => return Err(invalid_input("the files hold no certificate")),
-        [] => return Err(invalid_input("the files hold no private key")),
+        _ if certificates.is_empty() => return Err(invalid!("?", "the files hold no certificate")),
+        [] => return Err(invalid!("?", "the files hold no private key")),
         [key] => key,
-        _ => return Err(invalid_input("the files hold more than one private key")),
+        _ => return Err(invalid!("?", "the files hold more than one private key")),
     };
     let mut candidates = Vec::from_iter(
         certificates
@@ -74,27 +74,27 @@ pub(crate) fn prepare(domain: &str, files: &[(&str, Option<String>)]) -> Result<
     };
     pem += &encode_pem(label, key.secret_der());
     if pem.len() > PEM_BYTES_MAX {
-        return Err(invalid_input("the certificate with its chain and key must be at most 32 KiB"));
+        return Err(invalid!("?", "the certificate with its chain and key must be at most 32 KiB"));
     }
     Ok(Upload { pem, unused_count: candidates.len() })
 }
 
 fn position_of_leaf(candidates: &[Candidate<'_>], key: &PrivateKeyDer<'_>) -> Result<usize> {
     let signer = any_supported_type(key).map_err(|_| {
-        invalid_input("the key must be RSA with 2048 to 8192 bits, ECDSA with P-256, P-384 or P-521, or Ed25519")
+        invalid!("?", "the key must be RSA with 2048 to 8192 bits, ECDSA with P-256, P-384 or P-521, or Ed25519")
     })?;
     let public_key = signer.public_key();
     let position = candidates.iter().position(|it| public_key.as_deref() == Some(it.x509.public_key().raw));
-    position.ok_or_else(|| invalid_input("the key does not belong to the certificate"))
+    position.ok_or_else(|| invalid!("?", "the key does not belong to the certificate"))
 }
 
 fn check_name(leaf: &Candidate<'_>, domain: &str) -> Result<()> {
     let Ok(Some(extension)) = leaf.x509.subject_alternative_name() else {
-        return Err(invalid_input("the certificate has no subject alternative name, so clients would reject it"));
+        return Err(invalid!("?", "the certificate has no subject alternative name, so clients would reject it"));
     };
     let der = CertificateDer::from(leaf.der);
     let parsed = ParsedCertificate::try_from(&der)
-        .map_err(|error| invalid_input(format!("the certificate cannot be used: {error}")))?;
+        .map_err(|error| invalid!("?", "the certificate cannot be used: {error}", error))?;
     if ServerName::try_from(ascii_name(domain)).is_ok_and(|name| verify_server_name(&parsed, &name).is_ok()) {
         return Ok(());
     }
@@ -106,20 +106,20 @@ fn check_name(leaf: &Candidate<'_>, domain: &str) -> Result<()> {
         names.truncate(5);
         names.push("…".into());
     }
-    Err(invalid_input(format!("the certificate is for {}, not for {domain}", names.join(", "))))
+    Err(invalid!("?", "the certificate is for {name}, not for {domain}", domain, name = names.join(", ")))
 }
 
 fn check_usable(leaf: &X509Certificate<'_>) -> Result<()> {
     let time = |time: ASN1Time| Time(u64::try_from(time.timestamp()).unwrap_or(0) * 1000);
     let (start, end) = (time(leaf.validity().not_before), time(leaf.validity().not_after));
     if end.0 < now() {
-        return Err(invalid_input(format!("the certificate expired at {end}")));
+        return Err(invalid!("?", "the certificate expired at {end}", end));
     }
     if start.0 > now() {
-        return Err(invalid_input(format!("the certificate is not valid before {start}")));
+        return Err(invalid!("?", "the certificate is not valid before {start}", start));
     }
     if leaf.extended_key_usage().ok().flatten().is_some_and(|usage| !usage.value.server_auth && !usage.value.any) {
-        return Err(invalid_input("the certificate is not issued for TLS servers"));
+        return Err(invalid!("?", "the certificate is not issued for TLS servers"));
     }
     Ok(())
 }

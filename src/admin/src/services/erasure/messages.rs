@@ -27,7 +27,8 @@ pub(super) async fn erase(admin: &Admin, call: &CommandContext, erasure: &mut Er
             {
                 if let Some(from) = stanza.attribute("from").and_then(|from| Jid::parse(from).ok()).filter(Jid::is_full)
                 {
-                    erasure.record_outcome(&owner, forget_conversation(call, &owner, from).await)?;
+                    erasure
+                        .record_outcome(&owner, forget_conversation(call, &owner, from).await.map_err(Into::into))?;
                 }
                 count += admin.store.delete_messages(&owner, &[message.id]).await?;
             }

@@ -52,7 +52,7 @@ async fn erase_from_documents(admin: &Admin, table: DocumentTable, account: &Bar
                 && !admin.store.replace_document(table, key, old, &document.to_string()).await?
             {
                 let text = format!("the data of {key} has changed during the erasure; run the command again");
-                return Err(ErrorKind::Conflict.with_detail(text));
+                return Err(ErrorKind::Conflict.because(text));
             }
         }
         let Some((last, _)) = documents.pop() else { return Ok(()) };

@@ -1,5 +1,6 @@
 //! Removes an erased account from rosters.
 
+use vesta_engine::admin_requests::SetAsOwner;
 use vesta_xmpp::{BareJid, Element, ns};
 
 use crate::error::{Result, none_if_not_found};
@@ -11,7 +12,7 @@ pub(super) async fn erase(admin: &Admin, account: &BareJid) -> Result<usize> {
     for (owner, contact) in entries.iter().filter_map(|(owner, jid)| Some((BareJid::parse(owner).ok()?, jid))) {
         let item = Element::new(ns::ROSTER, "item").with("jid", contact).with("subscription", "remove");
         none_if_not_found(
-            admin.send_iq_as_owner(&owner, true, Element::new(ns::ROSTER, "query").with_child(item)).await,
+            admin.request(&owner, SetAsOwner { query: Element::new(ns::ROSTER, "query").with_child(item) }).await,
         )?;
     }
     Ok(entries.len())

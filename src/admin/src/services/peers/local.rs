@@ -82,7 +82,7 @@ pub(crate) async fn broadcast_locally(admin: &Admin, domain: Option<String>, bod
     });
     for (host, sessions) in &by_host {
         for batch in sessions.chunks(2_000) {
-            admin.send_message(host, body, batch).await?;
+            admin.announce(host, body, batch).await?;
         }
     }
     Ok(by_host.values().map(Vec::len).sum())

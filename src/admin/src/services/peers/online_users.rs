@@ -8,7 +8,7 @@ use vesta_wire::levels;
 use vesta_xmpp::BareJid;
 
 use super::requests::Request;
-use crate::error::{ErrorKind, Result};
+use crate::error::Result;
 use crate::state::Admin;
 
 /// How long an unresponsive router may delay a list.
@@ -47,7 +47,7 @@ pub(crate) struct Batch {
 /// All online accounts of a domain.
 pub(crate) async fn in_domain(admin: &Admin, domain: &str) -> Result<Vec<String>> {
     if admin.router.feature_level() < levels::SESSION_QUERIES {
-        return Err(ErrorKind::Unavailable.with_detail("the online state is unknown until all routers are upgraded"));
+        return Err(failure!(Unavailable, "?", "the online state is unknown until all routers are upgraded"));
     }
     let (mut online, mut next) = (BTreeSet::new(), Some(String::new()));
     while let Some(from) = next {

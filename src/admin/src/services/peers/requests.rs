@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::{local, online_users, session_query};
-use crate::error::{ErrorKind, Result};
+use crate::error::Result;
 use crate::state::Admin;
 use crate::state::nodes::Warning;
 use crate::state::nodes::process::Process;
@@ -51,9 +51,8 @@ pub(crate) enum Request {
 impl Admin {
     /// Sends a request to all routers, including this one, and returns their answers.
     pub(crate) async fn query_all_routers<T: DeserializeOwned>(&self, request: Request) -> Result<Vec<T>> {
-        let on_parse_error = |error: serde_json::Error| {
-            ErrorKind::Unavailable.with_detail(format!("cannot read a router's answer: {error}"))
-        };
+        let on_parse_error =
+            |error: serde_json::Error| failure!(Unavailable, "?", "cannot read a router's answer: {error}", error);
         let others = self.router.call_other_routers(json!(request).to_string().into());
         let (own, others) = tokio::join!(self.answer_locally(request), others);
         let others = others.iter().map(|answer| serde_json::from_slice::<Result<T>>(answer).map_err(on_parse_error)?);

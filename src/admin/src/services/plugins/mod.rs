@@ -122,7 +122,7 @@ async fn route_outbox(admin: Arc<Admin>) {
     admin.router.wait_until_bootstrapped().await;
     while let Some(mut stanza) = outbox.recv().await {
         let from = stanza.from.get_or_insert_with(|| default_sender.clone());
-        if admin.check_host(from.domain()).is_ok() {
+        if admin.require_host(from.domain()).is_ok() {
             admin.router.send_generated(stanza.into());
         } else {
             tracing::warn!(%from, "dropped a plug-in's stanza, because its sender is not at a virtual host");

@@ -5,7 +5,6 @@ use std::sync::OnceLock;
 use axum::http::{HeaderMap, header};
 use fluent_bundle::concurrent::FluentBundle;
 use fluent_bundle::{FluentArgs, FluentResource, FluentValue};
-use fluent_syntax::ast::{Entry, Message};
 
 use super::files;
 
@@ -48,11 +47,6 @@ impl Language {
             })
         };
         RESOURCES[self.0].get_or_init(|| files::below(&format!("locales/{}/", self.tag())).map(parse).collect())
-    }
-
-    pub(super) fn messages(self) -> impl Iterator<Item = &'static Message<&'static str>> {
-        let entries = self.resources().iter().flat_map(FluentResource::entries);
-        entries.filter_map(|entry| if let Entry::Message(message) = entry { Some(message) } else { None })
     }
 
     fn bundle(self) -> &'static FluentBundle<&'static FluentResource> {
@@ -131,8 +125,9 @@ mod tests {
     /// The ids of all messages and attributes that are shown.
     fn ids(language: Language) -> Vec<String> {
         let mut ids = Vec::new();
-        for message in language.messages() {
-            let attributes = message.attributes.iter().filter(|it| !["matches", "field"].contains(&it.id.name));
+        for entry in language.resources().iter().flat_map(FluentResource::entries) {
+            let fluent_syntax::ast::Entry::Message(message) = entry else { continue };
+            let attributes = message.attributes.iter();
             ids.push(message.id.name.to_owned());
             ids.extend(attributes.map(|it| format!("{}.{}", message.id.name, it.id.name)));
         }

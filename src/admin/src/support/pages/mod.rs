@@ -3,17 +3,16 @@
 //! | file | subject |
 //! |---|---|
 //! | `templates` | the template engine, with its functions and filters |
-//! | `server_text` | translates the English messages of commands |
+//! | `notices` | renders the errors and confirmations of commands |
 //! | `qr_code` | draws QR codes |
 //! | `language` | the Fluent files, and the choice of a language |
 //! | `files` | the crate's `web` folder, which the binary embeds |
 
 pub(crate) mod files;
 mod language;
+mod notices;
 mod qr_code;
-mod server_text;
 mod templates;
 
 pub(crate) use self::language::Language;
-pub(crate) use self::server_text::ServerText;
 pub(crate) use self::templates::{query_arguments, render, template_error, template_exists, to_value, url};

@@ -7,8 +7,8 @@ use minijinja::value::{Kwargs, Serde, ValueKind};
 use minijinja::{Environment, State, UndefinedBehavior, Value};
 use serde::Serialize;
 
-use super::{Language, ServerText, files};
-use crate::error::{Error, ErrorKind, Result};
+use super::{Language, files};
+use crate::error::{Error, Result};
 
 static ENVIRONMENT: LazyLock<Environment<'static>> = LazyLock::new(|| {
     let mut engine = Environment::new();
@@ -27,8 +27,7 @@ static ENVIRONMENT: LazyLock<Environment<'static>> = LazyLock::new(|| {
     });
     engine.add_function("url", |path: &str, arguments: Kwargs| url(path, query_arguments(&arguments)));
     engine.add_filter("text", |value: Value| to_text(&value));
-    engine
-        .add_filter("translated", |state: &State, text: Value| ServerText::new(language(state), &to_text(&text)).text);
+    engine.add_filter("translated", |state: &State, text: Value| language(state).render(&to_text(&text).into()));
     engine.add_filter("number", |state: &State, value: Value| {
         f64::try_from(value).map(|number| language(state).format_number(number)).unwrap_or_default()
     });
@@ -122,7 +121,7 @@ pub(crate) fn render(name: &str, language: Language, mut variables: Vec<(&'stati
         let causes = || std::iter::successors(Some(&error as &dyn std::error::Error), |it| it.source());
         causes().find_map(|it| it.downcast_ref::<Error>()).cloned().unwrap_or_else(|| {
             let causes = Vec::from_iter(causes().map(ToString::to_string)).join(": ");
-            ErrorKind::Unavailable.with_detail(format!("cannot render the page: {causes}"))
+            failure!(Unavailable, "?", "cannot render the page: {causes}", causes)
         })
     })
 }

@@ -56,7 +56,6 @@ push-test = Testbenachrichtigung senden
     .failed = Die Benachrichtigung wurde nicht angenommen: { $cause }
 push-remove-device = Push-Gerät entfernen
     .intro = Das Gerät erhält keine Benachrichtigungen, bis es sich erneut registriert.
-push-device-removed = Das Push-Gerät wurde entfernt.
 
 ## Room subscriptions
 
@@ -94,10 +93,8 @@ room-subscribe-events = Ereignisse
     .subscribers = { room-subscribers }
     .config = { room-tab.settings }
     .system = Systemereignisse
-room-subscribed = { $account } hat { $room } jetzt als { $nick } abonniert.
 room-unsubscribe = Abonnement beenden
     .intro = Die Berechtigung des Benutzers im Raum bleibt.
-room-unsubscribed = { $account } hat { $room } nicht mehr abonniert.
 
 ## Inbox
 
@@ -115,7 +112,6 @@ inbox-field-jid = { inbox-list.jid }
 inbox-field-unread_only = { inbox-list.only-unread }
 inbox-mark-read = Als gelesen markieren
     .intro = Setzt die Zahl der ungelesenen Nachrichten auf allen Geräten des Benutzers zurück.
-inbox-marked = Die Unterhaltung mit { $jid } wurde als gelesen markiert.
 
 ## Sending
 
@@ -157,4 +153,3 @@ jwt-add-user = App-Benutzer anlegen
     .intro = Das Konto hat kein Passwort und kann schon vor der ersten Anmeldung Nachrichten erhalten.
 jwt-revoke = App-Tokens widerrufen
     .intro = Die Sitzungen des Benutzers enden, und die App muss ein neues Token mit dem Claim „iat“ ausstellen. Um ihn auszuschließen, sperren Sie das Konto.
-jwt-revoked = Die Sitzungen von { $account } wurden beendet und die Tokens widerrufen. Ein neues braucht „iat“.

@@ -67,4 +67,3 @@ audit-input =
     .until = Bis
     .address = IP-Adresse
     .session = Sitzung
-audit-too-many-words = Suchen Sie nach höchstens { $count } Wörtern.

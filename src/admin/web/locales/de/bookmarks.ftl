@@ -28,15 +28,3 @@ bookmark-field-nickname = Spitzname im Raum
     .username = Benutzername
 
 ## Messages and errors
-
-bookmark-created = Das Lesezeichen { $name } wurde erstellt.
-bookmark-saved = Das Lesezeichen { $name } wurde gespeichert.
-bookmark-unused = { $rest } Niemand erhält es, bis Sie Empfänger wählen.
-bookmark-deleted = Das Lesezeichen { $name } wurde gelöscht.
-bookmark-error-missing = Es gibt kein Lesezeichen { $name }.
-bookmark-error-exists = Das Lesezeichen gibt es bereits.
-bookmark-error-name = { group-error-name }
-bookmark-error-target = Geben Sie einen Raum oder einen vollständigen Link wie https://example.com ein.
-bookmark-error-url = Ein Link darf 2048 Bytes haben und weder Skript noch Daten enthalten.
-bookmark-error-feed = Nur ein Link kann ein RSS-Feed sein.
-bookmark-error-join = Beitritt und Spitzname gelten nur für einen Raum.

@@ -50,4 +50,3 @@ checklist-skip-steps = Schritte, die dieser Server nicht braucht
     .upload = { checklist-upload }
     .federation = { checklist-federation }
     .backup = { checklist-backup }
-checklist-saved = Die Checkliste ist gespeichert.

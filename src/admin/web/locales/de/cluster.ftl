@@ -129,28 +129,5 @@ cluster-affected = { $count ->
        *[other] { $count } Sitzungen sind
     } verbunden.
 
-cluster-cache-cleared = Die Caches werden geleert.
-cluster-drain-started = { $node } wird geleert.
-cluster-decommission-started = { $node } gibt seine Shards ab.
 secrets-encrypted = Die gespeicherten Geheimnisse sind verschlüsselt.
 secrets-were-reset = Starten Sie alle Router neu, und geben Sie die Geheimnisse ein, die die Problemliste nennt.
-cluster-reshard-started = Die Anzahl der Shards ist auf { $count } gesetzt.
-cluster-size-removed = Der Cluster hat keine Höchstgröße.
-cluster-size-saved = Der Cluster hat höchstens { $count } Router.
-cluster-restarting = { $count ->
-        [one] 1 Knoten wird
-       *[other] { $count } Knoten werden
-    } neu gestartet.
-cluster-stopping = { $count ->
-        [one] 1 Knoten wird
-       *[other] { $count } Knoten werden
-    } beendet.
-cluster-error-last-manager = Kein anderer Verbindungsmanager könnte die Clients übernehmen.
-cluster-error-last-router = Der letzte Router kann den Cluster nicht verlassen. Beenden Sie ihn stattdessen.
-cluster-error-size = Ein Cluster braucht mindestens einen Router.
-cluster-error-no-router = Es gibt keinen Router { $node }.
-cluster-error-no-manager = Es gibt keinen Verbindungsmanager { $node }.
-
-cluster-database-sqlite = SQLite, ohne zweite Kopie
-cluster-database-standby = PostgreSQL, mit synchronem Standby
-cluster-database-postgres = PostgreSQL, ohne synchronen Standby. Bei einem Failover können die letzten Änderungen verloren gehen.

@@ -1,59 +1,37 @@
 ### Machine-translated from English.
 
 rule-add = Regel hinzufügen
-rule-added = Regel { $name } wurde hinzugefügt.
 rule-update = Regel bearbeiten
-rule-changed = Regel { $name } wurde geändert.
 rule-enable = Regel aktivieren
     .bulk = { extension-action.enable }
-rule-enabled = Regel { $name } wurde aktiviert.
 rule-disable = Regel deaktivieren
     .bulk = { extension-action.disable }
-rule-disabled = Regel { $name } wurde deaktiviert.
 rule-remove = Regel entfernen
     .bulk = { extension-action.remove }
-rule-removed = Regel { $name } wurde entfernt.
-rule-missing = Regel { $name } existiert nicht.
-rule-exists = Dieser Name ist vergeben.
-rule-invalid = { $rest }
 
 plugin-add = Plug-in hinzufügen
     .intro = Ein Plug-in liest den gewählten Verkehr und kann als jeder Benutzer senden.
-plugin-added = Plug-in { $name } wurde hinzugefügt.
 plugin-set = Plug-in bearbeiten
-plugin-changed = Plug-in { $name } wurde geändert.
 plugin-enable = Plug-in aktivieren
     .bulk = { extension-action.enable }
-plugin-enabled = Plug-in { $name } wurde aktiviert.
 plugin-disable = Plug-in deaktivieren
     .bulk = { extension-action.disable }
-plugin-disabled = Plug-in { $name } wurde deaktiviert.
 plugin-remove = Plug-in entfernen
     .bulk = { extension-action.remove }
-plugin-removed = Plug-in { $name } wurde entfernt.
 plugin-missing = Plug-in { $name } existiert nicht.
-plugin-exists = Dieser Name ist vergeben.
-plugin-invalid = { $rest }
 
 webhook-add = Webhook hinzufügen
     .secret = Kopieren Sie jetzt den Signaturschlüssel. Er wird nur einmal angezeigt.
     .open = Webhook öffnen
 webhook-added = Webhook { $name } wurde hinzugefügt.
 webhook-update = Webhook bearbeiten
-webhook-changed = Webhook { $name } wurde geändert.
 webhook-enable = Webhook aktivieren
     .bulk = { extension-action.enable }
-webhook-enabled = Webhook { $name } wurde aktiviert.
 webhook-disable = Webhook deaktivieren
     .bulk = { extension-action.disable }
-webhook-disabled = Webhook { $name } wurde deaktiviert.
 webhook-remove = Webhook entfernen
     .bulk = { extension-action.remove }
     .intro = Noch wartende Ereignisse werden gelöscht.
-webhook-removed = Webhook { $name } wurde entfernt.
-webhook-missing = Webhook { $name } existiert nicht.
-webhook-exists = Dieser Name ist vergeben.
-webhook-invalid = { $rest }
 
 extension-name = Name
     .help = Bis zu 64 Kleinbuchstaben, Ziffern, - und _.
@@ -87,10 +65,6 @@ extension-events =
     .report = Missbrauchsmeldung
     .message-direct = Jede Direktnachricht
     .message-room = Jede Raumnachricht
-extension-in-file = { $name } steht in der Konfigurationsdatei. Ändern Sie es dort.
-extension-bad-name = Dieser Name ist ungültig.
-extension-bad-url = Die URL muss mit http:// oder https:// beginnen und darf kein Passwort enthalten.
-extension-bad-party = { $text } ist keine Adresse, Gruppe oder Domain.
 
 rules = { menu-page.rules }
     .name = { extension-name }
@@ -115,9 +89,6 @@ rule-field-senders = Absender
 rule-field-recipients = Empfänger
 rule-field-kinds = Gilt für
     .help = Ohne Auswahl: alle Nachrichten, oder Kontaktanfragen, wenn die Regel sie annimmt.
-rule-bad-pattern = Der reguläre Ausdruck ist ungültig ({ $cause }).
-rule-no-pattern = Geben Sie die zu maskierenden Wörter ein.
-rule-bad-kind = Nur Kontaktanfragen können angenommen werden.
 
 plugins = { menu-page.plugins }
     .name = { extension-name }
@@ -154,7 +125,6 @@ webhook-field-secret = Signaturschlüssel
 webhook-test = Testereignis senden
 webhook-retry = Jetzt wiederholen
     .intro = Sendet alle wartenden und fehlgeschlagenen Ereignisse erneut.
-webhook-retried = Erneut zu sendende Ereignisse: { $count }.
 webhook-deliveries = Zustellungen
     .created = { audit.time }
     .event = { audit.event }
@@ -199,5 +169,3 @@ bridge-drop-reason = Grund
     .malformed = Nicht lesbar
 
 extension-state-in-file = In der Datei festgelegt
-extension-ambiguous-name = Geben Sie { $account } für den Benutzer oder { $pattern } für die Domain ein.
-extension-unknown-name = { $domain } hat keinen Benutzer { $name }. Wählen Sie einen Vorschlag, oder geben Sie eine ganze Adresse ein.

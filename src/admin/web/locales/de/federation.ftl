@@ -25,27 +25,3 @@ federation-test = Verbindung testen
 federation-test-peer = Domain des anderen Servers
 federation-test-local = Verbinden von
 federation-off = Die Föderation ist aus. Zum Einschalten setzen Sie `federation.starttls = [":5269"]` in der Konfigurationsdatei und starten neu.
-federation-error-excluded = Die Föderationseinstellungen erlauben { $peer } nicht.
-federation-error-own = { $peer } ist eine Domain dieses Servers.
-federation-error-slow = Die Verbindung zu { $peer } wird noch aufgebaut. Die Liste wird das Ergebnis zeigen.
-
-federation-step-failed = { $rest }
-federation-step-srv = Nutzbare SRV-Einträge für { $peer }: { $count }.
-federation-step-route = Eine statische Route ersetzt DNS für { $peer }.
-federation-step-starttls = Mit { $address } verbunden, für STARTTLS.
-federation-step-direct = Mit { $address } verbunden, für direktes TLS.
-federation-step-tls = TLS steht, und das Zertifikat gilt für { $peer }.
-federation-step-tolerated = TLS steht; die Richtlinie erlaubt ein ungültiges Zertifikat: { $rest }
-federation-step-invalid = Das Zertifikat gilt nicht für { $peer }: { $rest }
-federation-step-version-1 = Es hat die X.509-Version 1, die keinen DNS-Namen enthalten kann.
-federation-step-self-signed-ca = Es ist selbstsigniert und als CA gekennzeichnet.
-federation-step-untrusted = Es ist selbstsigniert, oder seiner CA wird nicht vertraut.
-federation-step-accepted = Die Gegenstelle hat das Zertifikat von { $domain } akzeptiert.
-federation-step-rejected = Die Gegenstelle hat das Zertifikat von { $domain } nicht akzeptiert; Dialback wird versucht.
-federation-step-dialback = Dialback war erfolgreich.
-federation-step-ready = Die Verbindung ist bereit; Optionen: { $options }.
-federation-step-no-service = Laut SRV-Einträgen föderiert { $peer } nicht.
-federation-step-no-address = { $host } hat keine Adresse im DNS.
-federation-step-unreachable = Keine Verbindung zu { $host } unter { $address }: { $cause }.
-federation-step-no-tls = Die Gegenstelle bietet kein TLS an.
-federation-step-handshake = Der TLS-Handshake ist gescheitert: { $cause }.

@@ -57,26 +57,3 @@ group-field-shared_with = Wer die Gruppe in der Kontaktliste hat
 group-field-viewer_groups = Weitere Gruppen
 
 ## Messages and errors
-
-group-created = Die Gruppe { $name } wurde erstellt.
-group-saved = Die Gruppe { $name } wurde gespeichert.
-group-deleted = Die Gruppe { $name } wurde gelöscht.
-group-added = { $count } { $count ->
-        [one] Mitglied
-       *[other] Mitglieder
-    } zu „{ $name }“ hinzugefügt.
-group-removed = { $count } { $count ->
-        [one] Mitglied
-       *[other] Mitglieder
-    } aus „{ $name }“ entfernt.
-group-properties-saved = Die Eigenschaften von „{ $name }“ wurden gespeichert.
-group-error-missing = Es gibt keine Gruppe { $name }.
-group-error-viewer = { group-error-missing }
-group-error-no-viewers = Wählen Sie mindestens eine Gruppe.
-group-error-unused-viewers = Entfernen Sie diese Gruppen, oder wählen Sie „{ group-field-shared_with.groups }“.
-group-error-exists = Die Gruppe gibt es bereits.
-group-error-name = Ein Name muss 1 bis 255 Bytes haben, ohne Leerzeichen am Anfang oder Ende.
-group-error-account = { $name } ist kein Konto von { $domain }.
-group-error-address = { $name } ist kein Konto.
-group-error-full = Eine solche Gruppe kann { $count } Mitglieder haben.
-group-error-directory = { group-directory.note }

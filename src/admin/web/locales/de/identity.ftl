@@ -2,7 +2,6 @@
 
 identity-secret = Leer lassen, um den gespeicherten Wert zu behalten.
 identity-all-domains = Nur ein Administrator aller Domains kann die Anmeldung ändern oder testen.
-identity-saved = Die Einstellungen sind gespeichert. Testen Sie sie jetzt.
 
 ## LDAP
 
@@ -56,8 +55,6 @@ ldap-confirm = Entfernen bestätigen
     .memberships = Mitgliedschaften
     .roles = Rollen
     .examples = Beispiele
-ldap-nothing-pending = Es wartet nichts auf Bestätigung.
-ldap-removal-changed = Das Verzeichnis hat sich geändert oder ist nicht erreichbar. Prüfen Sie die Einträge erneut.
 ldap-status = Letzte Synchronisierung
     .finished = Beendet
     .users = Benutzer

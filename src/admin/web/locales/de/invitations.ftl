@@ -21,12 +21,6 @@ invite-revoke = Widerrufen
     .title = Einladung widerrufen
     .intro = Der Link funktioniert dann nicht mehr.
     .choose = Wählen Sie zuerst eine Einladung in der Liste.
-invite-revoked = Die Einladung wurde widerrufen.
-invite-error-missing = Diese Einladung ist nicht mehr offen.
-invite-error-name = { account-error.user-name }
-invite-error-taken = { account-error.name-taken }
-invite-error-disabled = { invitations-off.accounts }
-invite-error-limit = Es gibt zu viele offene Einladungen. Widerrufen Sie zuerst einige.
 
 ## The account page
 
@@ -46,19 +40,11 @@ user-reset-link = Link zum Zurücksetzen erstellen
     .created = Der Link ist bereit
     .result = Geben Sie diesen Link nur dem Inhaber von { $account }. Er wird nur jetzt angezeigt.
 user-reset-link-account = Benutzer
-user-reset-link-error-external = Ein Verzeichnis oder Identitätsanbieter verwaltet dieses Passwort. Setzen Sie es dort zurück.
-user-reset-link-error-locked = Das Konto ist gesperrt. Entsperren Sie es zuerst.
-user-reset-link-error-setting = Diese Links brauchen `{ $key }` in der Konfigurationsdatei.
 mail-test = Test-E-Mail senden
     .intro = Prüft den Mailserver, der Links zum Zurücksetzen von Passwörtern versendet.
 mail-test-recipient = E-Mail-Adresse
 mail-test-email = { $name } kann über diesen Mailserver E-Mails senden.
     .subject = Test-E-Mail von { $name }
-mail-test-sent = Der Mailserver hat eine E-Mail an { $address } angenommen.
-mail-error-recipient = { account-error.email }
-mail-error-unset = Es ist kein Mailserver eingerichtet. Setzen Sie `smtp.host` und `smtp.from` in der Konfigurationsdatei.
-mail-error-refused = Der Mailserver hat die E-Mail nicht angenommen: { $reason }
-mail-error-not-sent = Die E-Mail wurde nicht gesendet.
 
 ## Single sign-on
 

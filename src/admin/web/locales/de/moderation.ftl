@@ -31,6 +31,3 @@ period-days = { $count } { $count ->
         [one] Tag
        *[other] Tage
     }
-ban-added = { $network } wurde gesperrt.
-ban-lifted = { $network } ist nicht mehr gesperrt.
-ban-bad-address = { $text } ist keine IP-Adresse.

@@ -29,7 +29,6 @@ problem-messages = Nachrichten schlagen fehl oder sind langsam
     .help = Prüfen Sie Datenbank, Router und die Auslastung jeder Ebene.
 problem-logins = Anmeldungen schlagen fehl oder sind langsam
     .help = Prüfen Sie Datenbank, Router und die Auslastung jeder Ebene.
-problem-outcomes = { $failed } fehlgeschlagen und { $slow } langsam, von { $total } in zwei Minuten
 problem-database-rolled-back = Die Datenbank wurde zurückgesetzt
     .help = Nach einer Wiederherstellung oder einem Failover fehlten die letzten Änderungen, und alle Sitzungen wurden beendet. Wiederholen Sie Sperren, Löschungen und Passwortänderungen. Dieser Hinweis bleibt einen Tag.
 problem-backup-overdue = Die letzte Sicherung ist über einen Tag alt
@@ -128,7 +127,6 @@ problem-check =
     .federation-list = Föderation
     .plugin-list = Plug-ins
     .webhook-list = Webhooks
-problem-check-timeout = Keine rechtzeitige Antwort.
 
 analytics-daily = Tageswerte
     .note = Ein Tag reicht von Mitternacht bis Mitternacht UTC.
@@ -151,7 +149,6 @@ analytics-clients = Client-Software
     .unknown = Unbekannt
 analytics-refresh = Aktualisieren
     .intro = Aktualisiert die heutigen Werte sofort. Der Speicher wird im Hintergrund gemessen.
-analytics-refreshed = Die heutigen Werte wurden aktualisiert.
 
 problem-certificate-invalid = { $count ->
         [one] Ein Zertifikat ist

@@ -31,11 +31,6 @@ role-revoke = Rolle entziehen
 role-field-account = Benutzer
 role-field-domain = Gilt für
     .help = Eine Rolle für eine Domain umfasst nichts, was den ganzen Server betrifft.
-role-granted = Die Rolle von { $account } ist gespeichert.
-role-revoked = { $account } hat keine Rolle mehr.
-role-revoked-for-now = Die Rolle von { $account } ist entzogen. Sie kehrt zurück, solange das Konto in seiner Gruppe in { $provider } bleibt.
-role-error-own = Sie können Ihre eigene Rolle nicht ändern.
-role-error-file = Die Konfigurationsdatei macht { $account } zum Administrator.
 
 ## API tokens
 
@@ -59,5 +54,3 @@ token-field-lifetime = Gültigkeit
     }
 token-revoke = Token widerrufen
     .intro = Die damit angelegten Token enden ebenfalls.
-token-revoked = Das Token { $name } ist widerrufen.
-token-error-sso = Eine Rolle aus Single Sign-on gilt nicht für Token. Sie brauchen eine vergebene Rolle.

@@ -46,8 +46,6 @@ session-close = Trennen
     .intro = Der Client wird getrennt und kann sich wieder anmelden. Sperren Sie den Benutzer, um das zu verhindern.
 session-close-session = Benutzer
     .help = Alle Sitzungen dieses Benutzers enden.
-session-closed = { $session } wurde geschlossen.
-session-error-upgrade = Suchen, Filtern und Sortieren funktionieren, sobald alle Router aktualisiert sind.
 
 message-field-to = Empfänger
 message-field-body = Nachricht
@@ -64,10 +62,3 @@ message-announcement =
     .help = Ein leeres Feld entfernt die Nachricht dieser Domain. Enthalten die Einstellungen eine für alle Domains, gilt diese.
     .file = Die Konfigurationsdatei legt diese Nachricht fest. Ändern Sie sie dort.
     .domain = Eine andere Domain wählen Sie zuerst oben auf der Seite.
-message-broadcast-sent = Die Nachricht wurde an { $count ->
-        [one] 1 Sitzung
-       *[other] { $count } Sitzungen
-    } gesendet.
-message-sent = Die Nachricht wurde an { $to } gesendet.
-message-saved = Die Nachricht wurde gespeichert.
-message-removed = Die Nachricht wurde entfernt.

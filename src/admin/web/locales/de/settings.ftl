@@ -159,36 +159,3 @@ settings-section-cluster = Cluster
 settings-section-other = Sonstiges
 
 ## Messages of commands
-
-settings-saved = Die Einstellungen wurden gespeichert.
-settings-refused = { $rest } Es wurde nichts gespeichert.
-settings-in-file = Die Konfigurationsdatei setzt diesen Wert und hat Vorrang.
-settings-no-topic = Dieses Thema gibt es nicht.
-settings-invalid = Eine gespeicherte Einstellung ist ungültig. Wenden Sie sich an einen Administrator aller Domains.
-settings-twice = Ändern Sie die Einstellung oder setzen Sie sie zurück, nicht beides.
-settings-not-number = Geben Sie eine ganze Zahl ab 0 ein.
-settings-not-seconds = Geben Sie ganze Sekunden ein.
-settings-too-large = Dieser Wert ist zu groß.
-settings-size-too-large = { $value } ist zu groß.
-settings-not-size = „{ $value }“ ist keine Größe.
-settings-not-duration = „{ $value }“ ist keine gültige Dauer.
-settings-hidden = Geben Sie den verborgenen Teil erneut ein.
-settings-not-url = Geben Sie eine Adresse wie https://chat.example.com ein.
-settings-not-account = „{ $value }“ ist keine Benutzeradresse.
-settings-not-domain = „{ $value }“ ist keine Domain.
-settings-not-subdomain = „{ $value }“ ist keine Subdomain wie „conference“.
-settings-services-max = Eine Domain kann { $count } weitere Raumdienste haben.
-settings-address-taken = Die Adresse { $domain } ist bereits vergeben.
-settings-foreign-rights = Ihre Rolle gilt nur für { $domain }, daher können Sie { $account } keine Rechte geben.
-settings-no-provider = Wählen Sie mindestens ein Anmeldeverfahren.
-settings-guests = Gäste brauchen eine Domain ohne andere Anmeldeverfahren.
-settings-needs-ca = Setzen Sie zuerst die CAs der Client-Zertifikate in der Konfigurationsdatei.
-settings-no-binding = Kanalbindung funktioniert nur mit Vestas Passwörtern und Client-Zertifikaten.
-settings-needs-ldap = { $domain } braucht einen Verzeichnisserver wie ldaps://ldap.example.com.
-settings-needs-keytab = { $domain } braucht für Kerberos eine Keytab-Datei. Geben Sie sie in der Konfigurationsdatei an.
-settings-needs-kerberos-realms = Geben Sie nur Namen von Realms ein, etwa EXAMPLE.COM.
-settings-needs-kerberos-hostname = Geben Sie nur einen Hostnamen ein, etwa chat.example.com.
-settings-needs-oidc = { $domain } braucht einen OpenID-Aussteller, dessen Adresse mit https:// beginnt.
-settings-needs-turn-secret = Setzen Sie zuerst das TURN-Geheimnis in der Konfigurationsdatei.
-settings-not-turn = „{ $value }“ ist keine Adresse wie turn:turn.example.com:3478.
-settings-out-of-range = Geben Sie einen Wert von { $min } bis { $max } ein.

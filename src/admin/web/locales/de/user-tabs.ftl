@@ -31,8 +31,6 @@ user-clients = Angemeldete Geräte
     .last_seen = { users.last_seen }
 user-revoke = Gerät abmelden
     .intro = Das Gerät wird abgemeldet, kann sich aber mit dem Passwort wieder anmelden. Legen Sie bei Verlust auch ein neues Passwort fest.
-user-revoked = Das Gerät wurde abgemeldet.
-user-error-device = { $account } hat kein solches Gerät.
 user-devices = Verschlüsselung und Push-Benachrichtigungen
     .empty = Kein Gerät hat einen Schlüssel veröffentlicht oder sich für Push-Benachrichtigungen registriert.
     .kind = Art
@@ -64,8 +62,6 @@ user-field-subscription = Status-Abonnement
     .none = Keines
 user-remove-contact = Kontakt entfernen
     .intro = Benutzer und Kontakt sehen den Status des anderen nicht mehr.
-user-contact-saved = Der Kontakt { $contact } wurde gespeichert.
-user-contact-removed = Der Kontakt { $contact } wurde entfernt.
 
 ## Files, properties and personal nodes
 
@@ -80,7 +76,6 @@ user-field-properties = Eigenschaften
     .note = Notizen für Administratoren und Skripte. Sie wirken sich nicht auf das Konto aus.
     .empty = Dieser Benutzer hat keine Eigenschaften.
     .help = Leeren Sie eine Zeile, um sie zu entfernen.
-user-properties-saved = Die Eigenschaften von { $name }@{ $domain } wurden gespeichert.
 user-nodes = Persönliche Knoten
     .note = Daten, die die Clients des Benutzers auf dem Server ablegen, etwa Avatare, Lesezeichen und öffentliche Schlüssel.
     .empty = Die Clients des Benutzers haben nichts abgelegt.
@@ -89,7 +84,6 @@ user-nodes = Persönliche Knoten
     .size = { user-files.size }
 user-remove-node = Knoten löschen
     .intro = Der Knoten wird mit allen Einträgen gelöscht.
-user-node-removed = Der Knoten { $node } wurde gelöscht.
 
 ## Trace
 
@@ -109,12 +103,5 @@ stanzas-minutes = { $count } { $count ->
         [one] Minute
        *[other] Minuten
     }
-stanzas-started = Der Mitschnitt für { $account } läuft.
-stanzas-stopped = Der Mitschnitt für { $account } wurde beendet.
-stanzas-error-many = Es laufen zu viele Mitschnitte.
 
 ## Refused changes to contacts
-
-user-error-own-contact = Ein Benutzer kann nicht sein eigener Kontakt sein.
-user-error-shared-contact = Dieser Kontakt stammt aus einer geteilten Gruppe. Ändern Sie stattdessen die Gruppe.
-user-error-full-roster = Die Kontaktliste ist voll.

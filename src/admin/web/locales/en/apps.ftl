@@ -56,8 +56,6 @@ push-test = Send test notification
     .failed = The notification was not accepted: { $cause }
 push-remove-device = Remove push device
     .intro = The device gets no notifications until it registers again.
-push-device-removed = Removed the push device.
-    .matches = Removed the push device.
 
 ## Room subscriptions
 
@@ -95,12 +93,8 @@ room-subscribe-events = Events
     .subscribers = { room-subscribers }
     .config = { room-tab.settings }
     .system = System events
-room-subscribed = Subscribed { $account } to { $room } as { $nick }.
-    .matches = Subscribed { $account } to { $room } as { $nick }.
 room-unsubscribe = Unsubscribe
     .intro = The user's permission in the room stays.
-room-unsubscribed = { $account } is no longer subscribed to { $room }.
-    .matches = { $account } is no longer subscribed to { $room }.
 
 ## Inbox
 
@@ -118,8 +112,6 @@ inbox-field-jid = { inbox-list.jid }
 inbox-field-unread_only = { inbox-list.only-unread }
 inbox-mark-read = Mark as read
     .intro = Clears the unread count on all of the user's devices.
-inbox-marked = Marked the conversation with { $jid } as read.
-    .matches = Marked the conversation with { $jid } as read.
 
 ## Sending
 
@@ -161,5 +153,3 @@ jwt-add-user = Create app user
     .intro = The account has no password, and can get messages before its first login.
 jwt-revoke = Revoke app tokens
     .intro = The user's sessions end, and the app must issue a new token with the claim "iat". To keep the user out, lock the account.
-jwt-revoked = Ended the sessions of { $account }, and revoked its tokens. A new one needs "iat".
-    .matches = Ended the sessions of { $account }, and revoked its tokens. A new one needs "iat".

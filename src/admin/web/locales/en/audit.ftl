@@ -65,5 +65,3 @@ audit-input =
     .until = Until
     .address = IP address
     .session = Session
-audit-too-many-words = Search for at most { $count } words.
-    .matches = the audit log can be searched for at most { $count } words

@@ -48,5 +48,3 @@ checklist-skip-steps = Steps that this server does not need
     .upload = { checklist-upload }
     .federation = { checklist-federation }
     .backup = { checklist-backup }
-checklist-saved = The checklist is saved.
-    .matches = The checklist is saved.

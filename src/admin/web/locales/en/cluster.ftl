@@ -127,48 +127,5 @@ cluster-affected = { $count ->
        *[other] { $count } sessions are
     } connected.
 
-cluster-cache-cleared = The caches are being cleared.
-    .matches = All routers clear their caches within a second.
-cluster-drain-started = { $node } is being drained.
-    .matches = { $node } is being drained.
-cluster-decommission-started = { $node } is handing over its shards.
-    .matches = { $node } is handing over its shards.
 secrets-encrypted = The stored secrets are encrypted.
 secrets-were-reset = Restart all routers, and enter the secrets that the list of problems names.
-cluster-reshard-started = The number of shards is set to { $count }.
-    .matches = The number of shards is set to { $count }.
-cluster-size-removed = The cluster has no maximum size.
-    .matches = The cluster has no maximum size.
-cluster-size-saved = The cluster has at most { $count ->
-        [one] 1 router
-       *[other] { $count } routers
-    }.
-    .matches = The cluster has at most { $count } routers.
-cluster-restarting = Restarting { $count ->
-        [one] 1 node
-       *[other] { $count } nodes
-    }.
-    .matches = Restarting { $count } nodes.
-cluster-stopping = Stopping { $count ->
-        [one] 1 node
-       *[other] { $count } nodes
-    }.
-    .matches = Stopping { $count } nodes.
-cluster-error-last-manager = No other connection manager could take the clients.
-    .matches = no other connection manager could take the clients
-cluster-error-last-router = The last router cannot leave the cluster. Stop it instead.
-    .matches = the last router can't leave: stop it instead
-cluster-error-size = A cluster needs at least one router.
-    .matches = a cluster has at least one router
-    .field = routers
-cluster-error-no-router = There is no router { $node }.
-    .matches = the cluster has no router named { $node }
-cluster-error-no-manager = There is no connection manager { $node }.
-    .matches = there is no connection manager { $node }
-
-cluster-database-sqlite = SQLite, without a second copy
-    .matches = SQLite writes each commit to the disk before it is acknowledged; there is no second copy
-cluster-database-standby = PostgreSQL, with a synchronous standby
-    .matches = PostgreSQL has each commit on disk and at a synchronous standby before it is acknowledged
-cluster-database-postgres = PostgreSQL, without a synchronous standby. A failover may lose the latest writes.
-    .matches = PostgreSQL writes each commit to the disk before it is acknowledged; no synchronous standby is set, so a failover may lose the most recent writes

@@ -1,8 +1,5 @@
 identity-secret = Leave it empty to keep the saved one.
 identity-all-domains = Only an administrator of all domains can change or test how users log in.
-    .matches = only an administrator of all domains can change or test how users log in
-identity-saved = Saved the settings. Test them next.
-    .matches = Saved the settings. Test them next.
 
 ## LDAP
 
@@ -56,10 +53,6 @@ ldap-confirm = Confirm removal
     .memberships = Memberships
     .roles = Roles
     .examples = Examples
-ldap-nothing-pending = No removal waits for confirmation.
-    .matches = no removal waits for confirmation
-ldap-removal-changed = The directory has changed or is unavailable. Review the removal again.
-    .matches = the directory has changed or is unavailable; review the removal again
 ldap-status = Last synchronization
     .finished = Finished
     .users = Users

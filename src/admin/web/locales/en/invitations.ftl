@@ -19,20 +19,6 @@ invite-revoke = Revoke
     .title = Revoke invitation
     .intro = The link stops working.
     .choose = Choose an invitation in the list first.
-invite-revoked = Revoked the invitation.
-    .matches = Revoked the invitation.
-invite-error-missing = This invitation is no longer open.
-    .matches = there is no open invitation { $id }
-invite-error-name = { account-error.user-name }
-    .matches = the invited user name is not valid
-    .field = user_name
-invite-error-taken = { account-error.name-taken }
-    .matches = the invited user name is taken
-    .field = user_name
-invite-error-disabled = { invitations-off.accounts }
-    .matches = Invitations to register are disabled (modules.invitations.accounts).
-invite-error-limit = There are too many open invitations. Revoke some first.
-    .matches = Too many open invitations { $limits }
 
 ## The account page
 
@@ -52,28 +38,11 @@ user-reset-link = Create reset link
     .created = The reset link is ready
     .result = Give this link only to the owner of { $account }. It is shown only now.
 user-reset-link-account = User
-user-reset-link-error-external = A directory or identity provider manages this password. Reset it there.
-    .matches = cannot create a reset link: an identity provider manages the password
-user-reset-link-error-locked = The account is locked. Unlock it first.
-    .matches = cannot create a reset link: the account is locked
-user-reset-link-error-setting = Reset links need `{ $key }` in the configuration file.
-    .matches = cannot create a reset link: set { $key }
 mail-test = Send test email
     .intro = Checks the mail server that sends password reset links.
 mail-test-recipient = Email address
 mail-test-email = { $name } can send email through this mail server.
     .subject = Test email from { $name }
-mail-test-sent = The mail server has accepted an email to { $address }.
-    .matches = The mail server has accepted an email to { $address }.
-mail-error-recipient = { account-error.email }
-    .matches = the recipient is not an email address
-    .field = recipient
-mail-error-unset = No mail server is set up. Set `smtp.host` and `smtp.from` in the configuration file.
-    .matches = no mail server is configured; set smtp.host and smtp.from
-mail-error-refused = The mail server has not accepted the email: { $reason }
-    .matches = the mail server has not accepted the email: { $reason }
-mail-error-not-sent = The email was not sent.
-    .matches = the email was not sent
 
 ## Single sign-on
 

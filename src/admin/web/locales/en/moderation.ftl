@@ -29,10 +29,3 @@ period-days = { $count } { $count ->
         [one] day
        *[other] days
     }
-ban-added = Banned { $network }.
-    .matches = Banned { $network } until { $time }.
-ban-lifted = { $network } is no longer banned.
-    .matches = { $network } is not banned.
-ban-bad-address = { $text } is not an IP address.
-    .matches = { $text } is not an IP address
-    .field = network

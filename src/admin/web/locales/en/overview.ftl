@@ -27,8 +27,6 @@ problem-messages = Messages fail or are slow
     .help = Check the database, the routers and the capacity of each tier.
 problem-logins = Logins fail or are slow
     .help = Check the database, the routers and the capacity of each tier.
-problem-outcomes = { $failed } failed and { $slow } slow, of { $total } in two minutes
-    .matches = { $failed } failed and { $slow } slow, of { $total } in two minutes
 problem-database-rolled-back = The database was rolled back
     .help = After a restore or a failover, recent changes were missing, and all sessions were ended. Repeat any locks, removals and password changes. This notice stays for one day.
 problem-backup-overdue = The last backup is over a day old
@@ -127,8 +125,6 @@ problem-check =
     .federation-list = Federation
     .plugin-list = Plug-ins
     .webhook-list = Webhooks
-problem-check-timeout = No answer in time.
-    .matches = the check timed out
 
 analytics-daily = Daily figures
     .note = A day runs from midnight to midnight UTC.
@@ -151,8 +147,6 @@ analytics-clients = Client software
     .unknown = Unknown
 analytics-refresh = Refresh
     .intro = Updates today’s figures now. Storage is measured in the background.
-analytics-refreshed = Updated today’s figures.
-    .matches = Updated today's figures.
 
 problem-certificate-invalid = { $count ->
         [one] A certificate is

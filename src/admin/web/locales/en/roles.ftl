@@ -29,17 +29,6 @@ role-revoke = Revoke role
 role-field-account = User
 role-field-domain = Applies to
     .help = A role for one domain covers nothing that concerns the whole server.
-role-granted = Saved the role of { $account }.
-    .matches = { $account } has the role { $role }.
-role-revoked = { $account } no longer has a role.
-    .matches = { $account } has no role.
-role-revoked-for-now = The role of { $account } is revoked. It comes back unless they leave their group in { $provider }.
-    .matches = { $account } has no role. It comes back unless the user leaves their group at the provider { $provider }.
-role-error-own = You cannot change your own role.
-    .matches = you cannot change your own role
-    .field = account
-role-error-file = The configuration file makes { $account } an administrator.
-    .matches = { $account } is in administration.admins, which takes precedence
 
 ## API tokens
 
@@ -63,7 +52,3 @@ token-field-lifetime = Valid for
     }
 token-revoke = Revoke token
     .intro = The tokens that it has created end with it.
-token-revoked = Revoked the token { $name }.
-    .matches = Revoked the token { $name }.
-token-error-sso = A role from single sign-on does not apply to tokens. You need a granted role.
-    .matches = a role from single sign-on does not apply to tokens; you need a granted role

@@ -44,10 +44,6 @@ session-close = Disconnect
     .intro = The client is disconnected, and may log in again. To prevent that, lock the user.
 session-close-session = User
     .help = All of this user’s sessions end.
-session-closed = Closed { $session }.
-    .matches = Closed { $session }.
-session-error-upgrade = Searching, filtering and sorting work once all routers are upgraded.
-    .matches = this search, filter or order works once all routers are upgraded
 
 message-field-to = Recipient
 message-field-body = Message
@@ -64,14 +60,3 @@ message-announcement =
     .help = Leave it empty to remove this domain’s message. If the settings have one for all domains, that one applies.
     .file = The configuration file sets this message. Change it there.
     .domain = For another domain, choose it at the top of the page first.
-message-broadcast-sent = Sent the message to { $count ->
-        [one] 1 session
-       *[other] { $count } sessions
-    }.
-    .matches = Sent the message to { $count } sessions.
-message-sent = Sent the message to { $to }.
-    .matches = Sent the message to { $to }.
-message-saved = Saved the message.
-    .matches = Saved the message.
-message-removed = Removed the message.
-    .matches = Removed the message.

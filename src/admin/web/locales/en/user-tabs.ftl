@@ -29,10 +29,6 @@ user-clients = Logged-in devices
     .last_seen = { users.last_seen }
 user-revoke = Revoke device
     .intro = The device is logged out, but can log in again if it knows the password. For a lost device, also set a new password.
-user-revoked = Revoked the device.
-    .matches = Revoked the device { $id }.
-user-error-device = { $account } has no such device.
-    .matches = there is no device { $id } of { $account }
 user-devices = Encryption and push notifications
     .empty = No device has published an encryption key or registered for push notifications.
     .kind = Kind
@@ -64,10 +60,6 @@ user-field-subscription = Presence subscription
     .none = None
 user-remove-contact = Remove contact
     .intro = The user and the contact no longer see each other's presence.
-user-contact-saved = Saved the contact { $contact }.
-    .matches = Saved the contact { $contact }.
-user-contact-removed = Removed the contact { $contact }.
-    .matches = Removed the contact { $contact }.
 
 ## Files, properties and personal nodes
 
@@ -82,8 +74,6 @@ user-field-properties = Properties
     .note = Notes for administrators and scripts. They have no effect on the account.
     .empty = This user has no properties.
     .help = Empty a row to remove it.
-user-properties-saved = Saved the properties of { $name }@{ $domain }.
-    .matches = Saved the properties of { $name }@{ $domain }.
 user-nodes = Personal nodes
     .note = Data that the user's clients store on the server, such as avatars, bookmarks and public keys.
     .empty = The user's clients have stored nothing.
@@ -92,8 +82,6 @@ user-nodes = Personal nodes
     .size = { user-files.size }
 user-remove-node = Delete node
     .intro = The node is deleted with all its items.
-user-node-removed = Deleted the node { $node }.
-    .matches = Removed the node "{ $node }".
 
 ## Trace
 
@@ -113,19 +101,5 @@ stanzas-minutes = { $count } { $count ->
         [one] minute
        *[other] minutes
     }
-stanzas-started = Started tracing { $account }.
-    .matches = Tracing { $account } for { $duration }.
-stanzas-stopped = Stopped tracing { $account }.
-    .matches = Stopped tracing { $account }.
-stanzas-error-many = Too many accounts are being traced.
-    .matches = too many accounts are being traced
 
 ## Refused changes to contacts
-
-user-error-own-contact = A user cannot be their own contact.
-    .matches = not-allowed: An account cannot be its own contact.
-    .field = contact
-user-error-shared-contact = This contact comes from a shared group. Change the group instead.
-    .matches = not-allowed: This contact is in a group that an administrator manages.
-user-error-full-roster = The contact list is full.
-    .matches = { $condition }: The roster is full. Its limit is { $limit }.

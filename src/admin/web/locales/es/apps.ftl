@@ -56,7 +56,6 @@ push-test = Enviar notificación de prueba
     .failed = No se aceptó la notificación: { $cause }
 push-remove-device = Quitar dispositivo push
     .intro = El dispositivo no recibirá notificaciones hasta que vuelva a registrarse.
-push-device-removed = Se quitó el dispositivo push.
 
 ## Room subscriptions
 
@@ -94,10 +93,8 @@ room-subscribe-events = Eventos
     .subscribers = { room-subscribers }
     .config = { room-tab.settings }
     .system = Eventos del sistema
-room-subscribed = Se suscribió a { $account } a { $room } como { $nick }.
 room-unsubscribe = Cancelar suscripción
     .intro = El usuario conserva su permiso en la sala.
-room-unsubscribed = { $account } ya no tiene suscripción a { $room }.
 
 ## Inbox
 
@@ -115,7 +112,6 @@ inbox-field-jid = { inbox-list.jid }
 inbox-field-unread_only = { inbox-list.only-unread }
 inbox-mark-read = Marcar como leída
     .intro = Pone a cero los no leídos en todos los dispositivos del usuario.
-inbox-marked = Se marcó como leída la conversación con { $jid }.
 
 ## Sending
 
@@ -157,4 +153,3 @@ jwt-add-user = Crear usuario de aplicación
     .intro = La cuenta no tiene contraseña y puede recibir mensajes antes de su primer acceso.
 jwt-revoke = Revocar tokens de aplicación
     .intro = Se cierran las sesiones del usuario y la aplicación debe emitir otro token con «iat». Para impedirle el acceso, bloquee la cuenta.
-jwt-revoked = Se cerraron las sesiones de { $account } y se revocaron sus tokens. Uno nuevo necesita «iat».

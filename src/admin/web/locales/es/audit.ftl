@@ -67,4 +67,3 @@ audit-input =
     .until = Hasta
     .address = Dirección IP
     .session = Sesión
-audit-too-many-words = Busque como máximo { $count } palabras.

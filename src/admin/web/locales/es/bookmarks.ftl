@@ -31,15 +31,3 @@ bookmark-field-nickname = Apodo en la sala
     .username = Nombre de usuario
 
 ## Messages and errors
-
-bookmark-created = Se creó el marcador { $name }.
-bookmark-saved = Se guardó el marcador { $name }.
-bookmark-unused = { $rest } Nadie lo recibe hasta que elija destinatarios.
-bookmark-deleted = Se eliminó el marcador { $name }.
-bookmark-error-missing = No existe el marcador { $name }.
-bookmark-error-exists = El marcador ya existe.
-bookmark-error-name = { group-error-name }
-bookmark-error-target = Indique una sala o un enlace completo como https://example.com.
-bookmark-error-url = Un enlace puede tener 2048 bytes y no debe contener scripts ni datos.
-bookmark-error-feed = Solo un enlace puede ser un canal RSS.
-bookmark-error-join = La entrada y el apodo solo se aplican a una sala.

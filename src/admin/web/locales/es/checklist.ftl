@@ -50,4 +50,3 @@ checklist-skip-steps = Pasos que este servidor no necesita
     .upload = { checklist-upload }
     .federation = { checklist-federation }
     .backup = { checklist-backup }
-checklist-saved = Se ha guardado la lista.

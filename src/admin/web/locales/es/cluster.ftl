@@ -129,31 +129,5 @@ cluster-affected = Hay { $count ->
        *[other] { $count } sesiones conectadas
     }.
 
-cluster-cache-cleared = Se están vaciando las cachés.
-cluster-drain-started = { $node } se está vaciando.
-cluster-decommission-started = { $node } está cediendo sus fragmentos.
 secrets-encrypted = Los secretos guardados están cifrados.
 secrets-were-reset = Reinicie todos los enrutadores e introduzca los secretos que indica la lista de problemas.
-cluster-reshard-started = El número de fragmentos se ha fijado en { $count }.
-cluster-size-removed = El clúster no tiene tamaño máximo.
-cluster-size-saved = El clúster tiene como máximo { $count ->
-        [one] 1 enrutador
-       *[other] { $count } enrutadores
-    }.
-cluster-restarting = Reiniciando { $count ->
-        [one] 1 nodo
-       *[other] { $count } nodos
-    }.
-cluster-stopping = Deteniendo { $count ->
-        [one] 1 nodo
-       *[other] { $count } nodos
-    }.
-cluster-error-last-manager = Ningún otro gestor de conexiones podría recibir a los clientes.
-cluster-error-last-router = El último enrutador no puede abandonar el clúster. Deténgalo en su lugar.
-cluster-error-size = Un clúster necesita al menos un enrutador.
-cluster-error-no-router = No existe el enrutador { $node }.
-cluster-error-no-manager = No existe el gestor de conexiones { $node }.
-
-cluster-database-sqlite = SQLite, sin segunda copia
-cluster-database-standby = PostgreSQL, con réplica síncrona
-cluster-database-postgres = PostgreSQL, sin réplica síncrona. Una conmutación puede perder los últimos cambios.

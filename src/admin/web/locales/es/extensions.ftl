@@ -1,59 +1,37 @@
 ### Machine-translated from English.
 
 rule-add = Añadir regla
-rule-added = Se añadió la regla { $name }.
 rule-update = Editar regla
-rule-changed = Se modificó la regla { $name }.
 rule-enable = Activar regla
     .bulk = { extension-action.enable }
-rule-enabled = Se activó la regla { $name }.
 rule-disable = Desactivar regla
     .bulk = { extension-action.disable }
-rule-disabled = Se desactivó la regla { $name }.
 rule-remove = Eliminar regla
     .bulk = { extension-action.remove }
-rule-removed = Se eliminó la regla { $name }.
-rule-missing = No existe la regla { $name }.
-rule-exists = Este nombre ya está en uso.
-rule-invalid = { $rest }
 
 plugin-add = Añadir complemento
     .intro = Un complemento lee el tráfico elegido y puede enviar como cualquier usuario.
-plugin-added = Se añadió el complemento { $name }.
 plugin-set = Editar complemento
-plugin-changed = Se modificó el complemento { $name }.
 plugin-enable = Activar complemento
     .bulk = { extension-action.enable }
-plugin-enabled = Se activó el complemento { $name }.
 plugin-disable = Desactivar complemento
     .bulk = { extension-action.disable }
-plugin-disabled = Se desactivó el complemento { $name }.
 plugin-remove = Eliminar complemento
     .bulk = { extension-action.remove }
-plugin-removed = Se eliminó el complemento { $name }.
 plugin-missing = No existe el complemento { $name }.
-plugin-exists = Este nombre ya está en uso.
-plugin-invalid = { $rest }
 
 webhook-add = Añadir webhook
     .secret = Copie ahora el secreto de firma. Solo se muestra una vez.
     .open = Abrir el webhook
 webhook-added = Se añadió el webhook { $name }.
 webhook-update = Editar webhook
-webhook-changed = Se modificó el webhook { $name }.
 webhook-enable = Activar webhook
     .bulk = { extension-action.enable }
-webhook-enabled = Se activó el webhook { $name }.
 webhook-disable = Desactivar webhook
     .bulk = { extension-action.disable }
-webhook-disabled = Se desactivó el webhook { $name }.
 webhook-remove = Eliminar webhook
     .bulk = { extension-action.remove }
     .intro = Se eliminan los eventos pendientes.
-webhook-removed = Se eliminó el webhook { $name }.
-webhook-missing = No existe el webhook { $name }.
-webhook-exists = Este nombre ya está en uso.
-webhook-invalid = { $rest }
 
 extension-name = Nombre
     .help = Hasta 64 minúsculas, dígitos, - y _.
@@ -87,10 +65,6 @@ extension-events =
     .report = Denuncia de abuso
     .message-direct = Cada mensaje directo
     .message-room = Cada mensaje de sala
-extension-in-file = { $name } está en el archivo de configuración; cámbielo allí.
-extension-bad-name = Este nombre no es válido.
-extension-bad-url = La URL debe empezar por http:// o https:// y no contener una contraseña.
-extension-bad-party = { $text } no es una dirección, un grupo ni un dominio.
 
 rules = { menu-page.rules }
     .name = { extension-name }
@@ -115,9 +89,6 @@ rule-field-senders = Remitentes
 rule-field-recipients = Destinatarios
 rule-field-kinds = Se aplica a
     .help = Sin selección: todos los mensajes, o las solicitudes de contacto si la regla las acepta.
-rule-bad-pattern = La expresión regular no es válida ({ $cause }).
-rule-no-pattern = Escriba las palabras que se ocultarán.
-rule-bad-kind = Solo se pueden aceptar solicitudes de contacto.
 
 plugins = { menu-page.plugins }
     .name = { extension-name }
@@ -154,7 +125,6 @@ webhook-field-secret = Secreto de firma
 webhook-test = Enviar evento de prueba
 webhook-retry = Reintentar ahora
     .intro = Reenvía todos los eventos pendientes y fallidos.
-webhook-retried = Eventos por reenviar: { $count }.
 webhook-deliveries = Entregas
     .created = { audit.time }
     .event = { audit.event }
@@ -199,5 +169,3 @@ bridge-drop-reason = Motivo
     .malformed = Ilegible
 
 extension-state-in-file = Definido en el archivo
-extension-ambiguous-name = Escriba { $account } para el usuario o { $pattern } para el dominio.
-extension-unknown-name = { $domain } no tiene el usuario { $name }. Elija una sugerencia o escriba una dirección completa.

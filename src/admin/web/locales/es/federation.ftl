@@ -25,27 +25,3 @@ federation-test = Probar conexión
 federation-test-peer = Dominio del otro servidor
 federation-test-local = Conectar desde
 federation-off = La federación está desactivada. Para activarla, ponga `federation.starttls = [":5269"]` en el archivo de configuración y reinicie.
-federation-error-excluded = Los ajustes de federación no permiten { $peer }.
-federation-error-own = { $peer } es un dominio de este servidor.
-federation-error-slow = Aún se está conectando con { $peer }. La lista mostrará el resultado.
-
-federation-step-failed = { $rest }
-federation-step-srv = Registros SRV utilizables de { $peer }: { $count }.
-federation-step-route = Una ruta estática sustituye al DNS para { $peer }.
-federation-step-starttls = Conectado a { $address }, para STARTTLS.
-federation-step-direct = Conectado a { $address }, para TLS directo.
-federation-step-tls = TLS está activo y el certificado es válido para { $peer }.
-federation-step-tolerated = TLS está activo; la política acepta un certificado no válido: { $rest }
-federation-step-invalid = El certificado no es válido para { $peer }: { $rest }
-federation-step-version-1 = Es de la versión 1 de X.509, que no puede contener un nombre DNS.
-federation-step-self-signed-ca = Es autofirmado y está marcado como CA.
-federation-step-untrusted = Es autofirmado o su CA no es de confianza.
-federation-step-accepted = El otro servidor aceptó el certificado de { $domain }.
-federation-step-rejected = El otro servidor no aceptó el certificado de { $domain }; se intenta dialback.
-federation-step-dialback = El dialback ha funcionado.
-federation-step-ready = La conexión está lista; opciones: { $options }.
-federation-step-no-service = Los registros SRV de { $peer } indican que no se federa.
-federation-step-no-address = { $host } no tiene dirección en el DNS.
-federation-step-unreachable = No se puede conectar con { $host } en { $address }: { $cause }.
-federation-step-no-tls = El otro servidor no ofrece TLS.
-federation-step-handshake = Falló la negociación TLS: { $cause }.

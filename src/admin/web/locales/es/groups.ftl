@@ -57,26 +57,3 @@ group-field-shared_with = Quién tiene el grupo en su lista de contactos
 group-field-viewer_groups = Otros grupos
 
 ## Messages and errors
-
-group-created = Se creó el grupo { $name }.
-group-saved = Se guardó el grupo { $name }.
-group-deleted = Se eliminó el grupo { $name }.
-group-added = { $count } { $count ->
-        [one] miembro añadido
-       *[other] miembros añadidos
-    } a «{ $name }».
-group-removed = { $count } { $count ->
-        [one] miembro quitado
-       *[other] miembros quitados
-    } de «{ $name }».
-group-properties-saved = Se guardaron las propiedades de «{ $name }».
-group-error-missing = No existe el grupo { $name }.
-group-error-viewer = { group-error-missing }
-group-error-no-viewers = Elija al menos un grupo.
-group-error-unused-viewers = Quite estos grupos o elija «{ group-field-shared_with.groups }».
-group-error-exists = El grupo ya existe.
-group-error-name = Un nombre debe tener de 1 a 255 bytes, sin espacios al principio ni al final.
-group-error-account = { $name } no es una cuenta de { $domain }.
-group-error-address = { $name } no es una cuenta.
-group-error-full = Un grupo así puede tener { $count } miembros.
-group-error-directory = { group-directory.note }

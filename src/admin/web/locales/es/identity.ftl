@@ -2,7 +2,6 @@
 
 identity-secret = Déjelo vacío para conservar el valor guardado.
 identity-all-domains = Solo un administrador de todos los dominios puede cambiar o probar el inicio de sesión.
-identity-saved = Ajustes guardados. Pruébelos ahora.
 
 ## LDAP
 
@@ -56,8 +55,6 @@ ldap-confirm = Confirmar eliminación
     .memberships = Pertenencias
     .roles = Roles
     .examples = Ejemplos
-ldap-nothing-pending = Ninguna eliminación espera confirmación.
-ldap-removal-changed = El directorio ha cambiado o no está disponible. Revise la eliminación de nuevo.
 ldap-status = Última sincronización
     .finished = Finalizada
     .users = Usuarios

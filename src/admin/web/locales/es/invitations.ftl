@@ -21,12 +21,6 @@ invite-revoke = Revocar
     .title = Revocar invitación
     .intro = El enlace dejará de funcionar.
     .choose = Elija primero una invitación de la lista.
-invite-revoked = Se revocó la invitación.
-invite-error-missing = Esta invitación ya no está abierta.
-invite-error-name = { account-error.user-name }
-invite-error-taken = { account-error.name-taken }
-invite-error-disabled = { invitations-off.accounts }
-invite-error-limit = Hay demasiadas invitaciones abiertas. Revoque algunas primero.
 
 ## The account page
 
@@ -46,19 +40,11 @@ user-reset-link = Crear enlace de restablecimiento
     .created = El enlace está listo
     .result = Entregue este enlace solo al titular de { $account }. Solo se muestra ahora.
 user-reset-link-account = Usuario
-user-reset-link-error-external = Un directorio o proveedor de identidad gestiona esta contraseña. Restablézcala allí.
-user-reset-link-error-locked = La cuenta está bloqueada. Desbloquéela primero.
-user-reset-link-error-setting = Estos enlaces necesitan `{ $key }` en el archivo de configuración.
 mail-test = Enviar correo de prueba
     .intro = Comprueba el servidor de correo que envía los enlaces de restablecimiento.
 mail-test-recipient = Correo electrónico
 mail-test-email = { $name } puede enviar correo a través de este servidor.
     .subject = Correo de prueba de { $name }
-mail-test-sent = El servidor aceptó un correo para { $address }.
-mail-error-recipient = { account-error.email }
-mail-error-unset = No hay servidor de correo. Defina `smtp.host` y `smtp.from` en el archivo de configuración.
-mail-error-refused = El servidor no aceptó el correo: { $reason }
-mail-error-not-sent = No se envió el correo.
 
 ## Single sign-on
 

@@ -31,6 +31,3 @@ period-days = { $count } { $count ->
         [one] día
        *[other] días
     }
-ban-added = Se bloqueó { $network }.
-ban-lifted = { $network } ya no está bloqueada.
-ban-bad-address = { $text } no es una dirección IP.

@@ -29,7 +29,6 @@ problem-messages = Los mensajes fallan o son lentos
     .help = Compruebe la base de datos, los enrutadores y la capacidad de cada nivel.
 problem-logins = Los accesos fallan o son lentos
     .help = Compruebe la base de datos, los enrutadores y la capacidad de cada nivel.
-problem-outcomes = { $failed } con error y { $slow } con retraso, de { $total } en dos minutos
 problem-database-rolled-back = La base de datos volvió a un estado anterior
     .help = Tras una restauración o una conmutación por error faltaban los últimos cambios y se cerraron todas las sesiones. Repita los bloqueos, las eliminaciones y los cambios de contraseña. Este aviso dura un día.
 problem-backup-overdue = La última copia de seguridad tiene más de un día
@@ -128,7 +127,6 @@ problem-check =
     .federation-list = Federación
     .plugin-list = Complementos
     .webhook-list = Webhooks
-problem-check-timeout = Sin respuesta a tiempo.
 
 analytics-daily = Cifras diarias
     .note = Un día va de medianoche a medianoche UTC.
@@ -151,7 +149,6 @@ analytics-clients = Programas cliente
     .unknown = Desconocido
 analytics-refresh = Actualizar
     .intro = Actualiza ahora las cifras de hoy. El almacenamiento se mide en segundo plano.
-analytics-refreshed = Se han actualizado las cifras de hoy.
 
 problem-certificate-invalid = { $count ->
         [one] Un certificado no es válido

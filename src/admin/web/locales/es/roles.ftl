@@ -31,11 +31,6 @@ role-revoke = Retirar rol
 role-field-account = Usuario
 role-field-domain = Se aplica a
     .help = Un rol para un dominio no abarca nada que afecte a todo el servidor.
-role-granted = Rol de { $account } guardado.
-role-revoked = { $account } ya no tiene rol.
-role-revoked-for-now = Rol de { $account } retirado. Volverá mientras siga en su grupo de { $provider }.
-role-error-own = No puede cambiar su propio rol.
-role-error-file = El archivo de configuración hace administrador a { $account }.
 
 ## API tokens
 
@@ -59,5 +54,3 @@ token-field-lifetime = Validez
     }
 token-revoke = Revocar token
     .intro = Los tokens creados con él también dejan de valer.
-token-revoked = Token { $name } revocado.
-token-error-sso = Un rol del inicio de sesión único no sirve para tokens. Necesita un rol concedido.

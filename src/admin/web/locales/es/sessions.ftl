@@ -46,8 +46,6 @@ session-close = Desconectar
     .intro = El cliente se desconecta y puede volver a acceder. Para impedirlo, bloquee al usuario.
 session-close-session = Usuario
     .help = Terminan todas las sesiones de este usuario.
-session-closed = Se ha cerrado { $session }.
-session-error-upgrade = Podrá buscar, filtrar y ordenar cuando todos los enrutadores estén actualizados.
 
 message-field-to = Destinatario
 message-field-body = Mensaje
@@ -64,10 +62,3 @@ message-announcement =
     .help = Déjelo vacío para quitar el mensaje de este dominio. Si los ajustes tienen uno para todos los dominios, se usa ese.
     .file = El archivo de configuración fija este mensaje. Cámbielo allí.
     .domain = Para otro dominio, elíjalo antes en la parte superior de la página.
-message-broadcast-sent = Se ha enviado el mensaje a { $count ->
-        [one] 1 sesión
-       *[other] { $count } sesiones
-    }.
-message-sent = Se ha enviado el mensaje a { $to }.
-message-saved = Se ha guardado el mensaje.
-message-removed = Se ha quitado el mensaje.

@@ -159,36 +159,3 @@ settings-section-cluster = Clúster
 settings-section-other = Otros
 
 ## Messages of commands
-
-settings-saved = Se guardaron los ajustes.
-settings-refused = { $rest } No se guardó nada.
-settings-in-file = El archivo de configuración define este valor y tiene prioridad.
-settings-no-topic = Ese tema no existe.
-settings-invalid = Un ajuste guardado no es válido. Consulte a un administrador de todos los dominios.
-settings-twice = Cambie este ajuste o restablézcalo, no ambas cosas.
-settings-not-number = Escriba un número entero, 0 o mayor.
-settings-not-seconds = Escriba segundos enteros.
-settings-too-large = Este valor es demasiado grande.
-settings-size-too-large = { $value } es demasiado grande.
-settings-not-size = «{ $value }» no es un tamaño.
-settings-not-duration = «{ $value }» no es una duración válida.
-settings-hidden = Escriba de nuevo la parte oculta.
-settings-not-url = Escriba una dirección como https://chat.example.com.
-settings-not-account = «{ $value }» no es una dirección de usuario.
-settings-not-domain = «{ $value }» no es un dominio.
-settings-not-subdomain = «{ $value }» no es un subdominio como «conference».
-settings-services-max = Un dominio puede tener { $count } servicios de salas adicionales.
-settings-address-taken = La dirección { $domain } ya está en uso.
-settings-foreign-rights = Su rol se limita a { $domain }, así que no puede dar derechos a { $account }.
-settings-no-provider = Elija al menos un método de acceso.
-settings-guests = Los invitados necesitan un dominio sin otros métodos de acceso.
-settings-needs-ca = Defina primero las CA de los certificados de cliente en el archivo de configuración.
-settings-no-binding = La vinculación de canal solo funciona con contraseñas de Vesta y certificados de cliente.
-settings-needs-ldap = { $domain } necesita un servidor de directorio, como ldaps://ldap.example.com.
-settings-needs-keytab = { $domain } necesita un keytab para Kerberos. Indíquelo en el archivo de configuración.
-settings-needs-kerberos-realms = Escriba solo nombres de reinos, como EXAMPLE.COM.
-settings-needs-kerberos-hostname = Escriba solo un nombre de host, como chat.example.com.
-settings-needs-oidc = { $domain } necesita un emisor OpenID cuya dirección empiece por https://.
-settings-needs-turn-secret = Defina primero el secreto TURN en el archivo de configuración.
-settings-not-turn = «{ $value }» no es una dirección como turn:turn.example.com:3478.
-settings-out-of-range = Escriba un valor de { $min } a { $max }.

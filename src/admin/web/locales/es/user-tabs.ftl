@@ -31,8 +31,6 @@ user-clients = Dispositivos con acceso
     .last_seen = { users.last_seen }
 user-revoke = Revocar dispositivo
     .intro = El dispositivo se desconecta, pero puede volver si conoce la contraseña. Si se ha perdido, cambie también la contraseña.
-user-revoked = Se ha revocado el dispositivo.
-user-error-device = { $account } no tiene ese dispositivo.
 user-devices = Cifrado y notificaciones push
     .empty = Ningún dispositivo ha publicado una clave ni se ha registrado para notificaciones push.
     .kind = Tipo
@@ -64,8 +62,6 @@ user-field-subscription = Suscripción de presencia
     .none = Ninguna
 user-remove-contact = Quitar contacto
     .intro = El usuario y el contacto dejan de ver la presencia del otro.
-user-contact-saved = Se ha guardado el contacto { $contact }.
-user-contact-removed = Se ha quitado el contacto { $contact }.
 
 ## Files, properties and personal nodes
 
@@ -80,7 +76,6 @@ user-field-properties = Propiedades
     .note = Notas para administradores y scripts. No afectan a la cuenta.
     .empty = Este usuario no tiene propiedades.
     .help = Vacíe una fila para quitarla.
-user-properties-saved = Se han guardado las propiedades de { $name }@{ $domain }.
 user-nodes = Nodos personales
     .note = Datos que los clientes del usuario guardan en el servidor, como avatares, marcadores y claves públicas.
     .empty = Los clientes del usuario no han guardado nada.
@@ -89,7 +84,6 @@ user-nodes = Nodos personales
     .size = { user-files.size }
 user-remove-node = Eliminar nodo
     .intro = El nodo se elimina con todos sus elementos.
-user-node-removed = Se ha eliminado el nodo { $node }.
 
 ## Trace
 
@@ -109,12 +103,5 @@ stanzas-minutes = { $count } { $count ->
         [one] minuto
        *[other] minutos
     }
-stanzas-started = Se ha iniciado la traza de { $account }.
-stanzas-stopped = Se ha detenido la traza de { $account }.
-stanzas-error-many = Hay demasiadas trazas en curso.
 
 ## Refused changes to contacts
-
-user-error-own-contact = Un usuario no puede ser su propio contacto.
-user-error-shared-contact = Este contacto procede de un grupo compartido. Modifique el grupo.
-user-error-full-roster = La lista de contactos está llena.

@@ -4,10 +4,10 @@ use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use vesta_management::Role::{UserManager, Viewer};
-use vesta_management::error::{Result, invalid_input, none_if_not_found, not_found_error};
+use vesta_management::coded::{ErrorKind, Result, none_if_not_found};
 use vesta_management::list::{Listing, Page};
 use vesta_management::personal_data::{Export, PersonalData};
-use vesta_management::types::{Domain, Done, Saved, done_response, mark_fields_unchanged_if_omitted, saved_response};
+use vesta_management::types::{Domain, Done, Saved, mark_fields_unchanged_if_omitted};
 use vesta_management::{CommandContext, Database, Declarations};
 use vesta_xmpp::BareJid;
 
@@ -17,20 +17,20 @@ use crate::groups::bookmarks::requests::BookmarkRequest;
 use crate::groups::bookmarks::{Bookmark, Nickname, Target};
 
 pub(super) fn declare(it: &mut Declarations) {
-    it.add_command("bookmark.list", "GET /domains/{domain}/bookmarks", Viewer, "Shared bookmarks", list)
+    it.define("bookmark.list", "GET /domains/{domain}/bookmarks", Viewer, "Shared bookmarks", list)
         .describe_group("Put rooms and URLs into users' clients");
     let text = "Create bookmark. Puts a room or URL into the clients of groups, single accounts or everybody.";
-    it.add_command("bookmark.create", "POST /domains/{domain}/bookmarks", UserManager, text, create);
+    it.define("bookmark.create", "POST /domains/{domain}/bookmarks", UserManager, text, create);
     let text = "Bookmark. Shows one bookmark and its recipients.";
-    it.add_command("bookmark.get", "GET /domains/{domain}/bookmarks/{name}", Viewer, text, get);
+    it.define("bookmark.get", "GET /domains/{domain}/bookmarks/{name}", Viewer, text, get);
     let text = "Update bookmark. Omitted fields keep their values.";
-    it.add_command("bookmark.update", "PATCH /domains/{domain}/bookmarks/{name}", UserManager, text, update);
+    it.define("bookmark.update", "PATCH /domains/{domain}/bookmarks/{name}", UserManager, text, update);
     let text = "Edit bookmark. Replaces all fields.";
-    it.add_command("bookmark.set", "PUT /domains/{domain}/bookmarks/{name}", UserManager, text, replace);
+    it.define("bookmark.set", "PUT /domains/{domain}/bookmarks/{name}", UserManager, text, replace);
     let text = "Delete bookmark. The room and the users' own bookmarks stay.";
-    it.add_command("bookmark.delete", "DELETE /domains/{domain}/bookmarks/{name}", UserManager, text, delete);
+    it.define("bookmark.delete", "DELETE /domains/{domain}/bookmarks/{name}", UserManager, text, delete);
     let text = "Bookmarks. Lists the shared bookmarks that name the group.";
-    it.add_command("group.bookmarks", "GET /domains/{domain}/groups/{name}/bookmarks", Viewer, text, list_of_group);
+    it.define("group.bookmarks", "GET /domains/{domain}/groups/{name}/bookmarks", Viewer, text, list_of_group);
     it.personal_data.push(Box::new(BookmarkPersonalData));
 }
 
@@ -38,16 +38,21 @@ struct BookmarkPersonalData;
 
 #[async_trait]
 impl PersonalData for BookmarkPersonalData {
-    async fn export(&self, database: &dyn Database, account: &BareJid, export: &mut Export) -> Result<()> {
+    async fn export(
+        &self,
+        database: &dyn Database,
+        account: &BareJid,
+        export: &mut Export,
+    ) -> vesta_management::Result<()> {
         let key = account_key(account);
         export.add_memberships(database, "bookmarks", &key, &key).await
     }
 }
 
 fn resolve_entity(call: &CommandContext, domain: &Domain) -> Result<BareJid> {
-    call.check_host(domain.as_str())?;
+    call.require_host(domain.as_str())?;
     bookmarks_address(domain.as_str())
-        .ok_or_else(|| invalid_input(format!("the domain {domain} is too long to have bookmarks")))
+        .ok_or_else(|| invalid!("?", "the domain {domain} is too long to have bookmarks", domain))
 }
 
 async fn read_list(call: &CommandContext, domain: &Domain) -> Result<BookmarkList> {
@@ -64,7 +69,7 @@ struct OneBookmark {
 
 impl OneBookmark {
     fn require<T>(&self, found: Option<T>) -> Result<T> {
-        found.ok_or_else(|| not_found_error(format!("bookmark {:?}", self.name)))
+        found.ok_or_else(|| not_found!("?", "there is no bookmark {name:?}", name = self.name))
     }
 
     async fn read(&self, call: &CommandContext) -> Result<Bookmark> {
@@ -72,7 +77,7 @@ impl OneBookmark {
     }
 
     async fn send_request(&self, call: &CommandContext, request: BookmarkRequest) -> Result<()> {
-        let answer = call.send_iq(&resolve_entity(call, &self.domain)?, true, request.to_element()).await;
+        let answer = call.exchange(&resolve_entity(call, &self.domain)?, true, request.to_element()).await;
         self.require(none_if_not_found(answer)?).map(drop)
     }
 }
@@ -125,7 +130,7 @@ async fn list(call: CommandContext, ListBookmarks { domain, listing }: ListBookm
     let found = read_list(&call, &domain).await?.by_name.into_values().filter(|it| {
         [it.name.as_str(), it.display_name(), it.target.as_str()].iter().any(|text| listing.matches_search(text))
     });
-    listing.sort_and_page(found.map(|it| Summary::of(&it)), |it| it.name.clone())
+    listing.sorted_page(found.map(|it| Summary::of(&it)), |it| it.name.clone())
 }
 
 async fn list_of_group(call: CommandContext, group: Group) -> Result<Page<Summary>> {
@@ -180,7 +185,7 @@ impl EditableFields {
             accounts,
             ..current
         };
-        bookmark.check().map_err(invalid_input)?;
+        bookmark.check().map_err(|cause| ErrorKind::Invalid.because(cause))?;
         Ok(bookmark)
     }
 }
@@ -189,7 +194,7 @@ fn saved(verb: &str, domain: Domain, bookmark: &Bookmark) -> Result<Saved<Detail
     let has_recipients = bookmark.is_for_everybody || !bookmark.groups.is_empty() || !bookmark.accounts.is_empty();
     let hint = if has_recipients { "" } else { " Nobody gets it until you name groups, accounts or everybody." };
     let details = Details { domain, bookmark: Summary::of(bookmark) };
-    saved_response(format!("{verb} the bookmark {:?}.{hint}", bookmark.name), details)
+    Ok(Saved::new(notice!("?", "{verb} the bookmark {name:?}.{hint}", verb, hint, name = bookmark.name), details))
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -205,7 +210,10 @@ struct WholeBookmark {
 impl WholeBookmark {
     fn parse(self) -> Result<(Bookmark, OneBookmark)> {
         let Self { subject, target, fields } = self;
-        let blank = Bookmark::new(subject.name.clone(), Target::parse(target.trim()).map_err(invalid_input)?);
+        let blank = Bookmark::new(
+            subject.name.clone(),
+            Target::parse(target.trim()).map_err(|cause| ErrorKind::Invalid.because(cause))?,
+        );
         Ok((fields.apply_to(blank, &subject.domain)?, subject))
     }
 }
@@ -236,7 +244,7 @@ struct Update {
 async fn update(call: CommandContext, Update { subject, target, fields }: Update) -> Result<Saved<Details>> {
     let mut current = subject.read(&call).await?;
     if let Some(target) = target {
-        current.target = Target::parse(target.trim()).map_err(invalid_input)?;
+        current.target = Target::parse(target.trim()).map_err(|cause| ErrorKind::Invalid.because(cause))?;
     }
     let bookmark = fields.apply_to(current, &subject.domain)?;
     subject.send_request(&call, BookmarkRequest::Update(bookmark.clone())).await?;
@@ -245,5 +253,5 @@ async fn update(call: CommandContext, Update { subject, target, fields }: Update
 
 async fn delete(call: CommandContext, subject: OneBookmark) -> Result<Done> {
     subject.send_request(&call, BookmarkRequest::Delete(subject.name.clone())).await?;
-    done_response(format!("Deleted the bookmark {:?}.", subject.name))
+    done!("?", "Deleted the bookmark {name:?}.", name = subject.name)
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use vesta_management::CommandContext;
-use vesta_management::error::Result;
+use vesta_management::coded::Result;
 use vesta_management::types::Properties;
 use vesta_xmpp::BareJid;
 
@@ -32,5 +32,5 @@ pub(super) async fn read_all(call: &CommandContext, service: &BareJid) -> Result
 pub(super) async fn write(call: &CommandContext, group: &BareJid, text: &str) -> Result<()> {
     let mut properties = call.properties(group).await?;
     replace(&mut properties, text);
-    call.set_properties(group, &properties).await
+    call.save_properties(group, &properties).await
 }

@@ -7,13 +7,11 @@ use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use vesta_management::Role::{Administrator, UserManager, Viewer};
+use vesta_management::coded::{ErrorKind, Result, none_if_not_found};
 use vesta_management::command::Effect;
-use vesta_management::error::{Result, invalid_input, none_if_not_found, not_found_error};
 use vesta_management::list::{Listing, Page};
 use vesta_management::personal_data::{Export, PersonalData};
-use vesta_management::types::{
-    Domain, Done, OneAccount, Properties, Saved, done_response, mark_fields_unchanged_if_omitted, saved_response,
-};
+use vesta_management::types::{Domain, Done, OneAccount, Properties, Saved, mark_fields_unchanged_if_omitted};
 use vesta_management::{CommandContext, Database, Declarations};
 use vesta_xmpp::{BareJid, Element, Jid};
 
@@ -31,9 +29,9 @@ const BATCH_SIZE: usize = 1_000;
 const REPUBLISH_INTERVAL: Duration = Duration::from_secs(5);
 
 pub(crate) fn declare(it: &mut Declarations) {
-    it.add_command("group.list", "GET /domains/{domain}/groups", Viewer, "Groups", list);
-    it.add_command("group.create", "POST /domains/{domain}/groups", UserManager, "Create group", create);
-    it.add_command(
+    it.define("group.list", "GET /domains/{domain}/groups", Viewer, "Groups", list);
+    it.define("group.create", "POST /domains/{domain}/groups", UserManager, "Create group", create);
+    it.define(
         "group.get",
         "GET /domains/{domain}/groups/{name}",
         Viewer,
@@ -41,16 +39,10 @@ pub(crate) fn declare(it: &mut Declarations) {
         get,
     );
     let text = "Edit group. Omitted fields keep their values.";
-    it.add_command("group.update", "PATCH /domains/{domain}/groups/{name}", UserManager, text, update);
-    it.add_command("group.show", "GET /domains/{domain}/groups/{name}/members", Viewer, "Members", list_members);
-    it.add_command(
-        "group.add",
-        "POST /domains/{domain}/groups/{name}/members",
-        UserManager,
-        "Add members",
-        add_members,
-    );
-    it.add_command(
+    it.define("group.update", "PATCH /domains/{domain}/groups/{name}", UserManager, text, update);
+    it.define("group.show", "GET /domains/{domain}/groups/{name}/members", Viewer, "Members", list_members);
+    it.define("group.add", "POST /domains/{domain}/groups/{name}/members", UserManager, "Add members", add_members);
+    it.define(
         "group.remove",
         "DELETE /domains/{domain}/groups/{name}/members",
         UserManager,
@@ -58,35 +50,35 @@ pub(crate) fn declare(it: &mut Declarations) {
         remove_members,
     )
     .effect = Effect::Change;
-    it.add_command(
+    it.define(
         "group.delete",
         "DELETE /domains/{domain}/groups/{name}",
         UserManager,
         "Delete group. Its rights and bans in rooms end, and so do its bookmarks. The accounts stay.",
         delete,
     );
-    it.add_command(
+    it.define(
         "group.properties",
         "GET /domains/{domain}/groups/{name}/properties",
         Viewer,
         "Properties. Shows the group's custom key-value pairs.",
         properties,
     );
-    it.add_command(
+    it.define(
         "group.set-properties",
         "PUT /domains/{domain}/groups/{name}/properties",
         UserManager,
         "Edit properties. They are notes for administrators and scripts, and have no effect.",
         set_properties,
     );
-    it.add_command(
+    it.define(
         "group.configure",
         "PUT /domains/{domain}/groups/{name}/sharing",
         UserManager,
         "Set sharing. Decides whose rosters show the group, and under which name.",
         configure_sharing,
     );
-    it.add_command(
+    it.define(
         "user.groups",
         "GET /users/{account}/groups",
         Viewer,
@@ -95,9 +87,9 @@ pub(crate) fn declare(it: &mut Declarations) {
     );
     let text =
         "Delegate. Lets user managers change the members, even if rooms, settings or rules give the group rights.";
-    it.add_command("group.delegate", "PUT /domains/{domain}/groups/{name}/delegation", Administrator, text, delegate);
+    it.define("group.delegate", "PUT /domains/{domain}/groups/{name}/delegation", Administrator, text, delegate);
     let text = "End delegation. If the group carries rights, user managers can no longer change its members.";
-    it.add_command(
+    it.define(
         "group.undelegate",
         "DELETE /domains/{domain}/groups/{name}/delegation",
         Administrator,
@@ -107,13 +99,13 @@ pub(crate) fn declare(it: &mut Declarations) {
     .effect = Effect::Change;
     it.personal_data.push(Box::new(GroupPersonalData));
     bookmarks::declare(it);
-    it.add_job("groups", REPUBLISH_INTERVAL, publish_interrupted_changes);
+    it.define_job("groups", REPUBLISH_INTERVAL, publish_interrupted_changes);
 }
 
 async fn publish_interrupted_changes(call: CommandContext, host: BareJid) -> Result<()> {
     let (service, mut outcome) = (resolve_group_address(&call, host.as_str(), None)?, Ok(()));
     for (group, _) in stored_values(call.database(), service.domain(), PENDING_CHANGE_KEY).await? {
-        outcome = outcome.and(call.send_iq(&group, true, Request::Publish.to_element()).await.map(drop));
+        outcome = outcome.and(call.exchange(&group, true, Request::Publish.to_element()).await.map(drop));
     }
     outcome
 }
@@ -128,11 +120,20 @@ struct GroupPersonalData;
 
 #[async_trait]
 impl PersonalData for GroupPersonalData {
-    async fn rename(&self, call: &CommandContext, rename: &vesta_engine::rename::Rename) -> Result<()> {
-        crate::groups::service::rename::update_administrators(call, rename).await
+    async fn rename(
+        &self,
+        call: &CommandContext,
+        rename: &vesta_engine::rename::Rename,
+    ) -> vesta_management::Result<()> {
+        crate::groups::service::rename::update_administrators(call, rename).await.map_err(Into::into)
     }
 
-    async fn export(&self, database: &dyn Database, account: &BareJid, export: &mut Export) -> Result<()> {
+    async fn export(
+        &self,
+        database: &dyn Database,
+        account: &BareJid,
+        export: &mut Export,
+    ) -> vesta_management::Result<()> {
         export.add_memberships(database, "group", &member_key(account), GROUP_KEY).await
     }
 }
@@ -148,8 +149,8 @@ pub struct Group {
 }
 
 fn resolve_group_address(call: &CommandContext, domain: &str, name: Option<&str>) -> Result<BareJid> {
-    call.check_host(domain)?;
-    group_address(domain, name).ok_or_else(|| invalid_input(format!("the domain {domain} is too long to have groups")))
+    call.require_host(domain)?;
+    group_address(domain, name).ok_or_else(|| invalid!("?", "the domain {domain} is too long to have groups", domain))
 }
 
 pub(crate) async fn is_member(call: &CommandContext, host: &str, group: &str, user: &Jid) -> Result<bool> {
@@ -167,8 +168,8 @@ impl Group {
 
     async fn send_request(&self, call: &CommandContext, request: Request) -> Result<Element> {
         self.check_permitted(call, &request).await?;
-        let answer = none_if_not_found(call.send_iq(&self.address(call)?, true, request.to_element()).await)?;
-        answer.ok_or_else(|| not_found_error(format!("group {:?}", self.name)))
+        let answer = none_if_not_found(call.exchange(&self.address(call)?, true, request.to_element()).await)?;
+        answer.ok_or_else(|| not_found!("?", "there is no group {name:?}", name = self.name))
     }
 
     fn sibling(&self, name: &str) -> Self {
@@ -178,7 +179,7 @@ impl Group {
     async fn header(&self, call: &CommandContext) -> Result<Header> {
         Header::read(call.database(), &self.address(call)?)
             .await?
-            .ok_or_else(|| not_found_error(format!("group {:?}", self.name)))
+            .ok_or_else(|| not_found!("?", "there is no group {name:?}", name = self.name))
     }
 
     /// Fetches the group's members.
@@ -193,10 +194,10 @@ impl Group {
     }
 
     async fn check_sharing(&self, call: &CommandContext, label: Option<&str>, sharing: &Sharing) -> Result<()> {
-        label.map(check_name).transpose().map_err(invalid_input)?;
+        label.map(check_name).transpose().map_err(|cause| ErrorKind::Invalid.because(cause))?;
         for name in Vec::from_iter(sharing.viewer_groups().filter(|name| **name != self.name)) {
             let viewers = none_if_not_found(self.sibling(name).header(call).await)?;
-            viewers.ok_or_else(|| invalid_input(format!("there is no group {name:?} to share with")))?;
+            viewers.ok_or_else(|| invalid!("?", "there is no group {name:?} to share with", name))?;
         }
         Ok(())
     }
@@ -208,7 +209,7 @@ impl Group {
         // An older router ignores the modes that it does not know.
         match (sharing, self.header(call).await?.sharing) {
             (Sharing::Everybody | Sharing::Groups(_), Sharing::Members) => {
-                Err(invalid_input("this sharing is possible once all routers are upgraded"))
+                Err(invalid!("?", "this sharing is possible once all routers are upgraded"))
             }
             _ => Ok(()),
         }
@@ -325,11 +326,11 @@ async fn list(call: CommandContext, ListGroups { domain, listing }: ListGroups) 
             rows.push(GroupRow { group, member_count: counts.get(address.as_str()).copied().unwrap_or(0) });
         }
     }
-    listing.sort_and_page(rows, |it| it.group.name.clone())
+    listing.sorted_page(rows, |it| it.group.name.clone())
 }
 
 async fn groups_of_user(call: CommandContext, OneAccount { account }: OneAccount) -> Result<Page<Name>> {
-    call.check_account_exists(&account).await?;
+    call.require_account(&account).await?;
     let (service, mut names) = (resolve_group_address(&call, account.domain(), None)?, Vec::new());
     for (group, _) in stored_values(call.database(), service.domain(), &member_key(&account)).await? {
         names.extend(Header::read(call.database(), &group).await?.map(|header| Name { name: header.name }));
@@ -396,7 +397,7 @@ async fn create(call: CommandContext, GroupUpdate { group, fields }: GroupUpdate
     if let Some(text) = description {
         description::write(&call, &group.address(&call)?, &text).await?;
     }
-    saved_response(format!("Created the group {:?}.", group.name), get(call, group).await?)
+    Ok(Saved::new(notice!("?", "Created the group {name:?}.", name = group.name), get(call, group).await?))
 }
 
 async fn update(call: CommandContext, GroupUpdate { group, fields }: GroupUpdate) -> Result<Saved<Details>> {
@@ -406,7 +407,7 @@ async fn update(call: CommandContext, GroupUpdate { group, fields }: GroupUpdate
     if let Some(text) = description {
         description::write(&call, &group.address(&call)?, &text).await?;
     }
-    saved_response(format!("Saved the group {:?}.", group.name), get(call, group).await?)
+    Ok(Saved::new(notice!("?", "Saved the group {name:?}.", name = group.name), get(call, group).await?))
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -434,22 +435,22 @@ async fn configure_sharing(
     let sharing = sharing.apply_to(&before, hidden)?;
     let note = if before == Sharing::Nobody && sharing != before { " Its members now see each other." } else { "" };
     group.set_sharing(&call, label, sharing).await?;
-    done_response(format!("Saved the sharing of {:?}.{note}", group.name))
+    done!("?", "Saved the sharing of {name:?}.{note}", note, name = group.name)
 }
 
 async fn delegate(call: CommandContext, group: Group) -> Result<Done> {
     group.send_request(&call, Request::Delegate(true)).await?;
-    done_response(format!("Saved the group {:?}.", group.name))
+    done!("?", "Saved the group {name:?}.", name = group.name)
 }
 
 async fn undelegate(call: CommandContext, group: Group) -> Result<Done> {
     group.send_request(&call, Request::Delegate(false)).await?;
-    done_response(format!("Saved the group {:?}.", group.name))
+    done!("?", "Saved the group {name:?}.", name = group.name)
 }
 
 async fn delete(call: CommandContext, group: Group) -> Result<Done> {
     group.delete(&call).await?;
-    done_response(format!("Deleted the group {:?}.", group.name))
+    done!("?", "Deleted the group {name:?}.", name = group.name)
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -474,7 +475,7 @@ async fn list_members(call: CommandContext, MemberSearch { group, listing }: Mem
     let members = read_members(call.database(), &group.address(&call)?).await?.into_iter();
     let members = members.map(|(member, name)| Member { account: member.to_string(), name });
     let found = members.filter(|it| listing.matches_search(&it.account) || listing.matches_search(&it.name));
-    listing.sort_and_page(found, |it| it.account.clone())
+    listing.sorted_page(found, |it| it.account.clone())
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -494,23 +495,23 @@ impl Members {
 /// Parses an address, or a user's name at `domain`.
 pub(super) fn parse_account(name: &str, domain: &Domain) -> Result<Jid> {
     let text = if name.contains('@') { name.to_owned() } else { format!("{name}@{domain}") };
-    Jid::parse(&text).map(|jid| jid.to_bare().into()).map_err(|_| invalid_input(format!("{name:?} is not an account")))
+    Jid::parse(&text).map(|jid| jid.to_bare().into()).map_err(|_| invalid!("?", "{name:?} is not an account", name))
 }
 
 async fn add_members(call: CommandContext, members: Members) -> Result<Done> {
-    call.check_not_synchronized(members.group.domain.as_str(), &members.group.name, None).await?;
+    call.require_unsynchronized(members.group.domain.as_str(), &members.group.name, None).await?;
     members.group.change_members(&call, Request::Add, members.addresses()?).await?;
-    done_response(format!("Added {} to {:?}.", members.accounts.len(), members.group.name))
+    done!("?", "Added {count} to {name:?}.", count = members.accounts.len(), name = members.group.name)
 }
 
 async fn remove_members(call: CommandContext, members: Members) -> Result<Done> {
-    call.check_not_synchronized(members.group.domain.as_str(), &members.group.name, None).await?;
+    call.require_unsynchronized(members.group.domain.as_str(), &members.group.name, None).await?;
     members.group.change_members(&call, Request::Remove, members.addresses()?).await?;
-    done_response(format!("Removed {} from {:?}.", members.accounts.len(), members.group.name))
+    done!("?", "Removed {count} from {name:?}.", count = members.accounts.len(), name = members.group.name)
 }
 
 async fn properties(call: CommandContext, group: Group) -> Result<Properties> {
-    call.properties(&group.address(&call)?).await
+    call.properties(&group.address(&call)?).await.map_err(Into::into)
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -532,6 +533,6 @@ async fn set_properties(
     if keep_description {
         description::replace(&mut properties, &description::read(&call, &group.address(&call)?).await?);
     }
-    call.set_properties(&group.address(&call)?, &properties).await?;
-    done_response(format!("Saved the properties of {:?}.", group.name))
+    call.save_properties(&group.address(&call)?, &properties).await?;
+    done!("?", "Saved the properties of {name:?}.", name = group.name)
 }

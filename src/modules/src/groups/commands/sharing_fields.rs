@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use vesta_management::error::{Result, invalid_input};
+use vesta_management::coded::Result;
 
 use crate::groups::stored::Sharing;
 
@@ -44,7 +44,7 @@ impl SharingFields {
         let has_new_viewers = viewers != old_viewers && !viewers.is_empty();
         let mode = match (self.shared_with, hidden) {
             (Some(mode), Some(is_hidden)) if is_hidden != (mode == SharedWith::Nobody) => {
-                return Err(invalid_input("hidden and shared_with contradict each other; give only shared_with"));
+                return Err(invalid!("?", "hidden and shared_with contradict each other; give only shared_with"));
             }
             (Some(mode), _) => mode,
             (None, Some(true)) => SharedWith::Nobody,
@@ -54,11 +54,12 @@ impl SharingFields {
         };
         match mode {
             SharedWith::Groups if viewers.is_empty() => {
-                Err(invalid_input("sharing with groups needs at least one viewer group"))
+                Err(invalid!("?", "sharing with groups needs at least one viewer group"))
             }
             SharedWith::Groups => Ok(Sharing::Groups(viewers)),
-            _ if has_new_viewers => Err(invalid_input(
-                "viewer groups apply only if the group is shared with \"groups\", which also shows its members to each other",
+            _ if has_new_viewers => Err(invalid!(
+                "?",
+                "viewer groups apply only if the group is shared with \"groups\", which also shows its members to each other"
             )),
             SharedWith::Nobody => Ok(Sharing::Nobody),
             SharedWith::Members => Ok(Sharing::Members),

@@ -59,7 +59,10 @@ async fn cancel_remote_subscriptions(context: &mut Context<'_>, rename: &Rename)
 }
 
 /// Updates the properties in which the importer and Openfire's REST API keep the administrators of the account's groups.
-pub(crate) async fn update_administrators(call: &CommandContext, rename: &Rename) -> vesta_management::Result<()> {
+pub(crate) async fn update_administrators(
+    call: &CommandContext,
+    rename: &Rename,
+) -> vesta_management::coded::Result<()> {
     let domain = format!("{SUBDOMAIN}.{}", rename.new.domain());
     for (group, _) in stored_values(call.database(), &domain, &member_key(&rename.new)).await? {
         let mut notes = call.properties(&group).await?;
@@ -71,7 +74,7 @@ pub(crate) async fn update_administrators(call: &CommandContext, rename: &Rename
             }
         }
         if notes.properties != before {
-            call.set_properties(&group, &notes).await?;
+            call.save_properties(&group, &notes).await?;
         }
     }
     Ok(())

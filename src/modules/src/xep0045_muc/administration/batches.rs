@@ -4,8 +4,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use vesta_engine::admin_requests::NAMESPACE;
 use vesta_management::Role::{Operator, UserManager};
-use vesta_management::error::{Result, invalid_input};
-use vesta_management::types::{Account, Address, Done, Room, done_response};
+use vesta_management::coded::Result;
+use vesta_management::types::{Account, Address, Done, Room};
 use vesta_management::{CommandContext, Declarations};
 use vesta_xmpp::Element;
 use vesta_xmpp::payload::muc::{Affiliation, Item, admin};
@@ -15,9 +15,9 @@ use super::send_to_room;
 pub(super) fn declare(it: &mut Declarations) {
     let text = "Invite. The room sends an invitation to each user who is not banned. Affiliations do not change. \
                 A user manager's invitation omits the room's password.";
-    it.add_command("room.invite", "POST /rooms/{room}/invitations", UserManager, text, invite).allow_back_end();
+    it.define("room.invite", "POST /rooms/{room}/invitations", UserManager, text, invite).allow_back_end();
     let text = "Set affiliations. Gives up to 500 users the same affiliation, without inviting them.";
-    it.add_command("room.set-affiliations", "POST /rooms/{room}/affiliations", Operator, text, set_affiliations)
+    it.define("room.set-affiliations", "POST /rooms/{room}/affiliations", Operator, text, set_affiliations)
         .allow_back_end();
 }
 
@@ -65,9 +65,9 @@ async fn set_affiliations(
     NewAffiliations { room, affiliation, users }: NewAffiliations,
 ) -> Result<Done> {
     let to = Affiliation::from_name(&affiliation)
-        .ok_or_else(|| invalid_input(format!("{affiliation:?} is not an affiliation")))?;
+        .ok_or_else(|| invalid!("?", "{affiliation:?} is not an affiliation", affiliation))?;
     let item = |user: &Address| Item { affiliation: Some(to), jid: Some(user.to_bare().into()), ..Item::default() };
     let request = admin::Query { items: users.iter().map(item).collect() }.to_element().with("invite", "false");
     send_to_room(&call, &room, true, request).await?;
-    done_response(format!("The affiliation of {} users is now {affiliation}.", users.len()))
+    done!("?", "The affiliation of {count} users is now {affiliation}.", affiliation, count = users.len())
 }

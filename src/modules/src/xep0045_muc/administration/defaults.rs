@@ -4,8 +4,8 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 use vesta_engine::admin_requests::NAMESPACE;
 use vesta_management::Role::{Operator, Viewer};
-use vesta_management::error::{Result, invalid_input};
-use vesta_management::types::{Domain, Done, done_response};
+use vesta_management::coded::{ErrorKind, Result};
+use vesta_management::types::{Domain, Done};
 use vesta_management::{CommandContext, Declarations};
 use vesta_xmpp::payload::data_form::{Form, FormKind};
 use vesta_xmpp::{BareJid, Element};
@@ -16,9 +16,9 @@ use super::service_named;
 
 pub(super) fn declare(it: &mut Declarations) {
     let text = "Room defaults. Shows the configuration with which a service's new rooms start.";
-    it.add_command("room.defaults", "GET /domains/{domain}/room-services/{name}/defaults", Viewer, text, show);
+    it.define("room.defaults", "GET /domains/{domain}/room-services/{name}/defaults", Viewer, text, show);
     let text = "Edit room defaults. Existing rooms do not change. Omitted fields keep their values.";
-    it.add_command("room.set-defaults", "PATCH /domains/{domain}/room-services/{name}/defaults", Operator, text, set);
+    it.define("room.set-defaults", "PATCH /domains/{domain}/room-services/{name}/defaults", Operator, text, set);
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -47,7 +47,7 @@ async fn set(call: CommandContext, NewDefaults { service, mut configuration }: N
     configuration.keep_archiving(Some(defaults::read(call.database(), &service).await?.is_archived));
     let form = configuration.fields().into_iter().fold(Form::new(FormKind::Submit), Form::with);
     send(&call, &service, Element::new(NAMESPACE, REQUEST_NAME).with_child(form.to_element())).await?;
-    done_response(format!("Saved the defaults of {service}."))
+    done!("?", "Saved the defaults of {service}.", service)
 }
 
 /// Deletes the defaults of a service that is about to be removed.
@@ -60,6 +60,6 @@ pub async fn remove_defaults(call: &CommandContext, service: &BareJid) -> Result
 
 async fn send(call: &CommandContext, service: &BareJid, request: Element) -> Result<()> {
     // An older router answers with its list of rooms.
-    let is_applied = call.send_iq(service, true, request).await?.name() == REQUEST_NAME;
-    is_applied.then_some(()).ok_or_else(|| invalid_input(UPGRADE_PENDING))
+    let is_applied = call.exchange(service, true, request).await?.name() == REQUEST_NAME;
+    is_applied.then_some(()).ok_or_else(|| ErrorKind::Invalid.because(UPGRADE_PENDING))
 }

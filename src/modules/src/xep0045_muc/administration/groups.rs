@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use vesta_management::Role::{Operator, Viewer};
-use vesta_management::error::{Result, invalid_input, not_found_error};
+use vesta_management::coded::Result;
 use vesta_management::list::{Listing, Page};
-use vesta_management::types::{Domain, Done, Room, done_response};
+use vesta_management::types::{Domain, Done, Room};
 use vesta_management::{CommandContext, Declarations};
 use vesta_xmpp::BareJid;
 use vesta_xmpp::payload::muc::Affiliation;
@@ -22,18 +22,18 @@ use crate::xep0045_muc::room::groups::GroupAffiliation;
 
 pub(super) fn declare(it: &mut Declarations) {
     let text = "Groups. Lists the groups whose members are affiliated with the room.";
-    it.add_command("room.groups", "GET /rooms/{room}/groups", Viewer, text, list_groups);
+    it.define("room.groups", "GET /rooms/{room}/groups", Viewer, text, list_groups);
     let text = "Set group affiliation. Users have it while they are in the group, unless they have a personal one.";
-    it.add_command("room.group-affiliation", "PUT /rooms/{room}/groups/{group}", Operator, text, set_affiliation);
+    it.define("room.group-affiliation", "PUT /rooms/{room}/groups/{group}", Operator, text, set_affiliation);
     let text = "Rooms. Lists the rooms in which the group has an affiliation.";
-    it.add_command("group.rooms", "GET /domains/{domain}/groups/{name}/rooms", Viewer, text, list_rooms);
+    it.define("group.rooms", "GET /domains/{domain}/groups/{name}/rooms", Viewer, text, list_rooms);
 }
 
 /// The groups that a room refers to.
 pub async fn groups_of(call: &CommandContext, room: &BareJid) -> Result<Vec<GroupAffiliation>> {
     check_room(call, room)?;
     if !call.database().account_exists(room).await? {
-        return Err(not_found_error(format!("room {room}")));
+        return Err(not_found!("?", "there is no room {room}", room));
     }
     let mut groups = Vec::new();
     for (_, value) in call.database().data_with_prefix(room, REFERENCE_KEY_PREFIX).await? {
@@ -66,7 +66,7 @@ async fn list_groups(call: CommandContext, GroupsQuery { room, listing }: Groups
         .await?
         .into_iter()
         .map(|it| GroupRow { group: it.group, affiliation: it.affiliation.name() });
-    listing.search_and_page(rows, |it| it.group.clone())
+    listing.searched_page(rows, |it| it.group.clone())
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -85,12 +85,13 @@ async fn set_affiliation(
     NewAffiliation { room, group, affiliation: name }: NewAffiliation,
 ) -> Result<Done> {
     let affiliation =
-        Affiliation::from_name(&name).ok_or_else(|| invalid_input(format!("{name:?} is not an affiliation")))?;
+        Affiliation::from_name(&name).ok_or_else(|| invalid!("?", "{name:?} is not an affiliation", name))?;
     let is_referenced = groups_of(&call, &room).await?.iter().any(|it| it.group == group);
     let host = call.engine().host_of(room.domain()).and_then(|host| BareJid::parse(host).ok());
-    let group = Group { domain: Domain(host.ok_or_else(|| not_found_error(format!("room {room}")))?), name: group };
+    let group =
+        Group { domain: Domain(host.ok_or_else(|| not_found!("?", "there is no room {room}", room))?), name: group };
     let members = if is_referenced && affiliation == Affiliation::None {
-        call.check_not_synchronized(group.domain.as_str(), &group.name, Some(&room)).await?;
+        call.require_unsynchronized(group.domain.as_str(), &group.name, Some(&room)).await?;
         Default::default()
     } else {
         group.members(&call).await?
@@ -112,7 +113,7 @@ async fn set_affiliation(
             exempt[..count.min(10)].join(", ")
         ),
     };
-    done_response(format!("The affiliation of the group {:?} is now {name}.{note}", group.name))
+    done!("?", "The affiliation of the group {value:?} is now {name}.{note}", name, note, value = group.name)
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -147,7 +148,7 @@ async fn list_rooms(call: CommandContext, RoomsQuery { group, listing }: RoomsQu
         }
     }
     rows.retain(|it| listing.matches_search(it.room.as_str()) || listing.matches_search(&it.title));
-    listing.sort_and_page(rows, |it| it.room.to_string())
+    listing.sorted_page(rows, |it| it.room.to_string())
 }
 
 /// A sentence that names the groups through which a user has an affiliation with a room. Empty if there are none.

@@ -6,9 +6,9 @@ use vesta_engine::account_id::AccountId;
 use vesta_engine::admin_requests::NAMESPACE;
 use vesta_engine::message_store::StoredQuery;
 use vesta_management::Role::Operator;
+use vesta_management::coded::{Result, none_if_not_found};
 use vesta_management::command::Effect;
-use vesta_management::error::{Result, none_if_not_found, not_found_error};
-use vesta_management::types::{Done, Room, Time, done_response};
+use vesta_management::types::{Done, Room, Time};
 use vesta_management::{CommandContext, Declarations};
 use vesta_xmpp::Element;
 
@@ -20,13 +20,12 @@ const DELETION_BATCH_SIZE: u32 = 250;
 
 pub(super) fn declare(it: &mut Declarations) {
     let text = "Join history. Shows the messages that the room keeps for joining users, even without an archive.";
-    it.add_command("room.join-history", "GET /rooms/{room}/join-history", Operator, text, show).effect =
-        Effect::AuditedRead;
+    it.define("room.join-history", "GET /rooms/{room}/join-history", Operator, text, show).effect = Effect::AuditedRead;
     let text = "Clear history. Deletes the room's messages from the archive, the search index and the join history.";
-    it.add_command("room.clear-history", "DELETE /rooms/{room}/history", Operator, text, clear);
+    it.define("room.clear-history", "DELETE /rooms/{room}/history", Operator, text, clear);
     let text =
         "Remove message. Removes one message from the archive and the join history, and tells the occupants' clients.";
-    it.add_command("room.remove-message", "DELETE /rooms/{room}/history/{id}", Operator, text, remove);
+    it.define("room.remove-message", "DELETE /rooms/{room}/history/{id}", Operator, text, remove);
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -80,8 +79,8 @@ struct OneMessage {
 async fn remove(call: CommandContext, OneMessage { room, id, reason }: OneMessage) -> Result<Done> {
     let request = Element::new(NAMESPACE, "remove-message").with_optional("reason", reason).with_text(id.trim());
     none_if_not_found(send_to_room(&call, &room, true, request).await)?
-        .ok_or_else(|| not_found_error("such message"))?;
-    done_response("Removed the message.")
+        .ok_or_else(|| not_found!("?", "there is no such message"))?;
+    done!("?", "Removed the message.")
 }
 
 /// Messages that are archived during the deletion stay.
@@ -100,5 +99,5 @@ async fn clear(call: CommandContext, OneRoom { room }: OneRoom) -> Result<Done> 
     }
     // The room may have reloaded its history from the archive in the meantime.
     send_to_room(&call, &room, true, request).await?;
-    done_response(format!("Cleared the history of {room}."))
+    done!("?", "Cleared the history of {room}.", room)
 }

@@ -5,8 +5,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use vesta_engine::admin_requests::NAMESPACE;
 use vesta_management::Role::Viewer;
+use vesta_management::coded::Result;
 use vesta_management::database::AccountValue;
-use vesta_management::error::Result;
 use vesta_management::list::{Listing, Page};
 use vesta_management::types::{Domain, Time};
 use vesta_management::{CommandContext, Declarations};
@@ -23,7 +23,7 @@ const SCAN_PAGE_SIZE: u64 = 1_000;
 const COUNT_CONCURRENCY: usize = 32;
 
 pub(super) fn declare(it: &mut Declarations) {
-    it.add_command("room.list", "GET /rooms", Viewer, "Rooms", list);
+    it.define("room.list", "GET /rooms", Viewer, "Rooms", list);
 }
 
 /// The number of a service's rooms.
@@ -139,7 +139,7 @@ async fn read_page(call: &CommandContext, services: &[BareJid], listing: &Listin
     if listing.sort.as_deref() == Some("occupants") {
         add_occupant_counts(call, &mut rows).await?;
     }
-    listing.sort_and_page(rows, |row| row.room.clone())
+    listing.sorted_page(rows, |row| row.room.clone())
 }
 
 async fn add_occupant_count(call: &CommandContext, row: &mut RoomRow) -> Result<()> {
@@ -147,7 +147,7 @@ async fn add_occupant_count(call: &CommandContext, row: &mut RoomRow) -> Result<
         && let Ok(room) = BareJid::from_prepared(&row.room)
     {
         row.occupants =
-            call.send_iq(&room, false, Element::new(NAMESPACE, "occupant-count")).await?.text().parse().ok();
+            call.exchange(&room, false, Element::new(NAMESPACE, "occupant-count")).await?.text().parse().ok();
     }
     Ok(())
 }

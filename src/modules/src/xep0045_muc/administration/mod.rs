@@ -27,7 +27,7 @@ mod subscriptions;
 
 use vesta_engine::Engine;
 use vesta_engine::admin_requests::NAMESPACE;
-use vesta_management::error::{Result, none_if_not_found, not_found_error};
+use vesta_management::coded::{Result, none_if_not_found};
 use vesta_management::{CommandContext, Declarations};
 use vesta_xmpp::{BareJid, Element, Jid};
 
@@ -59,19 +59,19 @@ pub(crate) fn declare(declarations: &mut Declarations) {
 
 /// The main room service of a virtual host.
 pub fn main_service(call: &CommandContext, domain: &str) -> Result<BareJid> {
-    call.service(MODULE_NAME, domain)
+    call.service_of(MODULE_NAME, domain)
 }
 
 /// The room services of a virtual host, beginning with the main one. Empty if rooms are disabled.
 pub fn services(call: &CommandContext, domain: &str) -> Result<Vec<BareJid>> {
-    call.services(MODULE_NAME, domain)
+    call.services_of(MODULE_NAME, domain)
 }
 
 /// The room service at a subdomain of a virtual host.
 pub fn service_named(call: &CommandContext, host: &str, subdomain: &str) -> Result<BareJid> {
     let address = BareJid::parse(&format!("{subdomain}.{host}")).ok();
     let found = services(call, host)?.into_iter().find(|service| Some(service) == address.as_ref());
-    found.ok_or_else(|| not_found_error(format!("room service {subdomain:?}")))
+    found.ok_or_else(|| not_found!("?", "there is no room service {subdomain:?}", subdomain))
 }
 
 /// The domains at which a host may have stored rooms, whether or not they are served.
@@ -83,12 +83,13 @@ pub fn claimed_domains(engine: &Engine, host: &str) -> Vec<String> {
 pub fn check_room(call: &CommandContext, room: &BareJid) -> Result<()> {
     main_service(call, room.domain())?;
     let is_served = services(call, room.domain())?.contains(&room.to_domain());
-    is_served.then_some(()).ok_or_else(|| not_found_error(format!("room {room}")))
+    is_served.then_some(()).ok_or_else(|| not_found!("?", "there is no room {room}", room))
 }
 
 async fn send_to_room(call: &CommandContext, room: &BareJid, is_set: bool, request: Element) -> Result<Element> {
     check_room(call, room)?;
-    none_if_not_found(call.send_iq(room, is_set, request).await)?.ok_or_else(|| not_found_error(format!("room {room}")))
+    none_if_not_found(call.exchange(room, is_set, request).await)?
+        .ok_or_else(|| not_found!("?", "there is no room {room}", room))
 }
 
 /// Resolves a room's occupant JIDs to real JIDs, and leaves other addresses unchanged. Empty if the room does not exist.
@@ -98,7 +99,7 @@ pub async fn real_addresses(call: &CommandContext, room: &BareJid, targets: &[Ji
     }
     let items = Vec::from_iter(targets.iter().map(|jid| Element::new(NAMESPACE, "item").with("jid", jid.as_str())));
     let answer = none_if_not_found(
-        call.send_iq(room, false, Element::new(NAMESPACE, "real-addresses").with_children(items)).await,
+        call.exchange(room, false, Element::new(NAMESPACE, "real-addresses").with_children(items)).await,
     )?;
     Ok(answer.iter().flat_map(Element::children).filter_map(|it| Jid::parse(it.attribute("jid")?).ok()).collect())
 }

@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use vesta_management::Role::{Operator, Viewer};
-use vesta_management::error::{Result, invalid_input, none_if_not_found, not_found_error};
+use vesta_management::coded::{Result, none_if_not_found};
 use vesta_management::list::{Listing, Page};
-use vesta_management::people::{Named, Person, page_of_people};
-use vesta_management::types::{Address, Done, Room, done_response};
+use vesta_management::people::{Named, Person, page_with_names};
+use vesta_management::types::{Address, Done, Room};
 use vesta_management::{CommandContext, Declarations};
 use vesta_xmpp::BareJid;
 use vesta_xmpp::payload::muc::{Affiliation, Item, Role, admin};
@@ -17,7 +17,7 @@ use super::rooms::read_configuration;
 use super::send_to_room;
 
 pub(super) fn declare(it: &mut Declarations) {
-    it.add_command(
+    it.define(
         "room.occupants",
         "GET /rooms/{room}/occupants",
         Viewer,
@@ -25,7 +25,7 @@ pub(super) fn declare(it: &mut Declarations) {
         list_occupants,
     )
     .allow_back_end();
-    it.add_command(
+    it.define(
         "room.kick",
         "DELETE /rooms/{room}/occupants/{nick}",
         Operator,
@@ -33,7 +33,7 @@ pub(super) fn declare(it: &mut Declarations) {
         kick,
     )
     .allow_back_end();
-    it.add_command(
+    it.define(
         "room.affiliations",
         "GET /rooms/{room}/affiliations",
         Viewer,
@@ -41,7 +41,7 @@ pub(super) fn declare(it: &mut Declarations) {
         list_affiliations,
     )
     .allow_back_end();
-    it.add_command(
+    it.define(
         "room.affiliation",
         "PUT /rooms/{room}/affiliations/{member}",
         Operator,
@@ -102,7 +102,7 @@ async fn list_occupants(
         role: item.role.map_or("none", Role::name),
         affiliation: item.affiliation.map_or("none", Affiliation::name),
     });
-    page_of_people(&call, &listing, occupants.collect()).await
+    page_with_names(&call, &listing, occupants.collect()).await
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -170,7 +170,7 @@ async fn list_affiliations(
         nick: item.nick,
         reason: item.reason,
     });
-    page_of_people(&call, &listing, affiliates.collect()).await
+    page_with_names(&call, &listing, affiliates.collect()).await
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -191,14 +191,14 @@ async fn set_affiliation(
     NewAffiliation { room, member, affiliation, reason }: NewAffiliation,
 ) -> Result<Done> {
     let to = Affiliation::from_name(&affiliation)
-        .ok_or_else(|| invalid_input(format!("{affiliation:?} is not an affiliation")))?;
+        .ok_or_else(|| invalid!("?", "{affiliation:?} is not an affiliation", affiliation))?;
     let note = match to {
         Affiliation::None => super::groups::describe_groups_of(&call, &room, &member.to_bare()).await?,
         _ => String::new(),
     };
     let item = Item { affiliation: Some(to), jid: Some(member.to_bare().into()), reason, ..Item::default() };
     send_to_room(&call, &room, true, admin::Query { items: vec![item] }.to_element()).await?;
-    done_response(format!("The affiliation of {member} is now {affiliation}.{note}"))
+    done!("?", "The affiliation of {member} is now {affiliation}.{note}", member, affiliation, note)
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -216,6 +216,6 @@ async fn kick(call: CommandContext, Kick { room, nick, reason }: Kick) -> Result
     let item = Item { role: Some(Role::None), nick: Some(nick.clone()), reason, ..Item::default() };
     let kicked =
         none_if_not_found(send_to_room(&call, &room, true, admin::Query { items: vec![item] }.to_element()).await)?;
-    kicked.ok_or_else(|| not_found_error(format!("occupant {nick:?}")))?;
-    done_response(format!("Kicked {nick:?}."))
+    kicked.ok_or_else(|| not_found!("?", "there is no occupant {nick:?}", nick))?;
+    done!("?", "Kicked {nick:?}.", nick)
 }

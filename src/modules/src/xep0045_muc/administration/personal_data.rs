@@ -5,7 +5,7 @@ use vesta_engine::account_id::AccountId;
 use vesta_engine::message_store::{StoredId, StoredMessage};
 use vesta_engine::rename::Rename;
 use vesta_engine::{DomainKind, StoreError, Timestamp, audit};
-use vesta_management::error::{Result, none_if_not_found};
+use vesta_management::coded::{Result, none_if_not_found};
 use vesta_management::personal_data::{Erasure, Export, ExportPart, PersonalData};
 use vesta_management::{CommandContext, Database};
 use vesta_xmpp::{BareJid, Element, Envelope, Jid, ns};
@@ -22,7 +22,12 @@ pub(super) struct RoomPersonalData;
 
 #[async_trait]
 impl PersonalData for RoomPersonalData {
-    async fn export(&self, database: &dyn Database, account: &BareJid, export: &mut Export) -> Result<()> {
+    async fn export(
+        &self,
+        database: &dyn Database,
+        account: &BareJid,
+        export: &mut Export,
+    ) -> vesta_management::Result<()> {
         let key = affiliation_key(account);
         export.add_memberships(database, "room", &key, &key).await?;
         let key = subscription_key(account);
@@ -39,7 +44,7 @@ impl PersonalData for RoomPersonalData {
         Ok(())
     }
 
-    async fn erase(&self, call: &CommandContext, erasure: &mut Erasure) -> Result<()> {
+    async fn erase(&self, call: &CommandContext, erasure: &mut Erasure) -> vesta_management::Result<()> {
         if erasure.keep_conversations {
             return Ok(());
         }
@@ -50,7 +55,7 @@ impl PersonalData for RoomPersonalData {
     }
 
     /// Updates the real JID that the account's messages have in non-anonymous rooms.
-    async fn rename(&self, call: &CommandContext, rename: &Rename) -> Result<()> {
+    async fn rename(&self, call: &CommandContext, rename: &Rename) -> vesta_management::Result<()> {
         let Some(owner) = call.database().name_owner(&rename.new).await? else { return Ok(()) };
         let mut messages = RoomMessages::new(call.database(), owner.id);
         while let Some((room, page)) = messages.next().await? {
@@ -65,7 +70,12 @@ impl PersonalData for RoomPersonalData {
     }
 
     /// Whether a room relayed the message for `account`: an invitation, a decline (XEP-0045 §7.8.2) or a private message.
-    async fn has_relayed_message(&self, call: &CommandContext, message: &Element, account: &BareJid) -> Result<bool> {
+    async fn has_relayed_message(
+        &self,
+        call: &CommandContext,
+        message: &Element,
+        account: &BareJid,
+    ) -> vesta_management::Result<bool> {
         if message
             .child(ns::MUC_USER, "x")
             .into_iter()
@@ -87,7 +97,7 @@ impl PersonalData for RoomPersonalData {
         _: &CommandContext,
         stanza: &[u8],
         rename: &Rename,
-    ) -> Result<Option<Vec<u8>>> {
+    ) -> vesta_management::Result<Option<Vec<u8>>> {
         Ok(["invite", "decline"].into_iter().find_map(|child| with_new_real_jid(stanza, child, "from", rename)))
     }
 }
@@ -105,7 +115,7 @@ async fn erase_messages(call: &CommandContext, erasure: &mut Erasure, id: Accoun
         erasure.deleted_message_count += call.database().delete_messages(&room, &ids).await?;
         // Only after the room's last page, so that the room cannot reload an erased message.
         if messages.page_cursor.is_none() && call.engine().host_of(room.domain()).is_some() {
-            none_if_not_found(call.send_iq(&room, true, request.clone().with_children(subject.take())).await)?;
+            none_if_not_found(call.exchange(&room, true, request.clone().with_children(subject.take())).await)?;
         }
     }
     Ok(())

@@ -4,11 +4,9 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use vesta_engine::admin_requests;
 use vesta_management::Role::{Operator, Viewer};
-use vesta_management::error::{ErrorKind, Result, invalid_input, none_if_not_found, not_found_error};
+use vesta_management::coded::{ErrorKind, Result, none_if_not_found};
 use vesta_management::list::Page;
-use vesta_management::types::{
-    Address, Done, Password, Prose, Room, Saved, done_response, mark_fields_unchanged_if_omitted, saved_response,
-};
+use vesta_management::types::{Address, Done, Password, Prose, Room, Saved, mark_fields_unchanged_if_omitted};
 use vesta_management::{CommandContext, Declarations};
 use vesta_xmpp::payload::data_form::{Field, Form, FormKind};
 use vesta_xmpp::payload::muc::owner::{Destroy, Query};
@@ -24,43 +22,29 @@ use crate::forms::{self, Setting};
 const FIELD_PREFIX: &str = "muc#roomconfig_";
 
 pub(super) fn declare(it: &mut Declarations) {
-    it.add_command("room.create", "POST /rooms", Operator, "Create room. The room is persistent.", create)
+    it.define("room.create", "POST /rooms", Operator, "Create room. The room is persistent.", create).allow_back_end();
+    it.define("room.get", "GET /rooms/{room}", Viewer, "Room. Shows one room's owner, subject and configuration.", get)
         .allow_back_end();
-    it.add_command(
-        "room.get",
-        "GET /rooms/{room}",
-        Viewer,
-        "Room. Shows one room's owner, subject and configuration.",
-        get,
-    )
-    .allow_back_end();
-    it.add_command(
-        "room.update",
-        "PATCH /rooms/{room}",
-        Operator,
-        "Edit room. Omitted fields keep their values.",
-        update,
-    )
-    .allow_back_end();
-    it.add_command("room.show", "GET /rooms/{room}/settings", Viewer, "Settings", show_settings).allow_back_end();
-    it.add_command("room.configure", "PATCH /rooms/{room}/settings", Operator, "Configure room", configure);
-    it.add_command(
+    it.define("room.update", "PATCH /rooms/{room}", Operator, "Edit room. Omitted fields keep their values.", update)
+        .allow_back_end();
+    it.define("room.show", "GET /rooms/{room}/settings", Viewer, "Settings", show_settings).allow_back_end();
+    it.define("room.configure", "PATCH /rooms/{room}/settings", Operator, "Configure room", configure);
+    it.define(
         "room.set",
         "PUT /rooms/{room}/settings/{name}",
         Operator,
         "Change. Changes one of the room's settings.",
         set_setting,
     );
-    it.add_command(
+    it.define(
         "room.subject",
         "GET /rooms/{room}/subject",
         Viewer,
         "Subject. Shows the room's current subject.",
         get_subject,
     );
-    it.add_command("room.set-subject", "PUT /rooms/{room}/subject", Operator, "Set subject", set_subject)
-        .allow_back_end();
-    it.add_command(
+    it.define("room.set-subject", "PUT /rooms/{room}/subject", Operator, "Set subject", set_subject).allow_back_end();
+    it.define(
         "room.close",
         "DELETE /rooms/{room}",
         Operator,
@@ -73,7 +57,7 @@ pub(super) fn declare(it: &mut Declarations) {
 pub(super) async fn read_configuration(call: &CommandContext, room: &Room) -> Result<Form> {
     match Query::parse(&send_to_room(call, room, false, Query::Configure(None).to_element()).await?)? {
         Query::Configure(Some(form)) => Ok(form),
-        _ => Err(not_found_error(format!("configuration of {room}"))),
+        _ => Err(not_found!("?", "there is no configuration of {room}", room)),
     }
 }
 
@@ -132,11 +116,11 @@ impl EditableFields {
 /// subscriptions.
 fn check_supported(wanted: &Configuration, current: &Configuration) -> Result<()> {
     if wanted.subscriptions == Some(true) && current.subscriptions.is_none() {
-        return Err(invalid_input(super::subscriptions::DISABLED));
+        return Err(ErrorKind::Invalid.because(super::subscriptions::DISABLED));
     }
     let is_ignored = (wanted.announcements == Some(true) && current.announcements.is_none())
         || (wanted.retention_days > Some(0) && current.retention_days.is_none());
-    if is_ignored { Err(invalid_input(UPGRADE_PENDING)) } else { Ok(()) }
+    if is_ignored { Err(ErrorKind::Invalid.because(UPGRADE_PENDING)) } else { Ok(()) }
 }
 
 /// Builds a configuration form from `NAME=VALUE` lines. [`SUBSCRIPTION_FIELD`] is the only name without a prefix.
@@ -148,7 +132,11 @@ fn parse_settings(lines: &[String]) -> Result<Form> {
         }
     }
     if let Some(name) = RoomConfig::field_with_ignored_value(&form) {
-        return Err(invalid_input(format!("{} takes exactly one value", name.trim_start_matches(FIELD_PREFIX))));
+        return Err(invalid!(
+            "?",
+            "{trim_start_matches} takes exactly one value",
+            trim_start_matches = name.trim_start_matches(FIELD_PREFIX)
+        ));
     }
     Ok(form)
 }
@@ -193,7 +181,7 @@ async fn create(
     NewRoom { room, owner, mut fields, mut settings }: NewRoom,
 ) -> Result<Saved<Details>> {
     if none_if_not_found(read_configuration(&call, &room).await)?.is_some() {
-        return Err(ErrorKind::Conflict.with_detail(format!("{room} exists already")));
+        return Err(failure!(Conflict, "?", "{room} exists already", room));
     }
     let value_of = |setting: &str, name| setting.trim_start_matches(FIELD_PREFIX).strip_prefix(name).map(str::to_owned);
     let is_persistent =
@@ -201,7 +189,7 @@ async fn create(
     if fields.configuration.persistent.replace(true) == Some(false)
         || settings.iter().any(|it| is_persistent(it) == Some(false))
     {
-        return Err(invalid_input("a new room is empty, so it must be persistent"));
+        return Err(invalid!("?", "a new room is empty, so it must be persistent"));
     }
     settings.retain(|setting| is_persistent(setting).is_none());
     fields.apply_preset();
@@ -218,7 +206,7 @@ async fn create(
         destroy_room(call, DestroyRoom { room, reason: None, alternate: None }).await?;
         return Err(error);
     }
-    saved_response(format!("Created {room}.{note}"), get(call, OneRoom { room }).await?)
+    Ok(Saved::new(notice!("?", "Created {room}.{note}", room, note), get(call, OneRoom { room }).await?))
 }
 
 async fn finish_creation(call: &CommandContext, room: &Room, fields: EditableFields) -> Result<()> {
@@ -254,7 +242,7 @@ async fn update(
     let form = build_form(&fields, owner.as_deref(), &[])?;
     // Validate the form before writing the subject, so that a refused request changes nothing.
     let checked = RoomConfig::default().with_form(&old_form).and_then(|config| config.with_form(&form));
-    checked.map_err(|error| invalid_input(error.to_string()))?;
+    checked.map_err(|error| ErrorKind::Invalid.because(error.to_string()))?;
     if let Some(subject) = fields.subject.filter(|subject| *subject != old.subject) {
         write_subject(&call, &room, subject).await?;
     }
@@ -266,8 +254,8 @@ async fn update(
         Some(days) => format!(" Messages older than {days} days will be deleted."),
     };
     match none_if_not_found(get(call, OneRoom { room: room.clone() }).await)? {
-        None => saved_response(format!("Destroyed {room}, because it is empty and not persistent."), None),
-        details => saved_response(format!("Saved {room}.{warning}"), details),
+        None => Ok(Saved::new(notice!("?", "Destroyed {room}, because it is empty and not persistent.", room), None)),
+        details => Ok(Saved::new(notice!("?", "Saved {room}.{warning}", room, warning), details)),
     }
 }
 
@@ -285,7 +273,7 @@ async fn show_settings(
     ShowSettings { room, with_password }: ShowSettings,
 ) -> Result<Page<Setting>> {
     if with_password && !call.is_cli_caller() {
-        return Err(ErrorKind::Forbidden.with_detail("only vesta ctl can read a room's password"));
+        return Err(failure!(Forbidden, "?", "only vesta ctl can read a room's password"));
     }
     Ok(forms::settings_from_form(&read_configuration(&call, &room).await?, FIELD_PREFIX, with_password))
 }
@@ -304,7 +292,7 @@ async fn configure(call: CommandContext, Settings { room, settings }: Settings) 
     submit_configuration(&call, &room, form).await?;
     let is_gone = none_if_not_found(read_configuration(&call, &room).await)?.is_none();
     let note = if is_gone { " The room was destroyed, because it is empty and not persistent." } else { "" };
-    done_response(format!("Configured {room}.{note}"))
+    done!("?", "Configured {room}.{note}", room, note)
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -353,7 +341,7 @@ struct NewSubject {
 async fn set_subject(call: CommandContext, NewSubject { room, new }: NewSubject) -> Result<Done> {
     read_configuration(&call, &room).await?;
     write_subject(&call, &room, new.subject.unwrap_or_default()).await?;
-    done_response(format!("Set the subject of {room}."))
+    done!("?", "Set the subject of {room}.", room)
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -369,5 +357,5 @@ struct DestroyRoom {
 async fn destroy_room(call: CommandContext, DestroyRoom { room, reason, alternate }: DestroyRoom) -> Result<Done> {
     let destroy = Destroy { alternate: alternate.map(|room| room.0.into()), reason, password: None };
     send_to_room(&call, &room, true, Query::Destroy(destroy).to_element()).await?;
-    done_response(format!("Destroyed {room}."))
+    done!("?", "Destroyed {room}.", room)
 }

@@ -3,10 +3,10 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use vesta_management::Role::{Operator, Viewer};
-use vesta_management::error::{ErrorKind, Result, invalid_input};
+use vesta_management::coded::{ErrorKind, Result};
 use vesta_management::list::{Listing, Page};
-use vesta_management::people::{Named, Person, page_of_people};
-use vesta_management::types::{Account, Address, Done, Room, Time, done_response};
+use vesta_management::people::{Named, Person, page_with_names};
+use vesta_management::types::{Account, Address, Done, Room, Time};
 use vesta_management::{CommandContext, Declarations};
 
 use super::rooms::read_configuration;
@@ -19,16 +19,14 @@ pub(super) const DISABLED: &str = "room subscriptions are off for this domain; s
 
 pub(super) fn declare(it: &mut Declarations) {
     let text = "Subscribers. Lists the users who get the room's events without joining it.";
-    it.add_command("room.subscribers", "GET /rooms/{room}/subscribers", Viewer, text, list_subscribers)
-        .allow_back_end();
+    it.define("room.subscribers", "GET /rooms/{room}/subscribers", Viewer, text, list_subscribers).allow_back_end();
     let text = "Subscribe. Adds a subscriber, or changes a subscription. A members-only room takes only its members.";
-    it.add_command("room.subscribe", "PUT /rooms/{room}/subscribers/{member}", Operator, text, subscribe)
-        .allow_back_end();
+    it.define("room.subscribe", "PUT /rooms/{room}/subscribers/{member}", Operator, text, subscribe).allow_back_end();
     let text = "Unsubscribe. The user's affiliation stays.";
-    it.add_command("room.unsubscribe", "DELETE /rooms/{room}/subscribers/{member}", Operator, text, unsubscribe)
+    it.define("room.unsubscribe", "DELETE /rooms/{room}/subscribers/{member}", Operator, text, unsubscribe)
         .allow_back_end();
     let text = "Room subscriptions. Lists the rooms whose events the user gets without joining them.";
-    it.add_command("user.subscriptions", "GET /users/{account}/subscriptions", Viewer, text, list_subscriptions)
+    it.define("user.subscriptions", "GET /users/{account}/subscriptions", Viewer, text, list_subscriptions)
         .allow_back_end();
 }
 
@@ -62,31 +60,37 @@ async fn subscribe(
     let (engine, account) = (call.engine(), member.to_bare());
     let hooks = engine.host_of(room.domain()).and_then(|host| engine.hooks(host));
     if !hooks.is_some_and(|hooks| hooks.has_module(MODULE_NAME)) {
-        return Err(ErrorKind::Conflict.with_detail(DISABLED));
+        return Err(ErrorKind::Conflict.because(DISABLED));
     }
     if let Some(domain) = call.caller_domain().filter(|domain| *domain != account.domain()) {
         let text = format!("your role is limited to {domain}; invite users of other domains instead");
-        return Err(ErrorKind::Forbidden.with_detail(text));
+        return Err(ErrorKind::Forbidden.because(text));
     }
     if engine.routes().is_host(account.domain()) {
-        call.check_account_exists(&account).await?;
+        call.require_account(&account).await?;
     }
     let nodes = events.iter().map(|name| parse_node(name)).collect::<Result<Nodes>>()?;
     let result = send_to_room(&call, &room, true, element("subscribe", Some(&account), nick.as_deref(), nodes)).await?;
-    done_response(format!("Subscribed {account} to {room} as {:?}.", result.attribute("nick").unwrap_or_default()))
+    done!(
+        "?",
+        "Subscribed {account} to {room} as {unwrap_or_default:?}.",
+        account,
+        room,
+        unwrap_or_default = result.attribute("nick").unwrap_or_default()
+    )
 }
 
 fn parse_node(name: &str) -> Result<Node> {
     Node::parse(name).ok_or_else(|| {
         let known = Vec::from_iter(Node::ALL.iter().map(|node| node.name())).join(", ");
-        invalid_input(format!("{name:?} is not an event; use one of {known}"))
+        invalid!("?", "{name:?} is not an event; use one of {known}", name, known)
     })
 }
 
 async fn unsubscribe(call: CommandContext, OneSubscriber { room, member }: OneSubscriber) -> Result<Done> {
     let account = member.to_bare();
     send_to_room(&call, &room, true, element("unsubscribe", Some(&account), None, Nodes::default())).await?;
-    done_response(format!("{account} is no longer subscribed to {room}."))
+    done!("?", "{account} is no longer subscribed to {room}.", account, room)
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -117,7 +121,7 @@ async fn list_subscribers(
     SubscribersQuery { room, listing }: SubscribersQuery,
 ) -> Result<Page<Named<RoomSubscriber>>> {
     let config = RoomConfig::default().with_form(&read_configuration(&call, &room).await?);
-    let config = config.map_err(|error| ErrorKind::Unavailable.with_detail(error.to_string()))?;
+    let config = config.map_err(|error| ErrorKind::Unavailable.because(error.to_string()))?;
     let stored = call.database().data_with_prefix(&room, KEY_PREFIX).await?;
     let subscriptions = stored.iter().filter_map(|(key, value)| Subscription::parse_entry(key, value));
     let rows = Vec::from_iter(subscriptions.map(|(account, it)| RoomSubscriber {
@@ -127,7 +131,7 @@ async fn list_subscribers(
         events: it.nodes.iter().map(Node::name).collect(),
         since: Time(it.subscribed_at.0),
     }));
-    page_of_people(&call, &listing, rows).await
+    page_with_names(&call, &listing, rows).await
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -150,12 +154,12 @@ async fn list_subscriptions(
     call: CommandContext,
     SubscriptionsQuery { account, listing }: SubscriptionsQuery,
 ) -> Result<Page<RoomSubscription>> {
-    call.check_account_exists(&account).await?;
+    call.require_account(&account).await?;
     let rows = subscriptions_of(call.database(), &account).await?.into_iter().map(|(room, it)| RoomSubscription {
         room: Room(room),
         nick: it.nick,
         events: it.nodes.iter().map(Node::name).collect(),
         since: Time(it.subscribed_at.0),
     });
-    listing.search_and_page(rows, |row| row.room.to_string())
+    listing.searched_page(rows, |row| row.room.to_string())
 }

@@ -61,7 +61,7 @@ pub(crate) fn register(hooks: &mut Hooks) {
 }
 
 pub(crate) fn declare(declarations: &mut Declarations) {
-    declarations.add_job("muc", Duration::from_secs(3_600), prune_expired);
+    declarations.define_job("muc", Duration::from_secs(3_600), prune_expired);
 }
 
 /// Adds the ended subscriptions of local accounts to the store changes, and gives their notices an id behind the room's messages.
@@ -163,11 +163,11 @@ async fn prune(context: &mut Context<'_>) -> Result<(), StoreError> {
     context.write(changes).await
 }
 
-async fn prune_expired(call: CommandContext, host: BareJid) -> vesta_management::Result<()> {
-    for service in call.services(MODULE_NAME, host.as_str())? {
+async fn prune_expired(call: CommandContext, host: BareJid) -> vesta_management::coded::Result<()> {
+    for service in call.services_of(MODULE_NAME, host.as_str())? {
         for (room, value) in crate::entity::stored_values(call.database(), service.as_str(), SUMMARY_KEY).await? {
             if Summary::parse(&value).is_none_or(|it| it.first_expiry <= call.now()) {
-                call.send_iq(&room, true, Element::new(ADMIN_NAMESPACE, "prune")).await?;
+                call.exchange(&room, true, Element::new(ADMIN_NAMESPACE, "prune")).await?;
             }
         }
     }

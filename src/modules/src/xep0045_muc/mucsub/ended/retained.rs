@@ -106,14 +106,14 @@ pub(super) fn drop_unneeded(periods: &[Period]) -> Vec<Change> {
 }
 
 /// Has every room delete the retained messages that an erase request covers.
-pub(crate) async fn erase_everywhere(call: &CommandContext, request: Element) -> vesta_management::Result<()> {
+pub(crate) async fn erase_everywhere(call: &CommandContext, request: Element) -> vesta_management::coded::Result<()> {
     let request = request.with_namespace(ADMIN_NAMESPACE);
     let mut last = String::new();
     while let Some((name, _)) = call.database().next_owner_with_value(SECRETS_KEY, &last).await? {
         if let Ok(room) = BareJid::from_prepared(&name)
             && call.engine().host_of(room.domain()).is_some()
         {
-            call.send_iq(&room, true, request.clone()).await?;
+            call.exchange(&room, true, request.clone()).await?;
         }
         last = name;
     }

@@ -1,0 +1,47 @@
+//! Renders the errors and confirmations of commands in a viewer's language.
+
+use fluent_bundle::FluentArgs;
+use vesta_notice::Notice;
+
+use super::Language;
+
+impl Language {
+    /// Formats the Fluent message of a notice's code. A notice without one is shown in English.
+    pub(crate) fn render(self, notice: &Notice) -> String {
+        let (mut arguments, mut next) = (FluentArgs::new(), String::new());
+        for (name, value) in notice.arguments() {
+            match (name.as_str(), value.english().parse::<u64>()) {
+                ("next", _) => next = format!(" {}", self.render(value)),
+                ("rest", _) => arguments.set(name, self.render(value)),
+                ("count", Ok(number)) => arguments.set(name, number),
+                _ => arguments.set(name, value.english()),
+            }
+        }
+        let text = notice.code().and_then(|code| self.optional_text(code, &arguments));
+        text.map_or_else(|| as_sentence(notice.english().trim()), |text| text + &next)
+    }
+}
+
+/// Adds a capital letter and a full stop. A leading address or key keeps its case.
+fn as_sentence(text: &str) -> String {
+    let Some(first) = text.chars().next() else { return String::new() };
+    let (first, rest) = text.split_at(first.len_utf8());
+    let is_address = text.split(' ').next().is_some_and(|word| word.contains(['@', '.', '_']));
+    format!("{}{}.", if is_address { first.into() } else { first.to_uppercase() }, rest.trim_end_matches('.'))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_code_and_not_the_wording_selects_the_translation() {
+        let german = Language::negotiate("de");
+        let notice = crate::error::no_domain("a.example").notice.reworded(|_| "any words".into());
+        assert_eq!(
+            german.render(&notice.followed_by("it boils".into())),
+            "Die Domain a.example gibt es nicht. It boils."
+        );
+        assert_eq!(german.render(&"there is no domain a.example".into()), "There is no domain a.example.");
+    }
+}
