@@ -155,3 +155,30 @@ pub fn done_response(message: impl Into<String>) -> Result<Done> {
 pub fn saved_response<T>(message: impl Into<String>, object: T) -> Result<Saved<T>> {
     Ok(Saved::new(message.into().into(), object))
 }
+
+#[cfg(test)]
+mod tests {
+    use futures_util::FutureExt;
+    use serde_json::{from_value, json};
+
+    use super::*;
+    use crate::types::Nothing;
+    use crate::{Error, ErrorKind, coded};
+
+    #[test]
+    fn plain_and_coded_errors_read_each_others_json() {
+        let plain = Error { kind: ErrorKind::NotFound, detail: "there is no domain a".into() };
+        assert_eq!(from_value::<Error>(json!(coded::no_domain("a"))).unwrap(), plain);
+        assert_eq!(from_value::<coded::Error>(json!(plain)).unwrap().code(), "not-found");
+    }
+
+    #[test]
+    fn a_handler_that_an_extension_has_wrapped_runs_with_plain_output() {
+        let save = |(), _: Nothing| std::future::ready::<coded::Result<Done>>(done!("saved", "Saved."));
+        let mut command = DeclaredCommand::define("a.b", "PUT /a", Role::Viewer, "Save", save);
+        let inner = command.handler;
+        command.handler = Box::new(move |(), input| Box::pin(inner((), input).map(|output| Ok(json!([output?])))));
+        let output = command.into_handler()((), Default::default()).now_or_never();
+        assert_eq!(output, Some(Ok(json!([{ "message": "Saved." }]))));
+    }
+}
