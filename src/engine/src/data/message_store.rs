@@ -171,6 +171,13 @@ pub struct StoredQuery {
     pub backwards: bool,
 }
 
+impl StoredQuery {
+    /// A query for the oldest `limit` messages of a view, without filters.
+    pub(crate) fn oldest(view: View, limit: u32) -> Self {
+        Self { view, peer: None, after: None, before: None, ids: None, limit, backwards: false }
+    }
+}
+
 /// An entry as a query returns it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StoredMessage {

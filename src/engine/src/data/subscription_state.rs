@@ -204,28 +204,24 @@ impl State {
 
     /// The transition for a stanza from the user (§A.2).
     pub(crate) fn outbound_transition(self, request: Request) -> (ShouldForward, State) {
-        find_transition(
-            self,
-            match request {
-                Subscribe => &OUTBOUND_SUBSCRIBE_TRANSITIONS,
-                Unsubscribe => &OUTBOUND_UNSUBSCRIBE_TRANSITIONS,
-                Subscribed => &OUTBOUND_SUBSCRIBED_TRANSITIONS,
-                Unsubscribed => &OUTBOUND_UNSUBSCRIBED_TRANSITIONS,
-            },
-        )
+        let table = match request {
+            Subscribe => &OUTBOUND_SUBSCRIBE_TRANSITIONS,
+            Unsubscribe => &OUTBOUND_UNSUBSCRIBE_TRANSITIONS,
+            Subscribed => &OUTBOUND_SUBSCRIBED_TRANSITIONS,
+            Unsubscribed => &OUTBOUND_UNSUBSCRIBED_TRANSITIONS,
+        };
+        find_transition(self, table)
     }
 
     /// The transition for a stanza from the contact (§A.3).
     pub(crate) fn inbound_transition(self, request: Request) -> (ShouldForward, State) {
-        find_transition(
-            self,
-            match request {
-                Subscribe => &INBOUND_SUBSCRIBE_TRANSITIONS,
-                Unsubscribe => &INBOUND_UNSUBSCRIBE_TRANSITIONS,
-                Subscribed => &INBOUND_SUBSCRIBED_TRANSITIONS,
-                Unsubscribed => &INBOUND_UNSUBSCRIBED_TRANSITIONS,
-            },
-        )
+        let table = match request {
+            Subscribe => &INBOUND_SUBSCRIBE_TRANSITIONS,
+            Unsubscribe => &INBOUND_UNSUBSCRIBE_TRANSITIONS,
+            Subscribed => &INBOUND_SUBSCRIBED_TRANSITIONS,
+            Unsubscribed => &INBOUND_UNSUBSCRIBED_TRANSITIONS,
+        };
+        find_transition(self, table)
     }
 }
 

@@ -68,7 +68,7 @@ pub(super) async fn would_be_out_of_order(
 
 fn offline_query(sender: &Jid, limit: u32) -> StoredQuery {
     let peer = Some(sender.clone());
-    StoredQuery { view: View::Waiting, peer, after: None, before: None, ids: None, limit, backwards: false }
+    StoredQuery { peer, ..StoredQuery::oldest(View::Waiting, limit) }
 }
 
 /// Sends a resource without presence the offline messages that must precede `stanza`: the older ones from the same sender to the same full
@@ -383,15 +383,7 @@ async fn load_archived(context: &mut Context<'_>, ids: Vec<StoredId>) -> Result<
     // Callers may not have loaded the message store's state, which includes the key for archive ids.
     context.ports.load_archive_ids().await?;
     context.load_former_names().await?;
-    let query = StoredQuery {
-        view: View::Archived,
-        peer: None,
-        after: None,
-        before: None,
-        ids: Some(ids),
-        limit: PAGE_SIZE,
-        backwards: false,
-    };
+    let query = StoredQuery { ids: Some(ids), ..StoredQuery::oldest(View::Archived, PAGE_SIZE) };
     context.ports.store().log_page(&context.account.jid, &query).await
 }
 
@@ -419,15 +411,7 @@ pub(crate) async fn resend_stored_messages(
 /// to it alone.
 async fn flush_offline(context: &mut Context<'_>) -> Result<(), StoreError> {
     context.load_former_names().await?;
-    let mut query = StoredQuery {
-        view: View::Waiting,
-        peer: None,
-        after: None,
-        before: None,
-        ids: None,
-        limit: PAGE_SIZE,
-        backwards: false,
-    };
+    let mut query = StoredQuery::oldest(View::Waiting, PAGE_SIZE);
     loop {
         let recipients = context.sessions().into_iter().filter(|session| session.accepts_messages());
         let recipients: Vec<_> = recipients.map(|session| session.key).collect();

@@ -52,15 +52,7 @@ async fn deleted_from_store(context: &mut Context<'_>, stanzas: &[Arc<Envelope>]
         let mut missing = Vec::new();
         for entries in entries.chunks(PAGE_MESSAGES) {
             let (ids, limit) = (Some(entries.iter().map(|(_, id)| *id).collect()), entries.len() as u32);
-            let query = StoredQuery {
-                view: View::Archived,
-                peer: None,
-                after: None,
-                before: None,
-                ids,
-                limit,
-                backwards: false,
-            };
+            let query = StoredQuery { ids, ..StoredQuery::oldest(View::Archived, limit) };
             let page = store.log_page(&owner, &query).await?;
             for (index, id) in entries {
                 match page.binary_search_by_key(id, |it| it.id) {
