@@ -4,7 +4,6 @@ use vesta_engine::StoreError;
 use vesta_xmpp::BareJid;
 
 use super::SqlStore;
-use super::query::{Param, Record};
 use crate::database::{Row, Value};
 use crate::fault::DatabaseFault;
 pub use crate::statements::audit::Entry;
@@ -106,7 +105,7 @@ impl SqlStore {
         sql: &'static str,
         filter: &Filter<'_>,
         more: &[u64],
-    ) -> Result<Vec<Record>, StoreError> {
+    ) -> Result<Vec<Row>, StoreError> {
         let pattern = |text: &String| format!("%{}%", text.replace('!', "!!").replace('%', "!%").replace('_', "!_"));
         let texts = |term: &SearchTerm| -> [String; 5] {
             let mut texts =
@@ -114,10 +113,10 @@ impl SqlStore {
             std::array::from_fn(|_| texts.next().unwrap_or_default())
         };
         let terms = Vec::from_iter(filter.terms.iter().flat_map(|term| term.as_ref().map(texts).unwrap_or_default()));
-        let mut params = Vec::from([filter.domain, filter.command, filter.outcome].map(Param::from));
-        params.extend([filter.time.start, filter.time.end].map(Param::from));
-        params.extend(terms.iter().map(|text| Param::from(text.as_str())));
-        params.extend(more.iter().copied().map(Param::from));
+        let mut params = Vec::from([filter.domain, filter.command, filter.outcome].map(Value::from));
+        params.extend([filter.time.start, filter.time.end].map(Value::from));
+        params.extend(terms.iter().map(|text| Value::from(text.as_str())));
+        params.extend(more.iter().copied().map(Value::from));
         self.query(sql, &params).await
     }
 
@@ -145,17 +144,15 @@ impl SqlStore {
                 "AND id <= $66 ORDER BY id DESC LIMIT $67"
             ),
         };
-        let entry = |row: &Record| {
-            let [actor, via, command, input, outcome] =
-                ["actor", "via", "command", "input", "outcome"].map(|it| row.text(it));
+        let entry = |row: &Row| {
             Ok(ListedEntry {
                 id: row.number("id")?,
                 recorded_at: row.number("at")?,
-                actor: actor?,
-                interface: via?,
-                command: command?,
-                input: input?,
-                outcome: outcome?,
+                actor: row.text("actor")?,
+                interface: row.text("via")?,
+                command: row.text("command")?,
+                input: row.text("input")?,
+                outcome: row.text("outcome")?,
             })
         };
         self.query_audit_log(sql, filter, &[start, limit]).await?.iter().map(entry).collect()
@@ -171,9 +168,7 @@ impl SqlStore {
                 outcome => break outcome?,
             }
         };
-        Ok(row
-            .ok_or_else(|| StoreError::Broken("the database returned no id for the audit entry".into()))?
-            .get_u64("id")?)
+        row.ok_or_else(|| StoreError::Broken("the database returned no id for the audit entry".into()))?.number("id")
     }
 
     /// Sets an audit entry's outcome to `outcome`. `subjects` lists the accounts that the entry mentioned when it was appended. If erasing
@@ -187,7 +182,7 @@ impl SqlStore {
     ) -> Result<(), StoreError> {
         let sql = "UPDATE audit_log SET outcome = CASE WHEN subjects = $2 THEN $3 ELSE $4 END WHERE id = $1";
         let values = [Value::from_u64(id), Value::Text(subjects), Value::Text(outcome), Value::Text(if_erased)];
-        self.reader.ready_database()?.fetch_rows(sql, &values).await?;
+        self.query(sql, &values).await?;
         self.changed.notify_one();
         Ok(())
     }
@@ -253,20 +248,15 @@ impl SqlStore {
     pub async fn begin_erasure(&self, account: &BareJid, new_pseudonym: &str, now: u64) -> Result<String, StoreError> {
         let sql = "INSERT INTO pending_erasures (account, pseudonym, tried_at) VALUES ($1, $2, $3) \
                    ON CONFLICT (account) DO UPDATE SET tried_at = excluded.tried_at RETURNING pseudonym";
-        let row = self
-            .reader
-            .fetch_optional_row(sql, &[Value::Jid(account), Value::Text(new_pseudonym), Value::from_u64(now)])
-            .await?;
-        Ok(row
-            .ok_or_else(|| StoreError::Broken("the database returned no pseudonym for the erasure".into()))?
-            .get("pseudonym")?)
+        let values = [Value::Jid(account), Value::Text(new_pseudonym), Value::from_u64(now)];
+        let row = self.reader.fetch_optional_row(sql, &values).await?;
+        row.ok_or_else(|| StoreError::Broken("the database returned no pseudonym for the erasure".into()))?
+            .text("pseudonym")
     }
 
     /// Completes an erasure by deleting its pending record, which is the only link between the account and its pseudonym.
     pub async fn finish_erasure(&self, account: &BareJid) -> Result<(), StoreError> {
-        self.reader
-            .fetch_rows("DELETE FROM pending_erasures WHERE account = $1", &[Value::Jid(account)])
-            .await
-            .map(drop)
+        let sql = "DELETE FROM pending_erasures WHERE account = $1";
+        self.reader.fetch_rows(sql, &[Value::Jid(account)]).await.map(drop)
     }
 }

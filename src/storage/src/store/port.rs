@@ -279,10 +279,8 @@ impl Store for SqlStore {
         let sql = "SELECT key, value FROM account_data WHERE account = $1 AND key >= $2 AND key < $3 ORDER BY key";
         // `;` follows `:` in ASCII, so `end` is the exclusive upper bound of all keys with the prefix.
         let end = [prefix.trim_end_matches(':'), ";"].concat();
-        let rows = self
-            .reader
-            .fetch_rows(sql, &[Value::Text(account.as_str()), Value::Text(prefix), Value::Text(&end)])
-            .await?;
+        let values = [Value::Text(account.as_str()), Value::Text(prefix), Value::Text(&end)];
+        let rows = self.reader.fetch_rows(sql, &values).await?;
         rows.iter().map(|row| Ok((row.get("key")?, row.get::<Vec<u8>>("value")?.into()))).collect()
     }
 
@@ -337,13 +335,7 @@ impl Store for SqlStore {
         self.execute_operation(fence, account, Operation::Change(changes)).await.map(drop)
     }
 
-    fn submit(
-        &self,
-        fence: Fence,
-        account: &BareJid,
-        changes: Vec<Change>,
-        done: Box<dyn FnOnce(Result<(), StoreError>) + Send>,
-    ) {
+    fn submit(&self, fence: Fence, account: &BareJid, changes: Vec<Change>, done: Callback) {
         match self.reader.ready_database() {
             Ok(_) => self.write_queue_for(fence.shard).submit(fence, account, Operation::Change(changes), done),
             Err(error) => done(Err(error)),
@@ -395,10 +387,8 @@ impl SqlStore {
     /// # Errors
     /// The database is unavailable.
     pub async fn find_deployment_secret(&self, name: &str) -> Result<Option<Vec<u8>>, StoreError> {
-        let row = self
-            .reader
-            .fetch_optional_row("SELECT value FROM deployment_secrets WHERE name = $1", &[Value::Text(name)])
-            .await?;
+        let sql = "SELECT value FROM deployment_secrets WHERE name = $1";
+        let row = self.reader.fetch_optional_row(sql, &[Value::Text(name)]).await?;
         Ok(row.map(|row| row.get("value")).transpose()?)
     }
 

@@ -157,12 +157,8 @@ impl Operation {
                 let is_created = create_account(connection, account, credentials, *now).await?;
                 if is_created {
                     if let Some(id) = id {
-                        connection
-                            .execute(
-                                INSERT_ID,
-                                &[Value::Text(id.as_str()), Value::Jid(account), Value::from_u64(now.0)],
-                            )
-                            .await?;
+                        let values = [Value::Text(id.as_str()), Value::Jid(account), Value::from_u64(now.0)];
+                        connection.execute(INSERT_ID, &values).await?;
                     }
                     state::create_store(connection, account, pending.owner(account)).await?;
                 }

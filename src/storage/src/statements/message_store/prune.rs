@@ -245,12 +245,8 @@ async fn record_last_id(reader: &Reader, number: Value<'_>, before: StoredId) ->
 /// Removes deleted entries, and any older ones, from the search index.
 async fn remove_from_search_index(reader: &Reader, number: Value<'_>, deleted: &[Row]) -> Result<(), StoreError> {
     if let Some(last) = deleted.iter().filter_map(|row| row.get_u64("id").ok()).max() {
-        reader
-            .fetch_archive_rows(
-                "DELETE FROM search_entries WHERE owner = $1 AND id <= $2",
-                &[number, Value::from_u64(last)],
-            )
-            .await?;
+        let sql = "DELETE FROM search_entries WHERE owner = $1 AND id <= $2";
+        reader.fetch_archive_rows(sql, &[number, Value::from_u64(last)]).await?;
     }
     Ok(())
 }

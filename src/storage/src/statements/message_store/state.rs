@@ -99,9 +99,8 @@ pub(crate) async fn dedup_keys_since(
 ) -> Result<Vec<EntryDedupKeys>, StoreError> {
     let sql = "SELECT id, ingress, origin FROM log_entries WHERE owner = (SELECT number FROM logs WHERE account = $1) \
                AND id >= $2 ORDER BY id DESC LIMIT $3 + 0";
-    let rows = reader
-        .fetch_owner_rows(sql, &[Value::Jid(account), Value::from_u64(since.0), Value::Integer(limit.into())])
-        .await?;
+    let values = [Value::Jid(account), Value::from_u64(since.0), Value::Integer(limit.into())];
+    let rows = reader.fetch_owner_rows(sql, &values).await?;
     Ok(rows.iter().filter_map(|row| read_dedup_keys(row).transpose()).collect::<Result<_, _>>()?)
 }
 

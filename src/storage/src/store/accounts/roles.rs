@@ -4,7 +4,6 @@ use vesta_engine::StoreError;
 use vesta_xmpp::BareJid;
 
 use crate::database::{Row, Value, read_account_jid};
-use crate::fault::DatabaseFault;
 use crate::store::SqlStore;
 
 /// A role, and the domain that it is limited to. An empty domain means all.
@@ -17,25 +16,18 @@ pub struct StoredRole {
 }
 
 impl StoredRole {
-    pub(crate) fn from_row(row: &Row) -> Result<Self, DatabaseFault> {
+    pub(crate) fn from_row(row: &Row) -> Result<Self, StoreError> {
         Ok(Self { role: row.get("role")?, domain: row.get("domain")? })
     }
 }
 
-fn read_role_assignment(row: &Row) -> Result<(BareJid, StoredRole, String), DatabaseFault> {
+fn read_role_assignment(row: &Row) -> Result<(BareJid, StoredRole, String), StoreError> {
     Ok((read_account_jid(row)?, StoredRole::from_row(row)?, row.get("source")?))
 }
 
 impl SqlStore {
     async fn query_role(&self, sql: &'static str, account: &BareJid) -> Result<Option<StoredRole>, StoreError> {
-        Ok(self
-            .reader
-            .ready_database()?
-            .fetch_rows(sql, &[Value::Jid(account)])
-            .await?
-            .first()
-            .map(StoredRole::from_row)
-            .transpose()?)
+        self.query(sql, &[Value::Jid(account)]).await?.first().map(StoredRole::from_row).transpose()
     }
 
     /// The account's role, whether an administrator or directory synchronization granted it.
@@ -67,24 +59,14 @@ impl SqlStore {
         }
         let sql = if account.is_some() { select!("account = $1") } else { select!("$1 = ''") };
         let values = [Value::Text(account.map_or("", |it| it.as_str())), Value::Text(domain)];
-        Ok(self
-            .reader
-            .ready_database()?
-            .fetch_rows(sql, &values)
-            .await?
-            .iter()
-            .map(read_role_assignment)
-            .collect::<Result<_, _>>()?)
+        self.query(sql, &values).await?.iter().map(read_role_assignment).collect()
     }
 
     /// Replaces or revokes the role that [`SqlStore::role`] returns. `source` is the identity provider that manages the role, or empty.
     pub async fn set_role(&self, account: &BareJid, role: Option<&StoredRole>, source: &str) -> Result<(), StoreError> {
         let Some(StoredRole { role, domain }) = role else {
-            return self
-                .reader
-                .fetch_rows("DELETE FROM admin_roles WHERE account = $1", &[Value::Jid(account)])
-                .await
-                .map(drop);
+            let sql = "DELETE FROM admin_roles WHERE account = $1";
+            return self.reader.fetch_rows(sql, &[Value::Jid(account)]).await.map(drop);
         };
         let sql = "INSERT INTO admin_roles (account, role, domain, source) VALUES ($1, $2, $3, $4) \
                    ON CONFLICT (account) DO UPDATE SET role = excluded.role, domain = excluded.domain, source = excluded.source";
@@ -96,13 +78,7 @@ impl SqlStore {
     pub async fn roles_of_host(&self, host: &str) -> Result<Vec<(BareJid, StoredRole, String)>, StoreError> {
         let sql = "SELECT r.account, r.role, r.domain, r.source FROM admin_roles r \
                    WHERE (SELECT a.domain FROM accounts a WHERE a.account = r.account) = $1";
-        Ok(self
-            .reader
-            .fetch_rows(sql, &[Value::Text(host)])
-            .await?
-            .iter()
-            .map(read_role_assignment)
-            .collect::<Result<_, _>>()?)
+        self.reader.fetch_rows(sql, &[Value::Text(host)]).await?.iter().map(read_role_assignment).collect()
     }
 
     /// The role derived from the account's groups at the OpenID provider, as of its last console login.
@@ -113,11 +89,8 @@ impl SqlStore {
     /// Replaces or deletes the role that [`SqlStore::sso_role`] returns.
     pub async fn set_sso_role(&self, account: &BareJid, role: Option<&StoredRole>) -> Result<(), StoreError> {
         let Some(StoredRole { role, domain }) = role else {
-            return self
-                .reader
-                .fetch_rows("DELETE FROM sso_roles WHERE account = $1", &[Value::Jid(account)])
-                .await
-                .map(drop);
+            let sql = "DELETE FROM sso_roles WHERE account = $1";
+            return self.reader.fetch_rows(sql, &[Value::Jid(account)]).await.map(drop);
         };
         let sql = "INSERT INTO sso_roles (account, role, domain) VALUES ($1, $2, $3) \
                    ON CONFLICT (account) DO UPDATE SET role = excluded.role, domain = excluded.domain";

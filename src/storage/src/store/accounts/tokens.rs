@@ -6,7 +6,6 @@ use vesta_xmpp::BareJid;
 
 use super::roles::StoredRole;
 use crate::database::{Row, Value, read_account_jid};
-use crate::fault::DatabaseFault;
 use crate::store::SqlStore;
 
 /// An API token, console session or set-up link. Times are milliseconds since 1970.
@@ -33,7 +32,7 @@ pub struct StoredToken {
     pub last_used_at: u64,
 }
 
-fn read_token(row: &Row) -> Result<StoredToken, DatabaseFault> {
+fn read_token(row: &Row) -> Result<StoredToken, StoreError> {
     Ok(StoredToken {
         hash: row.get("hash")?,
         kind: row.get("kind")?,
@@ -64,7 +63,7 @@ impl SqlStore {
             Value::from_u64(token.expires_at),
             Value::from_u64(token.last_used_at),
         ];
-        self.reader.ready_database()?.fetch_rows(sql, &values).await?;
+        self.query(sql, &values).await?;
         Ok(())
     }
 
@@ -72,28 +71,14 @@ impl SqlStore {
     pub async fn token(&self, hash: &str) -> Result<Option<StoredToken>, StoreError> {
         let sql = "SELECT hash, kind, name, account, generation, parent, role, domain, expires_at, used_at \
                    FROM admin_tokens WHERE hash = $1";
-        Ok(self
-            .reader
-            .ready_database()?
-            .fetch_rows(sql, &[Value::Text(hash)])
-            .await?
-            .first()
-            .map(read_token)
-            .transpose()?)
+        self.query(sql, &[Value::Text(hash)]).await?.first().map(read_token).transpose()
     }
 
     /// The API tokens of `domain`, or of all domains if `domain` is empty.
     pub async fn api_tokens(&self, domain: &str) -> Result<Vec<StoredToken>, StoreError> {
         let sql = "SELECT hash, kind, name, account, generation, parent, role, domain, expires_at, used_at \
                    FROM admin_tokens WHERE kind = 'api' AND $1 IN ('', domain)";
-        Ok(self
-            .reader
-            .ready_database()?
-            .fetch_rows(sql, &[Value::Text(domain)])
-            .await?
-            .iter()
-            .map(read_token)
-            .collect::<Result<_, _>>()?)
+        self.query(sql, &[Value::Text(domain)]).await?.iter().map(read_token).collect()
     }
 
     /// Records when a token was used.

@@ -3,8 +3,8 @@
 use vesta_engine::StoreError;
 use vesta_management::database::KeyedRequest;
 
+use crate::database::Row;
 use crate::store::SqlStore;
-use crate::store::query::Record;
 
 /// The number of keys that one statement deletes.
 const PRUNE_BATCH_SIZE: u64 = 1_000;
@@ -29,7 +29,7 @@ pub(super) async fn begin_attempt(
         request.created_at.into(),
         expired_before.into(),
     ];
-    let holder = |row: &Record| {
+    let holder = |row: &Row| {
         Ok(KeyedRequest {
             message_id: row.text("message_id")?,
             created_at: row.number("created_at")?,

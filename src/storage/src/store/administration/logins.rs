@@ -7,9 +7,8 @@ use vesta_engine::StoreError;
 use vesta_xmpp::BareJid;
 
 use crate::database::ColumnType::{Boolean, Integer, Text};
-use crate::database::{BulkStatement, Value};
+use crate::database::{BulkStatement, Row, Value};
 use crate::store::SqlStore;
-use crate::store::query::Record;
 
 /// An account keeps this many rows of successes and as many of failures, so that a flood of failures cannot hide a success.
 const ROWS_PER_KIND_MAX: usize = 25;
@@ -98,7 +97,7 @@ impl SqlStore {
     pub async fn logins(&self, account: &BareJid) -> Result<Vec<StoredLogin>, StoreError> {
         let sql = "SELECT address, method, outcome, attempts, last_at, was_delayed, generation FROM login_history \
                    WHERE account = $1";
-        let read = |row: &Record| {
+        let read = |row: &Row| {
             Ok(StoredLogin {
                 account: account.to_string(),
                 address: row.text("address")?,

@@ -11,6 +11,7 @@ use vesta_management::database::{AccountValue, Database, Item, KeyedRequest};
 use vesta_xmpp::BareJid;
 
 use super::idempotency_keys;
+use super::values::read_account_value;
 use crate::store::SqlStore;
 
 #[async_trait]
@@ -22,19 +23,31 @@ impl Database for SqlStore {
         range: Range<&str>,
         limit: u64,
     ) -> Result<Vec<AccountValue>, StoreError> {
-        SqlStore::account_values_in_range(self, domain, key, range, limit).await
+        let sql = "SELECT a.account, a.created_at, d.value FROM accounts a JOIN account_data d ON d.account = a.account AND d.key = $5 \
+                   WHERE a.domain = $1 AND a.account >= $2 AND a.account < $3 AND d.account >= $2 AND d.account < $3 \
+                   ORDER BY a.account LIMIT $4";
+        let params = [domain.into(), range.start.into(), range.end.into(), limit.into(), key.into()];
+        self.query(sql, &params).await?.iter().map(read_account_value).collect()
     }
 
     async fn next_owner_with_value(&self, key: &str, after: &str) -> Result<Option<(String, Vec<u8>)>, StoreError> {
-        SqlStore::next_account_value(self, key, after).await
+        let sql = "SELECT account, value FROM account_data WHERE key = $2 AND account > $1 ORDER BY account LIMIT 1";
+        let rows = self.query(sql, &[after.into(), key.into()]).await?;
+        rows.first().map(|row| Ok((row.text("account")?, row.bytes("value")?))).transpose()
     }
 
     async fn owners_with_value(&self, key: &str, preferred: &str) -> Result<Vec<(String, Vec<u8>)>, StoreError> {
-        SqlStore::accounts_with_key(self, key, preferred).await
+        let sql = "SELECT d.account, COALESCE((SELECT value FROM account_data g WHERE g.account = d.account AND g.key = $2), d.value) AS head \
+                   FROM account_data d WHERE d.key = $1 ORDER BY d.account";
+        let rows = self.query(sql, &[key.into(), preferred.into()]).await?;
+        rows.iter().map(|row| Ok((row.text("account")?, row.bytes("head")?))).collect()
     }
 
     async fn accounts_created_before(&self, domain: &str, key: &str, before: u64) -> Result<Vec<BareJid>, StoreError> {
-        SqlStore::accounts_with_key_created_before(self, domain, key, before).await
+        let sql = "SELECT a.account FROM accounts a JOIN account_data d ON d.account = a.account AND d.key = $3 \
+                   WHERE a.domain = $1 AND a.created_at < $2 ORDER BY a.account";
+        let rows = self.query(sql, &[domain.into(), before.into(), key.into()]).await?;
+        Ok(rows.iter().filter_map(|row| BareJid::parse(&row.text("account").ok()?).ok()).collect())
     }
 
     async fn items_after(&self, after: &Item, head_bytes: usize) -> Result<Vec<Item>, StoreError> {

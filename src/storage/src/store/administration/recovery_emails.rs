@@ -62,7 +62,7 @@ impl SqlStore {
         let sql = "SELECT account FROM recovery_emails WHERE lower(email) = $1 ORDER BY account LIMIT $2";
         let email = email.to_ascii_lowercase();
         let values = [Value::Text(&email), Value::from_u64(limit)];
-        let rows = self.reader.ready_database()?.fetch_rows(sql, &values).await?;
+        let rows = self.query(sql, &values).await?;
         Ok(rows.iter().map(read_account_jid).collect::<Result<_, _>>()?)
     }
 }

@@ -2,10 +2,9 @@
 
 use vesta_engine::StoreError;
 
-use crate::database::{OPERATION_TIMEOUT, Value};
+use crate::database::{OPERATION_TIMEOUT, Row, Value};
 use crate::fault::DatabaseFault;
 use crate::store::SqlStore;
-use crate::store::query::Record;
 
 const DELETE_SETTING: &str = "DELETE FROM runtime_settings WHERE scope = $1 AND key = $2";
 const UPSERT_SETTING: &str = "INSERT INTO runtime_settings (scope, key, value, changed_at) VALUES ($1, $2, $3, $4) \
@@ -33,7 +32,7 @@ impl SqlStore {
     }
 
     pub(crate) async fn stored_settings(&self) -> Result<Vec<StoredSetting>, StoreError> {
-        let setting = |row: &Record| {
+        let setting = |row: &Row| {
             Ok(StoredSetting {
                 scope: row.text("scope")?,
                 key: row.text("key")?,

@@ -6,9 +6,8 @@ use vesta_engine::StoreError;
 use vesta_management::list::fold;
 
 use crate::database::ColumnType::{Integer, Text};
-use crate::database::{BulkStatement, Value};
+use crate::database::{BulkStatement, Row, Value};
 use crate::store::SqlStore;
-use crate::store::query::Record;
 
 /// The number of stale entries per read. Each vCard may have a photo.
 const BATCH_ENTRIES: u64 = 128;
@@ -63,7 +62,7 @@ impl SqlStore {
                    COALESCE((SELECT value FROM collection_items i WHERE i.account = u.account \
                    AND i.collection = 'pubsub:urn:xmpp:vcard4' ORDER BY i.place DESC LIMIT 1), $3) AS vcard4_item \
                    FROM user_index u WHERE domain = $1 AND account > $2 AND change_id <> 0 ORDER BY account LIMIT $4";
-        let read = |row: &Record| {
+        let read = |row: &Row| {
             Ok(StaleEntry {
                 account: row.text("account")?,
                 vcard: row.bytes("vcard")?,

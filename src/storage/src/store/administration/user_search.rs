@@ -6,8 +6,8 @@ use vesta_engine::StoreError;
 use vesta_management::list::{fold, search_words};
 
 use super::users::{StoredUser, read_user};
+use crate::database::{Row, Value};
 use crate::store::SqlStore;
-use crate::store::query::{Param, Record};
 
 /// The filter for a list of accounts.
 #[derive(Clone, Copy, Debug)]
@@ -107,7 +107,7 @@ static BY_ADDRESS: LazyLock<Statement> = LazyLock::new(|| {
 static ASCENDING: LazyLock<Statement> = LazyLock::new(|| Statement::sorted("ASC"));
 static DESCENDING: LazyLock<Statement> = LazyLock::new(|| Statement::sorted("DESC"));
 
-fn read_found_user(row: &Record) -> Result<FoundUser, StoreError> {
+fn read_found_user(row: &Row) -> Result<FoundUser, StoreError> {
     Ok(FoundUser { user: read_user(row)?, name: row.optional_text("name")?, email: row.optional_text("email")? })
 }
 
@@ -152,13 +152,13 @@ impl SqlStore {
         &self,
         statement: &'static Statement,
         query: UserQuery<'_>,
-        further_params: &[Param<'_>],
-    ) -> Result<Vec<Record>, StoreError> {
+        further_params: &[Value<'_>],
+    ) -> Result<Vec<Row>, StoreError> {
         let ([first, second, rest], online_accounts) =
             (query.patterns(), serde_json::json!(query.online_accounts).to_string());
         let state = query.online.map_or("", |is_online| if is_online { "online" } else { "offline" });
-        let mut params = Vec::from([query.domain, first.as_str(), second.as_str(), rest.as_str()].map(Param::from));
-        params.extend([Param::from(state), online_accounts.as_str().into()]);
+        let mut params = Vec::from([query.domain, first.as_str(), second.as_str(), rest.as_str()].map(Value::from));
+        params.extend([Value::from(state), online_accounts.as_str().into()]);
         params.extend_from_slice(further_params);
         let variant = usize::from(query.only_locked);
         self.query(self.for_dialect(&statement.postgres[variant], &statement.sqlite[variant]), &params).await

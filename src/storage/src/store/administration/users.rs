@@ -3,9 +3,8 @@
 use vesta_engine::StoreError;
 use vesta_xmpp::BareJid;
 
-use crate::database::Value;
+use crate::database::{Row, Value};
 use crate::store::SqlStore;
-use crate::store::query::Record;
 
 /// An account as it is listed for administrators. Times are milliseconds since 1970.
 #[derive(Clone, Debug)]
@@ -22,7 +21,7 @@ pub struct StoredUser {
     pub client: Option<String>,
 }
 
-pub(super) fn read_user(row: &Record) -> Result<StoredUser, StoreError> {
+pub(super) fn read_user(row: &Row) -> Result<StoredUser, StoreError> {
     Ok(StoredUser {
         account: row.text("account")?,
         is_locked: row.optional_text("locked")?.is_some(),

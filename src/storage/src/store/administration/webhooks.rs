@@ -6,9 +6,8 @@ use std::sync::LazyLock;
 use vesta_engine::StoreError;
 
 use crate::database::ColumnType::{Integer, Text};
-use crate::database::{BulkStatement, Value};
+use crate::database::{BulkStatement, Row, Value};
 use crate::store::SqlStore;
-use crate::store::query::Record;
 
 /// A queued or finished delivery of an event to a webhook.
 #[derive(Clone, Debug)]
@@ -109,7 +108,7 @@ impl SqlStore {
              (SELECT id FROM webhook_deliveries WHERE webhook = $1 AND status = 'pending' AND due_at <= $2 ORDER BY due_at LIMIT $4) \
              RETURNING id, body, attempts, created_at",
         );
-        let claimed = |row: &Record| {
+        let claimed = |row: &Row| {
             Ok(ClaimedDelivery {
                 id: row.text("id")?,
                 body: row.text("body")?,
@@ -152,7 +151,7 @@ impl SqlStore {
     pub async fn deliveries(&self, webhook: &str, last: &str, limit: u64) -> Result<Vec<StoredDelivery>, StoreError> {
         let sql = "SELECT id, event, status, attempts, created_at, due_at, response FROM webhook_deliveries \
                WHERE webhook = $1 AND id <= $2 ORDER BY id DESC LIMIT $3";
-        let delivery = |row: &Record| {
+        let delivery = |row: &Row| {
             Ok(StoredDelivery {
                 id: row.text("id")?,
                 event: row.text("event")?,

@@ -106,10 +106,8 @@ impl SqlStore {
         after: StoredId,
     ) -> Result<(Vec<StoredMessage>, Option<StoredId>), StoreError> {
         let sql = "SELECT id FROM log_entries WHERE owner = (SELECT number FROM logs WHERE account = $1) AND id > $2 ORDER BY id LIMIT 1 OFFSET $3";
-        let end = self
-            .reader
-            .fetch_owner_rows(sql, &[Value::Jid(owner), Value::from_u64(after.0), Value::from_u64(BATCH_SIZE)])
-            .await?;
+        let values = [Value::Jid(owner), Value::from_u64(after.0), Value::from_u64(BATCH_SIZE)];
+        let end = self.reader.fetch_owner_rows(sql, &values).await?;
         let end = end.first().map(|row| row.get_u64("id")).transpose()?;
         macro_rules! select_containing {
             ($position:literal) => {

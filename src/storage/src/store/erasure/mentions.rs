@@ -197,11 +197,8 @@ impl SqlStore {
                 "UPDATE directory_state SET state = $3 WHERE domain = $1 AND state = $2 RETURNING domain"
             }
         };
-        Ok(self
-            .reader
-            .fetch_optional_row(sql, &[Value::Text(key), Value::Text(old), Value::Text(new)])
-            .await?
-            .is_some())
+        let values = [Value::Text(key), Value::Text(old), Value::Text(new)];
+        Ok(self.reader.fetch_optional_row(sql, &values).await?.is_some())
     }
 
     /// Deletes from a host's statistics the names of client applications that had only one user, unless they are still in use on the day
