@@ -5,17 +5,17 @@ use vesta_engine::Store;
 use vesta_engine::login::identity_key;
 use vesta_engine::roster::{RosterItem, Subscription};
 use vesta_engine::store::{AccessChange, Change};
+use vesta_storage::SqlStore;
 use vesta_xmpp::sasl::Hash;
 
-use crate::support::{LEADER_FENCE, TestDatabase, create_account};
+use crate::support::{LEADER_FENCE, create_account};
 
 fn put_change(key: impl Into<String>) -> Change {
     Change::DataPut { key: key.into(), value: "<identity/>".into() }
 }
 
-pub async fn verifier_is_read_with_its_generation_unless_another_provider_owns_the_account(database: &TestDatabase) {
-    let store = database.open().await;
-    let romeo = create_account(&store, "romeo@m.example").await;
+pub async fn verifier_is_read_with_its_generation_unless_another_provider_owns_the_account(store: &SqlStore) {
+    let romeo = create_account(store, "romeo@m.example").await;
     let mut generation = store.access(&romeo).await.expect("read").expect("an account").generation;
     for (provider, owner) in
         [("certificate", None), ("oidc", Some("oidc")), ("ldap", Some("ldap")), ("internal", Some("internal"))]
@@ -32,9 +32,8 @@ pub async fn verifier_is_read_with_its_generation_unless_another_provider_owns_t
     }
 }
 
-pub async fn grants_are_found_by_their_grantee_page_by_page(database: &TestDatabase) {
-    let store = database.open().await;
-    let romeo = create_account(&store, "romeo@m.example").await;
+pub async fn grants_are_found_by_their_grantee_page_by_page(store: &SqlStore) {
+    let romeo = create_account(store, "romeo@m.example").await;
     let contact = |subscription| Change::RosterPut {
         version: 1,
         item: RosterItem { subscription, listed: true, ..RosterItem::new(romeo.clone()) },
@@ -50,7 +49,7 @@ pub async fn grants_are_found_by_their_grantee_page_by_page(database: &TestDatab
         ("e", vec![put_change("x:romeo@m.example")]),
     ] {
         store
-            .write(LEADER_FENCE, &create_account(&store, &format!("{name}@m.example")).await, changes)
+            .write(LEADER_FENCE, &create_account(store, &format!("{name}@m.example")).await, changes)
             .await
             .expect("written");
     }

@@ -85,10 +85,9 @@ pub async fn rename_readdresses_every_peer_only_while_it_is_pending(database: &T
     }
 }
 
-pub async fn statistics_count_only_their_accounts(database: &TestDatabase) {
-    let store = database.open().await;
+pub async fn statistics_count_only_their_accounts(store: &SqlStore) {
     for name in [NURSE, TYBALT, "apothecary@mantua.example"] {
-        append(&store, &create_account(&store, name).await, [entry(1, NURSE), archived_offline_entry(2)]).await;
+        append(store, &create_account(store, name).await, [entry(1, NURSE), archived_offline_entry(2)]).await;
     }
     let bytes = 4 * entry(1, NURSE).stanza.len() as u64;
     assert_eq!(store.stored_bytes_after(HOST, "").await, Ok(Some((TYBALT.into(), bytes))));

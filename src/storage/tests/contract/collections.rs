@@ -5,13 +5,13 @@ use vesta_engine::Store;
 use vesta_engine::message_store::{MessageEntry, StoredId};
 use vesta_engine::roster::RosterItem;
 use vesta_engine::store::{ALL_POSITIONS, Change};
+use vesta_storage::SqlStore;
 
-use crate::support::{LEADER_FENCE, NOW, TestDatabase, create_account};
+use crate::support::{LEADER_FENCE, NOW, create_account};
 
-pub async fn items_are_ordered_replaced_by_key_and_removed_by_position(database: &TestDatabase) {
-    let store = database.open().await;
+pub async fn items_are_ordered_replaced_by_key_and_removed_by_position(store: &SqlStore) {
     let (romeo, juliet) =
-        (create_account(&store, "romeo@m.example").await, create_account(&store, "juliet@m.example").await);
+        (create_account(store, "romeo@m.example").await, create_account(store, "juliet@m.example").await);
     let put = |collection: &str, key: &str, position, value: &'static str| Change::ItemPut {
         collection: collection.into(),
         key: key.into(),
@@ -30,14 +30,8 @@ pub async fn items_are_ordered_replaced_by_key_and_removed_by_position(database:
         assert_eq!(store.write(LEADER_FENCE, owner, changes.clone()).await, Ok(()));
     }
     let index = async |owner| {
-        Vec::from_iter(
-            store
-                .item_index(owner, "n")
-                .await
-                .expect("the store works")
-                .into_iter()
-                .map(|it| format!("{}{}:{}", it.key, it.position, it.bytes)),
-        )
+        let entries = store.item_index(owner, "n").await.expect("the store works");
+        Vec::from_iter(entries.iter().map(|it| format!("{}{}:{}", it.key, it.position, it.bytes)))
     };
     assert_eq!(index(&romeo).await, ["b2:2", "c3:3", "a4:4"]);
     let newest = store.items(&romeo, "n", ALL_POSITIONS, 2).await.expect("the store works");
@@ -49,28 +43,25 @@ pub async fn items_are_ordered_replaced_by_key_and_removed_by_position(database:
     );
     assert_eq!((index(&romeo).await.len(), index(&juliet).await.len()), (1, 3));
     assert_eq!(store.remove_account(LEADER_FENCE, &juliet).await, Ok(true));
-    assert_eq!(store.item_bytes(&create_account(&store, "juliet@m.example").await).await, Ok(0));
-    store.close().await;
+    assert_eq!(store.item_bytes(&create_account(store, "juliet@m.example").await).await, Ok(0));
 }
 
-pub async fn values_are_found_by_prefix_and_counted_by_host(database: &TestDatabase) {
-    let store = database.open().await;
+pub async fn values_are_found_by_prefix_and_counted_by_host(store: &SqlStore) {
     for name in ["a@m.example", "b@m.example", "a@other.example"] {
         let changes = ["m", "m:é", "m:Z", "m;", "M:a"].map(|key| Change::DataPut { key: key.into(), value: "".into() });
-        let owner = create_account(&store, name).await;
+        let owner = create_account(store, name).await;
         assert_eq!(store.write(LEADER_FENCE, &owner, changes.into()).await, Ok(()));
         let found = store.data_with_prefix(&owner, "m:").await.expect("the store works");
         assert_eq!(Vec::from_iter(found.into_iter().map(|(key, _)| key)), ["m:Z", "m:é"]);
         assert_eq!(store.data_keys(&owner).await.map(|keys| keys.len()), Ok(5));
     }
     assert_eq!(store.data_count("m.example", "m:Z").await, Ok(2));
-    store.close().await;
 }
 
-pub async fn concurrent_reads_each_get_their_own_rows(database: &TestDatabase) {
-    let (store, mut owners) = (database.open().await, Vec::new());
+pub async fn concurrent_reads_each_get_their_own_rows(store: &SqlStore) {
+    let mut owners = Vec::new();
     for number in 0..45 {
-        let owner = create_account(&store, &format!("u{number}@m.example")).await;
+        let owner = create_account(store, &format!("u{number}@m.example")).await;
         let put = |key: &str, position| Change::ItemPut {
             collection: "n".into(),
             key: key.into(),
@@ -98,12 +89,10 @@ pub async fn concurrent_reads_each_get_their_own_rows(database: &TestDatabase) {
         assert_eq!(store.items(owner, "other", ALL_POSITIONS, 1).await, Ok(Vec::new()));
     }))
     .await;
-    store.close().await;
 }
 
-pub async fn replaced_entity_has_only_its_new_data(database: &TestDatabase) {
-    let store = database.open().await;
-    let room = create_account(&store, "coven@rooms.m.example").await;
+pub async fn replaced_entity_has_only_its_new_data(store: &SqlStore) {
+    let room = create_account(store, "coven@rooms.m.example").await;
     let put = |key: &str| Change::DataPut { key: key.into(), value: "x".into() };
     let message = |id| {
         Change::Log(MessageEntry {

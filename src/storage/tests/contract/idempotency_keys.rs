@@ -1,8 +1,7 @@
 //! Contract tests for idempotency keys.
 
 use vesta_management::database::{Database, KeyedRequest};
-
-use crate::support::TestDatabase;
+use vesta_storage::SqlStore;
 
 fn request(key: &str, content: &str, time: u64) -> KeyedRequest {
     KeyedRequest {
@@ -15,8 +14,7 @@ fn request(key: &str, content: &str, time: u64) -> KeyedRequest {
     }
 }
 
-pub async fn idempotency_key_is_free_once_all_attempts_have_failed(database: &TestDatabase) {
-    let store = database.open().await;
+pub async fn idempotency_key_is_free_once_all_attempts_have_failed(store: &SqlStore) {
     let (first, other) = (request("key", "first", 1), request("key", "other", 3));
     for time in [1, 2] {
         assert_eq!(store.begin_keyed_attempt(&request("key", "first", time), 0).await, Ok(Some(first.clone())));
@@ -31,8 +29,7 @@ pub async fn idempotency_key_is_free_once_all_attempts_have_failed(database: &Te
     assert_eq!(store.begin_keyed_attempt(&after_expiry, 4).await, Ok(Some(after_expiry)));
 }
 
-pub async fn idempotency_keys_expire_and_are_bounded(database: &TestDatabase) {
-    let store = database.open().await;
+pub async fn idempotency_keys_expire_and_are_bounded(store: &SqlStore) {
     let takes = async |key, content, time| {
         store.begin_keyed_attempt(&request(key, content, time), 0).await.expect("an answer").is_some()
     };

@@ -25,52 +25,48 @@ mod writes;
 
 use support::TestDatabase;
 
-/// Generates one test per database for each contract function.
+/// Generates one test per database for each contract function. A function takes either an open store or the empty database.
 macro_rules! contract_tests {
-    ($($module:ident::$promise:ident,)*) => {
+    (@run store, $function:path, $database:ident) => {
+        let store = $database.open().await;
+        $function(&store).await;
+        store.close().await;
+    };
+    (@run database, $function:path, $database:ident) => { $function(&$database).await };
+    ($(#[takes($argument:ident)] $($module:ident::$promise:ident,)*)*) => {
         mod sqlite {
-            $(#[tokio::test] async fn $promise() {
-                let support = super::TestDatabase::sqlite();
-                super::$module::$promise(&support).await;
-            })*
+            $($(#[tokio::test] async fn $promise() {
+                let database = super::TestDatabase::sqlite();
+                contract_tests!(@run $argument, super::$module::$promise, database);
+            })*)*
         }
         mod postgres {
-            $(#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+            $($(#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
             #[ignore = "needs PostgreSQL: tests/run"]
             async fn $promise() {
-                let support = super::TestDatabase::postgres().await;
-                super::$module::$promise(&support).await;
-                support.remove().await;
-            })*
+                let database = super::TestDatabase::postgres().await;
+                contract_tests!(@run $argument, super::$module::$promise, database);
+                database.remove().await;
+            })*)*
         }
     };
 }
 
 contract_tests! {
+    #[takes(store)]
     persistence::account_is_created_once_with_its_verifiers,
     persistence::unknown_account_has_no_data,
     persistence::verifiers_are_replaced_as_a_whole,
-    persistence::a_removal_stays_pending_across_a_restart_until_it_is_finished,
     persistence::concurrent_verifier_reads_each_get_their_own_result,
-    persistence::corrupt_verifier_fails_only_its_own_account,
     persistence::a_removed_account_leaves_nothing_behind,
     persistence::accounts_are_listed_by_host_in_the_order_of_their_jids,
     persistence::stored_roster_round_trips_unchanged,
     persistence::roster_version_never_decreases,
     persistence::module_data_is_stored_by_account_and_key,
     persistence::module_data_is_listed_by_account_and_by_host,
-    persistence::generations_increase_monotonically,
-    persistence::deployment_secret_is_created_once,
-    persistence::data_and_fences_survive_a_restart,
-    persistence::stores_can_be_opened_concurrently,
-    persistence::durability_is_reported,
     access::verifier_is_read_with_its_generation_unless_another_provider_owns_the_account,
     access::grants_are_found_by_their_grantee_page_by_page,
-    archive_scans::scan_finds_each_mention_once_across_batches,
-    archive_scans::erasure_deletes_only_the_conversations_with_the_account,
-    archive_scans::rename_readdresses_every_peer_only_while_it_is_pending,
     archive_scans::statistics_count_only_their_accounts,
-    archive_scans::statistics_count_each_message_once_across_batches,
     collections::items_are_ordered_replaced_by_key_and_removed_by_position,
     collections::replaced_entity_has_only_its_new_data,
     collections::concurrent_reads_each_get_their_own_rows,
@@ -80,8 +76,6 @@ contract_tests! {
     message_store::stored_message_round_trips_unchanged,
     message_store::stored_message_is_replaced_in_place,
     message_store::new_leader_reads_last_id_offline_state_and_newest_deduplication_keys,
-    message_store::reading_message_store_state_fences_the_older_leader,
-    message_store::single_messages_are_fenced_by_a_leader_on_another_connection,
     message_store::offline_messages_stay_pending_until_marked_delivered,
     message_store::bulk_lookup_finds_the_accounts_with_offline_messages,
     message_store::last_id_is_kept_after_its_message_is_deleted,
@@ -93,25 +87,40 @@ contract_tests! {
     message_store::expired_messages_are_pruned_in_batches_unless_undelivered,
     message_store::rooms_are_pruned_by_their_own_retention,
     message_store::backlog_of_one_room_does_not_delay_pruning_another,
+    writes::changes_in_one_write_are_atomic,
+    writes::values_written_with_messages_apply_in_order,
+    writes::repeating_a_write_is_idempotent,
+    writes::newer_generation_outranks_any_term_of_an_older_one,
+    writes::fence_applies_only_to_its_shard,
+    writes::refused_write_does_not_fail_the_rest_of_its_batch,
+    writes::writes_for_a_removed_account_are_refused_within_their_batch,
+    writes::duplicate_message_does_not_fail_the_rest_of_its_batch,
+    writes::fenced_write_does_not_fail_the_rest_of_its_batch,
+    writes::submitted_writes_apply_and_complete_in_order,
+
+    #[takes(database)]
+    persistence::a_removal_stays_pending_across_a_restart_until_it_is_finished,
+    persistence::corrupt_verifier_fails_only_its_own_account,
+    persistence::generations_increase_monotonically,
+    persistence::deployment_secret_is_created_once,
+    persistence::data_and_fences_survive_a_restart,
+    persistence::stores_can_be_opened_concurrently,
+    persistence::durability_is_reported,
+    archive_scans::scan_finds_each_mention_once_across_batches,
+    archive_scans::erasure_deletes_only_the_conversations_with_the_account,
+    archive_scans::rename_readdresses_every_peer_only_while_it_is_pending,
+    archive_scans::statistics_count_each_message_once_across_batches,
+    message_store::reading_message_store_state_fences_the_older_leader,
+    message_store::single_messages_are_fenced_by_a_leader_on_another_connection,
     message_store::migration_moves_legacy_offline_messages_into_the_message_store,
     message_store::legacy_account_gets_a_message_store_when_its_state_is_read,
     search::search_finds_rare_and_common_words_in_order,
     search::search_finds_entries_of_earlier_releases_only_in_their_domain,
     search::search_skips_retracted_messages_and_removed_accounts,
     search::recent_archives_are_listed_newest_first,
-    writes::changes_in_one_write_are_atomic,
-    writes::values_written_with_messages_apply_in_order,
-    writes::repeating_a_write_is_idempotent,
     writes::an_older_leader_is_fenced_off,
-    writes::newer_generation_outranks_any_term_of_an_older_one,
-    writes::fence_applies_only_to_its_shard,
     writes::concurrent_writes_all_apply_in_order,
-    writes::refused_write_does_not_fail_the_rest_of_its_batch,
-    writes::writes_for_a_removed_account_are_refused_within_their_batch,
     writes::a_refused_row_is_isolated_from_the_other_writes_of_its_shard,
-    writes::duplicate_message_does_not_fail_the_rest_of_its_batch,
-    writes::fenced_write_does_not_fail_the_rest_of_its_batch,
     writes::closed_store_rejects_writes,
-    writes::submitted_writes_apply_and_complete_in_order,
     writes::closing_the_store_calls_back_every_pending_write,
 }

@@ -78,34 +78,29 @@ async fn read_store_state(store: &SqlStore, account: &BareJid) -> MessageStoreSt
     store.log_state(LEADER_FENCE, account, 0).await.expect("reads")
 }
 
-pub async fn stored_message_round_trips_unchanged(database: &TestDatabase) {
-    let store = database.open().await;
-    let romeo = create_account(&store, "romeo@montague.example").await;
-    append(&store, &romeo, [entry(1, JULIET), offline_only_entry(2)]).await;
+pub async fn stored_message_round_trips_unchanged(store: &SqlStore) {
+    let romeo = create_account(store, "romeo@montague.example").await;
+    append(store, &romeo, [entry(1, JULIET), offline_only_entry(2)]).await;
     let to_stored =
         |entry: MessageEntry| StoredMessage { id: entry.id, archived: entry.archived, stanza: entry.stanza };
     assert_eq!(store.log_page(&romeo, &ARCHIVE_QUERY).await, Ok(vec![to_stored(entry(1, JULIET))]));
     assert_eq!(store.log_page(&romeo, &OFFLINE_QUERY).await, Ok(vec![to_stored(offline_only_entry(2))]));
-    store.close().await;
 }
 
-pub async fn stored_message_is_replaced_in_place(database: &TestDatabase) {
-    let store = database.open().await;
-    let romeo = create_account(&store, "romeo@montague.example").await;
-    append(&store, &romeo, [entry(1, JULIET), entry(2, JULIET)]).await;
+pub async fn stored_message_is_replaced_in_place(store: &SqlStore) {
+    let romeo = create_account(store, "romeo@montague.example").await;
+    append(store, &romeo, [entry(1, JULIET), entry(2, JULIET)]).await;
     let replace = |number| Change::LogReplace { id: id(number), stanza: "<message/>".into() };
     assert_eq!(store.write(LEADER_FENCE, &romeo, vec![replace(1), replace(3)]).await, Ok(()));
     let found = store.log_page(&romeo, &ARCHIVE_QUERY).await.expect("reads");
     let stanzas: Vec<_> = found.iter().map(|message| message.stanza.clone()).collect();
     assert_eq!(stanzas, ["<message/>".into(), entry(2, JULIET).stanza]);
-    store.close().await;
 }
 
-pub async fn new_leader_reads_last_id_offline_state_and_newest_deduplication_keys(database: &TestDatabase) {
-    let store = database.open().await;
-    let romeo = create_account(&store, "romeo@montague.example").await;
+pub async fn new_leader_reads_last_id_offline_state_and_newest_deduplication_keys(store: &SqlStore) {
+    let romeo = create_account(store, "romeo@montague.example").await;
     assert_eq!(store.log_state(LEADER_FENCE, &romeo, 5).await, Ok(MessageStoreState::default()));
-    append(&store, &romeo, [entry(1, JULIET), archived_offline_entry(2), offline_only_entry(3)]).await;
+    append(store, &romeo, [entry(1, JULIET), archived_offline_entry(2), offline_only_entry(3)]).await;
     let dedup_keys = |number| {
         let entry = entry(number, JULIET);
         (entry.id, entry.ingress, entry.origin)
@@ -124,7 +119,6 @@ pub async fn new_leader_reads_last_id_offline_state_and_newest_deduplication_key
         store.log_state(leader_fence(1, 2), &jid("nobody@montague.example"), 9).await,
         Ok(MessageStoreState::default())
     );
-    store.close().await;
 }
 
 pub async fn reading_message_store_state_fences_the_older_leader(database: &TestDatabase) {
@@ -140,77 +134,60 @@ pub async fn reading_message_store_state_fences_the_older_leader(database: &Test
     new.close().await;
 }
 
-pub async fn offline_messages_stay_pending_until_marked_delivered(database: &TestDatabase) {
-    let store = database.open().await;
-    let romeo = create_account(&store, "romeo@montague.example").await;
-    append(
-        &store,
-        &romeo,
-        [
-            offline_only_entry(1),
-            archived_offline_entry(2),
-            entry(3, JULIET),
-            offline_only_entry(4),
-            archived_offline_entry(5),
-        ],
-    )
-    .await;
-    assert_eq!(query_entry_numbers(&store, &romeo, &OFFLINE_QUERY).await, [1, 2, 4, 5]);
-    mark_delivered(&store, &romeo, id(4)).await;
-    assert_eq!(query_entry_numbers(&store, &romeo, &OFFLINE_QUERY).await, [5]);
+pub async fn offline_messages_stay_pending_until_marked_delivered(store: &SqlStore) {
+    let romeo = create_account(store, "romeo@montague.example").await;
+    let entries = [
+        offline_only_entry(1),
+        archived_offline_entry(2),
+        entry(3, JULIET),
+        offline_only_entry(4),
+        archived_offline_entry(5),
+    ];
+    append(store, &romeo, entries).await;
+    assert_eq!(query_entry_numbers(store, &romeo, &OFFLINE_QUERY).await, [1, 2, 4, 5]);
+    mark_delivered(store, &romeo, id(4)).await;
+    assert_eq!(query_entry_numbers(store, &romeo, &OFFLINE_QUERY).await, [5]);
     assert_eq!(
-        query_entry_numbers(&store, &romeo, &ARCHIVE_QUERY).await,
+        query_entry_numbers(store, &romeo, &ARCHIVE_QUERY).await,
         [2, 3, 5],
         "unarchived messages are deleted on delivery"
     );
-    assert_eq!(read_store_state(&store, &romeo).await.waiting, 1);
+    assert_eq!(read_store_state(store, &romeo).await.waiting, 1);
 
     assert_eq!(store.write(LEADER_FENCE, &romeo, vec![Change::LogWait(id(3)), Change::LogWait(id(99))]).await, Ok(()));
-    assert_eq!(query_entry_numbers(&store, &romeo, &OFFLINE_QUERY).await, [3, 5]);
-    mark_delivered(&store, &romeo, StoredId(u64::MAX)).await;
-    assert_eq!(query_entry_numbers(&store, &romeo, &OFFLINE_QUERY).await, NO_ENTRIES);
-    assert_eq!(query_entry_numbers(&store, &romeo, &ARCHIVE_QUERY).await, [2, 3, 5]);
-    store.close().await;
+    assert_eq!(query_entry_numbers(store, &romeo, &OFFLINE_QUERY).await, [3, 5]);
+    mark_delivered(store, &romeo, StoredId(u64::MAX)).await;
+    assert_eq!(query_entry_numbers(store, &romeo, &OFFLINE_QUERY).await, NO_ENTRIES);
+    assert_eq!(query_entry_numbers(store, &romeo, &ARCHIVE_QUERY).await, [2, 3, 5]);
 }
 
-pub async fn bulk_lookup_finds_the_accounts_with_offline_messages(database: &TestDatabase) {
-    let store = database.open().await;
-    let romeo = create_account(&store, "romeo@montague.example").await;
-    let benvolio = create_account(&store, "benvolio@montague.example").await;
-    let nurse = create_account(&store, "nurse@capulet.example").await;
-    append(&store, &romeo, [entry(1, JULIET), archived_offline_entry(2)]).await;
-    append(&store, &benvolio, [entry(1, JULIET)]).await;
-    append(&store, &nurse, [offline_only_entry(1)]).await;
+pub async fn bulk_lookup_finds_the_accounts_with_offline_messages(store: &SqlStore) {
+    let romeo = create_account(store, "romeo@montague.example").await;
+    let benvolio = create_account(store, "benvolio@montague.example").await;
+    let nurse = create_account(store, "nurse@capulet.example").await;
+    append(store, &romeo, [entry(1, JULIET), archived_offline_entry(2)]).await;
+    append(store, &benvolio, [entry(1, JULIET)]).await;
+    append(store, &nurse, [offline_only_entry(1)]).await;
     assert_eq!(store.log_waits(&[]).await, Ok(Vec::new()));
     assert_eq!(store.log_waits(std::slice::from_ref(&benvolio)).await, Ok(Vec::new()));
     // Use more accounts than fit in one SQL statement.
     let others = (0..150).map(|number| jid(&format!("servant{number}@capulet.example")));
     let queried_accounts: Vec<_> = [romeo.clone(), benvolio].into_iter().chain(others).chain([nurse.clone()]).collect();
     assert_eq!(store.log_waits(&queried_accounts).await, Ok(vec![romeo, nurse]));
-    store.close().await;
 }
 
-pub async fn last_id_is_kept_after_its_message_is_deleted(database: &TestDatabase) {
-    let store = database.open().await;
-    let romeo = create_account(&store, "romeo@montague.example").await;
-    append(&store, &romeo, [entry(1, JULIET), offline_only_entry(2)]).await;
-    mark_delivered(&store, &romeo, id(2)).await;
-    assert_eq!(
-        read_store_state(&store, &romeo).await,
-        MessageStoreState { last: id(2), ..MessageStoreState::default() }
-    );
-    append(&store, &romeo, [entry(3, JULIET)]).await;
+pub async fn last_id_is_kept_after_its_message_is_deleted(store: &SqlStore) {
+    let romeo = create_account(store, "romeo@montague.example").await;
+    append(store, &romeo, [entry(1, JULIET), offline_only_entry(2)]).await;
+    mark_delivered(store, &romeo, id(2)).await;
+    assert_eq!(read_store_state(store, &romeo).await, MessageStoreState { last: id(2), ..Default::default() });
+    append(store, &romeo, [entry(3, JULIET)]).await;
     assert_eq!(store.log_prune("montague.example", id(99), 10).await, Ok(2));
-    assert_eq!(
-        read_store_state(&store, &romeo).await,
-        MessageStoreState { last: id(3), ..MessageStoreState::default() }
-    );
-    store.close().await;
+    assert_eq!(read_store_state(store, &romeo).await, MessageStoreState { last: id(3), ..Default::default() });
 }
 
-pub async fn message_store_changes_apply_in_order(database: &TestDatabase) {
-    let store = database.open().await;
-    let romeo = create_account(&store, "romeo@montague.example").await;
+pub async fn message_store_changes_apply_in_order(store: &SqlStore) {
+    let romeo = create_account(store, "romeo@montague.example").await;
     let mark_delivered = |number| Change::LogSettle { from: id(number), up_to: id(number) };
     let changes = || {
         let store_message = |entry| Change::Log(entry);
@@ -227,28 +204,24 @@ pub async fn message_store_changes_apply_in_order(database: &TestDatabase) {
     // Write twice, because a commit with an unknown outcome is retried.
     for _ in 0..2 {
         assert_eq!(store.write(LEADER_FENCE, &romeo, changes()).await, Ok(()));
-        assert_eq!(query_entry_numbers(&store, &romeo, &OFFLINE_QUERY).await, [3, 4]);
-        assert_eq!(query_entry_numbers(&store, &romeo, &ARCHIVE_QUERY).await, [3, 4]);
+        assert_eq!(query_entry_numbers(store, &romeo, &OFFLINE_QUERY).await, [3, 4]);
+        assert_eq!(query_entry_numbers(store, &romeo, &ARCHIVE_QUERY).await, [3, 4]);
     }
-    store.close().await;
 }
 
-pub async fn appending_an_existing_id_leaves_the_message_unchanged(database: &TestDatabase) {
-    let store = database.open().await;
-    let romeo = create_account(&store, "romeo@montague.example").await;
-    append(&store, &romeo, [archived_offline_entry(1), entry(2, JULIET)]).await;
-    mark_delivered(&store, &romeo, id(1)).await;
+pub async fn appending_an_existing_id_leaves_the_message_unchanged(store: &SqlStore) {
+    let romeo = create_account(store, "romeo@montague.example").await;
+    append(store, &romeo, [archived_offline_entry(1), entry(2, JULIET)]).await;
+    mark_delivered(store, &romeo, id(1)).await;
     let other = MessageEntry { stanza: "<message/>".into(), ..archived_offline_entry(1) };
-    append(&store, &romeo, [other, entry(3, JULIET)]).await;
-    assert_eq!(query_entry_numbers(&store, &romeo, &ARCHIVE_QUERY).await, [1, 2, 3]);
-    assert_eq!(query_entry_numbers(&store, &romeo, &OFFLINE_QUERY).await, NO_ENTRIES);
+    append(store, &romeo, [other, entry(3, JULIET)]).await;
+    assert_eq!(query_entry_numbers(store, &romeo, &ARCHIVE_QUERY).await, [1, 2, 3]);
+    assert_eq!(query_entry_numbers(store, &romeo, &OFFLINE_QUERY).await, NO_ENTRIES);
     assert_eq!(store.log_page(&romeo, &ARCHIVE_QUERY).await.expect("reads")[0].stanza, entry(1, JULIET).stanza);
-    store.close().await;
 }
 
-pub async fn storing_a_message_for_a_missing_account_fails(database: &TestDatabase) {
-    let store = database.open().await;
-    let romeo = create_account(&store, "romeo@montague.example").await;
+pub async fn storing_a_message_for_a_missing_account_fails(store: &SqlStore) {
+    let romeo = create_account(store, "romeo@montague.example").await;
     let nobody = jid("nobody@montague.example");
     let (refused, written) = tokio::join!(
         store.write(LEADER_FENCE, &nobody, vec![Change::Log(entry(1, JULIET))]),
@@ -258,18 +231,16 @@ pub async fn storing_a_message_for_a_missing_account_fails(database: &TestDataba
     assert_eq!(written, Ok(()), "the other write in the batch is for an existing account");
     assert_eq!(store.log_page(&nobody, &ARCHIVE_QUERY).await, Ok(Vec::new()));
     assert_eq!(store.log_count(&nobody, &ARCHIVE_QUERY).await, Ok(0));
-    store.close().await;
 }
 
-pub async fn message_query_applies_all_filters_together(database: &TestDatabase) {
-    let store = database.open().await;
-    let romeo = create_account(&store, "romeo@montague.example").await;
-    let tybalt = create_account(&store, "tybalt@capulet.example").await;
+pub async fn message_query_applies_all_filters_together(store: &SqlStore) {
+    let romeo = create_account(store, "romeo@montague.example").await;
+    let tybalt = create_account(store, "tybalt@capulet.example").await;
     let peers =
         [JULIET, NURSE, "juliet@capulet.example", "juliet@capulet.example/balcony2", "juliet@capulet.example.net/x"];
-    append(&store, &romeo, (1..=20).map(|number| entry(number, peers[number as usize % 5]))).await;
-    append(&store, &romeo, (21..=24).map(offline_only_entry)).await;
-    append(&store, &tybalt, (1..=20).map(|number| entry(number, JULIET))).await;
+    append(store, &romeo, (1..=20).map(|number| entry(number, peers[number as usize % 5]))).await;
+    append(store, &romeo, (21..=24).map(offline_only_entry)).await;
+    append(store, &tybalt, (1..=20).map(|number| entry(number, JULIET))).await;
 
     let peer_filter = |peer: &str| Some(peer.parse().expect("a JID"));
     let id_filter = |numbers: &[u64]| Some(numbers.iter().map(|number| id(*number)).collect());
@@ -313,44 +284,37 @@ pub async fn message_query_applies_all_filters_together(database: &TestDatabase)
         (StoredQuery { ids: id_filter(&[1, 24]), ..OFFLINE_QUERY }, vec![24]),
     ];
     for (query, expected) in cases {
-        assert_eq!(query_entry_numbers(&store, &romeo, &query).await, expected, "{query:?}");
+        assert_eq!(query_entry_numbers(store, &romeo, &query).await, expected, "{query:?}");
     }
-    store.close().await;
 }
 
-pub async fn messages_of_a_removed_account_are_unreadable_and_get_pruned(database: &TestDatabase) {
-    let store = database.open().await;
-    let romeo = create_account(&store, "romeo@montague.example").await;
-    append(&store, &romeo, (1..=5).map(offline_only_entry)).await;
+pub async fn messages_of_a_removed_account_are_unreadable_and_get_pruned(store: &SqlStore) {
+    let romeo = create_account(store, "romeo@montague.example").await;
+    append(store, &romeo, (1..=5).map(offline_only_entry)).await;
     assert_eq!(store.remove_account(LEADER_FENCE, &romeo).await, Ok(true));
-    assert_eq!(query_entry_numbers(&store, &romeo, &OFFLINE_QUERY).await, NO_ENTRIES);
+    assert_eq!(query_entry_numbers(store, &romeo, &OFFLINE_QUERY).await, NO_ENTRIES);
 
     // A new account with the same name starts empty, and pruning the old account's messages does not affect it.
-    create_account(&store, "romeo@montague.example").await;
-    assert_eq!(read_store_state(&store, &romeo).await, MessageStoreState::default());
-    append(&store, &romeo, [entry(1, JULIET)]).await;
+    create_account(store, "romeo@montague.example").await;
+    assert_eq!(read_store_state(store, &romeo).await, MessageStoreState::default());
+    append(store, &romeo, [entry(1, JULIET)]).await;
     assert_eq!(store.log_prune("capulet.example", StoredId(0), 3).await, Ok(3), "pruned regardless of host and age");
     assert_eq!(store.log_prune("capulet.example", StoredId(0), 3).await, Ok(2));
     assert_eq!(store.log_prune("capulet.example", StoredId(0), 3).await, Ok(0));
-    assert_eq!(query_entry_numbers(&store, &romeo, &ARCHIVE_QUERY).await, [1]);
-    store.close().await;
+    assert_eq!(query_entry_numbers(store, &romeo, &ARCHIVE_QUERY).await, [1]);
 }
 
-pub async fn expired_messages_are_pruned_in_batches_unless_undelivered(database: &TestDatabase) {
-    let store = database.open().await;
+pub async fn expired_messages_are_pruned_in_batches_unless_undelivered(store: &SqlStore) {
     let (mut accounts, mut remaining) = (Vec::new(), 0);
     // More accounts than one batch covers.
     for number in 0..300 {
-        accounts.push(create_account(&store, &format!("romeo{number}@montague.example")).await);
+        accounts.push(create_account(store, &format!("romeo{number}@montague.example")).await);
     }
-    let other = create_account(&store, "juliet@capulet.example").await;
+    let other = create_account(store, "juliet@capulet.example").await;
     for owner in accounts.iter().step_by(50).chain([&accounts[299], &other]) {
-        append(
-            &store,
-            owner,
-            [entry(1, JULIET), archived_offline_entry(2), entry(3, JULIET), entry(4, JULIET), entry(9, JULIET)],
-        )
-        .await;
+        let entries =
+            [entry(1, JULIET), archived_offline_entry(2), entry(3, JULIET), entry(4, JULIET), entry(9, JULIET)];
+        append(store, owner, entries).await;
         remaining += 3;
     }
     remaining -= 3;
@@ -360,22 +324,16 @@ pub async fn expired_messages_are_pruned_in_batches_unless_undelivered(database:
         remaining -= expected;
     }
     assert_eq!(store.log_prune("montague.example", id(9), 4).await, Ok(0));
-    assert_eq!(query_entry_numbers(&store, &accounts[50], &ARCHIVE_QUERY).await, [2, 9]);
-    assert_eq!(
-        query_entry_numbers(&store, &other, &ARCHIVE_QUERY).await,
-        [1, 2, 3, 4, 9],
-        "other hosts are not pruned"
-    );
+    assert_eq!(query_entry_numbers(store, &accounts[50], &ARCHIVE_QUERY).await, [2, 9]);
+    assert_eq!(query_entry_numbers(store, &other, &ARCHIVE_QUERY).await, [1, 2, 3, 4, 9], "other hosts are not pruned");
 
-    mark_delivered(&store, &accounts[50], id(2)).await;
+    mark_delivered(store, &accounts[50], id(2)).await;
     assert_eq!(store.log_prune("montague.example", id(10), 100).await, Ok(8));
-    assert_eq!(query_entry_numbers(&store, &accounts[50], &ARCHIVE_QUERY).await, NO_ENTRIES);
-    store.close().await;
+    assert_eq!(query_entry_numbers(store, &accounts[50], &ARCHIVE_QUERY).await, NO_ENTRIES);
 }
 
-pub async fn rooms_are_pruned_by_their_own_retention(database: &TestDatabase) {
+pub async fn rooms_are_pruned_by_their_own_retention(store: &SqlStore) {
     const DAY: u64 = 86_400_000;
-    let store = database.open().await;
     let all = [1, DAY, 2 * DAY];
     let cases: [(_, _, &[u64]); 6] = [
         ("a@rooms.example", Some("1"), &all[2..]),
@@ -386,7 +344,7 @@ pub async fn rooms_are_pruned_by_their_own_retention(database: &TestDatabase) {
         ("a@other.example", Some("1"), &all),
     ];
     for (name, days, _) in cases {
-        let room = create_account(&store, name).await;
+        let room = create_account(store, name).await;
         let retention = days.map(|days| Change::DataPut { key: RETENTION_DAYS_KEY.into(), value: days.into() });
         let changes = all.into_iter().map(|age| Change::Log(entry(age, JULIET))).chain(retention).collect();
         assert_eq!(store.write(LEADER_FENCE, &room, changes).await, Ok(()));
@@ -395,24 +353,21 @@ pub async fn rooms_are_pruned_by_their_own_retention(database: &TestDatabase) {
         assert_eq!(store.prune_entities("rooms.example", Timestamp(NOW.0 + 3 * DAY), 2).await, Ok(deleted));
     }
     for (name, _, kept) in cases {
-        assert_eq!(query_entry_numbers(&store, &jid(name), &ARCHIVE_QUERY).await, kept, "{name}");
+        assert_eq!(query_entry_numbers(store, &jid(name), &ARCHIVE_QUERY).await, kept, "{name}");
     }
-    store.close().await;
 }
 
-pub async fn backlog_of_one_room_does_not_delay_pruning_another(database: &TestDatabase) {
-    let store = database.open().await;
+pub async fn backlog_of_one_room_does_not_delay_pruning_another(store: &SqlStore) {
     for (name, count) in [("large@rooms.example", 10), ("small@rooms.example", 1)] {
-        let room = create_account(&store, name).await;
+        let room = create_account(store, name).await;
         let retention = Change::DataPut { key: RETENTION_DAYS_KEY.into(), value: "1".into() };
         let changes = (1..=count).map(|number| Change::Log(entry(number, JULIET))).chain([retention]).collect();
         assert_eq!(store.write(LEADER_FENCE, &room, changes).await, Ok(()));
     }
     let prune = |limit| store.prune_entities("rooms.example", Timestamp(NOW.0 + 2 * 86_400_000), limit);
     assert_eq!([prune(2).await, prune(2).await], [Ok(2), Ok(2)]);
-    assert!(query_entry_numbers(&store, &jid("small@rooms.example"), &ARCHIVE_QUERY).await.is_empty());
+    assert!(query_entry_numbers(store, &jid("small@rooms.example"), &ARCHIVE_QUERY).await.is_empty());
     assert_eq!(prune(100).await, Ok(7));
-    store.close().await;
 }
 
 /// Tests a migration of tables that already hold data.

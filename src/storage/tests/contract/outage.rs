@@ -10,6 +10,7 @@ use tokio_util::sync::CancellationToken;
 use vesta_engine::store::Change;
 use vesta_engine::{Store, StoreError};
 use vesta_storage::{OpenError, PostgresOptions, SqlStore};
+use vesta_xmpp::BareJid;
 
 use crate::support::{LEADER_FENCE, TestDatabase, create_account};
 
@@ -66,6 +67,16 @@ fn short_timeout_options() -> PostgresOptions {
     PostgresOptions { patience: Duration::from_millis(300), ..long_timeout_options() }
 }
 
+/// Opens a store through a running relay, and creates an account.
+async fn open_through_relay(options: PostgresOptions) -> (TestDatabase, TcpProxy, SqlStore, BareJid) {
+    let database = TestDatabase::postgres().await;
+    let (mut relay, url) = TcpProxy::for_database(&database).await;
+    relay.start().await;
+    let store = SqlStore::open_postgres(&url, options).await.expect("opens");
+    let romeo = create_account(&store, "romeo@montague.example").await;
+    (database, relay, store, romeo)
+}
+
 /// Pings until the database answers. Only the test runner's timeout bounds the wait.
 async fn wait_until_available(store: &SqlStore) {
     while store.ping().await.is_err() {
@@ -95,11 +106,7 @@ async fn store_opens_without_its_database_and_connects_later() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs PostgreSQL: tests/run"]
 async fn operations_fail_as_unavailable_during_an_outage_and_then_recover() {
-    let database = TestDatabase::postgres().await;
-    let (mut relay, url) = TcpProxy::for_database(&database).await;
-    relay.start().await;
-    let store = SqlStore::open_postgres(&url, short_timeout_options()).await.expect("opens");
-    let romeo = create_account(&store, "romeo@montague.example").await;
+    let (database, mut relay, store, romeo) = open_through_relay(short_timeout_options()).await;
     let put = |value: &'static str| vec![Change::DataPut { key: "k".into(), value: value.into() }];
     assert_eq!(store.write(LEADER_FENCE, &romeo, put("before")).await, Ok(()));
 
@@ -123,11 +130,7 @@ async fn operations_fail_as_unavailable_during_an_outage_and_then_recover() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs PostgreSQL: tests/run"]
 async fn writes_succeed_across_a_short_outage() {
-    let database = TestDatabase::postgres().await;
-    let (mut relay, url) = TcpProxy::for_database(&database).await;
-    relay.start().await;
-    let store = SqlStore::open_postgres(&url, short_timeout_options()).await.expect("opens");
-    let romeo = create_account(&store, "romeo@montague.example").await;
+    let (database, mut relay, store, romeo) = open_through_relay(short_timeout_options()).await;
     // Cut the writer's connection. The next write notices and reconnects.
     relay.stop().await;
     relay.start().await;
@@ -142,11 +145,7 @@ async fn writes_succeed_across_a_short_outage() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs PostgreSQL: tests/run"]
 async fn requests_made_during_an_outage_complete_after_recovery() {
-    let database = TestDatabase::postgres().await;
-    let (mut relay, url) = TcpProxy::for_database(&database).await;
-    relay.start().await;
-    let store = SqlStore::open_postgres(&url, long_timeout_options()).await.expect("opens");
-    let romeo = create_account(&store, "romeo@montague.example").await;
+    let (database, mut relay, store, romeo) = open_through_relay(long_timeout_options()).await;
     relay.stop().await;
     let change = Change::DataPut { key: "k".into(), value: "v".into() };
     let outage = async {

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use vesta_engine::roster::{RosterItem, Subscription};
 use vesta_engine::store::{AccountRecord, Change, StoredRoster};
 use vesta_engine::{Store, StoreError};
+use vesta_storage::SqlStore;
 use vesta_xmpp::sasl::Hash;
 
 use crate::message_store::{OFFLINE_QUERY, archived_offline_entry, query_entry_numbers};
@@ -13,36 +14,30 @@ use crate::support::{
     stored_credentials,
 };
 
-pub async fn account_is_created_once_with_its_verifiers(database: &TestDatabase) {
-    let store = database.open().await;
+pub async fn account_is_created_once_with_its_verifiers(store: &SqlStore) {
     let romeo = jid("romeo@montague.example");
     let first = credentials(&[Hash::Sha1, Hash::Sha256, Hash::Sha512], 1);
     assert_eq!(store.create_account(LEADER_FENCE, &romeo, &first, NOW).await, Ok(true));
     let second = credentials(&[Hash::Sha1], 2);
     assert_eq!(store.create_account(LEADER_FENCE, &romeo, &second, NOW).await, Ok(false));
     assert_eq!(store.account_exists(&romeo).await, Ok(true));
-    assert_eq!(comparable_verifiers(&stored_credentials(&store, &romeo).await), comparable_verifiers(&first));
-    store.close().await;
+    assert_eq!(comparable_verifiers(&stored_credentials(store, &romeo).await), comparable_verifiers(&first));
 }
 
-pub async fn unknown_account_has_no_data(database: &TestDatabase) {
-    let store = database.open().await;
+pub async fn unknown_account_has_no_data(store: &SqlStore) {
     let nobody = jid("nobody@montague.example");
     assert_eq!(store.account_exists(&nobody).await, Ok(false));
-    assert!(stored_credentials(&store, &nobody).await.verifiers.is_empty());
+    assert!(stored_credentials(store, &nobody).await.verifiers.is_empty());
     assert_eq!(store.roster(&nobody).await, Ok(StoredRoster::default()));
     assert_eq!(store.data(&nobody, "vcard").await, Ok(None));
     assert_eq!(store.set_credentials(LEADER_FENCE, &nobody, &credentials(&[Hash::Sha1], 1)).await, Ok(false));
     assert_eq!(store.remove_account(LEADER_FENCE, &nobody).await, Ok(false));
-    store.close().await;
 }
 
 pub async fn a_removal_stays_pending_across_a_restart_until_it_is_finished(database: &TestDatabase) {
     let store = database.open().await;
-    let (juliet, romeo) = (
-        create_account(&store, "juliet@capulet.example").await,
-        create_account(&store, "romeo@montague.example").await,
-    );
+    let juliet = create_account(&store, "juliet@capulet.example").await;
+    let romeo = create_account(&store, "romeo@montague.example").await;
     for removed in [&romeo, &juliet] {
         assert_eq!(store.begin_removal(LEADER_FENCE, removed).await, Ok(true));
     }
@@ -61,20 +56,17 @@ pub async fn a_removal_stays_pending_across_a_restart_until_it_is_finished(datab
     store.close().await;
 }
 
-pub async fn verifiers_are_replaced_as_a_whole(database: &TestDatabase) {
-    let store = database.open().await;
+pub async fn verifiers_are_replaced_as_a_whole(store: &SqlStore) {
     let romeo = jid("romeo@montague.example");
     let old = credentials(&[Hash::Sha1, Hash::Sha256], 1);
     assert_eq!(store.create_account(LEADER_FENCE, &romeo, &old, NOW).await, Ok(true));
     let new = credentials(&[Hash::Sha256, Hash::Sha512], 2);
     assert_eq!(store.set_credentials(LEADER_FENCE, &romeo, &new).await, Ok(true));
-    assert_eq!(comparable_verifiers(&stored_credentials(&store, &romeo).await), comparable_verifiers(&new));
-    store.close().await;
+    assert_eq!(comparable_verifiers(&stored_credentials(store, &romeo).await), comparable_verifiers(&new));
 }
 
 /// Concurrent reads are batched into one statement. For any batch size, each read must get its own result.
-pub async fn concurrent_verifier_reads_each_get_their_own_result(database: &TestDatabase) {
-    let store = database.open().await;
+pub async fn concurrent_verifier_reads_each_get_their_own_result(store: &SqlStore) {
     for number in 0..40_u8 {
         let account_credentials = credentials(&[Hash::Sha1, Hash::Sha256], number);
         let created = store
@@ -84,7 +76,6 @@ pub async fn concurrent_verifier_reads_each_get_their_own_result(database: &Test
     }
     for concurrency in [1, 2, 9, 45_u8] {
         let reads = (0..concurrency).map(|number| {
-            let store = &store;
             // The last accounts do not exist, and each account is read twice.
             let account = jid(&format!("account{number}@montague.example"));
             async move {
@@ -104,7 +95,6 @@ pub async fn concurrent_verifier_reads_each_get_their_own_result(database: &Test
         assert!(one.is_ok_and(|found| found.is_some()) && two.is_ok_and(|found| found.is_some()));
         assert!(none.is_ok_and(|found| found.is_none()));
     }
-    store.close().await;
 }
 
 pub async fn corrupt_verifier_fails_only_its_own_account(database: &TestDatabase) {
@@ -122,9 +112,8 @@ pub async fn corrupt_verifier_fails_only_its_own_account(database: &TestDatabase
     store.close().await;
 }
 
-pub async fn a_removed_account_leaves_nothing_behind(database: &TestDatabase) {
-    let store = database.open().await;
-    let romeo = create_account(&store, "romeo@montague.example").await;
+pub async fn a_removed_account_leaves_nothing_behind(store: &SqlStore) {
+    let romeo = create_account(store, "romeo@montague.example").await;
     let item = RosterItem::new(jid("juliet@capulet.example"));
     let changes =
         vec![Change::RosterPut { version: 7, item }, Change::DataPut { key: "vcard".into(), value: "<vCard/>".into() }];
@@ -133,18 +122,16 @@ pub async fn a_removed_account_leaves_nothing_behind(database: &TestDatabase) {
     assert_eq!(store.account_exists(&romeo).await, Ok(false));
 
     // A new account with the same name starts empty.
-    create_account(&store, "romeo@montague.example").await;
+    create_account(store, "romeo@montague.example").await;
     assert_eq!(store.roster(&romeo).await, Ok(StoredRoster::default()));
     assert_eq!(store.data(&romeo, "vcard").await, Ok(None));
-    store.close().await;
 }
 
-pub async fn accounts_are_listed_by_host_in_the_order_of_their_jids(database: &TestDatabase) {
-    let store = database.open().await;
+pub async fn accounts_are_listed_by_host_in_the_order_of_their_jids(store: &SqlStore) {
     // In byte order, which differs from dictionary order.
     let names = ["a-b@m.example", "a.b@m.example", "ab@m.example", "z@m.example", "ä@m.example"];
     for name in ["z@m.example", "ab@m.example", "other@c.example", "ä@m.example", "a.b@m.example", "a-b@m.example"] {
-        create_account(&store, name).await;
+        create_account(store, name).await;
     }
     let record = |name: &&str| AccountRecord { account: jid(name), created_at: NOW };
     let all: Vec<_> = names.iter().map(record).collect();
@@ -152,12 +139,10 @@ pub async fn accounts_are_listed_by_host_in_the_order_of_their_jids(database: &T
     assert_eq!(store.accounts("m.example", None, 2).await, Ok(all[..2].to_vec()));
     assert_eq!(store.accounts("m.example", Some(&jid(names[1])), 2).await, Ok(all[2..4].to_vec()));
     assert_eq!(store.accounts("nowhere.example", None, 2).await, Ok(Vec::new()));
-    store.close().await;
 }
 
-pub async fn stored_roster_round_trips_unchanged(database: &TestDatabase) {
-    let store = database.open().await;
-    let romeo = create_account(&store, "romeo@montague.example").await;
+pub async fn stored_roster_round_trips_unchanged(store: &SqlStore) {
+    let romeo = create_account(store, "romeo@montague.example").await;
     let full = RosterItem {
         contact: "juliet@capulet.example/Balcony 1".parse().expect("a JID"),
         name: Some("Juliet \"J\" \u{1F339}".into()),
@@ -185,25 +170,21 @@ pub async fn stored_roster_round_trips_unchanged(database: &TestDatabase) {
     ];
     assert_eq!(store.write(LEADER_FENCE, &romeo, changes).await, Ok(()));
     assert_eq!(store.roster(&romeo).await, Ok(StoredRoster { version: 4, items: vec![changed] }));
-    store.close().await;
 }
 
-pub async fn roster_version_never_decreases(database: &TestDatabase) {
-    let store = database.open().await;
-    let romeo = create_account(&store, "romeo@montague.example").await;
+pub async fn roster_version_never_decreases(store: &SqlStore) {
+    let romeo = create_account(store, "romeo@montague.example").await;
     let contact = jid("nurse@capulet.example");
     for (put, expected) in [(5, 5), (3, 5), (6, 6)] {
         let change = Change::RosterRemove { version: put, contact: contact.clone().into() };
         assert_eq!(store.write(LEADER_FENCE, &romeo, vec![change]).await, Ok(()));
         assert_eq!(store.roster(&romeo).await.map(|roster| roster.version), Ok(expected));
     }
-    store.close().await;
 }
 
-pub async fn module_data_is_stored_by_account_and_key(database: &TestDatabase) {
-    let store = database.open().await;
-    let romeo = create_account(&store, "romeo@montague.example").await;
-    let juliet = create_account(&store, "juliet@capulet.example").await;
+pub async fn module_data_is_stored_by_account_and_key(store: &SqlStore) {
+    let romeo = create_account(store, "romeo@montague.example").await;
+    let juliet = create_account(store, "juliet@capulet.example").await;
     let put = |key: &str, value: &'static [u8]| Change::DataPut { key: key.into(), value: value.into() };
     assert_eq!(store.write(LEADER_FENCE, &romeo, vec![put("vcard", b"one"), put("empty", b"")]).await, Ok(()));
     assert_eq!(store.write(LEADER_FENCE, &juliet, vec![put("vcard", b"\x00\xFF")]).await, Ok(()));
@@ -213,16 +194,14 @@ pub async fn module_data_is_stored_by_account_and_key(database: &TestDatabase) {
     assert_eq!(store.data(&juliet, "vcard").await, Ok(Some(b"\x00\xFF".as_slice().into())));
     assert_eq!(store.write(LEADER_FENCE, &romeo, vec![Change::DataRemove { key: "vcard".into() }]).await, Ok(()));
     assert_eq!(store.data(&romeo, "vcard").await, Ok(None));
-    store.close().await;
 }
 
-pub async fn module_data_is_listed_by_account_and_by_host(database: &TestDatabase) {
-    let store = database.open().await;
+pub async fn module_data_is_listed_by_account_and_by_host(store: &SqlStore) {
     let put = |key: &str, value: &'static str| Change::DataPut { key: key.into(), value: value.into() };
     for (name, value) in
         [("c@rooms.example", "3"), ("a@rooms.example", "1"), ("b@rooms.example", "2"), ("a@m.example", "x")]
     {
-        let owner = create_account(&store, name).await;
+        let owner = create_account(store, name).await;
         assert_eq!(store.write(LEADER_FENCE, &owner, vec![put("room", "r"), put("listed", value)]).await, Ok(()));
     }
     let (a, b, c) = (jid("a@rooms.example"), jid("b@rooms.example"), jid("c@rooms.example"));
@@ -234,7 +213,6 @@ pub async fn module_data_is_listed_by_account_and_by_host(database: &TestDatabas
     assert_eq!(listed(None, 10).await, Ok(vec![(a.clone(), "1".into()), (c.clone(), "3".into())]));
     assert_eq!(listed(None, 1).await, Ok(vec![(a.clone(), "1".into())]));
     assert_eq!(listed(Some(&a), 10).await, Ok(vec![(c, "3".into())]));
-    store.close().await;
 }
 
 pub async fn generations_increase_monotonically(database: &TestDatabase) {

@@ -6,6 +6,7 @@ use tokio::sync::mpsc::unbounded_channel;
 use tokio::task::JoinSet;
 use vesta_engine::store::Change;
 use vesta_engine::{Fence, Store, StoreError};
+use vesta_storage::SqlStore;
 
 use crate::message_store::{
     ARCHIVE_QUERY, NO_ENTRIES, OFFLINE_QUERY, entry, id, offline_only_entry, query_entry_numbers,
@@ -20,25 +21,21 @@ fn store_message_change(number: u64) -> Change {
     Change::Log(entry(number, "juliet@capulet.example/balcony"))
 }
 
-pub async fn changes_in_one_write_are_atomic(database: &TestDatabase) {
-    let store = database.open().await;
+pub async fn changes_in_one_write_are_atomic(store: &SqlStore) {
     let nobody = jid("nobody@montague.example");
     let changes = vec![Change::LogSettle { from: id(1), up_to: id(1) }, store_message_change(2)];
     let outcome = store.write(LEADER_FENCE, &nobody, changes).await;
     assert!(matches!(outcome, Err(StoreError::Broken(_))), "data needs an account: {outcome:?}");
-    assert_eq!(query_entry_numbers(&store, &nobody, &ARCHIVE_QUERY).await, NO_ENTRIES);
-    store.close().await;
+    assert_eq!(query_entry_numbers(store, &nobody, &ARCHIVE_QUERY).await, NO_ENTRIES);
 }
 
-pub async fn repeating_a_write_is_idempotent(database: &TestDatabase) {
-    let store = database.open().await;
-    let romeo = create_account(&store, "romeo@montague.example").await;
+pub async fn repeating_a_write_is_idempotent(store: &SqlStore) {
+    let romeo = create_account(store, "romeo@montague.example").await;
     let push = |number| Change::Log(offline_only_entry(number));
     let changes = || vec![push(1), push(2), Change::LogSettle { from: id(1), up_to: id(1) }];
     assert_eq!(store.write(LEADER_FENCE, &romeo, changes()).await, Ok(()));
     assert_eq!(store.write(LEADER_FENCE, &romeo, changes()).await, Ok(()));
-    assert_eq!(query_entry_numbers(&store, &romeo, &OFFLINE_QUERY).await, [2]);
-    store.close().await;
+    assert_eq!(query_entry_numbers(store, &romeo, &OFFLINE_QUERY).await, [2]);
 }
 
 pub async fn an_older_leader_is_fenced_off(database: &TestDatabase) {
@@ -53,23 +50,19 @@ pub async fn an_older_leader_is_fenced_off(database: &TestDatabase) {
     new.close().await;
 }
 
-pub async fn newer_generation_outranks_any_term_of_an_older_one(database: &TestDatabase) {
-    let store = database.open().await;
-    let romeo = create_account(&store, "romeo@montague.example").await;
+pub async fn newer_generation_outranks_any_term_of_an_older_one(store: &SqlStore) {
+    let romeo = create_account(store, "romeo@montague.example").await;
     assert_eq!(store.write(leader_fence(1, 9), &romeo, put_changes("a", "1")).await, Ok(()));
     assert_eq!(store.write(leader_fence(2, 1), &romeo, put_changes("a", "2")).await, Ok(()));
     assert_eq!(store.write(leader_fence(1, 10), &romeo, put_changes("a", "3")).await, Err(StoreError::Fenced));
     assert_eq!(store.data(&romeo, "a").await, Ok(Some("2".into())));
-    store.close().await;
 }
 
-pub async fn fence_applies_only_to_its_shard(database: &TestDatabase) {
-    let store = database.open().await;
-    let romeo = create_account(&store, "romeo@montague.example").await;
+pub async fn fence_applies_only_to_its_shard(store: &SqlStore) {
+    let romeo = create_account(store, "romeo@montague.example").await;
     assert_eq!(store.write(leader_fence(5, 5), &romeo, put_changes("a", "1")).await, Ok(()));
     let other_shard = Fence { shard: 2, generation: 1, term: 1 };
     assert_eq!(store.write(other_shard, &romeo, put_changes("a", "2")).await, Ok(()));
-    store.close().await;
 }
 
 pub async fn concurrent_writes_all_apply_in_order(database: &TestDatabase) {
@@ -95,9 +88,8 @@ pub async fn concurrent_writes_all_apply_in_order(database: &TestDatabase) {
     store.close().await;
 }
 
-pub async fn refused_write_does_not_fail_the_rest_of_its_batch(database: &TestDatabase) {
-    let store = database.open().await;
-    let romeo = create_account(&store, "romeo@montague.example").await;
+pub async fn refused_write_does_not_fail_the_rest_of_its_batch(store: &SqlStore) {
+    let romeo = create_account(store, "romeo@montague.example").await;
     let nobody = jid("nobody@montague.example");
     let other_shard = Fence { shard: 2, generation: 1, term: 1 };
     let (first, refused, second, third) = tokio::join!(
@@ -109,16 +101,12 @@ pub async fn refused_write_does_not_fail_the_rest_of_its_batch(database: &TestDa
     assert_eq!((first, second, third), (Ok(()), Ok(()), Ok(())));
     assert!(matches!(refused, Err(StoreError::Broken(_))), "{refused:?}");
     assert_eq!(store.data(&romeo, "c").await, Ok(Some("1".into())));
-    store.close().await;
 }
 
 /// The error shows that the write was left out of the batch, rather than refused by the database in a transaction of its own.
-pub async fn writes_for_a_removed_account_are_refused_within_their_batch(database: &TestDatabase) {
-    let store = database.open().await;
-    let (romeo, tybalt) = (
-        create_account(&store, "romeo@montague.example").await,
-        create_account(&store, "tybalt@capulet.example").await,
-    );
+pub async fn writes_for_a_removed_account_are_refused_within_their_batch(store: &SqlStore) {
+    let romeo = create_account(store, "romeo@montague.example").await;
+    let tybalt = create_account(store, "tybalt@capulet.example").await;
     assert_eq!(store.begin_removal(LEADER_FENCE, &tybalt).await, Ok(true));
     let (sender, mut outcomes) = unbounded_channel();
     for number in 1..=600 {
@@ -131,8 +119,7 @@ pub async fn writes_for_a_removed_account_are_refused_within_their_batch(databas
     while let Some((is_removed, outcome)) = outcomes.recv().await {
         assert_eq!(outcome, if is_removed { refusal.clone() } else { Ok(()) });
     }
-    assert_eq!(query_entry_numbers(&store, &romeo, &ARCHIVE_QUERY).await, [100, 200, 300, 400, 500, 600]);
-    store.close().await;
+    assert_eq!(query_entry_numbers(store, &romeo, &ARCHIVE_QUERY).await, [100, 200, 300, 400, 500, 600]);
 }
 
 pub async fn a_refused_row_is_isolated_from_the_other_writes_of_its_shard(database: &TestDatabase) {
@@ -151,10 +138,9 @@ pub async fn a_refused_row_is_isolated_from_the_other_writes_of_its_shard(databa
     store.close().await;
 }
 
-pub async fn values_written_with_messages_apply_in_order(database: &TestDatabase) {
-    let store = database.open().await;
-    let romeo = create_account(&store, "romeo@montague.example").await;
-    let tybalt = create_account(&store, "tybalt@montague.example").await;
+pub async fn values_written_with_messages_apply_in_order(store: &SqlStore) {
+    let romeo = create_account(store, "romeo@montague.example").await;
+    let tybalt = create_account(store, "tybalt@montague.example").await;
     let with_message = |number, key, value| [vec![store_message_change(number)], put_changes(key, value)].concat();
     let outcomes: [_; 7] = tokio::join!(
         store.write(LEADER_FENCE, &romeo, with_message(1, "a", "old")),
@@ -169,13 +155,11 @@ pub async fn values_written_with_messages_apply_in_order(database: &TestDatabase
     assert!(outcomes.iter().all(Result::is_ok), "{outcomes:?}");
     assert_eq!(store.all_data(&romeo).await, Ok(vec![("a".into(), "new".into()), ("b".into(), "new".into())]));
     assert_eq!(store.values_granted_to(&romeo, "peer:", 9).await, Ok(vec![(tybalt, "new".into())]));
-    store.close().await;
 }
 
 /// Duplicates occur when a write is retried after the acknowledgement of its commit was lost.
-pub async fn duplicate_message_does_not_fail_the_rest_of_its_batch(database: &TestDatabase) {
-    let store = database.open().await;
-    let romeo = create_account(&store, "romeo@montague.example").await;
+pub async fn duplicate_message_does_not_fail_the_rest_of_its_batch(store: &SqlStore) {
+    let romeo = create_account(store, "romeo@montague.example").await;
     assert_eq!(store.write(LEADER_FENCE, &romeo, vec![store_message_change(1)]).await, Ok(()));
     let outcomes = tokio::join!(
         store.write(LEADER_FENCE, &romeo, vec![store_message_change(1)]),
@@ -183,13 +167,11 @@ pub async fn duplicate_message_does_not_fail_the_rest_of_its_batch(database: &Te
         store.write(LEADER_FENCE, &romeo, vec![store_message_change(3)]),
     );
     assert_eq!(outcomes, (Ok(()), Ok(()), Ok(())));
-    assert_eq!(query_entry_numbers(&store, &romeo, &ARCHIVE_QUERY).await, [1, 2, 3]);
-    store.close().await;
+    assert_eq!(query_entry_numbers(store, &romeo, &ARCHIVE_QUERY).await, [1, 2, 3]);
 }
 
-pub async fn fenced_write_does_not_fail_the_rest_of_its_batch(database: &TestDatabase) {
-    let store = database.open().await;
-    let romeo = create_account(&store, "romeo@montague.example").await;
+pub async fn fenced_write_does_not_fail_the_rest_of_its_batch(store: &SqlStore) {
+    let romeo = create_account(store, "romeo@montague.example").await;
     assert_eq!(store.write(leader_fence(1, 5), &romeo, Vec::new()).await, Ok(()));
     let (first, fenced, second) = tokio::join!(
         store.write(leader_fence(1, 5), &romeo, put_changes("a", "1")),
@@ -198,7 +180,6 @@ pub async fn fenced_write_does_not_fail_the_rest_of_its_batch(database: &TestDat
     );
     assert_eq!((first, fenced, second), (Ok(()), Err(StoreError::Fenced), Ok(())));
     assert_eq!(store.data(&romeo, "a").await, Ok(Some("1".into())));
-    store.close().await;
 }
 
 pub async fn closed_store_rejects_writes(database: &TestDatabase) {
@@ -209,9 +190,8 @@ pub async fn closed_store_rejects_writes(database: &TestDatabase) {
     assert!(matches!(outcome, Err(StoreError::Unavailable(_))), "{outcome:?}");
 }
 
-pub async fn submitted_writes_apply_and_complete_in_order(database: &TestDatabase) {
-    let store = database.open().await;
-    let romeo = create_account(&store, "romeo@montague.example").await;
+pub async fn submitted_writes_apply_and_complete_in_order(store: &SqlStore) {
+    let romeo = create_account(store, "romeo@montague.example").await;
     let nobody = jid("nobody@montague.example");
     let (sender, mut outcomes) = unbounded_channel();
     let submit = |fence, account, number, changes| {
@@ -241,8 +221,7 @@ pub async fn submitted_writes_apply_and_complete_in_order(database: &TestDatabas
     }
     assert_eq!((succeeded, failed), ((1..=100).collect(), 100));
     assert_eq!(store.data(&romeo, "last").await, Ok(Some("100".into())));
-    assert_eq!(query_entry_numbers(&store, &romeo, &ARCHIVE_QUERY).await, (1..=100).collect::<Vec<_>>());
-    store.close().await;
+    assert_eq!(query_entry_numbers(store, &romeo, &ARCHIVE_QUERY).await, (1..=100).collect::<Vec<_>>());
 }
 
 pub async fn closing_the_store_calls_back_every_pending_write(database: &TestDatabase) {
