@@ -80,12 +80,8 @@ impl Command {
                 })
             }
             Command::End { key } => CommandKind::End((*key).into()),
-            Command::DropUnacked { keys } => CommandKind::DropUnacked(SessionKeysMessage {
-                keys: keys.iter().copied().map(SessionKeyMessage::from).collect(),
-            }),
-            Command::ForgetDeparted { keys } => CommandKind::ForgetDeparted(SessionKeysMessage {
-                keys: keys.iter().copied().map(SessionKeyMessage::from).collect(),
-            }),
+            Command::DropUnacked { keys } => CommandKind::DropUnacked(encode_keys(keys)),
+            Command::ForgetDeparted { keys } => CommandKind::ForgetDeparted(encode_keys(keys)),
             Command::Change { key, change } => encode_change(*key, change),
             Command::ChangeRecords { entity, changes } => {
                 CommandKind::ChangeRecords(EntityChangesMessage::new(entity, changes.clone()))
@@ -148,13 +144,7 @@ impl Command {
                         to_remove: numbers_to_ids(it.to_remove),
                     })
                 };
-                Ok(Command::TrackRedeliveries {
-                    redeliveries: message
-                        .redeliveries
-                        .into_iter()
-                        .map(redelivery)
-                        .collect::<Result<_, CodecError>>()?,
-                })
+                Ok(Command::TrackRedeliveries { redeliveries: decode_all(message.redeliveries, redelivery)? })
             }
             CommandKind::Resume(message) => Ok(Command::Resume {
                 key: decode_session_key(message.key)?,
@@ -179,26 +169,20 @@ impl Command {
                 let unacked = |it: SessionUnackedMessage| {
                     Ok(UnackedMessages { key: decode_session_key(it.key)?, messages: it.messages })
                 };
-                let sessions = message.sessions.into_iter().map(unacked).collect::<Result<_, CodecError>>()?;
-                Ok(Command::SetUnacked { sessions })
+                Ok(Command::SetUnacked { sessions: decode_all(message.sessions, unacked)? })
             }
             CommandKind::Checkpoints(message) => {
                 let checkpoint =
                     |it: CheckpointMessage| Ok(Checkpoint { key: decode_session_key(it.key)?, frames: it.frames });
-                let checkpoints = message.checkpoints.into_iter().map(checkpoint).collect::<Result<_, CodecError>>()?;
-                Ok(Command::SaveCheckpoints { checkpoints })
+                Ok(Command::SaveCheckpoints { checkpoints: decode_all(message.checkpoints, checkpoint)? })
             }
             CommandKind::AdvanceWindow(at) => Ok(Command::AdvanceWindow { at: Timestamp(at) }),
             CommandKind::Drain(_) => Ok(Command::Drain),
             CommandKind::Inherit(snapshot) => Ok(Command::Inherit {
                 last_session_number: snapshot.last_session_number,
                 window_start: snapshot.dedup_window_start(),
-                records: snapshot.records.into_iter().map(SessionRecordMessage::decode).collect::<Result<_, _>>()?,
-                departed_sessions: snapshot
-                    .departed_sessions
-                    .into_iter()
-                    .map(DepartedSessionMessage::decode)
-                    .collect::<Result<_, _>>()?,
+                records: decode_all(snapshot.records, SessionRecordMessage::decode)?,
+                departed_sessions: decode_all(snapshot.departed_sessions, DepartedSessionMessage::decode)?,
             }),
             CommandKind::Unavailable(key) => change(key.into(), SessionChange::Presence(None)),
             CommandKind::Interested(key) => change(key.into(), SessionChange::Interested),
@@ -223,6 +207,14 @@ impl Command {
             }
         }
     }
+}
+
+fn decode_all<M, T>(messages: Vec<M>, decode: impl Fn(M) -> Result<T, CodecError>) -> Result<Vec<T>, CodecError> {
+    messages.into_iter().map(decode).collect()
+}
+
+fn encode_keys(keys: &[SessionKey]) -> SessionKeysMessage {
+    SessionKeysMessage { keys: keys.iter().copied().map(SessionKeyMessage::from).collect() }
 }
 
 fn encode_change(session: SessionKey, change: &SessionChange) -> CommandKind {
@@ -309,12 +301,8 @@ impl ShardState {
     pub fn decode(bytes: &[u8]) -> Result<Self, CodecError> {
         let snapshot = SnapshotMessage::decode(bytes)?;
         let window_start = snapshot.dedup_window_start();
-        let records = snapshot.records.into_iter().map(SessionRecordMessage::decode).collect::<Result<Vec<_>, _>>()?;
-        let departed = snapshot
-            .departed_sessions
-            .into_iter()
-            .map(DepartedSessionMessage::decode)
-            .collect::<Result<Vec<_>, _>>()?;
+        let records = decode_all(snapshot.records, SessionRecordMessage::decode)?;
+        let departed = decode_all(snapshot.departed_sessions, DepartedSessionMessage::decode)?;
         let mut entities = EntityRecords::default();
         for message in snapshot.entities {
             let (entity, records) = message.decode()?;
