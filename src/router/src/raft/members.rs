@@ -131,12 +131,6 @@ impl<M: Machine> Group<M> {
         time_since_reply(&self.metrics(), node)
     }
 
-    /// Whether a member has replicated this leader's log up to `index`.
-    pub fn has_replicated(&self, node: NodeId, index: u64) -> bool {
-        let matched = self.metrics().replication.and_then(|members| members.get(&node.0).copied().flatten());
-        matched.is_some_and(|matched| matched.index() >= index)
-    }
-
     /// The node that answered most recently, if any answered within the lease.
     pub fn most_recent_responder(&self, nodes: impl IntoIterator<Item = NodeId>) -> Option<NodeId> {
         let lease = self.inner.settings.lease_duration();

@@ -140,6 +140,11 @@ impl RaftDialer for TestDialer {
     }
 }
 
+/// The dialer of a node that is alone in its network.
+pub(super) fn no_peers() -> Arc<dyn RaftDialer> {
+    Arc::new(TestDialer { from: NodeId(1), network: Arc::default() })
+}
+
 /// A node: its host and its replica of [`GROUP`].
 pub(super) struct Node {
     pub(super) host: RaftHost,

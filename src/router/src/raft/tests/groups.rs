@@ -1,46 +1,18 @@
 //! Tests of a Raft group's guarantees: all replicas apply a command once a quorum has it, and a deposed leader knows that it is deposed.
 
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use async_trait::async_trait;
 use bytes::Bytes;
 use futures_util::future::join_all;
 use vesta_wire::NodeId;
-use vesta_wire::attach::RouterInfo;
-use vesta_wire::raft::{
-    AppendReply, AppendRequest, LeadershipTransferRequest, LogId, RaftAcceptor, RaftCallError, RaftDialer, RaftRefusal,
-    SnapshotRequest, TargetReplica, Vote, VoteReply, VoteRequest,
-};
+use vesta_wire::raft::{LogId, RaftAcceptor, RaftRefusal, TargetReplica, Vote, VoteRequest};
 
 use super::cluster::{
-    Cluster, GROUP, RecordingMachine, panic_on_failure, router, settings, wait_for_commands, wait_for_leadership,
+    Cluster, GROUP, RecordingMachine, no_peers, panic_on_failure, router, settings, wait_for_commands,
+    wait_for_leadership,
 };
 use crate::raft::{Machine, OpenError, ProposeError, RaftHost, RaftSettings, RestoreError};
-
-/// The network of a node that has no peers.
-struct NoPeers;
-
-#[async_trait]
-impl RaftDialer for NoPeers {
-    async fn append(&self, _: &RouterInfo, request: AppendRequest) -> Result<AppendReply, RaftCallError> {
-        Err(RaftRefusal::NoReplica(request.receiver.group).into())
-    }
-    async fn vote(&self, _: &RouterInfo, request: VoteRequest) -> Result<VoteReply, RaftCallError> {
-        Err(RaftRefusal::NoReplica(request.receiver.group).into())
-    }
-    async fn install_snapshot(&self, _: &RouterInfo, request: SnapshotRequest) -> Result<Vote, RaftCallError> {
-        Err(RaftRefusal::NoReplica(request.receiver.group).into())
-    }
-    async fn transfer_leadership(
-        &self,
-        _: &RouterInfo,
-        request: LeadershipTransferRequest,
-    ) -> Result<(), RaftCallError> {
-        Err(RaftRefusal::NoReplica(request.receiver.group).into())
-    }
-}
 
 /// Replies with the index of the entry that carried the command.
 struct LogIndexMachine;
@@ -152,7 +124,7 @@ async fn concurrent_proposals_share_entries_and_each_gets_its_own_reply() {
 #[tokio::test]
 async fn state_machine_that_uses_log_indexes_gets_one_entry_per_command() {
     let host = RaftHost::in_memory(long_timeouts(), panic_on_failure());
-    let group = host.open_group(GROUP, NodeId(1), LogIndexMachine, Arc::new(NoPeers)).await.unwrap();
+    let group = host.open_group(GROUP, NodeId(1), LogIndexMachine, no_peers()).await.unwrap();
     group.initialize(&[router(1)]).await.unwrap();
     group.watch_leadership().wait_for(|leadership| leadership.is_leader).await.unwrap();
     let replies = join_all((0..50).map(|_| group.propose(Bytes::new()))).await;
@@ -208,7 +180,7 @@ async fn a_group_is_initialized_once_and_opened_once() {
     let cluster = Cluster::in_memory(1, 1, long_timeouts()).await;
     assert!(!cluster.group(1).initialize(&[router(1)]).await.unwrap());
     let host = &cluster.nodes[&1].host;
-    let again = host.open_group(GROUP, NodeId(1), RecordingMachine::default(), Arc::new(NoPeers)).await;
+    let again = host.open_group(GROUP, NodeId(1), RecordingMachine::default(), no_peers()).await;
     assert!(matches!(again, Err(OpenError::AlreadyOpen(group)) if group == GROUP));
 }
 
@@ -312,7 +284,7 @@ async fn closed_group_reopens_with_its_state_intact() {
     host.close_group(GROUP).await;
     let undecided = cluster.group(1).propose(Bytes::from_static(b"too late")).await;
     assert!(undecided.is_err());
-    let again = host.open_group(GROUP, NodeId(1), RecordingMachine::default(), Arc::new(NoPeers)).await.unwrap();
+    let again = host.open_group(GROUP, NodeId(1), RecordingMachine::default(), no_peers()).await.unwrap();
     wait_for_leadership(&again, |leadership| leadership.is_leader).await;
     assert_eq!(again.read(|machine| machine.commands.len()), 20);
     host.stop().await;
@@ -336,7 +308,7 @@ async fn node_identity_survives_a_restart() {
 async fn inconsistent_heartbeat_and_election_timeouts_are_rejected() {
     let settings = RaftSettings { heartbeat_interval: Duration::from_secs(3), ..RaftSettings::default() };
     let host = RaftHost::in_memory(settings, panic_on_failure());
-    let opened = host.open_group(GROUP, NodeId(1), RecordingMachine::default(), Arc::new(NoPeers)).await;
+    let opened = host.open_group(GROUP, NodeId(1), RecordingMachine::default(), no_peers()).await;
     assert!(matches!(opened, Err(OpenError::Start { .. })));
 }
 
