@@ -6,11 +6,23 @@ use vesta_engine::message_store::StoredId;
 use vesta_wire::ManagerName;
 use vesta_wire::attach::ToManager;
 use vesta_wire::high_water::BroadcastEntry;
-use vesta_xmpp::{Flags, Jid, MessageType, StanzaType};
+use vesta_xmpp::{Flags, Jid, MessageType, PresenceType, StanzaType};
 
 use super::*;
 
 const SESSION_KEY: SessionKey = SessionKey { number: 1, epoch: 1 };
+const OTHER_KEY: SessionKey = SessionKey { number: 2, epoch: 1 };
+
+fn new_delivery(term: u64) -> ShardDelivery {
+    ShardDelivery::new(ShardId(0), Term(term), Arc::default())
+}
+
+/// A shard whose only session is bound over a link with room for `capacity` frames.
+fn bound_session(capacity: usize) -> (ShardDelivery, Arc<ManagerHandle>, mpsc::Receiver<ToManager>) {
+    let (delivery, (link, receiver)) = (new_delivery(1), link(capacity));
+    delivery.on_bound(SESSION_KEY, link.clone());
+    (delivery, link, receiver)
+}
 
 fn link(capacity: usize) -> (Arc<ManagerHandle>, mpsc::Receiver<ToManager>) {
     let (sender, receiver) = mpsc::channel(capacity);
@@ -18,21 +30,33 @@ fn link(capacity: usize) -> (Arc<ManagerHandle>, mpsc::Receiver<ToManager>) {
     (Arc::new(ManagerHandle::new(name, sender, true)), receiver)
 }
 
-fn message(id: &str) -> Arc<Envelope> {
-    let mut envelope = Envelope::new(StanzaType::Message(MessageType::Chat));
-    envelope.id = Some(id.into());
-    Arc::new(envelope)
+pub(super) fn message(id: &str) -> Arc<Envelope> {
+    Arc::new(Envelope { id: Some(id.into()), ..Envelope::new(StanzaType::Message(MessageType::Chat)) })
 }
 
-/// The next frame that the link's writer sends for the session.
-fn next_frame(delivery: &ShardDelivery, link: &Arc<ManagerHandle>) -> Option<ToManager> {
+pub(super) fn stored(id: &str, stored_id: u64, flags: Flags) -> Arc<Envelope> {
+    Arc::new(Envelope { logged: stored_id, flags, ..Envelope::clone(&message(id)) })
+}
+
+/// The progress of a manager that has the stanzas up to `sequence`, and these stored messages.
+fn received(sequence: u64, floor: u64, stored_ids: &[u64]) -> SessionProgress {
+    let received_messages = ReceivedMessages::new(floor, stored_ids.iter().copied());
+    SessionProgress { outbound_received_up_to: Sequence(sequence), received_messages, ..SessionProgress::default() }
+}
+
+/// The sequence number and id of the next stanza that the link's writer sends for the session.
+fn next_delivery(delivery: &ShardDelivery, link: &Arc<ManagerHandle>) -> Option<(u64, String)> {
     let (sender, mut receiver) = mpsc::channel(1);
     let permit = sender.try_reserve().expect("a new link has capacity");
     delivery.send_next(SESSION_KEY.number, link, permit)?.mark_done();
-    receiver.try_recv().ok()
+    take_deliveries(&mut receiver).pop().map(|(_, sequence, id)| (sequence, id))
 }
 
-fn envelopes(stanzas: Vec<UnconfirmedStanza>) -> Vec<Arc<Envelope>> {
+fn remaining_ids(delivery: &ShardDelivery, link: &Arc<ManagerHandle>) -> Vec<String> {
+    std::iter::from_fn(|| next_delivery(delivery, link)).map(|(_, id)| id).collect()
+}
+
+pub(super) fn envelopes(stanzas: Vec<UnconfirmedStanza>) -> Vec<Arc<Envelope>> {
     stanzas.into_iter().map(|it| it.stanza).collect()
 }
 
@@ -49,12 +73,9 @@ fn take_deliveries(receiver: &mut mpsc::Receiver<ToManager>) -> Vec<(u64, u64, S
 
 #[test]
 fn two_sessions_on_one_manager_share_a_frame() {
-    let delivery = ShardDelivery::new(ShardId(0), Term(1), Arc::default());
-    let (link, mut receiver) = link(8);
-    let other = SessionKey { number: 2, epoch: 1 };
-    delivery.on_bound(SESSION_KEY, link.clone());
-    delivery.on_bound(other, link);
-    delivery.deliver(&[SESSION_KEY, other], &message("a"), &AckGuard::none());
+    let (delivery, link, mut receiver) = bound_session(8);
+    delivery.on_bound(OTHER_KEY, link);
+    delivery.deliver(&[SESSION_KEY, OTHER_KEY], &message("a"), &AckGuard::none());
     let Ok(ToManager::Deliver { targets, .. }) = receiver.try_recv() else { panic!("no frame was delivered") };
     assert_eq!(targets.len(), 2);
     assert!(receiver.try_recv().is_err());
@@ -62,25 +83,19 @@ fn two_sessions_on_one_manager_share_a_frame() {
 
 #[test]
 fn stanzas_blocked_by_a_full_link_are_sent_later_in_order() {
-    let delivery = ShardDelivery::new(ShardId(0), Term(1), Arc::default());
-    let (link, mut receiver) = link(1);
-    delivery.on_bound(SESSION_KEY, link.clone());
+    let (delivery, link, mut receiver) = bound_session(1);
     for id in ["a", "b", "c"] {
         delivery.deliver(&[SESSION_KEY], &message(id), &AckGuard::none());
     }
     assert_eq!(take_deliveries(&mut receiver), [(1, 1, "a".into())]);
-    let mut later = Vec::new();
-    while let Some(ToManager::Deliver { stanza, .. }) = next_frame(&delivery, &link) {
-        later.push(stanza.id.as_deref().unwrap_or_default().to_owned());
-    }
-    assert_eq!(later, ["b", "c"]);
+    assert_eq!(remaining_ids(&delivery, &link), ["b", "c"]);
     delivery.deliver(&[SESSION_KEY], &message("d"), &AckGuard::none());
     assert_eq!(take_deliveries(&mut receiver), [(1, 4, "d".into())]);
 }
 
 #[test]
 fn inherited_session_gets_its_stanzas_once_its_manager_announces_it() {
-    let delivery = ShardDelivery::new(ShardId(0), Term(2), Arc::default());
+    let delivery = new_delivery(2);
     let (link, _receiver) = link(8);
     delivery.deliver(&[SESSION_KEY], &message("a"), &AckGuard::none());
     assert_eq!(delivery.register_frame(1, Epoch(1), Sequence(1), None), None);
@@ -92,16 +107,13 @@ fn inherited_session_gets_its_stanzas_once_its_manager_announces_it() {
     };
     let announcement = delivery.on_session_announced(SESSION_KEY, link.clone(), progress);
     assert_eq!(announcement.map(|it| it.accepted_up_to), Some(Sequence(4)));
-    let Some(ToManager::Deliver { targets, .. }) = next_frame(&delivery, &link) else {
-        panic!("no frame was delivered")
-    };
-    assert_eq!(targets[0].sequence, Sequence(10));
+    assert_eq!(next_delivery(&delivery, &link), Some((10, "a".into())));
     assert_eq!(delivery.register_frame(1, Epoch(1), Sequence(5), None), Some(FrameArrival::Next));
 }
 
 #[test]
 fn old_epoch_is_ignored_and_its_stanzas_go_to_the_new_epoch() {
-    let delivery = ShardDelivery::new(ShardId(0), Term(1), Arc::default());
+    let delivery = new_delivery(1);
     let (link, mut receiver) = link(8);
     delivery.on_bound(SessionKey { number: 1, epoch: 2 }, link);
     assert_eq!(delivery.register_frame(1, Epoch(1), Sequence(1), None), None);
@@ -114,9 +126,7 @@ fn old_epoch_is_ignored_and_its_stanzas_go_to_the_new_epoch() {
 /// epoch.
 #[test]
 fn pending_resumption_of_stale_epoch_does_not_fence_the_new_epoch() {
-    let delivery = ShardDelivery::new(ShardId(0), Term(1), Arc::default());
-    let (link, _receiver) = link(8);
-    delivery.on_bound(SESSION_KEY, link.clone());
+    let (delivery, link, _receiver) = bound_session(8);
     assert!(delivery.fence_old_stream(SESSION_KEY).is_some());
     assert_eq!(delivery.register_frame(1, Epoch(1), Sequence(1), None), None, "the old stream is fenced");
     delivery.attach_resumed(SessionKey { epoch: 2, ..SESSION_KEY }, link, 2, Sequence(0));
@@ -126,9 +136,7 @@ fn pending_resumption_of_stale_epoch_does_not_fence_the_new_epoch() {
 
 #[test]
 fn unconfirmed_stanzas_are_returned_when_the_session_ends() {
-    let delivery = ShardDelivery::new(ShardId(0), Term(1), Arc::default());
-    let (link, _receiver) = link(8);
-    delivery.on_bound(SESSION_KEY, link);
+    let (delivery, _link, _receiver) = bound_session(8);
     delivery.deliver(&[SESSION_KEY], &message("a"), &AckGuard::none());
     delivery.deliver(&[SESSION_KEY], &message("b"), &AckGuard::none());
     delivery.confirm_up_to(1, Epoch(1), Sequence(1));
@@ -138,14 +146,12 @@ fn unconfirmed_stanzas_are_returned_when_the_session_ends() {
 /// P1: the manager may no longer accept an in-flight stanza, so its ack guard stays with the undelivered stanza.
 #[test]
 fn in_flight_stanza_keeps_its_ack_guard_when_the_session_ends() {
-    let delivery = ShardDelivery::new(ShardId(0), Term(1), Arc::default());
-    let (link, _receiver) = link(8);
-    delivery.on_bound(SESSION_KEY, link);
+    let (delivery, _link, _receiver) = bound_session(8);
     let mut awaited = AckGuard::none();
     awaited.join(&AckGuard::none());
     delivery.deliver(&[SESSION_KEY], &message("nobody waits"), &AckGuard::none());
     delivery.deliver(&[SESSION_KEY], &message("not stored"), &awaited);
-    delivery.deliver(&[SESSION_KEY], &Arc::new(Envelope { logged: 10, ..Envelope::clone(&message("a")) }), &awaited);
+    delivery.deliver(&[SESSION_KEY], &stored("a", 10, Flags::default()), &awaited);
     let undelivered = delivery.remove_session(SESSION_KEY, &[]).undelivered;
     assert_eq!(undelivered.iter().map(|it| it.guard.is_awaited()).collect::<Vec<_>>(), [false, true, true]);
 }
@@ -154,16 +160,16 @@ fn in_flight_stanza_keeps_its_ack_guard_when_the_session_ends() {
 #[test]
 fn losing_the_old_link_after_a_resumption_does_not_hold_a_stored_message_again() {
     for (stored_id, is_held) in [(7, false), (0, true)] {
-        let delivery = ShardDelivery::new(ShardId(0), Term(1), Arc::default());
+        let delivery = new_delivery(1);
         let ((old, _old_frames), (new, _new_frames)) = (link(8), link(8));
         delivery.on_bound(SESSION_KEY, old.clone());
-        let stanza = Arc::new(Envelope { logged: stored_id, ..Envelope::clone(&message("a")) });
+        let stanza = stored("a", stored_id, Flags::default());
         let mut guard = AckGuard::none();
         guard.join(&AckGuard::none());
         delivery.deliver(&[SESSION_KEY], &stanza, &guard);
         let resumed = SessionKey { epoch: 2, ..SESSION_KEY };
         delivery.attach_resumed(resumed, new.clone(), 1, Sequence(0));
-        while next_frame(&delivery, &new).is_some() {}
+        while next_delivery(&delivery, &new).is_some() {}
 
         assert!(delivery.on_link_lost(&old, &old.mark_closed()));
         let is_awaited = delivery
@@ -174,15 +180,12 @@ fn losing_the_old_link_after_a_resumption_does_not_hold_a_stored_message_again()
 
 #[test]
 fn stanzas_for_a_session_that_left_its_manager_stay_in_the_outbox() {
-    let delivery = ShardDelivery::new(ShardId(0), Term(1), Arc::default());
-    let (link, mut receiver) = link(8);
-    delivery.on_bound(SESSION_KEY, link);
+    let (delivery, _link, mut receiver) = bound_session(8);
     let mut awaited = AckGuard::none();
     awaited.join(&AckGuard::none());
-    let entry = |id, stored_id| Arc::new(Envelope { logged: stored_id, ..Envelope::clone(&message(id)) });
-    delivery.deliver(&[SESSION_KEY], &entry("in flight", 10), &awaited);
+    delivery.deliver(&[SESSION_KEY], &stored("in flight", 10, Flags::default()), &awaited);
     delivery.on_stream_ended(SESSION_KEY);
-    delivery.deliver(&[SESSION_KEY], &entry("late", 20), &awaited);
+    delivery.deliver(&[SESSION_KEY], &stored("late", 20, Flags::default()), &awaited);
     assert_eq!(take_deliveries(&mut receiver), [(1, 1, "in flight".into())]);
     assert_eq!(delivery.stored_ids_awaiting_ack(SESSION_KEY), [StoredId(10), StoredId(20)]);
 }
@@ -190,17 +193,16 @@ fn stanzas_for_a_session_that_left_its_manager_stay_in_the_outbox() {
 /// P1: an offline message stays in the message store until the manager of one of its recipient sessions has received it.
 #[test]
 fn message_is_unconfirmed_while_all_recipients_are_lagging_or_disconnected() {
-    let delivery = ShardDelivery::new(ShardId(0), Term(1), Arc::default());
-    let other = SessionKey { number: 2, epoch: 1 };
+    let delivery = new_delivery(1);
     let [(small_link, _narrow), (large_link, _wide)] = [1, 8].map(link);
     delivery.on_bound(SESSION_KEY, small_link.clone());
-    delivery.on_bound(other, large_link.clone());
-    let (one_for_both, one_for_each) = ([vec![SESSION_KEY, other]], [vec![SESSION_KEY], vec![other]]);
+    delivery.on_bound(OTHER_KEY, large_link.clone());
+    let (one_for_both, one_for_each) = ([vec![SESSION_KEY, OTHER_KEY]], [vec![SESSION_KEY], vec![OTHER_KEY]]);
     // `None` means that the result is still pending.
     let are_received = |recipients: &[Vec<SessionKey>]| {
-        delivery.confirm_all_received(&[SESSION_KEY, other], recipients).now_or_never()
+        delivery.confirm_all_received(&[SESSION_KEY, OTHER_KEY], recipients).now_or_never()
     };
-    delivery.deliver(&[SESSION_KEY, other], &message("a"), &AckGuard::none());
+    delivery.deliver(&[SESSION_KEY, OTHER_KEY], &message("a"), &AckGuard::none());
     assert_eq!(are_received(&one_for_both), None);
     large_link.handle_receipt(1, &[]);
     assert_eq!(are_received(&one_for_both), Some(true));
@@ -210,14 +212,14 @@ fn message_is_unconfirmed_while_all_recipients_are_lagging_or_disconnected() {
     delivery.deliver(&[SESSION_KEY], &message("b"), &AckGuard::none());
     assert_eq!(are_received(&one_for_each), Some(false), "the link was full");
     assert_eq!(are_received(&one_for_both), Some(true));
-    assert!(next_frame(&delivery, &small_link).is_some());
+    assert!(next_delivery(&delivery, &small_link).is_some());
     small_link.handle_receipt(2, &[]);
     assert_eq!(are_received(&one_for_each), Some(true));
-    delivery.on_stream_ended(other);
+    delivery.on_stream_ended(OTHER_KEY);
     assert_eq!(are_received(&one_for_each), Some(false), "the unconfirmed message exists only on the leader");
-    delivery.confirm_up_to(other.number, Epoch(1), Sequence(1));
+    delivery.confirm_up_to(OTHER_KEY.number, Epoch(1), Sequence(1));
     assert_eq!(are_received(&one_for_each), Some(true), "its client got the message before it left");
-    delivery.on_detached(other);
+    delivery.on_detached(OTHER_KEY);
     assert_eq!(are_received(&one_for_each), Some(true), "a detached session is not waited for");
     // The client is about to resume on another stream, and closes this one.
     assert!(delivery.fence_old_stream(SESSION_KEY).is_some());
@@ -227,18 +229,14 @@ fn message_is_unconfirmed_while_all_recipients_are_lagging_or_disconnected() {
 
 #[test]
 fn rebind_over_a_new_link_retransmits_all_stanzas() {
-    let delivery = ShardDelivery::new(ShardId(0), Term(1), Arc::default());
-    let (first, _receiver) = link(8);
-    delivery.on_bound(SESSION_KEY, first.clone());
+    let (delivery, first, _receiver) = bound_session(8);
     delivery.deliver(&[SESSION_KEY], &message("a"), &AckGuard::none());
     first.mark_closed();
     delivery.on_link_lost(&first, &[]);
     let (second, mut receiver) = link(8);
     delivery.on_bound(SESSION_KEY, second.clone());
-    let Some(frame) = next_frame(&delivery, &second) else { panic!("no frame was delivered") };
-    let ToManager::Deliver { targets, .. } = frame else { panic!("{frame:?}") };
-    assert_eq!(targets[0].sequence, Sequence(1));
-    assert!(next_frame(&delivery, &second).is_none());
+    assert_eq!(next_delivery(&delivery, &second), Some((1, "a".into())));
+    assert!(next_delivery(&delivery, &second).is_none());
     delivery.deliver(&[SESSION_KEY], &message("b"), &AckGuard::none());
     assert_eq!(take_deliveries(&mut receiver), [(1, 2, "b".into())]);
     assert_eq!(delivery.register_frame(1, Epoch(1), Sequence(1), None), Some(FrameArrival::Next));
@@ -246,7 +244,7 @@ fn rebind_over_a_new_link_retransmits_all_stanzas() {
 
 #[test]
 fn session_bound_over_a_lost_link_counts_as_unannounced() {
-    let delivery = ShardDelivery::new(ShardId(0), Term(1), Arc::default());
+    let delivery = new_delivery(1);
     let (link, _receiver) = link(8);
     link.mark_closed();
     delivery.on_link_lost(&link, &[]);
@@ -256,7 +254,7 @@ fn session_bound_over_a_lost_link_counts_as_unannounced() {
 
 #[test]
 fn a_full_outbox_ends_its_session_once_and_loses_nothing() {
-    let delivery = ShardDelivery::new(ShardId(0), Term(1), Arc::default());
+    let delivery = new_delivery(1);
     delivery.deliver(&[SESSION_KEY], &message("first"), &AckGuard::none());
     let more = super::outbox::OUTBOX_STANZAS_MAX + 9;
     let overflowing: usize = (0..more)
@@ -270,7 +268,7 @@ fn a_full_outbox_ends_its_session_once_and_loses_nothing() {
 /// P1: even the stanza that overflows the outbox must not count as held by other sessions.
 #[test]
 fn stanzas_in_a_full_outbox_do_not_count_as_held_by_other_sessions() {
-    let delivery = ShardDelivery::new(ShardId(0), Term(1), Arc::default());
+    let delivery = new_delivery(1);
     for _ in 0..=super::outbox::OUTBOX_STANZAS_MAX {
         delivery.deliver(&[SESSION_KEY], &message("a"), &AckGuard::none());
     }
@@ -281,15 +279,11 @@ fn stanzas_in_a_full_outbox_do_not_count_as_held_by_other_sessions() {
 /// responsibility to the remaining ones.
 #[test]
 fn last_session_holding_a_rerouted_message_is_responsible_for_it() {
-    let delivery = ShardDelivery::new(ShardId(0), Term(1), Arc::default());
-    let other = SessionKey { number: 2, epoch: 1 };
+    let delivery = new_delivery(1);
     let vanished_resource = Jid::parse("juliet@example.com/gone").expect("a JID");
-    delivery.deliver(
-        &[SESSION_KEY, other],
-        &Arc::new(Envelope::clone(&message("a")).with_to(vanished_resource)),
-        &AckGuard::none(),
-    );
-    for (key, remaining, others) in [(SESSION_KEY, vec![other], 1), (other, Vec::new(), 0)] {
+    let stanza = Arc::new(Envelope::clone(&message("a")).with_to(vanished_resource));
+    delivery.deliver(&[SESSION_KEY, OTHER_KEY], &stanza, &AckGuard::none());
+    for (key, remaining, others) in [(SESSION_KEY, vec![OTHER_KEY], 1), (OTHER_KEY, Vec::new(), 0)] {
         let undelivered = delivery.remove_session(key, &remaining).undelivered;
         assert_eq!(undelivered.iter().map(|it| it.other_recipient_count).collect::<Vec<_>>(), [others]);
     }
@@ -297,9 +291,7 @@ fn last_session_holding_a_rerouted_message_is_responsible_for_it() {
 
 #[test]
 fn close_stops_delivery_and_returns_unsent_stanzas() {
-    let delivery = ShardDelivery::new(ShardId(0), Term(1), Arc::default());
-    let (link, mut receiver) = link(1);
-    delivery.on_bound(SESSION_KEY, link);
+    let (delivery, _link, mut receiver) = bound_session(1);
     delivery.deliver(&[SESSION_KEY], &message("sent"), &AckGuard::none());
     delivery.deliver(&[SESSION_KEY], &message("not sent"), &AckGuard::none());
     let OrphanedStanzas { key, stanzas, .. } = delivery.close(|_| false).0.pop().expect("a stanza is unsent");
@@ -310,40 +302,32 @@ fn close_stops_delivery_and_returns_unsent_stanzas() {
 }
 
 fn presence(show: &str) -> Arc<Envelope> {
-    let mut envelope = Envelope::new(StanzaType::Presence(vesta_xmpp::PresenceType::Available));
-    envelope.id = Some(show.into());
-    Arc::new(envelope)
+    Arc::new(Envelope { id: Some(show.into()), ..Envelope::new(StanzaType::Presence(PresenceType::Available)) })
 }
 
 /// XEP-0352: sequence numbers have no gaps, and only stanzas in the CSI buffer can be reordered.
 #[test]
 fn csi_buffer_is_flushed_before_the_next_urgent_stanza() {
-    let delivery = ShardDelivery::new(ShardId(0), Term(1), Arc::default());
-    let (link, mut receiver) = link(8);
-    delivery.on_bound(SESSION_KEY, link.clone());
+    let (delivery, link, mut receiver) = bound_session(8);
     assert!(!delivery.set_client_state(1, Epoch(1), ClientState::Inactive, false));
     delivery.deliver(&[SESSION_KEY], &presence("away"), &AckGuard::none());
     delivery.deliver(&[SESSION_KEY], &presence("xa"), &AckGuard::none());
     assert_eq!(take_deliveries(&mut receiver), []);
     delivery.deliver(&[SESSION_KEY], &message("a"), &AckGuard::none());
-    for expected in [Some((1, "xa")), Some((2, "a")), None] {
-        let next = next_frame(&delivery, &link).map(|frame| match frame {
-            ToManager::Deliver { targets, stanza, .. } => (targets[0].sequence.0, stanza.id.clone().expect("an id")),
-            other => panic!("{other:?}"),
-        });
-        assert_eq!(next.as_ref().map(|(sequence, id)| (*sequence, &**id)), expected);
+    for expected in [Some((1, "xa".into())), Some((2, "a".into())), None] {
+        assert_eq!(next_delivery(&delivery, &link), expected);
     }
     delivery.deliver(&[SESSION_KEY], &presence("dnd"), &AckGuard::none());
     assert!(!delivery.set_client_state(1, Epoch(1), ClientState::Active, false));
-    assert!(next_frame(&delivery, &link).is_some());
-    assert!(next_frame(&delivery, &link).is_none());
+    assert!(next_delivery(&delivery, &link).is_some());
+    assert!(next_delivery(&delivery, &link).is_none());
     delivery.deliver(&[SESSION_KEY], &presence("chat"), &AckGuard::none());
     assert_eq!(take_deliveries(&mut receiver), [(1, 4, "chat".into())]);
 }
 
 #[test]
 fn new_leader_assumes_an_already_inactive_client_missed_presence() {
-    let delivery = ShardDelivery::new(ShardId(0), Term(1), Arc::default());
+    let delivery = new_delivery(1);
     let (link, _receiver) = link(8);
     delivery.on_session_announced(SESSION_KEY, link, SessionProgress::default());
     assert!(!delivery.set_client_state(1, Epoch(1), ClientState::Inactive, true));
@@ -353,7 +337,7 @@ fn new_leader_assumes_an_already_inactive_client_missed_presence() {
 
 #[test]
 fn repeated_session_announcements_do_not_grow_the_lagging_list() {
-    let delivery = ShardDelivery::new(ShardId(0), Term(1), Arc::default());
+    let delivery = new_delivery(1);
     let (link, _receiver) = link(8);
     delivery.deliver(&[SESSION_KEY], &message("a"), &AckGuard::none());
     for _ in 0..3 {
@@ -365,27 +349,15 @@ fn repeated_session_announcements_do_not_grow_the_lagging_list() {
 /// P4: senders retransmit the messages that earlier leaders stored, in any order, and the session may be announced again in between.
 #[test]
 fn older_stored_message_is_delivered_after_a_newer_one() {
-    let delivery = ShardDelivery::new(ShardId(0), Term(2), Arc::default());
+    let delivery = new_delivery(2);
     let (link, mut receiver) = link(8);
-    let entry = |id: &str, stored_id| {
-        let mut envelope = Envelope { logged: stored_id, ..Envelope::clone(&message(id)) };
-        envelope.flags.set(Flags::MAYBE_DELIVERED);
-        Arc::new(envelope)
-    };
-    let announce = |received, entries: &[u64]| {
-        let received_messages = ReceivedMessages::new(0, entries.iter().copied());
-        let progress = SessionProgress {
-            outbound_received_up_to: Sequence(received),
-            received_messages,
-            ..SessionProgress::default()
-        };
-        delivery.on_session_announced(SESSION_KEY, link.clone(), progress);
-    };
+    let announce =
+        |sequence, ids: &[u64]| delivery.on_session_announced(SESSION_KEY, link.clone(), received(sequence, 0, ids));
     announce(4, &[10]);
-    delivery.deliver(&[SESSION_KEY], &entry("newer", 30), &AckGuard::none());
+    delivery.deliver(&[SESSION_KEY], &stored("newer", 30, Flags::MAYBE_DELIVERED), &AckGuard::none());
     announce(5, &[10, 30]);
     for (id, stored_id) in [("newer", 30), ("older", 20), ("older", 20), ("already received", 10)] {
-        delivery.deliver(&[SESSION_KEY], &entry(id, stored_id), &AckGuard::none());
+        delivery.deliver(&[SESSION_KEY], &stored(id, stored_id, Flags::MAYBE_DELIVERED), &AckGuard::none());
     }
     assert_eq!(take_deliveries(&mut receiver), [(1, 5, "newer".into()), (1, 6, "older".into())]);
 }
@@ -393,18 +365,11 @@ fn older_stored_message_is_delivered_after_a_newer_one() {
 /// An older stored message is also delivered if yet another leader took over before it arrived (P4).
 #[test]
 fn older_stored_message_is_delivered_after_two_leader_changes() {
-    let delivery = ShardDelivery::new(ShardId(0), Term(3), Arc::default());
+    let delivery = new_delivery(3);
     let (link, mut receiver) = link(8);
-    let received_messages = ReceivedMessages::new(0, [10, 30]);
-    delivery.on_session_announced(
-        SESSION_KEY,
-        link.clone(),
-        SessionProgress { outbound_received_up_to: Sequence(2), received_messages, ..SessionProgress::default() },
-    );
+    delivery.on_session_announced(SESSION_KEY, link.clone(), received(2, 0, &[10, 30]));
     for (id, stored_id) in [("newer", 30), ("older", 20), ("already received", 10)] {
-        let mut entry = Envelope { logged: stored_id, ..Envelope::clone(&message(id)) };
-        entry.flags.set(Flags::MAYBE_DELIVERED);
-        delivery.deliver(&[SESSION_KEY], &Arc::new(entry), &AckGuard::none());
+        delivery.deliver(&[SESSION_KEY], &stored(id, stored_id, Flags::MAYBE_DELIVERED), &AckGuard::none());
     }
     assert_eq!(take_deliveries(&mut receiver), [(1, 3, "older".into())]);
 }
@@ -414,48 +379,35 @@ fn older_stored_message_is_delivered_after_two_leader_changes() {
 fn offline_message_is_not_flushed_again_to_a_session_that_has_it() {
     let flush_offline = |delivery: &ShardDelivery| {
         for (id, stored_id) in [("old offline", 10), ("already received", 20), ("new offline", 30)] {
-            let mut offline = Envelope { logged: stored_id, ..Envelope::clone(&message(id)) };
-            offline.flags.set(Flags::DELAY);
-            delivery.deliver(&[SESSION_KEY], &Arc::new(offline), &AckGuard::none());
+            delivery.deliver(&[SESSION_KEY], &stored(id, stored_id, Flags::DELAY), &AckGuard::none());
         }
     };
-    let progress = SessionProgress {
-        outbound_received_up_to: Sequence(2),
-        received_messages: ReceivedMessages::new(15, [20, 40]),
-        ..SessionProgress::default()
-    };
+    let progress = received(2, 15, &[20, 40]);
     let expected: [(u64, u64, String); 2] = [(1, 3, "old offline".into()), (1, 4, "new offline".into())];
     let (first, mut receiver) = link(8);
-    let delivery = ShardDelivery::new(ShardId(0), Term(2), Arc::default());
+    let delivery = new_delivery(2);
     delivery.on_session_announced(SESSION_KEY, first, progress.clone());
     flush_offline(&delivery);
     flush_offline(&delivery);
     assert_eq!(take_deliveries(&mut receiver), expected);
     // The message is not repeated either if the flush happens before the manager has announced the session's progress.
     let (second, _receiver) = link(8);
-    let delivery = ShardDelivery::new(ShardId(0), Term(2), Arc::default());
+    let delivery = new_delivery(2);
     flush_offline(&delivery);
     delivery.on_session_announced(SESSION_KEY, second.clone(), progress);
     for (_, sequence, id) in expected {
-        let Some(ToManager::Deliver { targets, stanza, .. }) = next_frame(&delivery, &second) else {
-            panic!("no frame was delivered")
-        };
-        assert_eq!((targets[0].sequence.0, stanza.id.as_deref()), (sequence, Some(&*id)));
+        assert_eq!(next_delivery(&delivery, &second), Some((sequence, id)));
     }
-    assert!(next_frame(&delivery, &second).is_none());
+    assert!(next_delivery(&delivery, &second).is_none());
 }
 
 /// XEP-0280 §7: the session received carbons while it declined messages. An offline message is flushed to it only if the carbon might not
 /// arrive.
 #[test]
 fn offline_message_is_not_flushed_to_a_session_that_has_its_carbon() {
-    let delivery = ShardDelivery::new(ShardId(0), Term(1), Arc::default());
-    let (link, mut receiver) = link(8);
-    delivery.on_bound(SESSION_KEY, link);
-    let send = |id: &str, stored_id, flags| {
-        let stanza = Envelope { logged: stored_id, flags, ..Envelope::clone(&message(id)) };
-        delivery.deliver(&[SESSION_KEY], &Arc::new(stanza), &AckGuard::none());
-    };
+    let (delivery, _link, mut receiver) = bound_session(8);
+    let send =
+        |id, stored_id, flags| delivery.deliver(&[SESSION_KEY], &stored(id, stored_id, flags), &AckGuard::none());
     send("first copy", 10, Flags::SESSION_COPY);
     send("second copy", 20, Flags::SESSION_COPY);
     delivery.confirm_up_to(1, Epoch(1), Sequence(1));
@@ -470,18 +422,12 @@ fn offline_message_is_not_flushed_to_a_session_that_has_its_carbon() {
 /// redelivered.
 #[test]
 fn message_is_redelivered_to_a_session_whose_carbon_is_unacked() {
-    let delivery = ShardDelivery::new(ShardId(0), Term(2), Arc::default());
+    let delivery = new_delivery(2);
     let (link, mut receiver) = link(8);
-    let entry =
-        |id: &str, stored_id, flags| Arc::new(Envelope { logged: stored_id, flags, ..Envelope::clone(&message(id)) });
-    let progress = SessionProgress {
-        outbound_received_up_to: Sequence(2),
-        received_messages: ReceivedMessages::new(0, [10, 20]),
-        ..SessionProgress::default()
-    };
+    let progress = received(2, 0, &[10, 20]);
     delivery.on_session_announced(SESSION_KEY, link, progress);
     assert!(!delivery.has_capacity(SESSION_KEY), "the unacked stanzas are not restored yet");
-    let copies = [10, 20].map(|stored_id| entry("copy", stored_id, Flags::SESSION_COPY));
+    let copies = [10, 20].map(|stored_id| stored("copy", stored_id, Flags::SESSION_COPY));
     delivery.restore_outbox(SESSION_KEY.number, Epoch(1), Sequence(2), copies.into());
     assert!(delivery.has_capacity(SESSION_KEY));
     delivery.confirm_up_to(SESSION_KEY.number, Epoch(1), Sequence(1));
@@ -491,7 +437,7 @@ fn message_is_redelivered_to_a_session_whose_carbon_is_unacked() {
         ("copy", 20, Flags::MAYBE_DELIVERED | Flags::SESSION_COPY),
     ];
     for (id, stored_id, flags) in arrivals {
-        delivery.deliver(&[SESSION_KEY], &entry(id, stored_id, flags), &AckGuard::none());
+        delivery.deliver(&[SESSION_KEY], &stored(id, stored_id, flags), &AckGuard::none());
     }
     assert_eq!(take_deliveries(&mut receiver), [(1, 3, "second".into())]);
 }
@@ -499,14 +445,10 @@ fn message_is_redelivered_to_a_session_whose_carbon_is_unacked() {
 /// P1: both devices received the message, and only one of them remains.
 #[test]
 fn session_skipped_as_a_duplicate_becomes_responsible_for_the_message() {
-    let delivery = ShardDelivery::new(ShardId(0), Term(1), Arc::default());
-    let (link, _receiver) = link(8);
-    let other = SessionKey { number: 2, epoch: 1 };
-    delivery.on_bound(SESSION_KEY, link.clone());
-    delivery.on_bound(other, link);
-    let entry = |flags| Arc::new(Envelope { logged: 10, flags, ..Envelope::clone(&message("a")) });
-    delivery.deliver(&[SESSION_KEY, other], &entry(Flags::default()), &AckGuard::none());
-    delivery.deliver(&[SESSION_KEY], &entry(Flags::MAYBE_DELIVERED), &AckGuard::none());
+    let (delivery, link, _receiver) = bound_session(8);
+    delivery.on_bound(OTHER_KEY, link);
+    delivery.deliver(&[SESSION_KEY, OTHER_KEY], &stored("a", 10, Flags::default()), &AckGuard::none());
+    delivery.deliver(&[SESSION_KEY], &stored("a", 10, Flags::MAYBE_DELIVERED), &AckGuard::none());
     let undelivered = delivery.remove_session(SESSION_KEY, &[]).undelivered;
     assert_eq!(
         undelivered.iter().map(|it| it.other_recipient_count).collect::<Vec<_>>(),
@@ -518,17 +460,16 @@ fn session_skipped_as_a_duplicate_becomes_responsible_for_the_message() {
 /// P3: the session that was bound first became available later than the other.
 #[test]
 fn messages_of_detached_sessions_are_shared_in_order() {
-    let delivery = ShardDelivery::new(ShardId(0), Term(1), Arc::default());
-    let other = SessionKey { number: 2, epoch: 1 };
+    let delivery = new_delivery(1);
     let juliet = Jid::parse("juliet@example.com").expect("a JID");
     let all = ["1", "2", "3"].map(|id| Arc::new(Envelope::clone(&message(id)).with_to(juliet.clone())));
-    let recipients: [&[SessionKey]; 3] = [&[other], &[SESSION_KEY, other], &[SESSION_KEY, other]];
+    let recipients: [&[SessionKey]; 3] = [&[OTHER_KEY], &[SESSION_KEY, OTHER_KEY], &[SESSION_KEY, OTHER_KEY]];
     for (stanza, targets) in all.iter().zip(recipients) {
         delivery.deliver(targets, stanza, &AckGuard::none());
     }
-    assert_eq!(delivery.copy_messages_for_other_session(&[SESSION_KEY, other]), all);
+    assert_eq!(delivery.copy_messages_for_other_session(&[SESSION_KEY, OTHER_KEY]), all);
     assert!(
-        delivery.copy_messages_for_other_session(&[SESSION_KEY, other]).is_empty(),
+        delivery.copy_messages_for_other_session(&[SESSION_KEY, OTHER_KEY]).is_empty(),
         "the messages have another holder now"
     );
 }
@@ -549,13 +490,18 @@ fn groupchat(id: &str, stored_id: u64, flags: Flags) -> Arc<Envelope> {
     Arc::new(Envelope { id: Some(id.into()), logged: stored_id, flags, ..stanza })
 }
 
+/// The progress of a manager whose newest message from the room is this one.
+fn received_from_room(id: &str, stored_id: u64) -> SessionProgress {
+    let newest = BroadcastEntry::from_envelope(&groupchat(id, stored_id, Flags::default()));
+    let high_water_marks = HighWaterMarks(newest.into_iter().collect());
+    SessionProgress { outbound_received_up_to: Sequence(4), high_water_marks, ..SessionProgress::default() }
+}
+
 /// P2: a room's new leader has already retransmitted the newest messages when the old leader's originals arrive, which are not flagged as
 /// retransmissions.
 #[test]
 fn late_messages_from_old_room_leader_are_deduplicated() {
-    let delivery = ShardDelivery::new(ShardId(0), Term(1), Arc::default());
-    let (link, mut receiver) = link(8);
-    delivery.on_bound(SESSION_KEY, link);
+    let (delivery, _link, mut receiver) = bound_session(8);
     let none = Flags::default();
     let arrivals = [
         ("join", 10, Flags::SESSION_COPY),
@@ -577,7 +523,7 @@ fn late_messages_from_old_room_leader_are_deduplicated() {
 /// the session.
 #[test]
 fn room_messages_are_deduplicated_before_the_session_is_announced() {
-    let delivery = ShardDelivery::new(ShardId(0), Term(2), Arc::default());
+    let delivery = new_delivery(2);
     let (link, _receiver) = link(8);
     let none = Flags::default();
     for (id, stored_id, flags) in
@@ -585,26 +531,14 @@ fn room_messages_are_deduplicated_before_the_session_is_announced() {
     {
         delivery.deliver(&[SESSION_KEY], &groupchat(id, stored_id, flags), &AckGuard::none());
     }
-    let high_water_marks =
-        HighWaterMarks(BroadcastEntry::from_envelope(&groupchat("a", 11, none)).into_iter().collect());
-    delivery.on_session_announced(
-        SESSION_KEY,
-        link.clone(),
-        SessionProgress { outbound_received_up_to: Sequence(4), high_water_marks, ..SessionProgress::default() },
-    );
-    let Some(ToManager::Deliver { stanza, .. }) = next_frame(&delivery, &link) else {
-        panic!("no frame was delivered")
-    };
-    assert_eq!(stanza.id.as_deref(), Some("b"));
-    assert!(next_frame(&delivery, &link).is_none());
+    delivery.on_session_announced(SESSION_KEY, link.clone(), received_from_room("a", 11));
+    assert_eq!(remaining_ids(&delivery, &link), ["b"]);
 }
 
 /// A client waits for the subject that ends its join, so a retransmitted one is never dropped as a duplicate.
 #[test]
 fn retransmitted_room_subject_is_delivered_on_join() {
-    let delivery = ShardDelivery::new(ShardId(0), Term(1), Arc::default());
-    let (link, mut receiver) = link(8);
-    delivery.on_bound(SESSION_KEY, link);
+    let (delivery, _link, mut receiver) = bound_session(8);
     let flags = Flags::JOIN_RESPONSE | Flags::SESSION_COPY | Flags::MAYBE_DELIVERED;
     delivery.deliver(&[SESSION_KEY], &groupchat("subject", 10, flags), &AckGuard::none());
     assert_eq!(take_deliveries(&mut receiver), [(1, 1, "subject".into())]);
@@ -613,31 +547,19 @@ fn retransmitted_room_subject_is_delivered_on_join() {
 /// P3: a room's retransmitted message does not follow a newer one, even before the manager has announced the session.
 #[test]
 fn out_of_order_room_message_is_dropped_before_the_session_is_announced() {
-    let delivery = ShardDelivery::new(ShardId(0), Term(2), Arc::default());
+    let delivery = new_delivery(2);
     let (link, _receiver) = link(8);
     for (id, stored_id) in [("newer", 12), ("older", 11)] {
         delivery.deliver(&[SESSION_KEY], &groupchat(id, stored_id, Flags::MAYBE_DELIVERED), &AckGuard::none());
     }
-    let high_water_marks =
-        HighWaterMarks(BroadcastEntry::from_envelope(&groupchat("last", 10, Flags::default())).into_iter().collect());
-    delivery.on_session_announced(
-        SESSION_KEY,
-        link.clone(),
-        SessionProgress { outbound_received_up_to: Sequence(4), high_water_marks, ..SessionProgress::default() },
-    );
-    let Some(ToManager::Deliver { stanza, .. }) = next_frame(&delivery, &link) else {
-        panic!("no frame was delivered")
-    };
-    assert_eq!(stanza.id.as_deref(), Some("newer"));
-    assert!(next_frame(&delivery, &link).is_none());
+    delivery.on_session_announced(SESSION_KEY, link.clone(), received_from_room("last", 10));
+    assert_eq!(remaining_ids(&delivery, &link), ["newer"]);
 }
 
 #[test]
 fn flood_protection_applies_only_to_slow_readers_and_their_dominant_sender() {
-    let (delivery, (link, _receiver)) =
-        (ShardDelivery::new(ShardId(0), Term(1), Arc::default()), link(OUTBOX_STANZAS_MAX));
+    let (delivery, _link, _receiver) = bound_session(OUTBOX_STANZAS_MAX);
     let from = |sender| Arc::new(Envelope::clone(&message("a")).with_from(Jid::parse(sender).expect("a JID")));
-    delivery.on_bound(SESSION_KEY, link);
     delivery.deliver(&[SESSION_KEY], &from("nurse@example.com/hall"), &AckGuard::none());
     for _ in 0..OUTBOX_STANZAS_MAX * 4 / 5 {
         delivery.deliver(&[SESSION_KEY], &from("tybalt@example.com/street"), &AckGuard::none());

@@ -2,16 +2,15 @@
 
 use vesta_xmpp::PresenceType;
 
+use super::super::tests::{envelopes, message, stored};
 use super::*;
 
-fn message(id: &str) -> Arc<Envelope> {
-    let mut envelope = Envelope::new(StanzaType::Message(MessageType::Chat));
-    envelope.id = Some(id.into());
-    Arc::new(envelope)
-}
-
-fn envelopes(stanzas: Vec<UnconfirmedStanza>) -> Vec<Arc<Envelope>> {
-    stanzas.into_iter().map(|it| it.stanza).collect()
+fn outbox_with(ids: &[&str]) -> Outbox {
+    let mut outbox = Outbox::for_new_session();
+    for id in ids {
+        outbox.push(message(id), 0).expect("the outbox has capacity");
+    }
+    outbox
 }
 
 fn send_all(outbox: &mut Outbox) -> Vec<(u64, String)> {
@@ -22,10 +21,7 @@ fn send_all(outbox: &mut Outbox) -> Vec<(u64, String)> {
 
 #[test]
 fn stanzas_are_numbered_from_one_and_forgotten_when_confirmed() {
-    let mut outbox = Outbox::for_new_session();
-    for id in ["a", "b", "c"] {
-        outbox.push(message(id), 0).expect("the outbox has capacity");
-    }
+    let mut outbox = outbox_with(&["a", "b", "c"]);
     assert_eq!(send_all(&mut outbox), [(1, "a".into()), (2, "b".into()), (3, "c".into())]);
     outbox.confirm_up_to(Sequence(2));
     outbox.confirm_up_to(Sequence(1));
@@ -34,10 +30,7 @@ fn stanzas_are_numbered_from_one_and_forgotten_when_confirmed() {
 
 #[test]
 fn unreceived_stanzas_are_retransmitted_with_their_sequence_numbers() {
-    let mut outbox = Outbox::for_new_session();
-    for id in ["a", "b", "c"] {
-        outbox.push(message(id), 0).expect("the outbox has capacity");
-    }
+    let mut outbox = outbox_with(&["a", "b", "c"]);
     send_all(&mut outbox);
     outbox.resynchronise(Sequence(1), Sequence(1));
     assert_eq!(send_all(&mut outbox), [(2, "b".into()), (3, "c".into())]);
@@ -45,10 +38,7 @@ fn unreceived_stanzas_are_retransmitted_with_their_sequence_numbers() {
 
 #[test]
 fn stanzas_acked_only_by_the_manager_are_kept_but_not_retransmitted() {
-    let mut outbox = Outbox::for_new_session();
-    for id in ["a", "b", "c"] {
-        outbox.push(message(id), 0).expect("the outbox has capacity");
-    }
+    let mut outbox = outbox_with(&["a", "b", "c"]);
     send_all(&mut outbox);
     outbox.resynchronise(Sequence(2), Sequence(1));
     assert_eq!(send_all(&mut outbox), [(3, "c".into())]);
@@ -94,8 +84,7 @@ fn restored_stanza_is_assumed_to_have_no_other_recipients() {
 
 #[test]
 fn stanza_refused_by_a_full_link_keeps_its_sequence_number() {
-    let mut outbox = Outbox::for_new_session();
-    outbox.push(message("a"), 0).expect("the outbox has capacity");
+    let mut outbox = outbox_with(&["a"]);
     assert!(outbox.next_unsent().is_some());
     outbox.undo_send();
     assert_eq!(send_all(&mut outbox), [(1, "a".into())]);
@@ -103,8 +92,7 @@ fn stanza_refused_by_a_full_link_keeps_its_sequence_number() {
 
 #[test]
 fn ack_for_an_unsent_stanza_is_ignored() {
-    let mut outbox = Outbox::for_new_session();
-    outbox.push(message("a"), 0).expect("the outbox has capacity");
+    let mut outbox = outbox_with(&["a"]);
     outbox.confirm_up_to(Sequence(9));
     assert_eq!(send_all(&mut outbox), [(1, "a".into())]);
 }
@@ -114,9 +102,7 @@ fn ack_for_an_unsent_stanza_is_ignored() {
 fn stored_messages_count_as_received_up_to_the_clients_position() {
     let mut outbox = Outbox::for_new_session();
     for stored_id in [10, 20, 30] {
-        outbox
-            .push(Arc::new(Envelope { logged: stored_id, ..Envelope::clone(&message("a")) }), 0)
-            .expect("the outbox has capacity");
+        outbox.push(stored("a", stored_id, Flags::default()), 0).expect("the outbox has capacity");
     }
     send_all(&mut outbox);
     assert_eq!(outbox.delivered_messages(Sequence(2)), ReceivedMessages::new(0, [10, 20]));
@@ -126,10 +112,7 @@ fn stored_messages_count_as_received_up_to_the_clients_position() {
 
 #[test]
 fn full_outbox_returns_an_error_and_keeps_its_stanzas() {
-    let mut outbox = Outbox::for_new_session();
-    for _ in 0..OUTBOX_STANZAS_MAX {
-        outbox.push(message("a"), 0).expect("the outbox has capacity");
-    }
+    let mut outbox = outbox_with(&["a"; OUTBOX_STANZAS_MAX]);
     assert_eq!(outbox.push(message("b"), 0), Err(OutboxFull));
     for _ in 0..STANZAS_INCLUDING_BULK_MAX {
         outbox.push_over_limit(message("c"), 0).expect("the hard limit is not reached yet");
@@ -165,9 +148,7 @@ fn offline_backlog_and_occupant_presence_leave_capacity_for_other_stanzas() {
 
 #[test]
 fn into_unreceived_returns_only_unsent_stanzas() {
-    let mut outbox = Outbox::for_new_session();
-    outbox.push(message("a"), 0).expect("the outbox has capacity");
-    outbox.push(message("b"), 0).expect("the outbox has capacity");
+    let mut outbox = outbox_with(&["a", "b"]);
     outbox.next_unsent();
     assert_eq!(envelopes(outbox.into_unreceived()), [message("b")]);
 }
