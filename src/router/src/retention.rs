@@ -68,7 +68,7 @@ async fn prune_batch(router: &Router, domain: &str, retention: Retention) -> boo
     };
     match outcome {
         Ok(deleted) => {
-            router.metrics.count_pruned_entries(deleted);
+            router.metrics.archive_entries_pruned.inc_by(deleted);
             deleted >= u64::from(PRUNE_BATCH_SIZE)
         }
         Err(error) => {

@@ -319,7 +319,7 @@ impl Placer {
         );
         self.spawn_task(TaskKey::Shard(shard), async move {
             request_shard_change(&router, &holders, change).await?;
-            router.metrics.count_shard_move();
+            router.metrics.shards_moved.inc();
             let moved = MetaCommand::Moved { shard, voters };
             propose(&meta, &moved).await.map(drop).map_err(|error| error.to_string())
         });
@@ -386,7 +386,7 @@ impl Placer {
                 return Ok(());
             };
             tracing::error!(%shard, %target_node, generation, "the shard has lost its quorum permanently; recovering it from a surviving replica. Replace the lost routers");
-            self.router.metrics.count_quorum_recovery();
+            self.router.metrics.quorum_recoveries.inc();
             self.propose(&MetaCommand::Recover { shard, generation, recovering_node: target_node }).await?;
             self.leaderless_since.remove(&shard);
         }

@@ -290,7 +290,7 @@ async fn try_change_shard(router: &Router, change: ShardChange) -> Result<Comman
             ));
         }
         group.transfer_leadership(successor.node, suspend_and_await_acks(&shard_leader)).await.map_err(failed)?;
-        router.metrics.count_leadership_transfer();
+        router.metrics.leadership_transfers.inc();
     }
     Ok(CommandOutcome::Done)
 }

@@ -91,7 +91,7 @@ impl Peer {
             if self.sender.as_ref().is_none_or(|sender| sender.capacity() == 0) {
                 return false;
             }
-            router.metrics.count_forwarded_stanza();
+            router.metrics.stanzas_forwarded.inc();
             self.broadcast_copies.count_sent(stanza);
             let frame = ToOwner::Stanza {
                 request_number: self.last_frame_number + 1,

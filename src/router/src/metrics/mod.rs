@@ -6,14 +6,16 @@
 //! | `raft` | commits, the log and snapshots of all Raft groups |
 //! | `cache` | the caches of offline accounts |
 //! | `health`, `peers` | the cluster's health; the queues for other servers |
+//! | `set` | the macro that declares them |
 
 pub(crate) mod cache;
 pub(crate) mod health;
 mod peers;
 pub mod queues;
 pub(crate) mod raft;
+mod set;
 
-use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, LazyLock};
 
 use prometheus_client::metrics::counter::Counter;
@@ -22,6 +24,8 @@ use prometheus_client::registry::Registry;
 use vesta_telemetry::{Family, GaugeFamily, Histogram, configured, label_set};
 use vesta_xmpp::sasl::SaslCondition;
 use vesta_xmpp::{Envelope, Flags, MessageType, StanzaType};
+
+use set::metric_set;
 
 /// Stanzas dropped from hibernating sessions.
 pub(crate) static HIBERNATION_DROPS: LazyLock<Counter> = LazyLock::new(Counter::default);
@@ -87,51 +91,76 @@ impl Default for FanOutHistograms {
     }
 }
 
-/// The counters and gauges of one router.
-#[derive(Debug, Default)]
-pub struct RouterMetrics {
-    fan_out: FanOutHistograms,
-    pub(crate) peers: peers::PeerMetrics,
-    pub(crate) health_gauges: health::HealthGauges,
-    /// Shard leaderships that began on this router.
-    pub leaderships_started: Counter,
-    /// How long a session was detached before its client resumed it.
-    pub detached_duration: Histogram,
-    sessions_bound: Counter,
-    sessions_resumed: Counter,
-    resumptions_refused: Family<RefusedResumptionLabel, Counter>,
-    archive_entries_pruned: Counter,
-    stanzas_routed: Counter,
-    stanzas_forwarded: Counter,
-    messages_broadcast: Counter,
-    broadcast_copies: Counter,
-    stanzas_bounced: Counter,
-    stanzas_dropped: Counter,
-    stanzas_lost: Counter,
-    backpressure_waits: Counter,
-    module_events: Family<ModuleEventLabels, Counter>,
-    outbox_overflows: Counter,
-    duplicates_dropped: Counter,
-    events_refused: Family<RefusedEventLabel, Counter>,
-    authentications: Family<AuthenticationLabel, Counter>,
-    database_durable: GaugeFamily<[(&'static str, &'static str); 1]>,
-    shards_moved: Counter,
-    leadership_transfers: Counter,
-    quorum_recoveries: Counter,
-    /// Shards whose voters are changing. Set on the leader of `meta`, and 0 on other routers.
-    pub moving_shards: Gauge<i64, AtomicI64>,
-    /// Shards that this node leads.
-    pub led_shards: Gauge<i64, AtomicI64>,
-    /// Sessions in the shards that this node leads.
-    pub sessions: Gauge<i64, AtomicI64>,
-    /// The subset of `sessions` that wait for their client to resume them.
-    pub sessions_detached: Gauge<i64, AtomicI64>,
-    /// The subset of `sessions_detached` that are hibernating.
-    pub sessions_hibernating: Gauge<i64, AtomicI64>,
-    /// Connection managers attached.
-    pub managers_linked: Gauge<i64, AtomicI64>,
-    /// Stanzas that are queued for, or in flight to, the leader of another shard.
-    pub forward_queue_length: Gauge<i64, AtomicI64>,
+metric_set! {
+    /// The counters and gauges of one router.
+    pub struct RouterMetrics {
+        /// Sessions bound.
+        pub(crate) sessions_bound: Counter = "sessions_bound",
+        /// Sessions resumed.
+        pub(crate) sessions_resumed: Counter = "sessions_resumed",
+        /// Archived messages deleted after their retention period.
+        pub(crate) archive_entries_pruned: Counter = "archive_entries_pruned",
+        /// Stanzas routed to their recipient's shard.
+        pub(crate) stanzas_routed: Counter = "stanzas_routed",
+        /// Stanzas forwarded to other routers.
+        pub(crate) stanzas_forwarded: Counter = "stanzas_forwarded",
+        /// Messages that services have broadcast, such as group chat messages.
+        messages_broadcast: Counter = "stanzas_spread",
+        /// Copies of broadcast messages sent to other routers and connection managers.
+        broadcast_copies: Counter = "stanzas_spread_copies",
+        /// Stanzas returned with an error because they could not be routed.
+        pub(crate) stanzas_bounced: Counter = "stanzas_bounced",
+        /// Best-effort stanzas dropped under load.
+        pub(crate) stanzas_dropped: Counter = "stanzas_dropped",
+        /// Deliveries given up for an unreachable or overloaded destination.
+        stanzas_lost: Counter = "stanzas_lost",
+        /// Pauses of rooms and nodes that wait for their fan-out.
+        pub(crate) backpressure_waits: Counter = "backpressure_waits",
+        /// Sessions ended because their client read too slowly.
+        outbox_overflows: Counter = "outbox_overflows",
+        /// Duplicate stanzas dropped.
+        pub(crate) duplicates_dropped: Counter = "stanzas_recognised",
+        /// Times that this router became a shard's leader.
+        pub leaderships_started: Counter = "leaderships",
+        /// Shards that this router has moved to other voters.
+        pub(crate) shards_moved: Counter = "shards_moved",
+        /// Shard leaderships that this router has transferred for rebalancing.
+        pub(crate) leadership_transfers: Counter = "shards_handed_over",
+        /// Shards that this router has recovered after permanent loss of their quorum.
+        pub(crate) quorum_recoveries: Counter = "shards_reopened",
+        /// Shards that are moving to other voters. Only the leader of meta reports them.
+        pub moving_shards: Gauge = "shards_moving",
+        /// Shards that this router leads.
+        pub led_shards: Gauge = "led_shards",
+        /// Sessions in the shards that this router leads.
+        pub sessions: Gauge = "sessions",
+        /// Sessions awaiting resumption in the shards that this router leads.
+        pub sessions_detached: Gauge = "sessions_detached",
+        /// Detached sessions that are kept for push notifications.
+        pub sessions_hibernating: Gauge = "sessions_hibernating",
+        /// Connection managers linked to this router.
+        pub managers_linked: Gauge = "managers",
+        /// Stanzas queued for, or in flight to, shard leaders.
+        pub forward_queue_length: Gauge = "forward_queue",
+        /// Resumptions refused by a shard's leader, by reason.
+        resumptions_refused: Family<RefusedResumptionLabel, Counter> = "resumptions_refused",
+        /// Events refused by an account's full queue, by kind.
+        events_refused: Family<RefusedEventLabel, Counter> = "events_refused",
+        /// SASL steps answered, by outcome.
+        authentications: Family<AuthenticationLabel, Counter> = "authentications",
+        /// 1 if the database's settings keep acknowledged data through a crash or a failover, 0 if not.
+        database_durable: GaugeFamily<[(&'static str, &'static str); 1]> = "database_durable",
+        /// Time from the loss of a session's connection to its resumption.
+        pub detached_duration: Histogram = "resumption_age_seconds",
+        /// The recipients per broadcast.
+        fan_out: FanOutHistograms,
+        /// The queues for other servers and components.
+        pub(crate) peers: peers::PeerMetrics,
+        /// The cluster's health.
+        pub(crate) health_gauges: health::HealthGauges,
+        /// The events of protocol modules.
+        module_events: Family<ModuleEventLabels, Counter>,
+    }
 }
 
 impl RouterMetrics {
@@ -139,91 +168,15 @@ impl RouterMetrics {
     pub fn register(&self, registry: &mut Registry) {
         let help = "Events of protocol modules, such as published items, push notifications and spam reports";
         registry.register("vesta_module_events", help, self.module_events.clone());
-        raft::register(registry);
-        cache::register(registry);
-        self.health_gauges.register(registry);
-        self.peers.register(registry);
+        raft::RAFT_METRICS.register_fields(registry.sub_registry_with_prefix("vesta_raft"));
+        cache::CACHE_METRICS.register_fields(registry.sub_registry_with_prefix("vesta_router_cache"));
+        self.health_gauges.set_members(0, 0, 0);
+        self.health_gauges.register_fields(registry);
+        self.peers.register_fields(registry);
         let registry = registry.sub_registry_with_prefix("vesta_router");
-        let counters = [
-            ("sessions_bound", "Sessions bound", &self.sessions_bound),
-            ("sessions_resumed", "Sessions resumed", &self.sessions_resumed),
-            (
-                "archive_entries_pruned",
-                "Archived messages deleted after their retention period",
-                &self.archive_entries_pruned,
-            ),
-            ("stanzas_routed", "Stanzas routed to their recipient's shard", &self.stanzas_routed),
-            ("stanzas_forwarded", "Stanzas forwarded to other routers", &self.stanzas_forwarded),
-            (
-                "stanzas_spread",
-                "Messages that services have broadcast, such as group chat messages",
-                &self.messages_broadcast,
-            ),
-            (
-                "stanzas_spread_copies",
-                "Copies of broadcast messages sent to other routers and connection managers",
-                &self.broadcast_copies,
-            ),
-            (
-                "stanzas_bounced",
-                "Stanzas returned with an error because they could not be routed",
-                &self.stanzas_bounced,
-            ),
-            ("stanzas_dropped", "Best-effort stanzas dropped under load", &self.stanzas_dropped),
-            ("stanzas_lost", "Deliveries given up for an unreachable or overloaded destination", &self.stanzas_lost),
-            ("backpressure_waits", "Pauses of rooms and nodes that wait for their fan-out", &self.backpressure_waits),
-            ("outbox_overflows", "Sessions ended because their client read too slowly", &self.outbox_overflows),
-            (
-                "stanzas_thinned",
-                "Superseded presence and old room messages dropped from hibernating sessions",
-                &*HIBERNATION_DROPS,
-            ),
-            ("stanzas_recognised", "Duplicate stanzas dropped", &self.duplicates_dropped),
-            ("leaderships", "Times that this router became a shard's leader", &self.leaderships_started),
-            ("shards_moved", "Shards that this router has moved to other voters", &self.shards_moved),
-            (
-                "shards_handed_over",
-                "Shard leaderships that this router has transferred for rebalancing",
-                &self.leadership_transfers,
-            ),
-            (
-                "shards_reopened",
-                "Shards that this router has recovered after permanent loss of their quorum",
-                &self.quorum_recoveries,
-            ),
-        ];
-        counters.into_iter().for_each(|(name, help, counter)| registry.register(name, help, counter.clone()));
-        let gauges = [
-            (
-                "shards_moving",
-                "Shards that are moving to other voters. Only the leader of meta reports them",
-                &self.moving_shards,
-            ),
-            ("led_shards", "Shards that this router leads", &self.led_shards),
-            ("sessions", "Sessions in the shards that this router leads", &self.sessions),
-            (
-                "sessions_detached",
-                "Sessions awaiting resumption in the shards that this router leads",
-                &self.sessions_detached,
-            ),
-            (
-                "sessions_hibernating",
-                "Detached sessions that are kept for push notifications",
-                &self.sessions_hibernating,
-            ),
-            ("managers", "Connection managers linked to this router", &self.managers_linked),
-            ("forward_queue", "Stanzas queued for, or in flight to, shard leaders", &self.forward_queue_length),
-        ];
-        gauges.into_iter().for_each(|(name, help, gauge)| registry.register(name, help, gauge.clone()));
-        let help = "Resumptions refused by a shard's leader, by reason";
-        registry.register("resumptions_refused", help, self.resumptions_refused.clone());
-        let help = "Events refused by an account's full queue, by kind";
-        registry.register("events_refused", help, self.events_refused.clone());
-        registry.register("authentications", "SASL steps answered, by outcome", self.authentications.clone());
-        let help = "1 if the database's settings keep acknowledged data through a crash or a failover, 0 if not";
-        registry.register("database_durable", help, self.database_durable.clone());
-        let help = "Time from the loss of a session's connection to its resumption";
-        registry.register("resumption_age_seconds", help, self.detached_duration.clone());
+        self.register_fields(registry);
+        let help = "Superseded presence and old room messages dropped from hibernating sessions";
+        registry.register("stanzas_thinned", help, HIBERNATION_DROPS.clone());
         let help = "Recipients of one broadcast message";
         registry.register("message_fan_out_recipients", help, self.fan_out.message.clone());
         let help = "Recipients of one presence broadcast by a client or a service";
@@ -244,34 +197,9 @@ impl RouterMetrics {
         }
     }
 
-    /// Counts a bound session.
-    pub fn count_bound_session(&self) {
-        self.sessions_bound.inc();
-    }
-
-    /// Counts a session that was resumed on another stream.
-    pub fn count_resumed_session(&self) {
-        self.sessions_resumed.inc();
-    }
-
     /// Counts a refused resumption.
     pub fn count_refused_resumption(&self, reason: &'static str) {
         self.resumptions_refused.get_or_create(&RefusedResumptionLabel { reason }).inc();
-    }
-
-    /// Counts pruned archive entries.
-    pub fn count_pruned_entries(&self, entries: u64) {
-        self.archive_entries_pruned.inc_by(entries);
-    }
-
-    /// Counts a stanza that was routed to its recipient's shard.
-    pub fn count_routed_stanza(&self) {
-        self.stanzas_routed.inc();
-    }
-
-    /// Counts a stanza that was forwarded to another router.
-    pub fn count_forwarded_stanza(&self) {
-        self.stanzas_forwarded.inc();
     }
 
     /// Counts a stanza that fans out, if it is a broadcast message.
@@ -286,11 +214,6 @@ impl RouterMetrics {
         BroadcastCopyCounter { count: self.broadcast_copies.clone(), last_fingerprint: AtomicU64::default() }
     }
 
-    /// Counts a stanza that bounced with an error.
-    pub fn count_bounced_stanza(&self) {
-        self.stanzas_bounced.inc();
-    }
-
     /// Counts a module's event.
     pub fn count_module_event(&self, module: &'static str, event: &'static str, times: u64) {
         self.module_events.get_or_create(&ModuleEventLabels { module, event }).inc_by(times);
@@ -301,40 +224,10 @@ impl RouterMetrics {
         self.stanzas_lost.inc_by(count as u64);
     }
 
-    /// Counts a pause of a service entity that has no credit.
-    pub fn count_backpressure_wait(&self) {
-        self.backpressure_waits.inc();
-    }
-
-    /// Counts a best-effort stanza that was dropped.
-    pub fn count_best_effort_drop(&self) {
-        self.stanzas_dropped.inc();
-    }
-
     /// Counts a session that was ended because its outbox was full.
     pub fn count_outbox_overflow(&self) {
         self.outbox_overflows.inc();
         queues::OUTBOX_QUEUE.record_overflow();
-    }
-
-    /// Counts a duplicate stanza.
-    pub fn count_duplicate(&self) {
-        self.duplicates_dropped.inc();
-    }
-
-    /// Counts a completed change of a shard's voters.
-    pub fn count_shard_move(&self) {
-        self.shards_moved.inc();
-    }
-
-    /// Counts a transfer of a shard's leadership while this node keeps running.
-    pub fn count_leadership_transfer(&self) {
-        self.leadership_transfers.inc();
-    }
-
-    /// Counts a shard's quorum recovery.
-    pub fn count_quorum_recovery(&self) {
-        self.quorum_recoveries.inc();
     }
 
     /// Counts a stanza or other work for an account that was refused because the account's queue was full.

@@ -2,10 +2,10 @@
 
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::gauge::Gauge;
-use prometheus_client::registry::Registry;
 use vesta_engine::Timestamp;
 use vesta_telemetry::{Family, QueueLevel, label_set};
 
+use super::set::metric_set;
 use crate::clock;
 
 const PEER_STATE_LABELS: [&str; 4] = ["connected", "connecting", "failing", "idle"];
@@ -15,38 +15,20 @@ label_set! {
     struct StateLabel { state: &'static str = PEER_STATE_LABELS }
 }
 
-#[derive(Debug, Default)]
-pub(crate) struct PeerMetrics {
-    stanzas: Family<OutcomeLabel, Counter>,
-    queues: Family<StateLabel, Gauge>,
-    unacked_messages: Gauge,
-    oldest_stanza_age: Gauge,
+metric_set! {
+    pub(crate) struct PeerMetrics {
+        /// Stanzas from and to other servers and components, by outcome.
+        stanzas: Family<OutcomeLabel, Counter> = "vesta_peer_stanzas",
+        /// Queues for other servers and components, by the state of their stream.
+        queues: Family<StateLabel, Gauge> = "vesta_peer_queues",
+        /// Stored messages that no peer has acknowledged yet.
+        unacked_messages: Gauge = "vesta_peer_queued_messages",
+        /// Age of the oldest stanza that waits for a peer.
+        oldest_stanza_age: Gauge = "vesta_peer_oldest_message_seconds",
+    }
 }
 
 impl PeerMetrics {
-    pub(super) fn register(&self, registry: &mut Registry) {
-        registry.register(
-            "vesta_peer_stanzas",
-            "Stanzas from and to other servers and components, by outcome",
-            self.stanzas.clone(),
-        );
-        registry.register(
-            "vesta_peer_queues",
-            "Queues for other servers and components, by the state of their stream",
-            self.queues.clone(),
-        );
-        registry.register(
-            "vesta_peer_queued_messages",
-            "Stored messages that no peer has acknowledged yet",
-            self.unacked_messages.clone(),
-        );
-        registry.register(
-            "vesta_peer_oldest_message_seconds",
-            "Age of the oldest stanza that waits for a peer",
-            self.oldest_stanza_age.clone(),
-        );
-    }
-
     pub(crate) fn count_stanzas(&self, outcome: &'static str, stanzas: usize) {
         self.stanzas.get_or_create(&OutcomeLabel { outcome }).inc_by(stanzas as u64);
     }

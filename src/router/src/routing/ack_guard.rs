@@ -25,6 +25,11 @@ pub struct RoutedStanza {
 }
 
 impl RoutedStanza {
+    /// A stanza that is not deduplicated, and for which no sender waits.
+    pub fn untracked(stanza: Arc<Envelope>) -> Self {
+        Self { stanza, ingress: None, guard: AckGuard::none() }
+    }
+
     /// Whether this is a message of which an earlier copy may arrive. A full queue takes it, because its bounce could be false.
     pub fn is_retransmitted_message(&self) -> bool {
         let Envelope { kind, flags, .. } = &*self.stanza;

@@ -345,7 +345,7 @@ mod tests {
         let (lanes, shard) = (Lanes::new(16), ShardId(0));
         let probe = || Arc::new(Envelope::new(StanzaType::Presence(PresenceType::Probe)));
         for _ in 0..16 {
-            let routed = RoutedStanza { stanza: probe(), ingress: None, guard: AckGuard::none() };
+            let routed = RoutedStanza::untracked(probe());
             lanes.push([(shard, QueuedForward::new(ForwardItem::Single(routed)))]);
         }
         assert!(lanes.is_full(shard, 2) && !lanes.is_full(ShardId(1), 2));

@@ -190,11 +190,7 @@ mod tests {
         let mut stanza = Envelope::new(StanzaType::Message(MessageType::Chat));
         (stanza.from, stanza.to) = (jid(&format!("{name}@example.com/phone")), jid("juliet@example.com"));
         stanza.id = Some(id.into());
-        QueuedForward::new(ForwardItem::Single(RoutedStanza {
-            stanza: Arc::new(stanza),
-            ingress: None,
-            guard: AckGuard::none(),
-        }))
+        QueuedForward::new(ForwardItem::Single(RoutedStanza::untracked(Arc::new(stanza))))
     }
 
     fn ids(pending: Vec<QueuedForward>) -> Vec<String> {

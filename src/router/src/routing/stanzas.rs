@@ -25,21 +25,21 @@ impl RouterCore {
         let Some(to) = self.engine().recipient(&routed.stanza) else {
             return self.fail_stanza(routed, &Condition::RemoteServerNotFound.into());
         };
-        self.metrics.count_routed_stanza();
+        self.metrics.stanzas_routed.inc();
         let shard = shard_of(to.bare_str(), self.shard_count());
         self.send_to_shard(shard, ForwardItem::Single(routed));
     }
 
     /// Routes a stanza that a plug-in or a rule has made. Nobody retransmits it if this router fails.
     pub fn send_generated(self: &Arc<Self>, stanza: Arc<Envelope>) {
-        self.route(RoutedStanza { stanza, ingress: None, guard: AckGuard::none() });
+        self.route(RoutedStanza::untracked(stanza));
     }
 
     /// Routes a stanza that needs no ack, or drops it if the forwarding queues are congested.
     pub fn route_best_effort(self: &Arc<Self>, stanza: Arc<Envelope>) {
         match self.lanes.is_congested() {
-            true => self.metrics.count_best_effort_drop(),
-            false => self.route(RoutedStanza { stanza, ingress: None, guard: AckGuard::none() }),
+            true => _ = self.metrics.stanzas_dropped.inc(),
+            false => self.route(RoutedStanza::untracked(stanza)),
         }
     }
 
@@ -66,7 +66,7 @@ impl RouterCore {
         guard: AckGuard,
     ) {
         let parts = parts.into_iter().map(|(shard, recipients)| {
-            self.metrics.count_routed_stanza();
+            self.metrics.stanzas_routed.inc();
             (
                 shard,
                 ForwardItem::Broadcast(Broadcast { stanza: stanza.clone(), recipients, guard: guard.clone(), term }),
@@ -231,7 +231,7 @@ impl RouterCore {
             guard.defer_response(SessionKey { number: session.number, epoch: epoch.0 }, &Arc::new(answer))
         };
         match stanza.error(error).is_some_and(is_deferred) {
-            true => self.metrics.count_bounced_stanza(),
+            true => _ = self.metrics.stanzas_bounced.inc(),
             false => self.bounce(&stanza, error),
         }
         guard.mark_done();
@@ -239,10 +239,10 @@ impl RouterCore {
 
     /// Answers a stanza with an error, unless it is a response itself.
     pub fn bounce(self: &Arc<Self>, stanza: &Envelope, error: &StanzaError) {
-        self.metrics.count_bounced_stanza();
+        self.metrics.stanzas_bounced.inc();
         let Some(answer) = stanza.error(error) else { return };
         if self.engine().recipient(&answer).is_some() {
-            self.route(RoutedStanza { stanza: Arc::new(answer), ingress: None, guard: AckGuard::none() });
+            self.route(RoutedStanza::untracked(Arc::new(answer)));
         }
     }
 }

@@ -11,7 +11,7 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Envelope, Flags, StanzaError};
 
 use super::Failover;
-use crate::routing::{AckGuard, RoutedStanza, with_duplicate_flag};
+use crate::routing::{RoutedStanza, with_duplicate_flag};
 use crate::shard::delivery::{OrphanedStanzas, UnconfirmedStanza, is_rerouted_on_session_end};
 
 /// How long a live manager may take to reconnect to a router.
@@ -49,7 +49,7 @@ impl Failover {
             let is_manager_alive = router.managers.link(&record.manager).is_some();
             for (_, mut stanza) in to_bounce.into_iter().filter(|(was_sent, _)| !(*was_sent && is_manager_alive)) {
                 Arc::make_mut(&mut stanza).flags.set(Flags::REORDERED);
-                router.route(RoutedStanza { stanza, ingress: None, guard: AckGuard::none() });
+                router.route(RoutedStanza::untracked(stanza));
             }
         });
     }

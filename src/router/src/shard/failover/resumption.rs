@@ -337,7 +337,7 @@ impl Failover {
         self.router.metrics.detached_duration.observe(age);
         self.clear_detached(&jid.to_bare(), key);
         self.unacked_sessions.insert(key);
-        self.router.metrics.count_resumed_session();
+        self.router.metrics.sessions_resumed.inc();
         self.report_activity(key, Activity::Resumed);
         // The answer must precede the retransmitted stanzas.
         resume.answer(Ok(ResumedSession {

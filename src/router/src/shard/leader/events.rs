@@ -163,7 +163,7 @@ async fn run_account_events(leader: Arc<ShardLeader>, account: Box<Account>, mut
             NextStep::Process(mut work) => {
                 if !leader.try_take_credit(&jid, &mut work) {
                     leader.queues.put_back(&jid, work);
-                    leader.router.metrics.count_backpressure_wait();
+                    leader.router.metrics.backpressure_waits.inc();
                     tokio::time::sleep(CREDIT_POLL_INTERVAL).await;
                     continue;
                 }

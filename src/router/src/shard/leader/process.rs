@@ -238,7 +238,7 @@ async fn process_inbound(leader: &Arc<ShardLeader>, account: &mut Account, route
     if dedup_id.is_some_and(|(dedup_key, sequence)| {
         is_duplicate_or_superseded(leader, &account.jid, &stanza, dedup_key, sequence)
     }) {
-        leader.router.metrics.count_duplicate();
+        leader.router.metrics.duplicates_dropped.inc();
         // The first copy's ack guard may be lost by now, so make this duplicate wait until the managers have the first copy.
         match stanza.unstored_dedup_key() {
             Some(key) => ports.await_unlogged(&account.jid, key),
@@ -343,7 +343,7 @@ async fn process_bind(
             if let Some(replaced_session) = replaced_session {
                 leader.handle_departed_session(replaced_session, None);
             }
-            leader.router.metrics.count_bound_session();
+            leader.router.metrics.sessions_bound.inc();
             for flag in details.inline_feature_slots {
                 let change = SessionChange::Slot(Slot(flag), Some(Default::default()));
                 if ShardPorts::new(leader).change(&account.jid, key, change).await.is_err() {

@@ -387,11 +387,7 @@ mod tests {
 
     fn message() -> AccountEvent {
         let stanza = vesta_xmpp::Envelope::new(vesta_xmpp::StanzaType::Message(vesta_xmpp::MessageType::Chat));
-        AccountEvent::Inbound(RoutedStanza {
-            stanza: std::sync::Arc::new(stanza),
-            ingress: None,
-            guard: AckGuard::none(),
-        })
+        AccountEvent::Inbound(RoutedStanza::untracked(std::sync::Arc::new(stanza)))
     }
 
     fn completed_write(number: u64) -> AccountEvent {
