@@ -12,7 +12,7 @@ use vesta_xmpp::element::Element;
 use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{BareJid, Envelope, IqType, Secret, StanzaType};
 
-use super::manager::FakeManager;
+use super::manager::{FakeManager, cluster_and_manager};
 use super::test_cluster::{ROUTER_NAMES, TestCluster, await_with_timeout};
 use crate::administration::RouterAdministration;
 use crate::{LinkAcceptor, Router};
@@ -21,7 +21,7 @@ fn administration(cluster: &TestCluster, router: &str) -> RouterAdministration {
     RouterAdministration { router: cluster.router(router), database_description: Arc::new(String::new) }
 }
 
-async fn administer(
+pub(super) async fn administer(
     cluster: &TestCluster,
     router: &str,
     account: &BareJid,
@@ -33,8 +33,7 @@ async fn administer(
 
 #[tokio::test(start_paused = true)]
 async fn admin_command_reaches_the_account_leader_from_any_router() {
-    let cluster = TestCluster::three_routers().await;
-    let mut manager = FakeManager::attach(&cluster, "cm-1").await;
+    let (cluster, mut manager) = cluster_and_manager().await;
     let account = cluster.account_led_by(ROUTER_NAMES[2]).await;
     let session = manager.bind_available(&account, "phone").await;
     for router in ROUTER_NAMES {
@@ -73,8 +72,7 @@ async fn admin_command_times_out_without_a_leader() {
 /// XEP-0077: registration happens before authentication.
 #[tokio::test(start_paused = true)]
 async fn a_registration_reaches_the_leader_of_the_account() {
-    let cluster = TestCluster::three_routers().await;
-    let mut manager = FakeManager::attach(&cluster, "cm-1").await;
+    let (cluster, mut manager) = cluster_and_manager().await;
     for router in ROUTER_NAMES {
         let account = cluster.account_led_by(router).await;
         let stanza = Arc::new(Envelope::iq(IqType::Get, "reg", Some(&Element::new("jabber:iq:register", "query"))));

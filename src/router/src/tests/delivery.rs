@@ -1,17 +1,20 @@
 //! Tests of stanza delivery between accounts on different routers.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use vesta_engine::Store;
 use vesta_engine::store::Fence;
-use vesta_modules::xep0160_offline::OfflineMessages;
 use vesta_wire::SessionId;
 use vesta_wire::attach::ResumptionDigest;
-use vesta_xmpp::{BareJid, Envelope, StanzaType};
+use vesta_xmpp::BareJid;
 
-use super::manager::{FakeManager, chat_message_xml};
+use super::manager::{
+    FakeManager, SECRET_DIGEST, chat_message_xml, cluster_and_manager, cluster_and_manager_with, is_message,
+    numbered_ids,
+};
+use super::module::offline_module;
 use super::test_cluster::{ROUTER_NAMES, TestCluster, shard_of_account};
+use super::user_pair::UserPair;
 
 #[tokio::test(start_paused = true)]
 async fn message_between_routers_is_delivered_once_and_then_accepted() {
@@ -23,7 +26,7 @@ async fn message_between_routers_is_delivered_once_and_then_accepted() {
         let recipient = cluster.accounts_led_by(ROUTER_NAMES[to]).await.pop().expect("an account");
         let sending = one.bind_as(&sender, None).await;
         let receiving = other.bind_available(&recipient, "phone").await;
-        one.send_xml(sending, &chat_message_xml(&recipient, "hello"));
+        one.send_chat(sending, &recipient, "hello");
         assert_eq!(other.next_stanza_ids(receiving, 1).await, ["hello"]);
         one.wait_all_accepted(sending).await;
         other.assert_no_stanzas(receiving).await;
@@ -34,43 +37,31 @@ async fn message_between_routers_is_delivered_once_and_then_accepted() {
 /// P3: stanzas queued for a link that breaks repeatedly are retransmitted in order and deduplicated.
 #[tokio::test(start_paused = true)]
 async fn stanzas_arrive_once_and_in_order_while_router_links_break() {
-    let cluster = TestCluster::three_routers().await;
-    let mut manager = FakeManager::attach(&cluster, "cm-1").await;
-    let sender = cluster.account_led_by(ROUTER_NAMES[0]).await;
-    let recipient = cluster.account_led_by(ROUTER_NAMES[1]).await;
-    let sending = manager.bind_as(&sender, None).await;
-    let receiving = manager.bind_available(&recipient, "phone").await;
-    let ids: Vec<String> = (0..100).map(|number| number.to_string()).collect();
+    let mut it = UserPair::on_one_manager(ROUTER_NAMES[0], ROUTER_NAMES[1]).await;
+    let ids = numbered_ids(100);
     for (number, id) in ids.iter().enumerate() {
-        manager.send_xml(sending, &chat_message_xml(&recipient, id));
+        it.send(id);
         if number % 30 == 10 {
-            cluster.network.break_links(ROUTER_NAMES[1]);
+            it.cluster.network.break_links(ROUTER_NAMES[1]);
         }
         tokio::task::yield_now().await;
     }
-    assert_eq!(manager.next_stanza_ids(receiving, ids.len()).await, ids);
-    manager.wait_all_accepted(sending).await;
-    manager.assert_no_stanzas(receiving).await;
+    it.assert_delivered_once(&ids).await;
 }
 
 /// RFC 6121 §8.5.2.2.1, RFC 6120 §10.5.3: a stanza to an unknown account or an unserved domain bounces, from any shard.
 #[tokio::test(start_paused = true)]
 async fn undeliverable_stanza_bounces_with_an_error() {
-    let cluster = TestCluster::three_routers().await;
-    let mut manager = FakeManager::attach(&cluster, "cm-1").await;
+    let (cluster, mut manager) = cluster_and_manager().await;
     let sender = cluster.account_led_by(ROUTER_NAMES[0]).await;
     let sending = manager.bind_as(&sender, None).await;
     for to in ["nobody1@example.com", "nobody2@example.com", "nobody3@example.com", "romeo@elsewhere.example"] {
         let to = vesta_xmpp::BareJid::parse(to).expect("a JID");
-        manager.send_xml(sending, &chat_message_xml(&to, "anybody"));
+        manager.send_chat(sending, &to, "anybody");
         let answer = manager.next_stanza(sending).await;
         assert!(answer.kind.is_error() && answer.id.as_deref() == Some("anybody"));
     }
     manager.wait_all_accepted(sending).await;
-}
-
-fn is_message(stanza: &Envelope) -> bool {
-    matches!(stanza.kind, StanzaType::Message(_))
 }
 
 /// Juliet's account, with 300 large offline messages from one sender.
@@ -84,13 +75,11 @@ struct BacklogFixture {
 
 impl BacklogFixture {
     async fn new() -> Self {
-        let cluster = TestCluster::with_modules(vec![Arc::new(OfflineMessages::new(&Default::default()))]).await;
-        let mut manager = FakeManager::attach(&cluster, "cm-1").await;
-        let (sender, recipient) =
-            (cluster.account_led_by(ROUTER_NAMES[0]).await, cluster.account_led_by(ROUTER_NAMES[1]).await);
+        let (cluster, mut manager) = cluster_and_manager_with(vec![offline_module()]).await;
+        let (sender, recipient) = cluster.two_accounts().await;
         let sender_session = manager.bind_as(&sender, None).await;
         let large = format!("<subject>{}</subject></message>", "x".repeat(40_000));
-        let message_ids: Vec<_> = (0..300).map(|number| number.to_string()).collect();
+        let message_ids = numbered_ids(300);
         for id in &message_ids {
             manager.send_xml(sender_session, &chat_message_xml(&recipient, id).replace("</message>", &large));
         }
@@ -113,7 +102,7 @@ impl BacklogFixture {
         while received.len() < self.message_ids.len() {
             let batch = self.manager.take_inbox(session);
             assert!(!batch.is_empty() && batch.len() < 100, "{} at once, after {}", batch.len(), received.len());
-            let messages = batch.into_iter().filter(|stanza| matches!(stanza.kind, StanzaType::Message(_)));
+            let messages = batch.into_iter().filter(is_message);
             received.extend(messages.map(|stanza| stanza.id.as_deref().unwrap_or_default().to_owned()));
             self.manager.acknowledge_all(session);
             self.manager.process_frames_until_idle(Duration::from_secs(1)).await;
@@ -126,9 +115,9 @@ impl BacklogFixture {
 #[tokio::test(start_paused = true)]
 async fn offline_messages_are_flushed_as_fast_as_the_client_reads() {
     let mut it = BacklogFixture::new().await;
-    let receiving = it.connect("phone", ResumptionDigest([7; 32])).await;
+    let receiving = it.connect("phone", SECRET_DIGEST).await;
     it.message_ids.push("meanwhile".into());
-    it.manager.send_xml(it.sender_session, &chat_message_xml(&it.recipient, "meanwhile"));
+    it.manager.send_chat(it.sender_session, &it.recipient, "meanwhile");
     it.manager.process_frames_until_idle(Duration::from_secs(1)).await;
     assert_eq!(it.read_all(receiving).await, it.message_ids);
     it.manager.wait_all_accepted(it.sender_session).await;
@@ -140,7 +129,7 @@ async fn offline_messages_are_flushed_as_fast_as_the_client_reads() {
 #[tokio::test(start_paused = true)]
 async fn offline_flush_continues_under_the_next_leader() {
     let mut it = BacklogFixture::new().await;
-    let receiving = it.connect("phone", ResumptionDigest([7; 32])).await;
+    let receiving = it.connect("phone", SECRET_DIGEST).await;
     it.cluster.kill(ROUTER_NAMES[1]);
     it.manager.wait_for_new_leader(shard_of_account(&it.recipient), ROUTER_NAMES[1]).await;
     it.manager.process_frames_until_idle(Duration::from_secs(1)).await;
@@ -159,16 +148,14 @@ struct OfflinePhoneFixture {
 
 impl OfflinePhoneFixture {
     async fn with_negative_priority() -> Self {
-        let cluster = TestCluster::with_modules(vec![Arc::new(OfflineMessages::new(&Default::default()))]).await;
-        let mut manager = FakeManager::attach(&cluster, "cm-1").await;
-        let (sender, recipient) =
-            (cluster.account_led_by(ROUTER_NAMES[0]).await, cluster.account_led_by(ROUTER_NAMES[1]).await);
+        let (cluster, mut manager) = cluster_and_manager_with(vec![offline_module()]).await;
+        let (sender, recipient) = cluster.two_accounts().await;
         let sending = manager.bind_as(&sender, None).await;
         let session = manager.bind_as(&recipient, Some("phone")).await;
         manager.send_xml(session, "<presence><priority>-1</priority></presence>");
         manager.wait_all_accepted(session).await;
-        let message_ids: Vec<_> = (0..100).map(|number| number.to_string()).collect();
-        message_ids.iter().for_each(|id| manager.send_xml(sending, &chat_message_xml(&recipient, id)));
+        let message_ids = numbered_ids(100);
+        manager.send_chats(sending, &recipient, &message_ids);
         manager.wait_all_accepted(sending).await;
         Self { manager, session, recipient, message_ids, cluster }
     }
@@ -184,9 +171,7 @@ impl OfflinePhoneFixture {
     }
 
     async fn assert_receives_all(&mut self) {
-        for id in &self.message_ids {
-            assert_eq!(self.manager.receive_until(self.session, is_message).await.id.as_deref(), Some(id.as_str()));
-        }
+        self.manager.expect_messages(self.session, &self.message_ids).await;
         self.manager.assert_only_presence(self.session).await;
     }
 }
@@ -196,13 +181,7 @@ impl OfflinePhoneFixture {
 async fn flushed_offline_messages_still_in_the_store_are_not_duplicated() {
     let it = OfflinePhoneFixture::with_negative_priority().await;
     // The store now refuses the leader's writes.
-    let fence = it
-        .cluster
-        .router(ROUTER_NAMES[1])
-        .active_shard_leader(shard_of_account(&it.recipient))
-        .expect("the router leads the shard")
-        .state
-        .fence;
+    let fence = it.cluster.shard_leader(ROUTER_NAMES[1], shard_of_account(&it.recipient)).state.fence;
     let successor = Fence { term: fence.term + 1, ..fence };
     it.cluster.store.log_state(successor, &it.recipient, 1).await.expect("the store accepts the newer fence");
     it.assert_flush_survives_leader_kill().await;
@@ -220,24 +199,19 @@ async fn flushed_but_undelivered_offline_messages_survive_leader_failure() {
 /// the rest.
 #[tokio::test(start_paused = true)]
 async fn offline_message_for_one_device_is_kept_until_that_device_has_it() {
-    let cluster = TestCluster::with_modules(vec![Arc::new(OfflineMessages::new(&Default::default()))]).await;
+    let cluster = TestCluster::with_modules(vec![offline_module()]).await;
     let mut first = FakeManager::attach(&cluster, "cm-1").await;
     let mut second = FakeManager::attach(&cluster, "cm-2").await;
-    let (sender, recipient) =
-        (cluster.account_led_by(ROUTER_NAMES[0]).await, cluster.account_led_by(ROUTER_NAMES[1]).await);
+    let (sender, recipient) = cluster.two_accounts().await;
     let sending = first.bind_as(&sender, None).await;
-    first.send_xml(sending, &chat_message_xml(&recipient, "1"));
-    first.send_xml(
-        sending,
-        &chat_message_xml(&recipient, "2").replace(recipient.as_str(), &format!("{recipient}/desktop")),
-    );
+    first.send_chat(sending, &recipient, "1");
+    first.send_chat(sending, &format!("{recipient}/desktop"), "2");
     first.wait_all_accepted(sending).await;
     let desktop = second.bind_as(&recipient, Some("desktop")).await;
 
     second.set_drop_deliveries(true);
-    let phone = first.bind_as(&recipient, Some("phone")).await;
-    first.send_xml(phone, "<presence/>");
-    assert_eq!(first.receive_until(phone, is_message).await.id.as_deref(), Some("1"));
+    let phone = first.log_in(&recipient, "phone").await;
+    first.expect_messages(phone, &["1"]).await;
     first.process_frames_until_idle(Duration::from_secs(1)).await;
     second.process_frames_until_idle(Duration::from_secs(1)).await;
     cluster.kill(ROUTER_NAMES[1]);
@@ -246,7 +220,7 @@ async fn offline_message_for_one_device_is_kept_until_that_device_has_it() {
         manager.wait_for_new_leader(shard_of_account(&recipient), ROUTER_NAMES[1]).await;
         manager.process_frames_until_idle(Duration::from_secs(1)).await;
     }
-    assert_eq!(second.receive_until(desktop, is_message).await.id.as_deref(), Some("2"));
+    second.expect_messages(desktop, &["2"]).await;
     second.assert_no_stanzas(desktop).await;
     first.assert_only_presence(phone).await;
 }
@@ -254,32 +228,25 @@ async fn offline_message_for_one_device_is_kept_until_that_device_has_it() {
 /// The desktop's manager is slow to send receipts. Meanwhile the phone gets all offline messages, and new ones too.
 #[tokio::test(start_paused = true)]
 async fn slow_device_does_not_block_the_offline_flush_to_another() {
-    let cluster = TestCluster::with_modules(vec![Arc::new(OfflineMessages::new(&Default::default()))]).await;
+    let cluster = TestCluster::with_modules(vec![offline_module()]).await;
     let mut first = FakeManager::attach(&cluster, "cm-1").await;
     let mut second = FakeManager::attach(&cluster, "cm-2").await;
-    let (sender, recipient) =
-        (cluster.account_led_by(ROUTER_NAMES[0]).await, cluster.account_led_by(ROUTER_NAMES[1]).await);
+    let (sender, recipient) = cluster.two_accounts().await;
     let sending = first.bind_as(&sender, None).await;
     // More than one flush batch.
-    let mut ids: Vec<_> = (0..100).map(|number| number.to_string()).collect();
-    ids.iter().for_each(|id| first.send_xml(sending, &chat_message_xml(&recipient, id)));
+    let mut ids = numbered_ids(100);
+    first.send_chats(sending, &recipient, &ids);
     first.wait_all_accepted(sending).await;
 
     second.withhold_receipts();
-    let desktop = second.bind_as(&recipient, Some("desktop")).await;
-    second.send_xml(desktop, "<presence/>");
+    let desktop = second.log_in(&recipient, "desktop").await;
     second.process_frames_until_idle(Duration::from_secs(1)).await;
-    let phone = first.bind_as(&recipient, Some("phone")).await;
-    first.send_xml(phone, "<presence/>");
+    let phone = first.log_in(&recipient, "phone").await;
     ids.push("now".into());
-    first.send_xml(sending, &chat_message_xml(&recipient, "now"));
-    for id in &ids {
-        assert_eq!(first.receive_until(phone, is_message).await.id.as_deref(), Some(id.as_str()));
-    }
+    first.send_chat(sending, &recipient, "now");
+    first.expect_messages(phone, &ids).await;
     second.release_receipts();
-    for id in &ids {
-        assert_eq!(second.receive_until(desktop, is_message).await.id.as_deref(), Some(id.as_str()));
-    }
+    second.expect_messages(desktop, &ids).await;
     first.wait_all_accepted(sending).await;
     first.assert_only_presence(phone).await;
     second.assert_only_presence(desktop).await;
@@ -321,7 +288,7 @@ async fn store_state_of_an_offline_account_is_read_once() {
 #[tokio::test(start_paused = true)]
 async fn offline_flush_restarts_from_the_beginning_for_the_next_device() {
     let mut it = BacklogFixture::new().await;
-    let phone = it.connect("phone", ResumptionDigest([7; 32])).await;
+    let phone = it.connect("phone", SECRET_DIGEST).await;
     it.manager.lose_connection(phone);
     it.manager.process_frames_until_idle(Duration::from_secs(1)).await;
     let desktop = it.connect("desktop", ResumptionDigest([8; 32])).await;

@@ -5,34 +5,27 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use vesta_engine::module::Module;
-use vesta_modules::{xep0160_offline, xep0280_carbons};
+use vesta_modules::xep0280_carbons;
 use vesta_wire::SessionId;
 use vesta_wire::attach::ResumptionDigest;
-use vesta_xmpp::{BareJid, Envelope, StanzaType};
+use vesta_xmpp::{BareJid, Envelope};
 
-use super::manager::{FakeManager, chat_message_xml};
-use super::resumption::SECRET_DIGEST;
+use super::manager::{
+    FakeManager, SECRET_DIGEST, chat_message_xml, cluster_and_manager_with, is_message, numbered_ids,
+};
+use super::module::offline_module;
 use super::test_cluster::{ROUTER_NAMES, TestCluster, shard_of_account};
 
 /// Sets up Juliet with offline messages but no archive. Her phone has lost its connection before receiving the messages `ids`.
 async fn setup_unacked_phone(ids: &[&str]) -> (FakeManager, BareJid, SessionId, SessionId) {
-    let offline = xep0160_offline::OfflineMessages::new(&xep0160_offline::Config::default());
-    let cluster = TestCluster::with_modules(vec![Arc::new(offline)]).await;
-    let mut manager = FakeManager::attach(&cluster, "cm-1").await;
-    let juliet = cluster.account_led_by(ROUTER_NAMES[0]).await;
-    let romeo = cluster.account_led_by(ROUTER_NAMES[1]).await;
+    let (cluster, mut manager) = cluster_and_manager_with(vec![offline_module()]).await;
+    let (juliet, romeo) = cluster.two_accounts().await;
     let sender_session = manager.bind_as(&romeo, Some("orchard")).await;
     let phone = manager.bind_available(&juliet, "phone").await;
     manager.enable_resumption(phone, SECRET_DIGEST).await;
-    for id in ids {
-        manager.send_xml(sender_session, &chat_message_xml(&juliet, id));
-    }
+    manager.send_chats(sender_session, &juliet, ids);
     assert_eq!(manager.next_stanza_ids(phone, ids.len()).await, ids);
     (manager, juliet, sender_session, phone)
-}
-
-fn is_message(stanza: &Envelope) -> bool {
-    matches!(stanza.kind, StanzaType::Message(_))
 }
 
 /// P1: messages that only a detached session holds may never be read there. The next device gets them, in order.
@@ -41,14 +34,11 @@ fn is_message(stanza: &Envelope) -> bool {
 async fn messages_held_only_by_a_detached_session_also_go_to_the_next_device() {
     let (mut manager, juliet, sender_session, phone) = setup_unacked_phone(&["1"]).await;
     manager.lose_connection(phone);
-    manager.send_xml(sender_session, &chat_message_xml(&juliet, "2"));
+    manager.send_chat(sender_session, &juliet, "2");
     manager.wait_all_accepted(sender_session).await;
-    let laptop = manager.bind_as(&juliet, Some("laptop")).await;
-    manager.send_xml(laptop, "<presence/>");
-    manager.send_xml(sender_session, &chat_message_xml(&juliet, "3"));
-    for id in ["1", "2", "3"] {
-        assert_eq!(manager.receive_until(laptop, is_message).await.id.as_deref(), Some(id));
-    }
+    let laptop = manager.log_in(&juliet, "laptop").await;
+    manager.send_chat(sender_session, &juliet, "3");
+    manager.expect_messages(laptop, &["1", "2", "3"]).await;
     // The phone's resumption timeout expires. The laptop already has every message.
     manager.process_frames_until_idle(Duration::from_secs(400)).await;
     manager.assert_only_presence(laptop).await;
@@ -63,7 +53,7 @@ async fn messages_held_only_by_an_expired_session_go_to_newer_sessions() {
     manager.lose_connection(phone);
     // Longer than the resumption timeout.
     tokio::time::sleep(Duration::from_secs(400)).await;
-    assert_eq!(manager.receive_until(laptop, is_message).await.id.as_deref(), Some("1"));
+    manager.expect_messages(laptop, &["1"]).await;
     manager.assert_only_presence(laptop).await;
 }
 
@@ -72,7 +62,7 @@ async fn setup_two_devices() -> (FakeManager, BareJid, [SessionId; 2]) {
     let (mut manager, juliet, sender_session, phone) = setup_unacked_phone(&[]).await;
     let tablet = manager.bind_available(&juliet, "tablet").await;
     manager.enable_resumption(tablet, ResumptionDigest([8; 32])).await;
-    manager.send_xml(sender_session, &chat_message_xml(&juliet, "1"));
+    manager.send_chat(sender_session, &juliet, "1");
     for device in [phone, tablet] {
         manager.receive_until(device, is_message).await;
     }
@@ -86,8 +76,7 @@ async fn message_held_by_two_detached_sessions_reaches_the_next_device_once() {
     let (mut manager, juliet, devices) = setup_two_devices().await;
     devices.into_iter().for_each(|device| manager.lose_connection(device));
     manager.process_frames_until_idle(Duration::from_secs(1)).await;
-    let laptop = manager.bind_as(&juliet, Some("laptop")).await;
-    manager.send_xml(laptop, "<presence/>");
+    let laptop = manager.log_in(&juliet, "laptop").await;
     manager.receive_until(laptop, is_message).await;
     // The resumption timeout of both sessions expires.
     manager.process_frames_until_idle(Duration::from_secs(400)).await;
@@ -115,9 +104,7 @@ async fn message_to_a_vanished_resource_reaches_each_other_device_once() {
     let (mut manager, juliet, sender_session, phone) = setup_unacked_phone(&[]).await;
     let tablet = manager.bind_available(&juliet, "tablet").await;
     manager.enable_resumption(tablet, ResumptionDigest([8; 32])).await;
-    let vanished_resource = juliet.with_resource("gone").expect("a JID");
-    manager
-        .send_xml(sender_session, &chat_message_xml(&juliet, "1").replace(juliet.as_str(), vanished_resource.as_str()));
+    manager.send_chat(sender_session, &format!("{juliet}/gone"), "1");
     for device in [phone, tablet] {
         manager.receive_until(device, is_message).await;
     }
@@ -128,9 +115,8 @@ async fn message_to_a_vanished_resource_reaches_each_other_device_once() {
     // The tablet has not acked the message either, and no other session exists.
     manager.close_stream(tablet);
     manager.wait_all_accepted(tablet).await;
-    let laptop = manager.bind_as(&juliet, Some("laptop")).await;
-    manager.send_xml(laptop, "<presence/>");
-    assert_eq!(manager.receive_until(laptop, is_message).await.id.as_deref(), Some("1"));
+    let laptop = manager.log_in(&juliet, "laptop").await;
+    manager.expect_messages(laptop, &["1"]).await;
 }
 
 /// P2: the second device leaves before reading the message. The first session still holds it.
@@ -145,7 +131,7 @@ async fn message_shared_with_another_device_reaches_the_resumed_session_once() {
     manager.receive_until(laptop, is_message).await;
     manager.close_stream(laptop);
     manager.wait_all_accepted(laptop).await;
-    let (phone, _) = manager.resume(&juliet, phone.number, SECRET_DIGEST, 0).await.expect("the session is there");
+    let phone = manager.expect_resumed(&juliet, phone, 0).await;
     manager.receive_until(phone, is_message).await;
     manager.assert_only_presence(phone).await;
 }
@@ -154,16 +140,14 @@ async fn message_shared_with_another_device_reaches_the_resumed_session_once() {
 /// when it resumes.
 #[tokio::test(start_paused = true)]
 async fn offline_flush_continues_when_a_detached_session_resumes() {
-    let offline = xep0160_offline::OfflineMessages::new(&xep0160_offline::Config::default());
-    let cluster = TestCluster::with_modules(vec![Arc::new(offline)]).await;
+    let cluster = TestCluster::with_modules(vec![offline_module()]).await;
     let mut first = FakeManager::attach(&cluster, "cm-1").await;
     let mut second = FakeManager::attach(&cluster, "cm-2").await;
-    let (juliet, romeo) =
-        (cluster.account_led_by(ROUTER_NAMES[0]).await, cluster.account_led_by(ROUTER_NAMES[1]).await);
+    let (juliet, romeo) = cluster.two_accounts().await;
     let sender_session = second.bind_as(&romeo, None).await;
     // More than one flush batch.
-    let ids: Vec<_> = (0..40).map(|number| number.to_string()).collect();
-    ids.iter().for_each(|id| second.send_xml(sender_session, &chat_message_xml(&juliet, id)));
+    let ids = numbered_ids(40);
+    second.send_chats(sender_session, &juliet, &ids);
     second.wait_all_accepted(sender_session).await;
     let phone = first.bind_as(&juliet, Some("phone")).await;
     first.enable_resumption(phone, SECRET_DIGEST).await;
@@ -175,13 +159,11 @@ async fn offline_flush_continues_when_a_detached_session_resumes() {
     first.process_frames_until_idle(Duration::from_secs(1)).await;
     first.release_receipts();
     first.process_frames_until_idle(Duration::from_secs(1)).await;
-    let leader = cluster.router(ROUTER_NAMES[0]).active_shard_leader(phone.shard).expect("the router leads the shard");
+    let leader = cluster.shard_leader(ROUTER_NAMES[0], phone.shard);
     assert!(leader.is_flush_deferred(&juliet), "the flush is deferred, not polled");
 
-    let (phone, _) = second.resume(&juliet, phone.number, SECRET_DIGEST, 0).await.expect("the session is there");
-    for id in &ids {
-        assert_eq!(second.receive_until(phone, is_message).await.id.as_deref(), Some(id.as_str()));
-    }
+    let phone = second.expect_resumed(&juliet, phone, 0).await;
+    second.expect_messages(phone, &ids).await;
     second.assert_only_presence(phone).await;
 }
 
@@ -199,17 +181,13 @@ async fn replace_leader(cluster: &TestCluster, manager: &mut FakeManager, accoun
 /// Juliet's phone is detached with `messages` messages that her desktop was also sent. The new leader does not know that the desktop has
 /// them.
 async fn setup_detached_phone_and_desktop(messages: usize) -> (FakeManager, SessionId) {
-    let offline = xep0160_offline::OfflineMessages::new(&Default::default());
-    let cluster = TestCluster::with_modules(vec![Arc::new(offline), archive_module()]).await;
-    let mut manager = FakeManager::attach(&cluster, "cm-1").await;
-    let (sender, recipient) =
-        (cluster.account_led_by(ROUTER_NAMES[0]).await, cluster.account_led_by(ROUTER_NAMES[1]).await);
+    let (cluster, mut manager) = cluster_and_manager_with(vec![offline_module(), archive_module()]).await;
+    let (sender, recipient) = cluster.two_accounts().await;
     let sender_session = manager.bind_as(&sender, None).await;
     let phone = manager.bind_available(&recipient, "phone").await;
     manager.enable_resumption(phone, SECRET_DIGEST).await;
     let desktop = manager.bind_available(&recipient, "desktop").await;
-    (1..=messages)
-        .for_each(|number| manager.send_xml(sender_session, &chat_message_xml(&recipient, &number.to_string())));
+    (1..=messages).for_each(|number| manager.send_chat(sender_session, &recipient, &number.to_string()));
     let last = messages.to_string();
     manager.receive_until(desktop, |stanza| stanza.id.as_deref() == Some(&*last)).await;
     manager.lose_connection(phone);
@@ -246,11 +224,8 @@ struct DetachedPhoneFixture {
 
 impl DetachedPhoneFixture {
     async fn with_module(module: Arc<dyn Module>) -> Self {
-        let offline = xep0160_offline::OfflineMessages::new(&Default::default());
-        let cluster = TestCluster::with_modules(vec![Arc::new(offline), module]).await;
-        let mut manager = FakeManager::attach(&cluster, "cm-1").await;
-        let (romeo, juliet) =
-            (cluster.account_led_by(ROUTER_NAMES[0]).await, cluster.account_led_by(ROUTER_NAMES[1]).await);
+        let (cluster, mut manager) = cluster_and_manager_with(vec![offline_module(), module]).await;
+        let (romeo, juliet) = cluster.two_accounts().await;
         let sender_session = manager.bind_as(&romeo, None).await;
         let desktop_session = manager.bind_as(&juliet, Some("desktop")).await;
         manager.enable_resumption(desktop_session, SECRET_DIGEST).await;
@@ -286,8 +261,7 @@ async fn message_with_only_an_unacked_carbon_returns_to_offline_storage() {
     it.manager.process_frames_until_idle(Duration::from_secs(400)).await;
     it.manager.close_stream(it.desktop_session);
     it.manager.wait_all_accepted(it.desktop_session).await;
-    let laptop = it.manager.bind_as(&it.juliet, Some("laptop")).await;
-    it.manager.send_xml(laptop, "<presence/>");
+    let laptop = it.manager.log_in(&it.juliet, "laptop").await;
     it.manager.receive_until(laptop, is_offline_message).await;
 }
 
@@ -312,8 +286,7 @@ async fn undelivered_message_reaches_a_session_that_received_many_newer_ones() {
     let mut it = DetachedPhoneFixture::with_module(archive_module()).await;
     let desktop = it.manager.jid(it.desktop_session).to_string();
     for number in 1..=40 {
-        let message = chat_message_xml(&it.juliet, &number.to_string()).replace(it.juliet.as_str(), &desktop);
-        it.manager.send_xml(it.sender_session, &message);
+        it.manager.send_chat(it.sender_session, &desktop, &number.to_string());
     }
     it.manager.receive_until(it.desktop_session, |stanza| stanza.id.as_deref() == Some("40")).await;
     replace_leader(&it.cluster, &mut it.manager, &it.juliet).await;

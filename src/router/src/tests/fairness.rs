@@ -9,7 +9,7 @@ use async_trait::async_trait;
 use vesta_engine::hooks::{Context, Flow, Hook, Hooks, Order, OutboundMessage};
 use vesta_engine::module::{Module, Spec};
 
-use super::manager::{FakeManager, chat_message_xml};
+use super::manager::FakeManager;
 use super::test_cluster::{ROUTER_NAMES, TestCluster, await_with_timeout};
 
 const MESSAGES: usize = 100;
@@ -60,9 +60,7 @@ async fn check_burst_is_interrupted(first_id: &str) {
     manager.take_inbox(recipient);
 
     let ids: Vec<_> = std::iter::once(first_id.to_owned()).chain((1..MESSAGES).map(|it| it.to_string())).collect();
-    for id in &ids {
-        manager.send_xml(sender, &chat_message_xml(&accounts[1], id));
-    }
+    manager.send_chats(sender, &accounts[1], &ids);
     await_with_timeout("the burst", async {
         while let before @ ..MESSAGES = module.handled.load(Relaxed) {
             tokio::task::yield_now().await;

@@ -9,8 +9,8 @@ use vesta_modules::xep0357_push::Push;
 use vesta_wire::SessionId;
 use vesta_xmpp::{BareJid, IqType, StanzaType};
 
-use super::manager::FakeManager;
-use super::resumption::SECRET_DIGEST;
+use super::manager::{FakeManager, SECRET_DIGEST, cluster_and_manager_with};
+use super::rooms::room_jid;
 use super::test_cluster::{ROUTER_NAMES, TestCluster, shard_of_account};
 
 pub(super) fn subscription_modules() -> Vec<Arc<dyn Module>> {
@@ -39,10 +39,8 @@ struct FeedFixture {
 
 impl FeedFixture {
     async fn new() -> Self {
-        let cluster = TestCluster::with_modules(subscription_modules()).await;
-        let mut manager = FakeManager::attach(&cluster, "cm-1").await;
-        let mut rooms =
-            (0..1_000).map(|number| BareJid::parse(&format!("r{number}@rooms.example.com")).expect("a JID"));
+        let (cluster, mut manager) = cluster_and_manager_with(subscription_modules()).await;
+        let mut rooms = (0..1_000).map(|number| room_jid(&format!("r{number}")));
         let room = rooms.find(|it| cluster.leader(shard_of_account(it)) == Some(ROUTER_NAMES[1])).expect("a room");
         let juliet = cluster.account_led_by(ROUTER_NAMES[0]).await;
         let phone = manager.bind_available(&juliet, "phone").await;
@@ -138,7 +136,7 @@ async fn hibernating_subscriber_misses_nothing_when_its_leader_is_killed() {
         it.manager.wait_for_new_leader(it.phone.shard, ROUTER_NAMES[0]).await;
         it.send(it.romeo, sent_later);
         it.settle().await;
-        let (phone, _) = it.manager.resume(&it.juliet, it.phone.number, SECRET_DIGEST, 0).await.expect("a session");
+        let phone = it.manager.expect_resumed(&it.juliet, it.phone, 0).await;
         it.assert_receives_from(phone, 0).await;
     }
 }
@@ -166,7 +164,7 @@ async fn message_to_online_and_offline_subscribers_reads_nothing_once_warm() {
     let mut it = FeedFixture::new().await;
     it.manager.close_stream(it.phone);
     it.settle().await;
-    it.cluster.router(ROUTER_NAMES[0]).active_shard_leader(it.phone.shard).expect("the leader").clear_cache();
+    it.cluster.shard_leader(ROUTER_NAMES[0], it.phone.shard).clear_cache();
     it.send(it.romeo, 1);
     it.settle().await;
     assert!(it.cluster.store.take_calls().contains(&"data_keys"));
@@ -182,7 +180,7 @@ async fn full_watcher_queue_drops_neither_pushes_nor_messages() {
     it.enable_push().await;
     it.manager.close_stream(it.phone);
     it.settle().await;
-    let leader = it.cluster.router(ROUTER_NAMES[0]).active_shard_leader(it.phone.shard).expect("the leader");
+    let leader = it.cluster.shard_leader(ROUTER_NAMES[0], it.phone.shard);
     for is_full in [true, false] {
         let _permits = is_full.then(|| leader.fill_watcher_queue());
         it.send(it.romeo, 1);

@@ -6,18 +6,19 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 use vesta_telemetry::Trace;
 
-use vesta_wire::NodeId;
-use vesta_wire::attach::PROTOCOL_VERSION;
 use vesta_wire::forward::{FromOwner, IngressId, ToOwner};
 use vesta_wire::link::ForwardLink;
 use vesta_wire::{Epoch, Sequence, SessionId, ShardId, Term};
 use vesta_xmpp::{BareJid, Envelope, FullJid, Jid, MessageType, PresenceType, StanzaType};
 
-use super::manager::{FakeManager, chat_message_xml};
+use super::manager::{FakeManager, cluster_and_manager, cluster_and_manager_with};
+use super::module::offline_module;
+use super::rooms::room_jid;
 use super::test_cluster::{ROUTER_NAMES, SHARD_COUNT, TestCluster, await_with_timeout, shard_of_account};
+use super::user_pair::UserPair;
 
+use crate::routing::RoutedStanza;
 use crate::routing::queued::ForwardItem;
-use crate::routing::{AckGuard, RoutedStanza};
 use crate::shard::leader::QUEUED_EVENTS_PER_SENDER_MAX;
 
 /// A fake router that forwards stanzas to the test cluster's first router, Verona.
@@ -30,11 +31,7 @@ struct FakeRouter {
 
 impl FakeRouter {
     async fn connect(cluster: &TestCluster, recipient: &BareJid) -> Self {
-        let link = cluster.network.open_forward_link("elsewhere", ROUTER_NAMES[0]).expect("Verona is there");
-        link.sender
-            .send(ToOwner::Hello { node: NodeId(99), version: PROTOCOL_VERSION, layout: 0 })
-            .await
-            .expect("the link is up");
+        let link = cluster.link_from_fake_router().await;
         Self { link, recipient: recipient.clone(), buffered_answers: VecDeque::new() }
     }
 
@@ -63,7 +60,7 @@ impl FakeRouter {
     /// Sends a session an occupant's presence, first from the room's new leader and then from its previous one.
     async fn send_reordered_presence(&self, cluster: &TestCluster, recipient: &FullJid) {
         let at = shard_of_account(&self.recipient);
-        let room = |number: u32| BareJid::parse(&format!("coven{number}@rooms.example.com")).expect("a JID");
+        let room = |number: u32| room_jid(&format!("coven{number}"));
         let room = (0..).map(room).find(|room| shard_of_account(room) != at).expect("a room in another shard");
         let occupant = room.with_resource("firstwitch").expect("a nick");
         let Term(known) = cluster.router(ROUTER_NAMES[0]).leader(shard_of_account(&room)).term;
@@ -104,13 +101,18 @@ impl FakeRouter {
     }
 }
 
+async fn one_router_and_account() -> (TestCluster, FakeManager, BareJid) {
+    let cluster = TestCluster::single_router().await;
+    let manager = FakeManager::attach(&cluster, "cm-1").await;
+    let recipient = cluster.account_led_by(ROUTER_NAMES[0]).await;
+    (cluster, manager, recipient)
+}
+
 /// The receiving router refuses the first frame, and leads again before it sees the second. The second frame must not overtake the first
 /// (P3).
 #[tokio::test(start_paused = true)]
 async fn frames_after_a_refusal_are_refused_until_the_sender_retransmits() {
-    let cluster = TestCluster::single_router().await;
-    let mut manager = FakeManager::attach(&cluster, "cm-1").await;
-    let recipient = cluster.account_led_by(ROUTER_NAMES[0]).await;
+    let (cluster, mut manager, recipient) = one_router_and_account().await;
     let receiving = manager.bind_available(&recipient, "phone").await;
     let mut sender = FakeRouter::connect(&cluster, &recipient).await;
     let verona = cluster.router(ROUTER_NAMES[0]);
@@ -130,9 +132,7 @@ async fn frames_after_a_refusal_are_refused_until_the_sender_retransmits() {
 /// P2: the first link breaks before the sending router gets its ack, so that router retransmits over a new link.
 #[tokio::test(start_paused = true)]
 async fn stanza_retransmitted_over_another_link_is_deduplicated() {
-    let cluster = TestCluster::single_router().await;
-    let mut manager = FakeManager::attach(&cluster, "cm-1").await;
-    let recipient = cluster.account_led_by(ROUTER_NAMES[0]).await;
+    let (cluster, mut manager, recipient) = one_router_and_account().await;
     let receiving = manager.bind_available(&recipient, "phone").await;
     for _ in 0..2 {
         let mut sender = FakeRouter::connect(&cluster, &recipient).await;
@@ -150,11 +150,7 @@ async fn full_account_queue_is_reported_to_the_forwarding_router() {
     let cluster = TestCluster::single_router().await;
     let recipient = cluster.account_led_by(ROUTER_NAMES[0]).await;
     let mut sender = FakeRouter::connect(&cluster, &recipient).await;
-    cluster
-        .router(ROUTER_NAMES[0])
-        .active_shard_leader(shard_of_account(&recipient))
-        .expect("the router leads the shard")
-        .suspend();
+    cluster.shard_leader(ROUTER_NAMES[0], shard_of_account(&recipient)).suspend();
     let too_many = QUEUED_EVENTS_PER_SENDER_MAX as u64 + 1;
     for number in 1..=too_many {
         sender.send(number, "delayed", false).await;
@@ -170,9 +166,7 @@ async fn full_account_queue_is_reported_to_the_forwarding_router() {
 /// leader is then stale.
 #[tokio::test(start_paused = true)]
 async fn presence_from_new_room_leader_makes_old_leader_presence_stale() {
-    let cluster = TestCluster::single_router().await;
-    let mut manager = FakeManager::attach(&cluster, "cm-1").await;
-    let recipient = cluster.account_led_by(ROUTER_NAMES[0]).await;
+    let (cluster, mut manager, recipient) = one_router_and_account().await;
     let receiving = manager.bind_as(&recipient, Some("phone")).await;
     let sender = FakeRouter::connect(&cluster, &recipient).await;
     sender.send_reordered_presence(&cluster, manager.jid(receiving)).await;
@@ -183,9 +177,7 @@ async fn presence_from_new_room_leader_makes_old_leader_presence_stale() {
 /// P7: if the queues are too full to query the room again, its stale presence is delivered. It is usually still correct.
 #[tokio::test(start_paused = true)]
 async fn stale_room_presence_is_delivered_when_the_room_cannot_be_queried() {
-    let cluster = TestCluster::single_router().await;
-    let mut manager = FakeManager::attach(&cluster, "cm-1").await;
-    let recipient = cluster.account_led_by(ROUTER_NAMES[0]).await;
+    let (cluster, mut manager, recipient) = one_router_and_account().await;
     let receiving = manager.bind_as(&recipient, Some("phone")).await;
     let sender = FakeRouter::connect(&cluster, &recipient).await;
     let (verona, other_shard) = (cluster.router(ROUTER_NAMES[0]), ShardId((receiving.shard.0 + 1) % SHARD_COUNT));
@@ -193,7 +185,7 @@ async fn stale_room_presence_is_delivered_when_the_room_cannot_be_queried() {
     let user = |number: usize| Jid::parse(&format!("witch{number}@example.com/broom")).expect("a JID");
     for number in 0..=verona.config.queue_limits.pending_stanzas / 4 {
         let probe = Envelope::new(StanzaType::Presence(PresenceType::Probe));
-        let arrived = RoutedStanza { stanza: Arc::new(probe), ingress: None, guard: AckGuard::none() };
+        let arrived = RoutedStanza::untracked(Arc::new(probe));
         verona.queue_forward(other_shard, ForwardItem::Single(arrived));
         verona.lanes.defer_probe(user(number), recipient.clone().into());
     }
@@ -204,32 +196,25 @@ async fn stale_room_presence_is_delivered_when_the_room_cannot_be_queried() {
 /// A leader that is still applying earlier entries reports no leader. The sender must keep the leader that it knows for that term.
 #[tokio::test(start_paused = true)]
 async fn refusal_without_leader_hint_does_not_clear_the_known_leader() {
-    let cluster = TestCluster::three_routers().await;
-    let mut manager = FakeManager::attach(&cluster, "cm-1").await;
-    let sender = cluster.account_led_by(ROUTER_NAMES[0]).await;
-    let recipient = cluster.account_led_by(ROUTER_NAMES[1]).await;
-    let sending = manager.bind_as(&sender, None).await;
-    let receiving = manager.bind_available(&recipient, "phone").await;
-    let (verona, padua) = (cluster.router(ROUTER_NAMES[0]), cluster.router(ROUTER_NAMES[1]));
-    let known = verona.leader(shard_of_account(&recipient));
+    let mut it = UserPair::on_one_manager(ROUTER_NAMES[0], ROUTER_NAMES[1]).await;
+    let (verona, padua) = (it.cluster.router(ROUTER_NAMES[0]), it.cluster.router(ROUTER_NAMES[1]));
+    let known = verona.leader(it.recipient_session.shard);
     verona.learn_leader(vesta_wire::attach::Leader { node: None, ..known });
-    assert_eq!(verona.leader(shard_of_account(&recipient)), known);
-    padua.set_leader_active(shard_of_account(&recipient), false);
-    manager.send_xml(sending, &super::manager::chat_message_xml(&recipient, "delayed"));
-    manager.assert_no_stanzas(receiving).await;
-    padua.set_leader_active(shard_of_account(&recipient), true);
-    assert_eq!(manager.next_stanza_ids(receiving, 1).await, ["delayed"]);
-    manager.wait_all_accepted(sending).await;
+    assert_eq!(verona.leader(it.recipient_session.shard), known);
+    padua.set_leader_active(it.recipient_session.shard, false);
+    it.send("delayed");
+    it.manager.assert_no_stanzas(it.recipient_session).await;
+    padua.set_leader_active(it.recipient_session.shard, true);
+    assert_eq!(it.manager.next_stanza_ids(it.recipient_session, 1).await, ["delayed"]);
+    it.wait_all_accepted().await;
 }
 
 /// A client that is told that a contact was removed may assume that the contact knows. A request is answered only after all its effects
 /// are complete.
 #[tokio::test(start_paused = true)]
 async fn request_is_answered_after_its_effects_reach_other_shards() {
-    let cluster = TestCluster::three_routers().await;
-    let mut manager = FakeManager::attach(&cluster, "cm-1").await;
-    let (owner, contact) =
-        (cluster.account_led_by(ROUTER_NAMES[0]).await, cluster.account_led_by(ROUTER_NAMES[1]).await);
+    let (cluster, mut manager) = cluster_and_manager().await;
+    let (owner, contact) = cluster.two_accounts().await;
     cluster.subscribe_mutually(&owner, &contact).await;
     let owner_session = manager.bind_as(&owner, None).await;
     let contact_session = manager.bind_available(&contact, "phone").await;
@@ -251,24 +236,19 @@ async fn request_is_answered_after_its_effects_reach_other_shards() {
 
 #[tokio::test(start_paused = true)]
 async fn stored_message_does_not_bounce_when_its_confirmation_is_lost() {
-    let cluster = TestCluster::with_modules(vec![Arc::new(vesta_modules::xep0160_offline::OfflineMessages::new(
-        &Default::default(),
-    ))])
-    .await;
-    let mut manager = FakeManager::attach(&cluster, "cm-1").await;
-    let (romeo, juliet) =
-        (cluster.account_led_by(ROUTER_NAMES[0]).await, cluster.account_led_by(ROUTER_NAMES[1]).await);
+    let (cluster, mut manager) = cluster_and_manager_with(vec![offline_module()]).await;
+    let (romeo, juliet) = cluster.two_accounts().await;
     let sender = manager.bind_as(&romeo, None).await;
-    manager.send_xml(sender, &chat_message_xml(&juliet, "confirmed"));
+    manager.send_chat(sender, &juliet, "confirmed");
     manager.wait_all_accepted(sender).await;
 
     cluster.network.drop_outgoing(ROUTER_NAMES[1]);
-    manager.send_xml(sender, &chat_message_xml(&juliet, "stored"));
+    manager.send_chat(sender, &juliet, "stored");
     manager.process_frames_until_idle(Duration::from_millis(100)).await;
     cluster.network.refuses_forwarding.store(true, Ordering::Relaxed);
     cluster.network.break_links(ROUTER_NAMES[1]);
     cluster.network.restore_outgoing(ROUTER_NAMES[1]);
-    manager.send_xml(sender, &chat_message_xml(&juliet, "unsent"));
+    manager.send_chat(sender, &juliet, "unsent");
     manager.wait_all_accepted(sender).await;
     assert_eq!(manager.next_stanza_ids(sender, 1).await, ["unsent"]);
     manager.assert_no_stanzas(sender).await;

@@ -10,11 +10,9 @@ use vesta_wire::SessionId;
 use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{BareJid, Envelope, IqType, PresenceType, StanzaType};
 
-use super::manager::{FakeManager, chat_message_xml};
-use super::resumption::SECRET_DIGEST;
-use super::rooms::{configure_room, join_room};
+use super::manager::{FakeManager, SECRET_DIGEST, is_message};
+use super::rooms::{configure_room, join_room, room_jid};
 use super::test_cluster::{ROUTER_NAMES, TestCluster, shard_of_account};
-use crate::cluster::shards::transfer_shard_leadership;
 
 /// Longer than a session's ordinary resumption time.
 const PAST_RESUMPTION_TIMEOUT: Duration = Duration::from_secs(6);
@@ -23,16 +21,12 @@ const PAST_RESUMPTION_TIMEOUT: Duration = Duration::from_secs(6);
 struct PushFixture {
     cluster: TestCluster,
     phone_manager: FakeManager,
-    phone_session: SessionId,
+    phone: SessionId,
     manager: FakeManager,
-    romeo_session: SessionId,
+    romeo: SessionId,
     juliet: BareJid,
     /// The rooms that removed the phone when it resumed.
     rooms_left: Vec<BareJid>,
-}
-
-fn room_jid(name: &str) -> BareJid {
-    BareJid::parse(&format!("{name}@rooms.example.com")).expect("a JID")
 }
 
 impl PushFixture {
@@ -44,29 +38,20 @@ impl PushFixture {
         let cluster = TestCluster::with_modules(modules).await;
         let (mut phone_manager, mut manager) =
             (FakeManager::attach(&cluster, "cm-1").await, FakeManager::attach(&cluster, "cm-2").await);
-        let (juliet, romeo) =
-            (cluster.account_led_by(ROUTER_NAMES[0]).await, cluster.account_led_by(ROUTER_NAMES[1]).await);
-        let (phone_session, romeo) =
+        let (juliet, romeo) = cluster.two_accounts().await;
+        let (phone, romeo) =
             (phone_manager.bind_available(&juliet, "phone").await, manager.bind_available(&romeo, "pc").await);
         let enable = format!("<enable xmlns='urn:xmpp:push:0' jid='{}' node='n'/>", manager.jid(romeo));
-        phone_manager.send_xml(phone_session, &format!("<iq type='set' id='push'>{enable}</iq>"));
+        phone_manager.send_xml(phone, &format!("<iq type='set' id='push'>{enable}</iq>"));
         for room in [room_jid("busy"), room_jid("quiet")] {
             join_room(&mut manager, romeo, &room).await;
             configure_room(&mut manager, romeo, &room, "").await;
-            join_room(&mut phone_manager, phone_session, &room).await;
+            join_room(&mut phone_manager, phone, &room).await;
         }
-        let mut it = Self {
-            cluster,
-            phone_manager,
-            phone_session,
-            manager,
-            romeo_session: romeo,
-            juliet,
-            rooms_left: Vec::new(),
-        };
+        let mut it = Self { cluster, phone_manager, phone, manager, romeo, juliet, rooms_left: Vec::new() };
         it.run_for(Duration::from_secs(2)).await;
-        it.phone_manager.take_inbox(phone_session);
-        it.phone_manager.enable_resumption_with_timeout(phone_session, SECRET_DIGEST, 2).await;
+        it.phone_manager.take_inbox(phone);
+        it.phone_manager.enable_resumption_with_timeout(phone, SECRET_DIGEST, 2).await;
         it
     }
 
@@ -76,23 +61,22 @@ impl PushFixture {
 
     async fn send_groupchat(&mut self, name: &str, id: &str) {
         let xml = format!("<message type='groupchat' id='{id}' to='{}'><body>!</body></message>", room_jid(name));
-        self.manager.send_xml(self.romeo_session, &xml);
-        let accepted = self.manager.wait_all_accepted(self.romeo_session);
+        self.manager.send_xml(self.romeo, &xml);
+        let accepted = self.manager.wait_all_accepted(self.romeo);
         self.phone_manager.process_frames_during("the room has the message", accepted).await;
     }
 
     async fn assert_push_sent(&mut self, id: &str) {
-        self.manager.take_inbox(self.romeo_session);
+        self.manager.take_inbox(self.romeo);
         self.send_groupchat("quiet", id).await;
-        self.manager.receive_until(self.romeo_session, |stanza| stanza.kind == StanzaType::Iq(IqType::Set)).await;
+        self.manager.receive_until(self.romeo, |stanza| stanza.kind == StanzaType::Iq(IqType::Set)).await;
     }
 
     /// Resumes the phone's session at Romeo's manager, and returns the ids of the messages that it receives.
     async fn resume_and_collect_ids(&mut self, handled: u32) -> Vec<String> {
-        let resumed = self.manager.resume(&self.juliet, self.phone_session.number, SECRET_DIGEST, handled).await;
+        let resumed = self.manager.resume(&self.juliet, self.phone.number, SECRET_DIGEST, handled).await;
         let (phone, _) = resumed.expect("the session is there");
         self.manager.process_frames_until_idle(Duration::from_secs(2)).await;
-        let is_message = |it: &Envelope| matches!(it.kind, StanzaType::Message(_));
         let (messages, others): (Vec<_>, Vec<_>) = self.manager.take_inbox(phone).into_iter().partition(is_message);
         let removals = others.iter().filter(|it| it.kind == StanzaType::Presence(PresenceType::Unavailable));
         self.rooms_left = removals.filter_map(Envelope::sender_bare_jid).collect();
@@ -104,25 +88,16 @@ impl PushFixture {
 async fn hibernating_session_gets_pushes_and_resumes_after_a_handover() {
     let mut it = PushFixture::new().await;
     it.send_groupchat("quiet", "seen").await;
-    it.phone_manager.lose_connection(it.phone_session);
+    it.phone_manager.lose_connection(it.phone);
     it.send_groupchat("quiet", "early").await;
     it.run_for(PAST_RESUMPTION_TIMEOUT).await;
-    assert!(
-        it.phone_manager.drop_session(it.phone_session).is_some(),
-        "the router tells the manager to drop the session"
-    );
+    assert!(it.phone_manager.drop_session(it.phone).is_some(), "the router tells the manager to drop the session");
     it.assert_push_sent("late").await;
-    it.manager.send_xml(it.romeo_session, &chat_message_xml(&it.juliet, "chat"));
+    it.manager.send_chat(it.romeo, &it.juliet, "chat");
     it.run_for(PAST_RESUMPTION_TIMEOUT).await;
 
-    let shard_leader =
-        it.cluster.router(ROUTER_NAMES[0]).active_shard_leader(shard_of_account(&it.juliet)).expect("the leader");
-    it.manager
-        .process_frames_during(
-            "the shard is handed over",
-            transfer_shard_leadership(shard_leader.router.node_id(), &shard_leader),
-        )
-        .await;
+    let shard_leader = it.cluster.shard_leader(ROUTER_NAMES[0], shard_of_account(&it.juliet));
+    it.manager.hand_over(&shard_leader).await;
     it.run_for(PAST_RESUMPTION_TIMEOUT).await;
     it.assert_push_sent("last").await;
     assert_eq!(it.resume_and_collect_ids(1).await, ["early", "late", "chat", "last"]);
@@ -131,14 +106,14 @@ async fn hibernating_session_gets_pushes_and_resumes_after_a_handover() {
 #[tokio::test(start_paused = true)]
 async fn hibernating_session_and_its_messages_survive_a_killed_leader() {
     let mut it = PushFixture::new().await;
-    it.phone_manager.lose_connection(it.phone_session);
+    it.phone_manager.lose_connection(it.phone);
     it.send_groupchat("quiet", "counted").await;
     it.send_groupchat("busy", "only").await;
     it.send_groupchat("quiet", "first").await;
     it.run_for(PAST_RESUMPTION_TIMEOUT).await;
-    it.phone_manager.drop_session(it.phone_session);
-    it.manager.send_xml(it.romeo_session, &chat_message_xml(&it.juliet, "chat"));
-    it.manager.wait_all_accepted(it.romeo_session).await;
+    it.phone_manager.drop_session(it.phone);
+    it.manager.send_chat(it.romeo, &it.juliet, "chat");
+    it.manager.wait_all_accepted(it.romeo).await;
     it.cluster.kill(ROUTER_NAMES[0]);
     it.run_for(PAST_RESUMPTION_TIMEOUT).await;
     it.assert_push_sent("last").await;
@@ -152,12 +127,12 @@ async fn hibernating_session_and_its_messages_survive_a_killed_leader() {
 async fn busy_room_loses_its_oldest_messages_and_does_not_end_the_session() {
     let mut it = PushFixture::new().await;
     it.send_groupchat("quiet", "quiet").await;
-    it.manager.send_xml(it.romeo_session, &chat_message_xml(&it.juliet, "chat"));
+    it.manager.send_chat(it.romeo, &it.juliet, "chat");
     for number in 0..2_500 {
         it.send_groupchat("busy", &number.to_string()).await;
     }
     it.run_for(PAST_RESUMPTION_TIMEOUT).await;
-    assert_eq!(it.phone_manager.drop_session(it.phone_session), Some(StreamCondition::ConnectionTimeout));
+    assert_eq!(it.phone_manager.drop_session(it.phone), Some(StreamCondition::ConnectionTimeout));
 
     let ids = it.resume_and_collect_ids(0).await;
     let oldest: usize = ids[2].parse().expect("a number");
@@ -171,14 +146,14 @@ async fn busy_room_loses_its_oldest_messages_and_does_not_end_the_session() {
 async fn hibernating_session_drops_archived_room_messages_first() {
     let mut it = PushFixture::new().await;
     let no_archive = "<field var='muc#roomconfig_enablearchiving'><value>0</value></field>";
-    configure_room(&mut it.manager, it.romeo_session, &room_jid("quiet"), no_archive).await;
-    it.phone_manager.lose_connection(it.phone_session);
+    configure_room(&mut it.manager, it.romeo, &room_jid("quiet"), no_archive).await;
+    it.phone_manager.lose_connection(it.phone);
     it.run_for(PAST_RESUMPTION_TIMEOUT).await;
     for number in 0..1_400 {
         it.send_groupchat("quiet", "unarchived").await;
         it.send_groupchat("busy", &number.to_string()).await;
     }
-    it.phone_manager.drop_session(it.phone_session);
+    it.phone_manager.drop_session(it.phone);
     let ids = it.resume_and_collect_ids(0).await;
     assert_eq!(ids.iter().filter(|id| *id == "unarchived").count(), 1_400);
     assert!(ids.len() < 2_000 && ids.last().is_some_and(|id| id == "1399"));
@@ -187,15 +162,15 @@ async fn hibernating_session_drops_archived_room_messages_first() {
 #[tokio::test(start_paused = true)]
 async fn large_unacknowledged_notifications_do_not_prevent_hibernation() {
     let mut it = PushFixture::new().await;
-    let (phone, avatar) = (it.phone_manager.jid(it.phone_session), "x".repeat(60_000));
+    let (phone, avatar) = (it.phone_manager.jid(it.phone), "x".repeat(60_000));
     for _ in 0..5 {
         let xml = format!("<message type='headline' id='avatar' to='{phone}'><x xmlns='urn:x'>{avatar}</x></message>");
-        it.manager.send_xml(it.romeo_session, &xml);
+        it.manager.send_xml(it.romeo, &xml);
     }
     it.run_for(Duration::from_millis(500)).await;
-    it.phone_manager.lose_connection(it.phone_session);
+    it.phone_manager.lose_connection(it.phone);
     it.run_for(PAST_RESUMPTION_TIMEOUT).await;
-    it.phone_manager.drop_session(it.phone_session);
+    it.phone_manager.drop_session(it.phone);
     it.assert_push_sent("last").await;
     assert_eq!(it.resume_and_collect_ids(0).await, ["avatar", "avatar", "avatar", "avatar", "avatar", "last"]);
 }
@@ -205,16 +180,16 @@ async fn session_ends_after_the_push_timeout_or_without_a_registration() {
     for is_disabled in [false, true] {
         let mut it = PushFixture::new().await;
         if is_disabled {
-            let disable = format!("<disable xmlns='urn:xmpp:push:0' jid='{}'/>", it.manager.jid(it.romeo_session));
-            it.phone_manager.send_xml(it.phone_session, &format!("<iq type='set' id='off'>{disable}</iq>"));
-            it.phone_manager.wait_all_accepted(it.phone_session).await;
+            let disable = format!("<disable xmlns='urn:xmpp:push:0' jid='{}'/>", it.manager.jid(it.romeo));
+            it.phone_manager.send_xml(it.phone, &format!("<iq type='set' id='off'>{disable}</iq>"));
+            it.phone_manager.wait_all_accepted(it.phone).await;
         }
-        it.phone_manager.lose_connection(it.phone_session);
+        it.phone_manager.lose_connection(it.phone);
         it.run_for(PAST_RESUMPTION_TIMEOUT).await;
         if !is_disabled {
             it.run_for(it.cluster.router(ROUTER_NAMES[0]).config.hibernation_timeout + PAST_RESUMPTION_TIMEOUT).await;
         }
-        assert!(it.manager.resume(&it.juliet, it.phone_session.number, SECRET_DIGEST, 0).await.is_err());
+        assert!(it.manager.resume(&it.juliet, it.phone.number, SECRET_DIGEST, 0).await.is_err());
     }
 }
 
@@ -222,12 +197,12 @@ async fn session_ends_after_the_push_timeout_or_without_a_registration() {
 async fn unresponsive_client_gets_pushes_until_it_answers() {
     let mut it = PushFixture::new().await;
     for (is_unresponsive, push_count) in [(false, 0), (true, 2), (false, 0)] {
-        it.manager.take_inbox(it.romeo_session);
-        it.phone_manager.set_unresponsive(it.phone_session, is_unresponsive);
+        it.manager.take_inbox(it.romeo);
+        it.phone_manager.set_unresponsive(it.phone, is_unresponsive);
         it.run_for(Duration::from_secs(1)).await;
         it.send_groupchat("quiet", "unacked").await;
         it.run_for(Duration::from_secs(1)).await;
-        let received = it.manager.take_inbox(it.romeo_session);
+        let received = it.manager.take_inbox(it.romeo);
         assert_eq!(received.iter().filter(|it| it.kind == StanzaType::Iq(IqType::Set)).count(), push_count);
     }
 }

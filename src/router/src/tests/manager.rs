@@ -4,14 +4,16 @@
 mod frames;
 
 use std::collections::{HashMap, HashSet, VecDeque};
+use std::fmt::Display;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
-use vesta_telemetry::Trace;
 
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 use tokio_util::task::TaskTracker;
+use vesta_engine::module::Module;
+use vesta_telemetry::Trace;
 use vesta_wire::attach::{
     BoundSession, EndReason, InboundEvent, Leader, PROTOCOL_VERSION, RequestId, ResumedSession, ResumptionDigest,
     ResumptionParameters, ToManager, ToRouter,
@@ -20,11 +22,29 @@ use vesta_wire::high_water::{HighWaterMarks, ReceivedMessages};
 use vesta_wire::{ManagerName, NodeId, Sequence, SessionId, ShardId, StreamId, Term};
 use vesta_xmpp::management::Refusal;
 use vesta_xmpp::stream_error::StreamCondition;
-use vesta_xmpp::{BareJid, Envelope, FullJid, StanzaType, ns};
+use vesta_xmpp::{BareJid, Envelope, FullJid, PresenceType, StanzaType, ns};
 
 use super::test_cluster::{
     EXTRA_ROUTERS, Network, ROUTER_NAMES, SHARD_COUNT, TestCluster, await_with_timeout, shard_of_account,
 };
+use crate::cluster::shards::transfer_shard_leadership;
+use crate::shard::leader::ShardLeader;
+
+pub(super) const SECRET_DIGEST: ResumptionDigest = ResumptionDigest([7; 32]);
+
+/// A cluster of three routers, and the manager `cm-1`.
+pub(super) async fn cluster_and_manager() -> (TestCluster, FakeManager) {
+    let cluster = TestCluster::three_routers().await;
+    let manager = FakeManager::attach(&cluster, "cm-1").await;
+    (cluster, manager)
+}
+
+/// Like [`cluster_and_manager`], with these modules instead of the test module.
+pub(super) async fn cluster_and_manager_with(modules: Vec<Arc<dyn Module>>) -> (TestCluster, FakeManager) {
+    let cluster = TestCluster::with_modules(modules).await;
+    let manager = FakeManager::attach(&cluster, "cm-1").await;
+    (cluster, manager)
+}
 
 /// A connection manager, linked to every router.
 pub(super) struct FakeManager {
@@ -73,8 +93,6 @@ pub(super) struct Session {
     close_condition: Option<StreamCondition>,
     /// The term of the leader to which the session was announced, until that leader answers.
     announced_term: Option<Term>,
-    /// The number of duplicate frames received.
-    pub(super) duplicate_count: u64,
 }
 
 impl Session {
@@ -92,7 +110,12 @@ impl Session {
             is_detached: false,
             close_condition: None,
             announced_term: None,
-            duplicate_count: 0,
+        }
+    }
+
+    fn accept_up_to(&mut self, sequence: Sequence) {
+        while self.last_accepted_sequence < sequence.0 && self.unaccepted_events.pop_front().is_some() {
+            self.last_accepted_sequence += 1;
         }
     }
 
@@ -174,6 +197,35 @@ impl FakeManager {
         .await
     }
 
+    /// Processes frames until `find` returns a value.
+    async fn wait_for<T>(&mut self, description: &str, find: impl Fn(&mut Self) -> Option<T>) -> T {
+        await_with_timeout(description, async {
+            loop {
+                match find(self) {
+                    Some(value) => return value,
+                    None => self.process_frame().await,
+                }
+            }
+        })
+        .await
+    }
+
+    /// Processes frames until `is_pending` is false. Checks it whenever no frame has arrived for `idle`.
+    pub(super) async fn process_frames_while(&mut self, goal: &str, idle: Duration, is_pending: impl Fn() -> bool) {
+        await_with_timeout(goal, async {
+            while is_pending() {
+                self.process_frames_until_idle(idle).await;
+            }
+        })
+        .await;
+    }
+
+    /// Makes a leader hand its shard over, and processes frames meanwhile.
+    pub(super) async fn hand_over(&mut self, leader: &Arc<ShardLeader>) {
+        let transfer = transfer_shard_leadership(leader.router.node_id(), leader);
+        self.process_frames_during("the shard is handed over", transfer).await;
+    }
+
     /// Waits until the leaders of all shards are known and linked.
     pub(super) async fn wait_for_leaders(&mut self) {
         await_with_timeout("all shards have leaders", async {
@@ -188,15 +240,7 @@ impl FakeManager {
 
     /// Waits until another router leads a shard.
     pub(super) async fn wait_for_new_leader(&mut self, shard: ShardId, old: &str) -> &'static str {
-        await_with_timeout("the shard has another leader", async {
-            loop {
-                match self.leader(shard) {
-                    Some(leader) if leader != old => return leader,
-                    _ => self.process_frame().await,
-                }
-            }
-        })
-        .await
+        self.wait_for("the shard has another leader", |it| it.leader(shard).filter(|leader| *leader != old)).await
     }
 
     /// The leader of a shard, as far as the manager knows.
@@ -209,9 +253,8 @@ impl FakeManager {
     }
 
     fn send(&self, shard: ShardId, frame: ToRouter) {
-        if let Some(link) = self.link_to(shard) {
-            // A lost link is detected when its receiving side closes.
-            let _ = link.try_send(frame);
+        if let Some(leader) = self.leader(shard) {
+            self.send_to_router(leader, frame);
         }
     }
 
@@ -302,16 +345,7 @@ impl FakeManager {
         resource: Option<&str>,
         stream: StreamId,
     ) -> SessionId {
-        let resource = resource.map(str::to_owned);
-        let bind = |request| ToRouter::Bind {
-            details: Default::default(),
-            request,
-            account: account.clone(),
-            resource: resource.clone(),
-            stream,
-            trace: Trace::NONE,
-        };
-        let reply = self.request(account, bind).await;
+        let reply = self.request(account, |request| bind_frame(request, account, resource, stream)).await;
         let ToManager::Bound { result: Ok(bound), .. } = reply else { panic!("not bound: {reply:?}") };
         let id = bound.session;
         self.sessions.insert(id, Session::new(bound, stream));
@@ -335,14 +369,8 @@ impl FakeManager {
         let session = self.sessions.get_mut(&id).expect("a session");
         session.unacked_queue = Some(VecDeque::new());
         let sent_before_enable = Sequence(session.last_received_sequence);
-        self.submit(
-            id,
-            InboundEvent::Resumable(ResumptionParameters {
-                secret_digest,
-                timeout_seconds: seconds,
-                sent_before_enable,
-            }),
-        );
+        let parameters = ResumptionParameters { secret_digest, timeout_seconds: seconds, sent_before_enable };
+        self.submit(id, InboundEvent::Resumable(parameters));
         self.wait_all_accepted(id).await;
     }
 
@@ -389,29 +417,29 @@ impl FakeManager {
     ) -> Result<(SessionId, u64), Refusal> {
         self.last_stream_id += 1;
         let stream = StreamId(self.last_stream_id);
-        let account = account.clone();
-        let resume_frame = |request| {
-            let account = account.clone();
-            ToRouter::Resume {
-                login_description: Default::default(),
-                credential_generation: None,
-                request,
-                account,
-                session_number,
-                secret_digest,
-                handled_count,
-                stream,
-            }
+        let resume_frame = |request| ToRouter::Resume {
+            login_description: Default::default(),
+            credential_generation: None,
+            request,
+            account: account.clone(),
+            session_number,
+            secret_digest,
+            handled_count,
+            stream,
         };
-        let reply = self.request(&account.clone(), resume_frame).await;
+        let reply = self.request(account, resume_frame).await;
         let ToManager::Resumed { result, .. } = reply else { panic!("neither resumed nor refused: {reply:?}") };
         let resumed = result?;
         let id = resumed.bound_session.session;
         // The frames that followed the answer have already been processed.
-        let session_number = self.sessions.get_mut(&id).expect("inserted when the answer arrived");
-        session_number.stream = stream;
+        self.sessions.get_mut(&id).expect("inserted when the answer arrived").stream = stream;
         self.announce_if_leader_changed(id);
         Ok((id, resumed.last_accepted.0 - resumed.received_before_enable.0))
+    }
+
+    /// Resumes a session that must be resumable with [`SECRET_DIGEST`].
+    pub(super) async fn expect_resumed(&mut self, account: &BareJid, id: SessionId, handled_count: u32) -> SessionId {
+        self.resume(account, id.number, SECRET_DIGEST, handled_count).await.expect("the session is resumable").0
     }
 
     fn insert_resumed(&mut self, resumed: &ResumedSession) {
@@ -424,12 +452,18 @@ impl FakeManager {
         self.sessions.insert(resumed.bound_session.session, session);
     }
 
-    /// Binds a resource and sends its initial presence. Discards the stanzas received up to the echo of that presence.
-    pub(super) async fn bind_available(&mut self, account: &BareJid, resource: &str) -> SessionId {
+    /// Binds a resource and sends its initial presence.
+    pub(super) async fn log_in(&mut self, account: &BareJid, resource: &str) -> SessionId {
         let id = self.bind_as(account, Some(resource)).await;
         self.send_xml(id, "<presence/>");
+        id
+    }
+
+    /// Like [`FakeManager::log_in`], and discards the stanzas received up to the echo of the presence.
+    pub(super) async fn bind_available(&mut self, account: &BareJid, resource: &str) -> SessionId {
+        let id = self.log_in(account, resource).await;
         let own = self.jid(id).to_string();
-        self.receive_until(id, |stanza| stanza.from.as_ref().is_some_and(|from| from.as_str() == own)).await;
+        self.receive_until(id, |stanza| is_from(stanza, &own)).await;
         id
     }
 
@@ -488,6 +522,14 @@ impl FakeManager {
         self.submit(id, InboundEvent::Stanza(Arc::new(stanza), Trace::NONE));
     }
 
+    pub(super) fn send_chat(&mut self, session: SessionId, to: &impl Display, id: &str) {
+        self.send_xml(session, &chat_message_xml(to, id));
+    }
+
+    pub(super) fn send_chats(&mut self, session: SessionId, to: &BareJid, ids: &[impl AsRef<str>]) {
+        ids.iter().for_each(|id| self.send_chat(session, to, id.as_ref()));
+    }
+
     /// Closes a session's stream from the client's side.
     pub(super) fn close_stream(&mut self, id: SessionId) {
         self.submit(id, InboundEvent::Ended(EndReason::Closed));
@@ -505,15 +547,7 @@ impl FakeManager {
 
     /// The next stanza that the session receives.
     pub(super) async fn next_stanza(&mut self, id: SessionId) -> Envelope {
-        await_with_timeout("a stanza", async {
-            loop {
-                if let Some(stanza) = self.sessions.get_mut(&id).expect("a session").inbox.pop_front() {
-                    return stanza;
-                }
-                self.process_frame().await;
-            }
-        })
-        .await
+        self.wait_for("a stanza", |it| it.sessions.get_mut(&id).expect("a session").inbox.pop_front()).await
     }
 
     /// Skips received stanzas until one matches `predicate`.
@@ -523,6 +557,13 @@ impl FakeManager {
             if predicate(&stanza) {
                 return stanza;
             }
+        }
+    }
+
+    /// Asserts that the session's next messages have these ids. Skips other stanzas.
+    pub(super) async fn expect_messages(&mut self, session: SessionId, ids: &[impl AsRef<str>]) {
+        for id in ids {
+            assert_eq!(self.receive_until(session, is_message).await.id.as_deref(), Some(id.as_ref()));
         }
     }
 
@@ -538,25 +579,12 @@ impl FakeManager {
 
     /// Waits until everything that the session has sent is accepted.
     pub(super) async fn wait_all_accepted(&mut self, id: SessionId) {
-        await_with_timeout("everything is accepted", async {
-            while !self.sessions[&id].unaccepted_events.is_empty() {
-                self.process_frame().await;
-            }
-        })
-        .await;
+        self.wait_for("everything is accepted", |it| (it.unaccepted_count(id) == 0).then_some(())).await;
     }
 
     /// Waits until the session's stream is closed by the router.
     pub(super) async fn wait_closed(&mut self, id: SessionId) -> StreamCondition {
-        await_with_timeout("the stream is closed", async {
-            loop {
-                if let Some(condition) = self.sessions[&id].close_condition {
-                    return condition;
-                }
-                self.process_frame().await;
-            }
-        })
-        .await
+        self.wait_for("the stream is closed", |it| it.close_condition(id)).await
     }
 
     /// Asserts that the session receives nothing more except presence, which is discarded.
@@ -612,6 +640,27 @@ pub(super) fn to_xml(stanza: &Envelope) -> String {
 }
 
 /// A chat message.
-pub(super) fn chat_message_xml(to: &BareJid, id: &str) -> String {
+pub(super) fn chat_message_xml(to: &impl Display, id: &str) -> String {
     format!("<message to='{to}' id='{id}' type='chat'><body>{id}</body></message>")
+}
+
+pub(super) fn bind_frame(request: RequestId, account: &BareJid, resource: Option<&str>, stream: StreamId) -> ToRouter {
+    let (account, resource) = (account.clone(), resource.map(str::to_owned));
+    ToRouter::Bind { details: Default::default(), request, account, resource, stream, trace: Trace::NONE }
+}
+
+pub(super) fn numbered_ids(count: usize) -> Vec<String> {
+    (0..count).map(|number| number.to_string()).collect()
+}
+
+pub(super) fn is_message(stanza: &Envelope) -> bool {
+    matches!(stanza.kind, StanzaType::Message(_))
+}
+
+pub(super) fn is_unavailable(stanza: &Envelope) -> bool {
+    stanza.kind == StanzaType::Presence(PresenceType::Unavailable)
+}
+
+pub(super) fn is_from(stanza: &Envelope, sender: &str) -> bool {
+    stanza.from.as_ref().is_some_and(|from| from.as_str() == sender)
 }

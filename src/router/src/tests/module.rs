@@ -10,6 +10,8 @@ use vesta_engine::hooks::{
     OutboundMessage, RegistrationHandler, Scope, UndeliverableMessage,
 };
 use vesta_engine::module::{Module, Spec};
+use vesta_modules::xep0045_muc::MucService;
+use vesta_modules::xep0160_offline::OfflineMessages;
 use vesta_xmpp::Envelope;
 
 /// The namespace of the IQ request that makes the module panic.
@@ -104,4 +106,12 @@ impl IqHandler for TestModule {
     async fn answer(&self, _: &mut Context<'_>, _: &IqRequest<'_>) -> IqAnswer {
         panic!("deliberate panic in the test module")
     }
+}
+
+pub(super) fn offline_module() -> Arc<dyn Module> {
+    Arc::new(OfflineMessages::new(&Default::default()))
+}
+
+pub(super) fn rooms_module() -> Arc<dyn Module> {
+    Arc::new(MucService::new(&Default::default(), &Default::default()))
 }

@@ -10,9 +10,8 @@ use vesta_engine::module::{Module, Spec};
 use vesta_engine::{DeliveryClass, Slot};
 use vesta_xmpp::{Envelope, MessageType, StanzaType};
 
-use super::manager::FakeManager;
-use super::resumption::SECRET_DIGEST;
-use super::test_cluster::{ROUTER_NAMES, TestCluster};
+use super::manager::{SECRET_DIGEST, cluster_and_manager_with};
+use super::test_cluster::ROUTER_NAMES;
 
 /// A module that records each change of a session's activity in the session's state, and sends the list to the account one second later.
 struct ActivityRecorder;
@@ -57,8 +56,7 @@ impl Hook<Timer> for ActivityRecorder {
 
 #[tokio::test(start_paused = true)]
 async fn module_sees_detach_and_resume_and_its_slot_survives_a_leader_change() {
-    let cluster = TestCluster::with_modules(vec![Arc::new(ActivityRecorder)]).await;
-    let mut manager = FakeManager::attach(&cluster, "cm-1").await;
+    let (cluster, mut manager) = cluster_and_manager_with(vec![Arc::new(ActivityRecorder)]).await;
     let juliet = cluster.account_led_by(ROUTER_NAMES[0]).await;
     let (phone, desktop) =
         (manager.bind_available(&juliet, "phone").await, manager.bind_available(&juliet, "desktop").await);

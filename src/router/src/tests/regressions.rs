@@ -5,15 +5,14 @@ use std::sync::Arc;
 use std::time::Duration;
 use vesta_telemetry::Trace;
 
-use vesta_modules::xep0045_muc::MucService;
-use vesta_wire::attach::PROTOCOL_VERSION;
 use vesta_wire::forward::{IngressId, ToOwner};
 use vesta_wire::link::ForwardLink;
-use vesta_wire::{Epoch, NodeId, Sequence, SessionId, Term};
+use vesta_wire::{Epoch, Sequence, SessionId, Term};
 use vesta_xmpp::{BareJid, Envelope, Flags, Jid, MessageType, PresenceType, StanzaType};
 
-use super::manager::{FakeManager, to_xml};
-use super::rooms::{configure_room, join_room};
+use super::manager::{FakeManager, cluster_and_manager_with, to_xml};
+use super::module::rooms_module;
+use super::rooms::{configure_room, join_room, room_jid};
 use super::test_cluster::{ROUTER_NAMES, TestCluster, shard_of_account};
 
 /// Long enough for every frame to arrive.
@@ -33,22 +32,16 @@ struct RoomFixture {
 
 impl RoomFixture {
     async fn new() -> Self {
-        let cluster =
-            TestCluster::single_router_with(vec![Arc::new(MucService::new(&Default::default(), &Default::default()))])
-                .await;
+        let cluster = TestCluster::single_router_with(vec![rooms_module()]).await;
         let mut manager = FakeManager::attach(&cluster, "cm-1").await;
         let accounts = cluster.accounts_led_by(ROUTER_NAMES[0]).await;
         let (owner, guest) =
             (manager.bind_available(&accounts[0], "pc").await, manager.bind_available(&accounts[1], "pc").await);
-        let room = |number: u32| BareJid::parse(&format!("room{number}@rooms.example.com")).expect("a JID");
+        let room = |number: u32| room_jid(&format!("room{number}"));
         let room = (0..).map(room).find(|room| shard_of_account(room) != guest.shard).expect("a room in another shard");
         join_room(&mut manager, owner, &room).await;
         configure_room(&mut manager, owner, &room, "").await;
-        let link = cluster.network.open_forward_link("elsewhere", ROUTER_NAMES[0]).expect("the router is up");
-        link.sender
-            .send(ToOwner::Hello { node: NodeId(99), version: PROTOCOL_VERSION, layout: 0 })
-            .await
-            .expect("the link is up");
+        let link = cluster.link_from_fake_router().await;
         Self { cluster, manager, room, owner, guest, link, frames_sent: 0 }
     }
 
@@ -128,8 +121,7 @@ async fn stale_join_does_not_undo_a_leave_delayed_by_the_archive() {
 /// The request's frame must stay unacknowledged while only the old leader holds the answer.
 #[tokio::test(start_paused = true)]
 async fn iq_answer_survives_a_broken_link_followed_by_a_leader_change() {
-    let cluster = TestCluster::with_modules(Vec::new()).await;
-    let mut manager = FakeManager::attach(&cluster, "cm-1").await;
+    let (cluster, mut manager) = cluster_and_manager_with(Vec::new()).await;
     let session = manager.bind_available(&cluster.account_led_by(ROUTER_NAMES[0]).await, "pc").await;
     manager.wait_all_accepted(session).await;
     // The write ends after the link is cut.
@@ -154,8 +146,7 @@ async fn iq_answer_survives_a_broken_link_followed_by_a_leader_change() {
 /// An accepted request is never retransmitted, so a leader change would lose an answer that is still in the outbox.
 #[tokio::test(start_paused = true)]
 async fn iq_is_not_accepted_before_its_answer_on_a_full_link() {
-    let cluster = TestCluster::with_modules(Vec::new()).await;
-    let mut manager = FakeManager::attach(&cluster, "cm-1").await;
+    let (cluster, mut manager) = cluster_and_manager_with(Vec::new()).await;
     let session = manager.bind_available(&cluster.account_led_by(ROUTER_NAMES[0]).await, "pc").await;
     manager.wait_all_accepted(session).await;
     manager.fill_link(session.shard).await;

@@ -4,21 +4,18 @@ use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use prometheus_client::encoding::text::encode;
-use prometheus_client::registry::Registry;
 use vesta_engine::Store;
 use vesta_modules::xep0045_muc::MucService;
 use vesta_modules::xep0313_archive;
 use vesta_wire::SessionId;
-use vesta_wire::ids::shard_of;
 use vesta_xmpp::payload::muc::status::Status;
 use vesta_xmpp::payload::muc::user::User;
-use vesta_xmpp::{BareJid, Envelope, FullJid, MessageType, PresenceType, StanzaType};
+use vesta_xmpp::{BareJid, Envelope, FullJid, MessageType, StanzaType};
 
-use super::manager::{FakeManager, to_xml};
-use super::resumption::SECRET_DIGEST;
+use super::manager::{FakeManager, SECRET_DIGEST, is_unavailable, to_xml};
+use super::module::rooms_module;
 use super::test_cluster::{
-    QUEUE_LIMITS, ROUTER_NAMES, SHARD_COUNT, TINY_QUEUES, TestCluster, await_with_timeout, shard_of_account,
+    QUEUE_LIMITS, ROUTER_NAMES, TINY_QUEUES, TestCluster, await_with_timeout, poll_while, shard_of_account,
 };
 use crate::QueueLimits;
 use crate::cluster::shards::{set_leader_active, transfer_all_leaderships};
@@ -35,14 +32,10 @@ struct RoomFixture {
 impl RoomFixture {
     /// Sets up a room whose shard the first router, Verona, leads. The occupants' accounts are spread over all three routers.
     async fn new() -> Self {
-        let modules: Vec<Arc<dyn vesta_engine::module::Module>> =
-            vec![Arc::new(MucService::new(&Default::default(), &Default::default()))];
-        let cluster = TestCluster::with_modules(modules).await;
+        let cluster = TestCluster::with_modules(vec![rooms_module()]).await;
         let managers = [FakeManager::attach(&cluster, "cm-1").await, FakeManager::attach(&cluster, "cm-2").await];
-        let jid = |number: u32| BareJid::parse(&format!("room{number}@rooms.example.com")).expect("a JID");
-        let is_led_by_first_router =
-            |room: &BareJid| cluster.leader(shard_of(room.as_str(), SHARD_COUNT)) == Some(ROUTER_NAMES[0]);
-        let room = (0..1000).map(jid).find(is_led_by_first_router).expect("Verona leads a shard");
+        let is_led_by_verona = |room: &BareJid| cluster.leader(shard_of_account(room)) == Some(ROUTER_NAMES[0]);
+        let room = (0..1000).map(|number| room_jid(&format!("room{number}"))).find(is_led_by_verona).expect("a room");
         let mut fixture = Self { cluster, room, managers, occupants: Vec::new() };
         for name in ROUTER_NAMES {
             for account in fixture.cluster.accounts_led_by(name).await {
@@ -85,12 +78,7 @@ impl RoomFixture {
             self.managers[*manager_index].send_xml(*session, &xml);
             *sent += 1;
         }
-        await_with_timeout("the messages are accepted", async {
-            while self.unaccepted_count() > 0 {
-                self.process_frames_until_idle().await;
-            }
-        })
-        .await;
+        self.wait_all_accepted().await;
     }
 
     fn set_second_router_active(&self, is_active: bool) {
@@ -121,14 +109,7 @@ impl RoomFixture {
 
     /// The sum of a counter over all routers.
     fn count(&self, counter: &str) -> u64 {
-        let of_router = |name| {
-            let (mut registry, mut text) = (Registry::default(), String::new());
-            self.cluster.router(name).metrics.register(&mut registry);
-            encode(&mut text, &registry).expect("writing to a string cannot fail");
-            let value = text.lines().find_map(|line| line.strip_prefix(&format!("vesta_router_{counter}_total ")));
-            value.and_then(|value| value.parse::<u64>().ok()).expect("the metric exists")
-        };
-        ROUTER_NAMES.into_iter().map(of_router).sum()
+        self.cluster.sum_of_series(&format!("vesta_router_{counter}_total"))
     }
 
     /// Asserts that every occupant's latest presence from `occupant` contains `show`.
@@ -142,6 +123,15 @@ impl RoomFixture {
         }
     }
 
+    async fn wait_all_accepted(&mut self) {
+        await_with_timeout("everything is accepted", async {
+            while self.unaccepted_count() > 0 {
+                self.process_frames_until_idle().await;
+            }
+        })
+        .await;
+    }
+
     fn unaccepted_count(&self) -> usize {
         self.occupants
             .iter()
@@ -152,12 +142,7 @@ impl RoomFixture {
     /// Asserts that every occupant received every message once, all in the same order and in each sender's order, and that nobody was seen
     /// to leave.
     async fn assert_delivered(mut self) {
-        await_with_timeout("everything is accepted", async {
-            while self.unaccepted_count() > 0 {
-                self.process_frames_until_idle().await;
-            }
-        })
-        .await;
+        self.wait_all_accepted().await;
         self.process_frames_until_idle().await;
         let mut first: Option<Vec<String>> = None;
         for (manager_index, session, _) in &self.occupants {
@@ -181,6 +166,10 @@ impl RoomFixture {
     }
 }
 
+pub(super) fn room_jid(name: &str) -> BareJid {
+    BareJid::parse(&format!("{name}@rooms.example.com")).expect("a JID")
+}
+
 /// Makes a session join a room, creating the room if necessary.
 pub(super) async fn join_room(manager: &mut FakeManager, session: SessionId, room: &BareJid) {
     let nick = manager.jid(session).local().expect("a localpart");
@@ -196,10 +185,6 @@ pub(super) async fn configure_room(manager: &mut FakeManager, session: SessionId
     let query = format!("<query xmlns='http://jabber.org/protocol/muc#owner'>{form}</query>");
     manager.send_xml(session, &format!("<iq type='set' id='c' to='{room}'>{query}</iq>"));
     manager.receive_until(session, |stanza| stanza.id.as_deref() == Some("c")).await;
-}
-
-fn is_unavailable(stanza: &Envelope) -> bool {
-    stanza.kind == StanzaType::Presence(PresenceType::Unavailable)
 }
 
 #[tokio::test(start_paused = true)]
@@ -327,12 +312,7 @@ async fn stale_occupant_presence_from_an_old_leader_is_not_delivered() {
     fixture.cluster.network.partition(ROUTER_NAMES[0]);
     leaderships.iter().for_each(|shard_leader| set_leader_active(&padua, shard_leader, true));
     fixture.set_show(0, "dnd");
-    await_with_timeout("the next leader broadcasts the presence", async {
-        while fixture.unaccepted_count() > 0 {
-            fixture.process_frames_until_idle().await;
-        }
-    })
-    .await;
+    fixture.wait_all_accepted().await;
     fixture.process_frames_until_idle().await;
     fixture.cluster.network.heal(ROUTER_NAMES[0]);
     fixture.process_frames_until_idle().await;
@@ -386,27 +366,20 @@ async fn room_message_crosses_each_link_once() {
 async fn expired_room_archive_messages_are_pruned() {
     let archive = xep0313_archive::Config { retention_days: 1, ..xep0313_archive::Config::default() };
     let cluster = TestCluster::with_modules(vec![Arc::new(MucService::new(&Default::default(), &archive))]).await;
-    let room = BareJid::parse("coven@rooms.example.com").expect("a JID");
+    let room = room_jid("coven");
     cluster.create_account(&room).await;
     cluster.store_message(&room, 1).await;
-    await_with_timeout("the old message is gone", async {
-        while !cluster.store.stored_messages(&room).is_empty() {
-            tokio::time::sleep(Duration::from_secs(1)).await;
-        }
-    })
-    .await;
+    poll_while("the old message is gone", Duration::from_secs(1), || !cluster.store.stored_messages(&room).is_empty())
+        .await;
 }
 
 /// A single process loses all room occupancy when it exits.
 #[tokio::test(start_paused = true)]
 async fn temporary_room_is_destroyed_after_a_full_cluster_restart() {
-    let cluster =
-        TestCluster::single_router_with(vec![Arc::new(MucService::new(&Default::default(), &Default::default()))])
-            .await;
+    let cluster = TestCluster::single_router_with(vec![rooms_module()]).await;
     let mut manager = FakeManager::attach(&cluster, "cm-1").await;
     let session = manager.bind_available(&cluster.account_led_by(ROUTER_NAMES[0]).await, "phone").await;
-    let [coven, heath] = ["coven", "heath"].map(|name| BareJid::parse(&format!("{name}@rooms.example.com")));
-    let (coven, heath) = (coven.expect("a JID"), heath.expect("a JID"));
+    let [coven, heath] = ["coven", "heath"].map(room_jid);
     for (room, persistent) in [(&coven, 0), (&heath, 1)] {
         join_room(&mut manager, session, room).await;
         let field = format!("<field var='muc#roomconfig_persistentroom'><value>{persistent}</value></field>");

@@ -8,11 +8,12 @@ use vesta_wire::attach::PROTOCOL_VERSION;
 use vesta_wire::cluster::{Admission, AdmitRequest, ClusterAcceptor};
 use vesta_wire::{NodeId, ShardId};
 use vesta_xmpp::stream_error::StreamCondition;
-use vesta_xmpp::{BareJid, PresenceType, Secret, StanzaType};
+use vesta_xmpp::{BareJid, Secret};
 
-use super::manager::{FakeManager, chat_message_xml};
+use super::manager::{FakeManager, is_unavailable};
 use super::test_cluster::{
-    EXTRA_ROUTERS, ROUTER_NAMES, SHARD_COUNT, TestCluster, await_with_timeout, decommission_command, shard_of_account,
+    EXTRA_ROUTERS, ROUTER_NAMES, SHARD_COUNT, TestCluster, await_with_timeout, decommission_command, poll_while,
+    shard_of_account,
 };
 use super::user_pair::UserPair;
 use crate::LinkAcceptor;
@@ -35,6 +36,16 @@ fn assert_balanced(cluster: &TestCluster, routers: usize) {
     assert!(loads.iter().max() <= loads.iter().min().map(|least| least + 1).as_ref(), "{loads:?}");
 }
 
+/// Starts three routers, adds these, and waits for the rebalancing.
+async fn cluster_grown_by(names: &[&'static str]) -> TestCluster {
+    let cluster = TestCluster::three_routers().await;
+    for name in names {
+        cluster.start(name).await.expect("the router joins");
+    }
+    await_with_timeout("the shards are rebalanced", cluster.wait_until_converged()).await;
+    cluster
+}
+
 /// An account in the given shard.
 fn account_in_shard(shard_number: u32) -> BareJid {
     let mut accounts = (0..).map(|it| BareJid::parse(&format!("user{it}@example.com")).expect("a JID"));
@@ -49,7 +60,7 @@ async fn stanzas_arrive_once_and_in_order_while_routers_join_and_leave() {
     let mut sent = 0;
     let mut send_next = |manager: &mut FakeManager| {
         sent += 1;
-        manager.send_xml(sender_session, &chat_message_xml(&recipient, &sent.to_string()));
+        manager.send_chat(sender_session, &recipient, &sent.to_string());
     };
     for name in EXTRA_ROUTERS {
         send_next(&mut manager);
@@ -78,11 +89,7 @@ async fn stanzas_arrive_once_and_in_order_while_routers_join_and_leave() {
 /// F7: a router that forgets a shard's leader must find it again without an election, or rebalancing would stall.
 #[tokio::test(start_paused = true)]
 async fn router_rediscovers_a_leader_without_an_election() {
-    let cluster = TestCluster::three_routers().await;
-    for name in EXTRA_ROUTERS {
-        cluster.start(name).await.expect("the router joins");
-    }
-    await_with_timeout("the shards are rebalanced", cluster.wait_until_converged()).await;
+    let cluster = cluster_grown_by(&EXTRA_ROUTERS).await;
     // Wait until all leader updates have been sent.
     tokio::time::sleep(Duration::from_secs(5)).await;
     let router = cluster.router(ROUTER_NAMES[0]);
@@ -138,12 +145,7 @@ async fn router_with_a_false_membership_claim_is_refused() {
 async fn shrinking_cluster_removes_the_last_routers_and_admits_no_more() {
     let cluster = TestCluster::three_routers().await;
     assert_eq!(cluster.run_cluster_command(ClusterCommand::Resize { size: Some(2) }).await, Ok(CommandOutcome::Done));
-    await_with_timeout("one router is removed", async {
-        while cluster.live_routers().len() > 2 {
-            tokio::time::sleep(Duration::from_millis(100)).await;
-        }
-    })
-    .await;
+    poll_while("one router is removed", Duration::from_millis(100), || cluster.live_routers().len() > 2).await;
     await_with_timeout("the cluster has settled", cluster.wait_until_converged()).await;
     assert_balanced(&cluster, 2);
     let joining = tokio::time::timeout(Duration::from_secs(60), cluster.start(EXTRA_ROUTERS[0])).await;
@@ -153,11 +155,7 @@ async fn shrinking_cluster_removes_the_last_routers_and_admits_no_more() {
 /// P1, P2, P3, P5: the shards recover from the state of one surviving voter. Clients notice only a delay.
 #[tokio::test(start_paused = true)]
 async fn shard_without_quorum_recovers_from_one_surviving_voter() {
-    let cluster = TestCluster::three_routers().await;
-    for name in EXTRA_ROUTERS {
-        cluster.start(name).await.expect("the router joins");
-    }
-    await_with_timeout("the shards are rebalanced", cluster.wait_until_converged()).await;
+    let cluster = cluster_grown_by(&EXTRA_ROUTERS).await;
     let before = meta_state(&cluster);
     let (sender, recipient) = (account_in_shard(1), account_in_shard(0));
     cluster.subscribe_mutually(&sender, &recipient).await;
@@ -167,21 +165,21 @@ async fn shard_without_quorum_recovers_from_one_surviving_voter() {
     // Drain their presence stanzas.
     manager.process_frames_until_idle(Duration::from_secs(5)).await;
     drop((manager.take_inbox(sending), manager.take_inbox(receiving)));
-    manager.send_xml(sending, &chat_message_xml(&recipient, "before"));
+    manager.send_chat(sending, &recipient, "before");
     assert_eq!(manager.next_stanza_ids(receiving, 1).await, ["before"]);
 
     // Kill two of five routers: `meta` keeps its quorum, but some shards lose theirs.
     let lost = &before.placement(ShardId(0)).expect("a shard").voters[..2];
     let names: Vec<_> = lost.iter().map(|node| before.router(*node).expect("a router").name.clone()).collect();
     names.iter().for_each(|name| cluster.kill(name));
-    manager.send_xml(sending, &chat_message_xml(&recipient, "meanwhile"));
+    manager.send_chat(sending, &recipient, "meanwhile");
     manager.process_frames_during("the cluster has settled", cluster.wait_until_converged()).await;
     let after = meta_state(&cluster);
     let generation = |state: &MetaState| state.placement(ShardId(0)).expect("a shard").generation;
     assert!(generation(&after) > generation(&before));
-    manager.send_xml(sending, &chat_message_xml(&recipient, "after"));
+    manager.send_chat(sending, &recipient, "after");
     assert_eq!(manager.next_stanza_ids(receiving, 2).await, ["meanwhile", "after"]);
-    manager.send_xml(receiving, &chat_message_xml(&sender, "answer"));
+    manager.send_chat(receiving, &sender, "answer");
     assert_eq!(manager.next_stanza_ids(sending, 1).await, ["answer"]);
     // Longer than the timeout for unannounced sessions.
     manager.process_frames_until_idle(Duration::from_secs(45)).await;
@@ -196,17 +194,14 @@ async fn shard_without_quorum_recovers_from_one_surviving_voter() {
 /// RFC 6121 §4.5.2: only the connection managers still know the lost sessions, and none of those may keep appearing online to contacts.
 #[tokio::test(start_paused = true)]
 async fn contacts_get_unavailable_presence_when_a_shard_loses_all_voters() {
-    let cluster = TestCluster::three_routers().await;
-    cluster.start(EXTRA_ROUTERS[0]).await.expect("the router joins");
-    await_with_timeout("the shards are rebalanced", cluster.wait_until_converged()).await;
+    let cluster = cluster_grown_by(&EXTRA_ROUTERS[..1]).await;
     let (juliet, romeo) = (account_in_shard(0), account_in_shard(1));
     cluster.subscribe_mutually(&juliet, &romeo).await;
     let mut manager = FakeManager::attach(&cluster, "cm-1").await;
     let (balcony, orchard) =
         (manager.bind_available(&juliet, "balcony").await, manager.bind_available(&romeo, "orchard").await);
     recover_without_replica(&cluster, balcony.shard).await;
-    let unavailable =
-        manager.receive_until(orchard, |it| it.kind == StanzaType::Presence(PresenceType::Unavailable)).await;
+    let unavailable = manager.receive_until(orchard, is_unavailable).await;
     assert_eq!(unavailable.from.map(|from| from.to_string()), Some(manager.jid(balcony).to_string()));
     assert_eq!(manager.wait_closed(balcony).await, StreamCondition::Reset);
 }
@@ -249,7 +244,7 @@ async fn router_restart_during_quorum_recovery_loses_no_sessions() {
         manager.process_frames_until_idle(Duration::from_secs(45)).await;
         assert_eq!(manager.close_condition(recipient_session), None, "restarted after {delay_ms} ms");
         let id = delay_ms.to_string();
-        manager.send_xml(sender_session, &chat_message_xml(&recipient, &id));
+        manager.send_chat(sender_session, &recipient, &id);
         manager.receive_until(recipient_session, |stanza| stanza.id.as_deref() == Some(id.as_str())).await;
     }
     assert_eq!(manager.close_condition(sender_session), None);
@@ -285,12 +280,7 @@ async fn quorum_recovery_on_a_slow_disk_loses_no_sessions() {
     let group = || router.shard_group(ShardId(0)).map(|group| group.id());
     let before = group();
     recover_shard(&cluster, ShardId(0), router.node_id()).await;
-    await_with_timeout("the new Raft group exists", async {
-        while group().is_none() || group() == before {
-            tokio::time::sleep(Duration::from_millis(1)).await;
-        }
-    })
-    .await;
+    poll_while("the new Raft group exists", Duration::from_millis(1), || group().is_none() || group() == before).await;
     cluster.disk(name).set_sync_latency(Some(SYNC_DELAY));
     manager.process_frames_during("some time has passed", tokio::time::sleep(SLOWDOWN_DURATION)).await;
     cluster.disk(name).set_sync_latency(None);

@@ -4,19 +4,19 @@ use std::sync::Arc;
 use std::time::Duration;
 use vesta_telemetry::Trace;
 
-use vesta_engine::SessionKey;
-use vesta_wire::administration::{AccountAction, AccountCommand, Administration, CommandOutcome};
+use vesta_engine::{SessionKey, Store};
+use vesta_wire::administration::{AccountAction, AccountCommand, CommandOutcome};
 use vesta_wire::attach::{EndReason, ToManager, ToRouter};
 use vesta_wire::forward::IngressId;
 use vesta_wire::{Epoch, Sequence, SessionId, StreamId};
 use vesta_xmpp::sasl::{CredentialAnswer, CredentialQuery, SaslCondition};
 use vesta_xmpp::stream_error::StreamCondition;
-use vesta_xmpp::{BareJid, Envelope, IqType, Jid, MessageType, PresenceType, Secret, StanzaType};
+use vesta_xmpp::{BareJid, Envelope, IqType, Jid, MessageType, Secret, StanzaType};
 
-use super::manager::{FakeManager, chat_message_xml};
+use super::calls::administer;
+use super::manager::{FakeManager, cluster_and_manager, is_from, is_unavailable};
 use super::module::PANIC_NAMESPACE;
 use super::test_cluster::{ROUTER_NAMES, TestCluster, shard_of_account};
-use crate::administration::RouterAdministration;
 use crate::routing::{AckGuard, RoutedStanza};
 use crate::shard::delivery::{FrameArrival, OUTBOX_STANZAS_MAX, UnconfirmedStanza};
 use crate::shard::leader::{AccountEvent, QUEUED_EVENTS_PER_SENDER_MAX, ShardLeader};
@@ -33,28 +33,32 @@ fn romeo() -> BareJid {
 }
 
 /// One router with the accounts of Juliet and Romeo. Only an account that exists can bind a resource.
-async fn cluster_with_accounts() -> TestCluster {
+async fn cluster_with_accounts() -> (TestCluster, FakeManager) {
     let cluster = TestCluster::single_router().await;
     cluster.create_account(&juliet()).await;
     cluster.create_account(&romeo()).await;
-    cluster
+    let manager = FakeManager::attach(&cluster, "cm-1").await;
+    (cluster, manager)
+}
+
+/// One router on which Juliet's contact Romeo is available. Also returns his session.
+async fn cluster_with_contact() -> (TestCluster, FakeManager, SessionId) {
+    let cluster = TestCluster::single_router().await;
+    cluster.subscribe_mutually(&juliet(), &romeo()).await;
+    let mut manager = FakeManager::attach(&cluster, "cm-1").await;
+    let contact = manager.bind_available(&romeo(), "orchard").await;
+    (cluster, manager, contact)
 }
 
 /// Waits for unavailable presence from `sender`.
 async fn wait_for_unavailable(manager: &mut FakeManager, session: SessionId, sender: &str) {
-    manager
-        .receive_until(session, |stanza| {
-            stanza.kind == StanzaType::Presence(PresenceType::Unavailable)
-                && stanza.from.as_ref().is_some_and(|from| from.as_str() == sender)
-        })
-        .await;
+    manager.receive_until(session, |stanza| is_unavailable(stanza) && is_from(stanza, sender)).await;
 }
 
 /// A shard's temporary loss of quorum, or a leadership transfer, causes no error for clients.
 #[tokio::test(start_paused = true)]
 async fn request_that_needs_a_commit_waits_for_quorum() {
-    let cluster = TestCluster::three_routers().await;
-    let mut manager = FakeManager::attach(&cluster, "cm-1").await;
+    let (cluster, mut manager) = cluster_and_manager().await;
     let account = cluster.account_led_by(FIRST_ROUTER).await;
     let session = manager.bind_as(&account, None).await;
     ROUTER_NAMES[1..].iter().for_each(|name| cluster.network.partition(name));
@@ -72,14 +76,8 @@ async fn request_that_needs_a_commit_waits_for_quorum() {
 async fn a_login_is_answered_by_the_leader_of_the_account() {
     let cluster = TestCluster::single_router().await;
     let mut manager = FakeManager::attach(&cluster, "cm-1").await;
-    let administration = RouterAdministration {
-        router: cluster.router(FIRST_ROUTER),
-        database_description: std::sync::Arc::new(String::new),
-    };
     let action = AccountAction::Create { password: Secret::from("secret") };
-    let created =
-        Administration::run_account_command(&administration, AccountCommand { account: juliet(), action }).await;
-    assert_eq!(created, Ok(CommandOutcome::Done));
+    assert_eq!(administer(&cluster, FIRST_ROUTER, &juliet(), action).await, Ok(CommandOutcome::Done));
     for (account, password, is_correct) in
         [(juliet(), "secret", true), (juliet(), "secrets", false), (romeo(), "secret", false)]
     {
@@ -99,8 +97,7 @@ async fn a_login_is_answered_by_the_leader_of_the_account() {
 /// Resource binding with a server-generated and with a client-chosen resource (RFC 6120 §7.6, §7.7).
 #[tokio::test(start_paused = true)]
 async fn bind_uses_the_requested_resource_or_generates_one() {
-    let cluster = cluster_with_accounts().await;
-    let mut manager = FakeManager::attach(&cluster, "cm-1").await;
+    let (_cluster, mut manager) = cluster_with_accounts().await;
     let balcony = manager.bind("juliet@example.com/balcony").await;
     assert_eq!(manager.jid(balcony).as_str(), "juliet@example.com/balcony");
     let other = manager.bind_as(&juliet(), None).await;
@@ -110,8 +107,7 @@ async fn bind_uses_the_requested_resource_or_generates_one() {
 
 #[tokio::test(start_paused = true)]
 async fn repeated_bind_on_a_stream_returns_the_same_session() {
-    let cluster = cluster_with_accounts().await;
-    let mut manager = FakeManager::attach(&cluster, "cm-1").await;
+    let (_cluster, mut manager) = cluster_with_accounts().await;
     let first = manager.bind_stream(&juliet(), None, StreamId(77)).await;
     let jid = manager.jid(first).clone();
     let again = manager.bind_stream(&juliet(), None, StreamId(77)).await;
@@ -130,8 +126,8 @@ async fn resource_conflict_closes_the_older_stream_on_any_manager() {
     let newer = other.bind("juliet@example.com/balcony").await;
     assert_eq!(one.wait_closed(older).await, StreamCondition::Conflict);
     wait_for_unavailable(&mut other, contact, "juliet@example.com/balcony").await;
-    one.send_xml(older, &chat_message_xml(&romeo(), "too-late"));
-    other.send_xml(newer, &chat_message_xml(&romeo(), "in-time"));
+    one.send_chat(older, &romeo(), "too-late");
+    other.send_chat(newer, &romeo(), "in-time");
     other.receive_until(contact, |stanza| stanza.id.as_deref() == Some("in-time")).await;
     other.assert_no_stanzas(contact).await;
 }
@@ -139,10 +135,7 @@ async fn resource_conflict_closes_the_older_stream_on_any_manager() {
 /// RFC 6121 §4.5.2: the server broadcasts unavailable presence for a client that disconnects.
 #[tokio::test(start_paused = true)]
 async fn client_disconnect_is_acked_and_contacts_get_unavailable_presence() {
-    let cluster = TestCluster::single_router().await;
-    cluster.subscribe_mutually(&juliet(), &romeo()).await;
-    let mut manager = FakeManager::attach(&cluster, "cm-1").await;
-    let contact = manager.bind_available(&romeo(), "orchard").await;
+    let (_cluster, mut manager, contact) = cluster_with_contact().await;
     let session = manager.bind_available(&juliet(), "balcony").await;
     manager.close_stream(session);
     manager.wait_all_accepted(session).await;
@@ -162,13 +155,10 @@ fn first_frame_guard(leader: &Arc<ShardLeader>, session: SessionId) -> AckGuard 
 /// P7: a room looks up its occupants just before one of them leaves. The sender must not wait forever for that occupant.
 #[tokio::test(start_paused = true)]
 async fn sender_does_not_wait_for_an_ended_recipient_session() {
-    let cluster = cluster_with_accounts().await;
-    let mut manager = FakeManager::attach(&cluster, "cm-1").await;
+    let (cluster, mut manager) = cluster_with_accounts().await;
     let sending = manager.bind("romeo@example.com/orchard").await;
     let leaving = manager.bind("juliet@example.com/balcony").await;
-    let leader = |session: SessionId| {
-        cluster.router(FIRST_ROUTER).active_shard_leader(session.shard).expect("the router leads the shard")
-    };
+    let leader = |session: SessionId| cluster.shard_leader(FIRST_ROUTER, session.shard);
     let key = |session: SessionId| SessionKey { number: session.number, epoch: 1 };
     manager.close_stream(leaving);
     manager.wait_all_accepted(leaving).await;
@@ -187,14 +177,10 @@ async fn sender_does_not_wait_for_an_ended_recipient_session() {
 /// When a room relays a message to an unreachable recipient, the error goes to the room, not to the original sender.
 #[tokio::test(start_paused = true)]
 async fn error_for_a_relayed_message_does_not_go_to_the_original_sender() {
-    let cluster = cluster_with_accounts().await;
-    let mut manager = FakeManager::attach(&cluster, "cm-1").await;
+    let (cluster, mut manager) = cluster_with_accounts().await;
     let sending = manager.bind("romeo@example.com/orchard").await;
     let first_router = cluster.router(FIRST_ROUTER);
-    let guard = first_frame_guard(
-        &first_router.active_shard_leader(sending.shard).expect("the router leads the shard"),
-        sending,
-    );
+    let guard = first_frame_guard(&cluster.shard_leader(FIRST_ROUTER, sending.shard), sending);
     let jid = |text: &str| Jid::parse(text).expect("a JID");
     let private_message = Envelope::new(StanzaType::Message(MessageType::Chat));
     let private_message =
@@ -207,21 +193,18 @@ async fn error_for_a_relayed_message_does_not_go_to_the_original_sender() {
 /// the frame has been acked.
 #[tokio::test(start_paused = true)]
 async fn full_queue_error_reaches_the_sender_before_its_frame_is_acked() {
-    let cluster = TestCluster::three_routers().await;
-    let mut manager = FakeManager::attach(&cluster, "cm-1").await;
+    let (cluster, mut manager) = cluster_and_manager().await;
     let accounts = cluster.accounts_led_by(FIRST_ROUTER).await;
     let sending = manager.bind_as(&accounts[0], None).await;
     let first_router = cluster.router(FIRST_ROUTER);
-    let leaders = [0, 1].map(|at| {
-        first_router.active_shard_leader(shard_of_account(&accounts[at])).expect("the router leads the shard")
-    });
+    let leaders = [0, 1].map(|at| cluster.shard_leader(FIRST_ROUTER, shard_of_account(&accounts[at])));
     let guard = first_frame_guard(&leaders[0], sending);
     // Suspend both shards, so that their events stay queued.
     leaders.iter().for_each(ShardLeader::suspend);
     let message = Envelope::new(StanzaType::Message(MessageType::Chat)).with_from(manager.jid(sending).clone());
     let stanza = Arc::new(message.with_to(accounts[1].clone()));
     for _ in 0..QUEUED_EVENTS_PER_SENDER_MAX {
-        first_router.route(RoutedStanza { stanza: stanza.clone(), ingress: None, guard: AckGuard::none() });
+        first_router.route(RoutedStanza::untracked(stanza.clone()));
     }
     let frame = IngressId { session: sending, epoch: Epoch(1), sequence: Sequence(1), stanza_index: 0 };
     first_router.route(RoutedStanza { stanza, ingress: Some(frame), guard });
@@ -230,10 +213,7 @@ async fn full_queue_error_reaches_the_sender_before_its_frame_is_acked() {
 
 #[tokio::test(start_paused = true)]
 async fn lost_manager_sessions_end_after_the_grace_period_and_contacts_are_notified() {
-    let cluster = TestCluster::single_router().await;
-    cluster.subscribe_mutually(&juliet(), &romeo()).await;
-    let mut contact_manager = FakeManager::attach(&cluster, "cm-1").await;
-    let contact = contact_manager.bind_available(&romeo(), "orchard").await;
+    let (cluster, mut contact_manager, contact) = cluster_with_contact().await;
     let mut lost = FakeManager::attach(&cluster, "cm-2").await;
     lost.bind_available(&juliet(), "balcony").await;
     cluster.network.partition("cm-2");
@@ -248,10 +228,9 @@ async fn lost_manager_sessions_end_after_the_grace_period_and_contacts_are_notif
 /// The periodic sweep for lost sessions reads the replicated state, where a session appears before its manager knows of it.
 #[tokio::test(start_paused = true)]
 async fn sweep_does_not_end_a_session_that_is_still_binding() {
-    let cluster = cluster_with_accounts().await;
-    let mut manager = FakeManager::attach(&cluster, "cm-1").await;
+    let (cluster, mut manager) = cluster_with_accounts().await;
     let session = manager.bind_available(&juliet(), "balcony").await;
-    let shard_leader = cluster.router(FIRST_ROUTER).active_shard_leader(session.shard).expect("the only router leads");
+    let shard_leader = cluster.shard_leader(FIRST_ROUTER, session.shard);
     let record = shard_leader.state.read(|state| state.all_records().next().cloned()).expect("the session is bound");
     let key = record.session.key;
     let sweep_event = AccountEvent::StreamEnded {
@@ -261,19 +240,18 @@ async fn sweep_does_not_end_a_session_that_is_still_binding() {
         reported_by: None,
     };
     assert!(shard_leader.submit(&juliet(), sweep_event).is_ok());
-    manager.send_xml(session, &chat_message_xml(&juliet(), "to-myself"));
+    manager.send_chat(session, &juliet(), "to-myself");
     manager.receive_until(session, |stanza| stanza.id.as_deref() == Some("to-myself")).await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn sessions_survive_if_their_manager_reconnects_in_time() {
-    let cluster = cluster_with_accounts().await;
-    let mut manager = FakeManager::attach(&cluster, "cm-1").await;
+    let (cluster, mut manager) = cluster_with_accounts().await;
     let balcony = manager.bind_available(&juliet(), "balcony").await;
     let orchard = manager.bind_available(&romeo(), "orchard").await;
     for id in ["a", "b", "c"] {
         cluster.network.break_links("cm-1");
-        manager.send_xml(orchard, &chat_message_xml(&juliet(), id));
+        manager.send_chat(orchard, &juliet(), id);
     }
     assert_eq!(manager.next_stanza_ids(balcony, 3).await, ["a", "b", "c"]);
     manager.wait_all_accepted(orchard).await;
@@ -282,10 +260,7 @@ async fn sessions_survive_if_their_manager_reconnects_in_time() {
 
 #[tokio::test(start_paused = true)]
 async fn manager_restart_ends_its_old_sessions_immediately() {
-    let cluster = TestCluster::single_router().await;
-    cluster.subscribe_mutually(&juliet(), &romeo()).await;
-    let mut contact_manager = FakeManager::attach(&cluster, "cm-1").await;
-    let contact = contact_manager.bind_available(&romeo(), "orchard").await;
+    let (cluster, mut contact_manager, contact) = cluster_with_contact().await;
     let mut old = FakeManager::attach(&cluster, "cm-2").await;
     old.bind_available(&juliet(), "balcony").await;
     let start = tokio::time::Instant::now();
@@ -298,16 +273,14 @@ async fn manager_restart_ends_its_old_sessions_immediately() {
 /// P7: the client's session ends, and none of its undelivered stanzas are lost.
 #[tokio::test(start_paused = true)]
 async fn full_outbox_ends_the_session_and_reroutes_its_undelivered_stanzas() {
-    let cluster = cluster_with_accounts().await;
-    cluster.create_account(&juliet()).await;
-    let mut manager = FakeManager::attach(&cluster, "cm-1").await;
+    let (cluster, mut manager) = cluster_with_accounts().await;
     let balcony = manager.bind_available(&juliet(), "balcony").await;
     let orchard = manager.bind("romeo@example.com/orchard").await;
     manager.wait_all_accepted(balcony).await;
     manager.stop_reading(balcony);
     let ids: Vec<String> = (0..=OUTBOX_STANZAS_MAX + 10).map(|number| number.to_string()).collect();
     for id in &ids {
-        manager.send_xml(orchard, &chat_message_xml(&juliet(), id));
+        manager.send_chat(orchard, &juliet(), id);
         // Like a real manager, limit the unaccepted frames to a window.
         if manager.unaccepted_count(orchard) > 200 {
             manager.wait_all_accepted(orchard).await;
@@ -322,13 +295,9 @@ async fn full_outbox_ends_the_session_and_reroutes_its_undelivered_stanzas() {
 /// A leader ended a session and died before notifying anyone, or its proposal was applied after it had timed out.
 #[tokio::test(start_paused = true)]
 async fn contacts_get_unavailable_presence_after_an_unannounced_session_end() {
-    let cluster = TestCluster::single_router().await;
-    cluster.subscribe_mutually(&juliet(), &romeo()).await;
-    let mut manager = FakeManager::attach(&cluster, "cm-1").await;
-    let contact = manager.bind_available(&romeo(), "orchard").await;
+    let (cluster, mut manager, contact) = cluster_with_contact().await;
     let session = manager.bind_available(&juliet(), "balcony").await;
-    let shard_leader =
-        cluster.router(FIRST_ROUTER).active_shard_leader(shard_of_account(&juliet())).expect("the only router leads");
+    let shard_leader = cluster.shard_leader(FIRST_ROUTER, shard_of_account(&juliet()));
     let key = SessionKey { number: session.number, epoch: 1 };
     shard_leader.state.group.propose(Command::End { key }.encode()).await.expect("applied");
     wait_for_unavailable(&mut manager, contact, "juliet@example.com/balcony").await;
@@ -344,35 +313,29 @@ async fn contacts_get_unavailable_presence_after_an_unannounced_session_end() {
 /// message must not be lost.
 #[tokio::test(start_paused = true)]
 async fn message_held_by_two_sessions_that_end_together_reaches_a_later_session() {
-    let cluster = cluster_with_accounts().await;
-    cluster.create_account(&juliet()).await;
-    let mut manager = FakeManager::attach(&cluster, "cm-1").await;
+    let (cluster, mut manager) = cluster_with_accounts().await;
     let sending = manager.bind("romeo@example.com/orchard").await;
     let devices = [manager.bind_available(&juliet(), "phone").await, manager.bind_available(&juliet(), "tablet").await];
-    let is_message = |stanza: &Envelope| stanza.id.as_deref() == Some("1");
     devices.into_iter().for_each(|device| manager.stop_reading(device));
-    manager.send_xml(sending, &chat_message_xml(&juliet(), "1"));
+    manager.send_chat(sending, &juliet(), "1");
     for device in devices {
-        manager.receive_until(device, is_message).await;
+        manager.receive_until(device, |stanza| stanza.id.as_deref() == Some("1")).await;
     }
     let laptop = manager.bind_available(&juliet(), "laptop").await;
-    let shard_leader =
-        cluster.router(FIRST_ROUTER).active_shard_leader(shard_of_account(&juliet())).expect("the only router leads");
+    let shard_leader = cluster.shard_leader(FIRST_ROUTER, shard_of_account(&juliet()));
     let key = SessionKey { number: devices[0].number, epoch: 1 };
     shard_leader.state.group.propose(Command::End { key }.encode()).await.expect("applied");
     manager.close_stream(devices[1]);
-    manager.receive_until(laptop, is_message).await;
+    manager.receive_until(laptop, |stanza| stanza.id.as_deref() == Some("1")).await;
     manager.assert_only_presence(laptop).await;
 }
 
 /// P2: when a session ends after its leader's term, that leader forwards to the new leader only the stanzas that no other session has.
 #[tokio::test(start_paused = true)]
 async fn stanza_held_by_another_session_is_not_forwarded_to_the_new_leader() {
-    let cluster = TestCluster::single_router().await;
-    cluster.create_account(&juliet()).await;
-    let mut manager = FakeManager::attach(&cluster, "cm-1").await;
+    let (cluster, mut manager) = cluster_with_accounts().await;
     let session = manager.bind_available(&juliet(), "balcony").await;
-    let shard_leader = cluster.router(FIRST_ROUTER).active_shard_leader(session.shard).expect("the only router leads");
+    let shard_leader = cluster.shard_leader(FIRST_ROUTER, session.shard);
     let key = SessionKey { number: session.number, epoch: 1 };
     let undelivered = [("another's", 1), ("its own", 0)].map(|(id, other_recipient_count)| {
         let message = Envelope::new(StanzaType::Message(MessageType::Chat)).with_from(romeo()).with_to(juliet());
@@ -385,16 +348,13 @@ async fn stanza_held_by_another_session_is_not_forwarded_to_the_new_leader() {
     let ended = shard_leader.state.session(key).expect("the session is bound");
     shard_leader
         .forward_to_next_leader(AccountEvent::SessionDeparted { session: ended, undelivered: undelivered.into() });
-    let is_message = |stanza: &Envelope| matches!(stanza.kind, StanzaType::Message(_));
-    assert_eq!(manager.receive_until(session, is_message).await.id.as_deref(), Some("its own"));
+    manager.expect_messages(session, &["its own"]).await;
     manager.assert_only_presence(session).await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn handler_panic_fails_only_its_own_event() {
-    let cluster = TestCluster::single_router().await;
-    cluster.create_account(&juliet()).await;
-    let mut manager = FakeManager::attach(&cluster, "cm-1").await;
+    let (_cluster, mut manager) = cluster_with_accounts().await;
     let session = manager.bind("juliet@example.com/balcony").await;
     manager.send_xml(session, &format!("<iq type='get' id='bug'><query xmlns='{PANIC_NAMESPACE}'/></iq>"));
     manager.send_xml(session, "<presence/>");
@@ -407,20 +367,12 @@ async fn handler_panic_fails_only_its_own_event() {
 /// T20: the stream is closed even if its manager's link to the router is down at the time.
 #[tokio::test(start_paused = true)]
 async fn session_closed_while_its_manager_is_disconnected_closes_on_reconnect() {
-    let cluster = TestCluster::single_router().await;
-    cluster.create_account(&juliet()).await;
-    let mut manager = FakeManager::attach(&cluster, "cm-1").await;
+    let (cluster, mut manager) = cluster_with_accounts().await;
     let session = manager.bind_available(&juliet(), "balcony").await;
     cluster.network.partition("cm-1");
     manager.process_frames_until_idle(Duration::from_secs(1)).await;
-    let administration = RouterAdministration {
-        router: cluster.router(FIRST_ROUTER),
-        database_description: std::sync::Arc::new(String::new),
-    };
     let action = AccountAction::CloseSessions { resource: None };
-    let closed =
-        Administration::run_account_command(&administration, AccountCommand { account: juliet(), action }).await;
-    assert_eq!(closed, Ok(CommandOutcome::Done));
+    assert_eq!(administer(&cluster, FIRST_ROUTER, &juliet(), action).await, Ok(CommandOutcome::Done));
     cluster.network.heal("cm-1");
     manager.connect_to_all_routers();
     // The stream closes either immediately or when it is announced. The error depends on which comes first.
@@ -429,9 +381,6 @@ async fn session_closed_while_its_manager_is_disconnected_closes_on_reconnect() 
 
 #[tokio::test(start_paused = true)]
 async fn session_of_an_account_that_the_database_has_lost_ends() {
-    use vesta_engine::Store;
-    use vesta_wire::administration::{AccountAction, AccountCommand};
-
     let cluster = TestCluster::single_router().await;
     let mut manager = FakeManager::attach(&cluster, "cm-1").await;
     let (router, account) =

@@ -19,10 +19,11 @@ use vesta_engine::store::{Change, Credentials, Fence, Store};
 use vesta_engine::testing::MemoryStore;
 use vesta_engine::{Engine, Host, Timestamp};
 use vesta_wire::administration::{AccountCommand, AdministrationError, ClusterCommand, CommandOutcome, SessionRecord};
-use vesta_wire::attach::{Leader, RouterInfo};
+use vesta_wire::attach::{Leader, PROTOCOL_VERSION, RouterInfo};
 use vesta_wire::cluster::{
     Admission, AdmitRequest, ClusterAcceptor, ClusterDialer, RouterIdentity, SessionHandOver, ShardChange,
 };
+use vesta_wire::forward::ToOwner;
 use vesta_wire::ids::shard_of;
 use vesta_wire::link::{
     self, AttachAcceptor, ForwardAcceptor, ForwardDialer, ForwardLink, Link, LinkError, ManagerLink,
@@ -31,7 +32,7 @@ use vesta_wire::raft::{
     AppendReply, AppendRequest, LeadershipTransferRequest, RaftAcceptor, RaftCallError, RaftDialer, SnapshotRequest,
     Vote, VoteReply, VoteRequest,
 };
-use vesta_wire::{ShardId, Term};
+use vesta_wire::{NodeId, ShardId, Term};
 use vesta_xmpp::BareJid;
 
 use super::module::TestModule;
@@ -43,6 +44,7 @@ use crate::cluster::shards::transfer_all_leaderships;
 use crate::meta::plan;
 use crate::raft::simulated::DiskImage;
 use crate::raft::{RaftHost, RaftSettings};
+use crate::shard::leader::ShardLeader;
 use crate::{Dialers, LinkAcceptor, LogLocation, QueueLimits, Router, RouterConfig, RouterMetrics, RouterParts};
 
 /// The only virtual host.
@@ -67,6 +69,16 @@ pub(super) async fn await_with_timeout<T>(description: &str, event: impl Future<
         Ok(value) => value,
         Err(_) => panic!("{description}: never happened"),
     }
+}
+
+/// Checks `is_pending` at intervals until it is false.
+pub(super) async fn poll_while(description: &str, interval: Duration, is_pending: impl Fn() -> bool) {
+    await_with_timeout(description, async {
+        while is_pending() {
+            tokio::time::sleep(interval).await;
+        }
+    })
+    .await;
 }
 
 /// A router and its replicas.
@@ -309,6 +321,8 @@ impl ForwardDialer for RouterDialer {
     }
 }
 
+type CommandReply = Result<Result<CommandOutcome, AdministrationError>, LinkError>;
+
 #[async_trait]
 impl ClusterDialer for RouterDialer {
     async fn identify(&self, address: &str) -> Result<RouterIdentity, LinkError> {
@@ -327,35 +341,19 @@ impl ClusterDialer for RouterDialer {
         Ok(self.acceptor(address)?.exchange_leaders(leaders).await)
     }
 
-    async fn change_shard(
-        &self,
-        address: &str,
-        change: ShardChange,
-    ) -> Result<Result<CommandOutcome, AdministrationError>, LinkError> {
+    async fn change_shard(&self, address: &str, change: ShardChange) -> CommandReply {
         Ok(self.acceptor(address)?.change_shard(change).await)
     }
 
-    async fn hand_over_sessions(
-        &self,
-        address: &str,
-        sessions: SessionHandOver,
-    ) -> Result<Result<CommandOutcome, AdministrationError>, LinkError> {
+    async fn hand_over_sessions(&self, address: &str, sessions: SessionHandOver) -> CommandReply {
         Ok(self.acceptor(address)?.hand_over_sessions(sessions).await)
     }
 
-    async fn run_cluster_command(
-        &self,
-        address: &str,
-        command: ClusterCommand,
-    ) -> Result<Result<CommandOutcome, AdministrationError>, LinkError> {
+    async fn run_cluster_command(&self, address: &str, command: ClusterCommand) -> CommandReply {
         Ok(self.acceptor(address)?.run_cluster_command(command).await)
     }
 
-    async fn run_account_command(
-        &self,
-        address: &str,
-        command: AccountCommand,
-    ) -> Result<Result<CommandOutcome, AdministrationError>, LinkError> {
+    async fn run_account_command(&self, address: &str, command: AccountCommand) -> CommandReply {
         Ok(self.acceptor(address)?.run_account_command(command).await)
     }
 
@@ -608,6 +606,35 @@ impl TestCluster {
                 && self.router(name).active_shard_leader(shard).is_some()
         };
         self.router_names.lock().iter().find(leads).copied()
+    }
+
+    pub(super) fn shard_leader(&self, router: &str, shard: ShardId) -> Arc<ShardLeader> {
+        self.router(router).active_shard_leader(shard).expect("the router leads the shard")
+    }
+
+    /// The sum of a metric's series over the first three routers.
+    pub(super) fn sum_of_series(&self, series: &str) -> u64 {
+        let of_router = |name| {
+            let (mut registry, mut text) = (prometheus_client::registry::Registry::default(), String::new());
+            self.router(name).metrics.register(&mut registry);
+            prometheus_client::encoding::text::encode(&mut text, &registry).expect("writing to a string cannot fail");
+            let value = text.lines().find_map(|line| line.strip_prefix(series)?.trim().parse::<u64>().ok());
+            value.expect("the series exists")
+        };
+        ROUTER_NAMES.into_iter().map(of_router).sum()
+    }
+
+    /// Opens a forwarding link to the first router, on which the test plays another router.
+    pub(super) async fn link_from_fake_router(&self) -> ForwardLink {
+        let link = self.network.open_forward_link("elsewhere", ROUTER_NAMES[0]).expect("the router is up");
+        let hello = ToOwner::Hello { node: NodeId(99), version: PROTOCOL_VERSION, layout: 0 };
+        link.sender.send(hello).await.expect("the link is up");
+        link
+    }
+
+    /// An account that the first router leads, and one that the second leads.
+    pub(super) async fn two_accounts(&self) -> (BareJid, BareJid) {
+        (self.account_led_by(ROUTER_NAMES[0]).await, self.account_led_by(ROUTER_NAMES[1]).await)
     }
 
     /// An account whose shard this router leads.

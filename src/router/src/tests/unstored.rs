@@ -4,13 +4,11 @@
 use std::time::Duration;
 
 use vesta_wire::SessionId;
-use vesta_wire::attach::ResumptionDigest;
 
-use super::manager::{FakeManager, chat_message_xml};
-use super::test_cluster::{ROUTER_NAMES, TestCluster, await_with_timeout};
+use super::manager::{FakeManager, SECRET_DIGEST};
+use super::test_cluster::{ROUTER_NAMES, TestCluster};
 use super::user_pair::UserPair;
 
-const SECRET_DIGEST: ResumptionDigest = ResumptionDigest([7; 32]);
 const ONE_SECOND: Duration = Duration::from_secs(1);
 /// The initial leaders of the recipient's shard and of the sender's shard.
 const RECIPIENT_LEADER: &str = ROUTER_NAMES[0];
@@ -22,115 +20,102 @@ async fn set_up_user_pair() -> (UserPair, FakeManager) {
 
 #[tokio::test(start_paused = true)]
 async fn message_held_only_by_the_leader_stays_unacked_and_arrives_after_failover() {
-    let (UserPair { cluster, manager: mut first, sender_session, recipient, recipient_session, .. }, mut second) =
-        set_up_user_pair().await;
+    let (mut it, mut second) = set_up_user_pair().await;
     second.withhold_receipts();
-    first.send_xml(sender_session, &chat_message_xml(&recipient, "delivered"));
-    assert_eq!(second.next_stanza_ids(recipient_session, 1).await, ["delivered"]);
+    it.send("delivered");
+    assert_eq!(second.next_stanza_ids(it.recipient_session, 1).await, ["delivered"]);
     second.set_drop_deliveries(true);
-    first.send_xml(sender_session, &chat_message_xml(&recipient, "dropped"));
-    tokio::join!(second.process_frames_until_idle(ONE_SECOND), first.process_frames_until_idle(ONE_SECOND));
-    assert_eq!(first.unaccepted_count(sender_session), 2, "the leader has a receipt for neither message");
+    it.send("dropped");
+    tokio::join!(second.process_frames_until_idle(ONE_SECOND), it.manager.process_frames_until_idle(ONE_SECOND));
+    assert_eq!(it.unaccepted_count(), 2, "the leader has a receipt for neither message");
 
-    cluster.kill(RECIPIENT_LEADER);
-    second.wait_for_new_leader(recipient_session.shard, RECIPIENT_LEADER).await;
+    it.cluster.kill(RECIPIENT_LEADER);
+    second.wait_for_new_leader(it.recipient_session.shard, RECIPIENT_LEADER).await;
     second.set_drop_deliveries(false);
     second.release_receipts();
-    let (ids, ()) = tokio::join!(second.next_stanza_ids(recipient_session, 1), first.wait_all_accepted(sender_session));
-    assert_eq!(ids, ["dropped"]);
-    second.assert_no_stanzas(recipient_session).await;
+    it.assert_delivered_once_by(&mut second, &["dropped"]).await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn message_resent_in_another_session_is_deduplicated_after_failover() {
-    let (UserPair { cluster, manager: mut first, sender, sender_session, recipient, recipient_session }, mut second) =
-        set_up_user_pair().await;
+    let (mut it, mut second) = set_up_user_pair().await;
     let content = "<body>Hist!</body><origin-id xmlns='urn:xmpp:sid:0' id='1'/>";
-    let message = format!("<message type='chat' id='1' to='{recipient}'>{content}</message>");
-    first.send_xml(sender_session, &message);
-    tokio::join!(second.next_stanza_ids(recipient_session, 1), first.wait_all_accepted(sender_session));
+    let message = format!("<message type='chat' id='1' to='{}'>{content}</message>", it.recipient);
+    it.manager.send_xml(it.sender_session, &message);
+    tokio::join!(second.next_stanza_ids(it.recipient_session, 1), it.wait_all_accepted());
 
-    cluster.kill(RECIPIENT_LEADER);
-    let successor = first.bind_as(&sender, None).await;
-    first.send_xml(successor, &message);
-    first.send_xml(successor, &chat_message_xml(&recipient, "2"));
-    assert_eq!(second.next_stanza_ids(recipient_session, 1).await, ["2"]);
+    it.cluster.kill(RECIPIENT_LEADER);
+    let successor = it.manager.bind_as(&it.sender, None).await;
+    it.manager.send_xml(successor, &message);
+    it.manager.send_chat(successor, &it.recipient, "2");
+    assert_eq!(second.next_stanza_ids(it.recipient_session, 1).await, ["2"]);
 }
 
 #[tokio::test(start_paused = true)]
 async fn message_acked_after_losing_the_recipient_manager_survives_leader_failure() {
-    let (UserPair { cluster, manager: mut first, sender_session, recipient, recipient_session, .. }, mut second) =
-        set_up_user_pair().await;
-    second.enable_resumption(recipient_session, SECRET_DIGEST).await;
+    let (mut it, mut second) = set_up_user_pair().await;
+    second.enable_resumption(it.recipient_session, SECRET_DIGEST).await;
     drop(second);
     for id in ["1", "log-2", "3"] {
-        first.send_xml(sender_session, &chat_message_xml(&recipient, id));
-        first.wait_all_accepted(sender_session).await;
+        it.send(id);
+        it.wait_all_accepted().await;
     }
-    assert_eq!(replicated_unacked_count(&cluster, recipient_session), 3);
+    assert_eq!(replicated_unacked_count(&it.cluster, it.recipient_session), 3);
 
-    cluster.kill(RECIPIENT_LEADER);
-    let (session, _) =
-        first.resume(&recipient, recipient_session.number, SECRET_DIGEST, 0).await.expect("the session is resumable");
-    assert_eq!(first.next_stanza_ids(session, 3).await, ["1", "log-2", "3"]);
-    first.assert_no_stanzas(session).await;
-    await_with_timeout("the shard drops the replicated messages that a manager has received", async {
-        while replicated_unacked_count(&cluster, session) > 0 {
-            first.process_frames_until_idle(ONE_SECOND).await;
-        }
-    })
-    .await;
+    it.cluster.kill(RECIPIENT_LEADER);
+    let session = it.manager.expect_resumed(&it.recipient, it.recipient_session, 0).await;
+    assert_eq!(it.manager.next_stanza_ids(session, 3).await, ["1", "log-2", "3"]);
+    it.manager.assert_no_stanzas(session).await;
+    let is_pending = || replicated_unacked_count(&it.cluster, session) > 0;
+    it.manager.process_frames_while("the shard drops the messages that a manager has", ONE_SECOND, is_pending).await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn message_in_transit_during_resumption_on_another_manager_survives_failover() {
-    let (UserPair { cluster, manager: mut first, sender_session, recipient, recipient_session, .. }, mut second) =
-        set_up_user_pair().await;
-    second.enable_resumption(recipient_session, SECRET_DIGEST).await;
-    first.send_xml(sender_session, &chat_message_xml(&recipient, "1"));
-    tokio::join!(second.next_stanza_ids(recipient_session, 1), first.wait_all_accepted(sender_session));
-    first.set_drop_deliveries(true);
-    let (session, _) =
-        first.resume(&recipient, recipient_session.number, SECRET_DIGEST, 0).await.expect("the session is resumable");
+    let (mut it, mut second) = set_up_user_pair().await;
+    second.enable_resumption(it.recipient_session, SECRET_DIGEST).await;
+    it.send("1");
+    tokio::join!(second.next_stanza_ids(it.recipient_session, 1), it.wait_all_accepted());
+    it.manager.set_drop_deliveries(true);
+    let session = it.manager.expect_resumed(&it.recipient, it.recipient_session, 0).await;
 
-    cluster.kill(RECIPIENT_LEADER);
-    first.wait_for_new_leader(session.shard, RECIPIENT_LEADER).await;
-    first.set_drop_deliveries(false);
-    assert_eq!(first.next_stanza_ids(session, 1).await, ["1"]);
-    first.assert_no_stanzas(session).await;
+    it.cluster.kill(RECIPIENT_LEADER);
+    it.manager.wait_for_new_leader(session.shard, RECIPIENT_LEADER).await;
+    it.manager.set_drop_deliveries(false);
+    assert_eq!(it.manager.next_stanza_ids(session, 1).await, ["1"]);
+    it.manager.assert_no_stanzas(session).await;
 }
 
 /// Partitions the leader before the recipient has acked the first message, and optionally kills the recipient's manager. The recipient
 /// then starts another session and gets a second message before the old leader returns. Returns the ids of the errors that the sender
 /// gets.
 async fn partition_with_unacked_message(manager_dies: bool) -> Vec<String> {
-    let (UserPair { cluster, manager: mut first, sender_session, recipient, recipient_session, .. }, mut second) =
-        set_up_user_pair().await;
-    second.enable_resumption(recipient_session, SECRET_DIGEST).await;
-    first.send_xml(sender_session, &chat_message_xml(&recipient, "1"));
-    tokio::join!(second.next_stanza_ids(recipient_session, 1), first.wait_all_accepted(sender_session));
+    let (mut it, mut second) = set_up_user_pair().await;
+    second.enable_resumption(it.recipient_session, SECRET_DIGEST).await;
+    it.send("1");
+    tokio::join!(second.next_stanza_ids(it.recipient_session, 1), it.wait_all_accepted());
 
-    cluster.network.partition(RECIPIENT_LEADER);
+    it.cluster.network.partition(RECIPIENT_LEADER);
     let mut second = Some(second).filter(|_| !manager_dies);
-    first.wait_for_new_leader(recipient_session.shard, RECIPIENT_LEADER).await;
+    it.manager.wait_for_new_leader(it.recipient_session.shard, RECIPIENT_LEADER).await;
     if let Some(second) = &mut second {
-        second.wait_for_new_leader(recipient_session.shard, RECIPIENT_LEADER).await;
-        second.acknowledge_all(recipient_session);
+        second.wait_for_new_leader(it.recipient_session.shard, RECIPIENT_LEADER).await;
+        second.acknowledge_all(it.recipient_session);
         second.process_frames_until_idle(ONE_SECOND).await;
     }
-    let session = first.bind_available(&recipient, "phone").await;
-    first.send_xml(sender_session, &chat_message_xml(&recipient, "2"));
-    assert_eq!(first.next_stanza_ids(session, 1).await, ["2"]);
+    let session = it.manager.bind_available(&it.recipient, "phone").await;
+    it.send("2");
+    assert_eq!(it.manager.next_stanza_ids(session, 1).await, ["2"]);
 
-    cluster.network.heal(RECIPIENT_LEADER);
+    it.cluster.network.heal(RECIPIENT_LEADER);
     let run_for_a_minute = async |manager: Option<&mut FakeManager>| {
         let Some(manager) = manager else { return };
         manager.connect_to_all_routers();
         manager.process_frames_during("a minute", tokio::time::sleep(60 * ONE_SECOND)).await;
     };
-    tokio::join!(run_for_a_minute(Some(&mut first)), run_for_a_minute(second.as_mut()));
-    first.assert_only_presence(session).await;
-    let errors = first.take_inbox(sender_session).into_iter().filter(|stanza| stanza.kind.is_error());
+    tokio::join!(run_for_a_minute(Some(&mut it.manager)), run_for_a_minute(second.as_mut()));
+    it.manager.assert_only_presence(session).await;
+    let errors = it.manager.take_inbox(it.sender_session).into_iter().filter(|stanza| stanza.kind.is_error());
     errors.map(|error| error.id.as_deref().unwrap_or_default().to_owned()).collect()
 }
 

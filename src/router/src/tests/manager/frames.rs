@@ -144,11 +144,7 @@ impl FakeManager {
                 session.announced_term = None;
                 let restored = session.unacked_queue.clone().filter(|_| needs_restore).unwrap_or_default();
                 let (last_sequence, is_detached) = (Sequence(session.last_received_sequence), session.is_detached);
-                while session.last_accepted_sequence < last_accepted.0
-                    && session.unaccepted_events.pop_front().is_some()
-                {
-                    session.last_accepted_sequence += 1;
-                }
+                session.accept_up_to(last_accepted);
                 let to_retransmit: Vec<_> =
                     session.unaccepted_events.iter().cloned().zip(session.last_accepted_sequence + 1..).collect();
                 let epoch = session.bound_session.epoch;
@@ -197,7 +193,6 @@ impl FakeManager {
             return false;
         }
         if sequence.0 <= session.last_received_sequence {
-            session.duplicate_count += 1;
             return true;
         }
         if sequence.0 > session.last_received_sequence + 1 {
@@ -225,9 +220,7 @@ impl FakeManager {
 
     fn accept_up_to(&mut self, id: SessionId, sequence: Sequence) {
         if let Some(session) = self.sessions.get_mut(&id).filter(|session| session.announced_term.is_none()) {
-            while session.last_accepted_sequence < sequence.0 && session.unaccepted_events.pop_front().is_some() {
-                session.last_accepted_sequence += 1;
-            }
+            session.accept_up_to(sequence);
         }
     }
 }
