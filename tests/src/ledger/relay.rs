@@ -81,31 +81,29 @@ mod tests {
 
     use super::*;
 
-    #[test]
-    fn relay_forwards_bytes_until_cut_or_redirected() {
-        crate::run_async_test(async {
-            let [target, other] =
-                [0; 2].map(|_| std::net::TcpListener::bind("127.0.0.1:0").expect("a free port")).map(|listener| {
-                    listener.set_nonblocking(true).expect("the test owns the resource");
-                    TcpListener::from_std(listener).expect("there is a runtime")
-                });
-            let relay = Relay::start(target.local_addr().expect("the listener is bound")).await;
-            let mut client = TcpStream::connect(relay.address).await.expect("the relay listens");
-            let (mut server, _) = target.accept().await.expect("a connection");
-            client.write_all(b"Hist").await.expect("the write succeeds");
-            let mut read = [0; 4];
-            server.read_exact(&mut read).await.expect("four bytes");
-            assert_eq!((&read, relay.connection_count()), (b"Hist", 1));
-            relay.cut_connections();
-            assert!(matches!(server.read(&mut read).await, Ok(0) | Err(_)));
-            assert!(matches!(client.read(&mut read).await, Ok(0) | Err(_)));
+    #[tokio::test]
+    async fn relay_forwards_bytes_until_cut_or_redirected() {
+        let [target, other] =
+            [0; 2].map(|_| std::net::TcpListener::bind("127.0.0.1:0").expect("a free port")).map(|listener| {
+                listener.set_nonblocking(true).expect("the test owns the resource");
+                TcpListener::from_std(listener).expect("there is a runtime")
+            });
+        let relay = Relay::start(target.local_addr().expect("the listener is bound")).await;
+        let mut client = TcpStream::connect(relay.address).await.expect("the relay listens");
+        let (mut server, _) = target.accept().await.expect("a connection");
+        client.write_all(b"Hist").await.expect("the write succeeds");
+        let mut read = [0; 4];
+        server.read_exact(&mut read).await.expect("four bytes");
+        assert_eq!((&read, relay.connection_count()), (b"Hist", 1));
+        relay.cut_connections();
+        assert!(matches!(server.read(&mut read).await, Ok(0) | Err(_)));
+        assert!(matches!(client.read(&mut read).await, Ok(0) | Err(_)));
 
-            let _client = TcpStream::connect(relay.address).await.expect("the relay listens");
-            let (mut server, _) = target.accept().await.expect("a connection");
-            relay.redirect_to(other.local_addr().expect("the listener is bound"));
-            assert!(matches!(server.read(&mut read).await, Ok(0) | Err(_)));
-            let _client = TcpStream::connect(relay.address).await.expect("the relay listens");
-            other.accept().await.expect("a connection");
-        });
+        let _client = TcpStream::connect(relay.address).await.expect("the relay listens");
+        let (mut server, _) = target.accept().await.expect("a connection");
+        relay.redirect_to(other.local_addr().expect("the listener is bound"));
+        assert!(matches!(server.read(&mut read).await, Ok(0) | Err(_)));
+        let _client = TcpStream::connect(relay.address).await.expect("the relay listens");
+        other.accept().await.expect("a connection");
     }
 }

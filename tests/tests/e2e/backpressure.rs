@@ -5,7 +5,6 @@ use std::time::Duration;
 use vesta_client::xmpp::ns;
 use vesta_tests::deployment::{Cluster, DOMAIN, Endpoints, SingleServer};
 use vesta_tests::player::TestClient;
-use vesta_tests::run_async_test;
 
 /// How long the client takes to answer an ack request. Without backpressure, the server's queue of stanzas for the client would fill up
 /// meanwhile.
@@ -60,14 +59,14 @@ async fn assert_every_request_is_answered(access: &Endpoints) {
     .await;
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "slow: tests/run --full extended"]
-fn pipelined_requests_are_all_answered_by_one_process() {
-    run_async_test(async { assert_every_request_is_answered(&SingleServer::start().await.endpoints).await });
+async fn pipelined_requests_are_all_answered_by_one_process() {
+    async { assert_every_request_is_answered(&SingleServer::start().await.endpoints).await }.await;
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
-fn pipelined_requests_are_all_answered_by_a_cluster() {
-    run_async_test(async { assert_every_request_is_answered(&Cluster::start().await.endpoints).await });
+async fn pipelined_requests_are_all_answered_by_a_cluster() {
+    async { assert_every_request_is_answered(&Cluster::start().await.endpoints).await }.await;
 }

@@ -3,7 +3,7 @@
 use vesta_client::xmpp::{Element, ns};
 use vesta_tests::deployment::{Cluster, DOMAIN};
 use vesta_tests::player::TestClient;
-use vesta_tests::{poll_until, run_async_test};
+use vesta_tests::poll_until;
 
 const NODE: &str = "urn:xmpp:bookmarks:1";
 
@@ -25,45 +25,43 @@ async fn expect_bookmark(clients: &mut [TestClient], name: Option<&str>) {
     }
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
-fn shared_bookmark_follows_changes_on_all_routers_and_after_a_failover() {
-    run_async_test(async {
-        let mut cluster = Cluster::start().await;
-        let access = cluster.endpoints.clone();
-        let ctl = async |line: String| access.run_ctl_with_retry(&Vec::from_iter(line.split(' ')), "").await;
-        let (names, mut clients) = (Vec::from_iter((0..8).map(|number| format!("clerk{number}"))), Vec::new());
-        for (number, name) in names.iter().enumerate() {
-            let account = format!("{name}@{DOMAIN}");
-            access.add_user(&account).await;
-            let config = access.client_config(&format!("{account}/pc"), number % 2);
-            let mut client = TestClient::new_online(name, config).await;
-            send_pubsub(&mut client, "set", &format!("<create node='{NODE}'/>")).await;
-            send_pubsub(&mut client, "set", &format!("<subscribe node='{NODE}' jid='{account}'/>")).await;
-            clients.push(client);
-        }
-        ctl(format!("group create {DOMAIN} Staff --shared-with nobody")).await;
-        ctl(format!("bookmark create {DOMAIN} Desk desk@rooms.{DOMAIN} --autojoin --groups Staff")).await;
-        assert!(ctl(format!("group bookmarks {DOMAIN} Staff")).await.contains("desk@"));
-        ctl(format!("group add {DOMAIN} Staff {}", names.join(" "))).await;
-        expect_bookmark(&mut clients, Some("Desk")).await;
+async fn shared_bookmark_follows_changes_on_all_routers_and_after_a_failover() {
+    let mut cluster = Cluster::start().await;
+    let access = cluster.endpoints.clone();
+    let ctl = async |line: String| access.run_ctl_with_retry(&Vec::from_iter(line.split(' ')), "").await;
+    let (names, mut clients) = (Vec::from_iter((0..8).map(|number| format!("clerk{number}"))), Vec::new());
+    for (number, name) in names.iter().enumerate() {
+        let account = format!("{name}@{DOMAIN}");
+        access.add_user(&account).await;
+        let config = access.client_config(&format!("{account}/pc"), number % 2);
+        let mut client = TestClient::new_online(name, config).await;
+        send_pubsub(&mut client, "set", &format!("<create node='{NODE}'/>")).await;
+        send_pubsub(&mut client, "set", &format!("<subscribe node='{NODE}' jid='{account}'/>")).await;
+        clients.push(client);
+    }
+    ctl(format!("group create {DOMAIN} Staff --shared-with nobody")).await;
+    ctl(format!("bookmark create {DOMAIN} Desk desk@rooms.{DOMAIN} --autojoin --groups Staff")).await;
+    assert!(ctl(format!("group bookmarks {DOMAIN} Staff")).await.contains("desk@"));
+    ctl(format!("group add {DOMAIN} Staff {}", names.join(" "))).await;
+    expect_bookmark(&mut clients, Some("Desk")).await;
 
-        cluster.routers[1].process.kill().await;
-        poll_until("a failover", async || cluster.others_lead_all_shards(1).await.then_some(())).await;
-        for client in &mut clients {
-            client.ping().await;
-        }
-        ctl(format!("bookmark update {DOMAIN} Desk --label Helpdesk --accounts clerk0")).await;
-        expect_bookmark(&mut clients, Some("Helpdesk")).await;
-        cluster.routers[1].restart();
-        cluster.wait_for_stable_placement().await;
+    cluster.routers[1].process.kill().await;
+    poll_until("a failover", async || cluster.others_lead_all_shards(1).await.then_some(())).await;
+    for client in &mut clients {
+        client.ping().await;
+    }
+    ctl(format!("bookmark update {DOMAIN} Desk --label Helpdesk --accounts clerk0")).await;
+    expect_bookmark(&mut clients, Some("Helpdesk")).await;
+    cluster.routers[1].restart();
+    cluster.wait_for_stable_placement().await;
 
-        ctl(format!("group delete {DOMAIN} Staff")).await;
-        expect_bookmark(&mut clients[1..], None).await;
-        assert!(!ctl(format!("bookmark list {DOMAIN}")).await.contains("Staff"));
-        ctl(format!("bookmark update {DOMAIN} Desk --everybody")).await;
-        expect_bookmark(&mut clients[1..], Some("Helpdesk")).await;
-        ctl(format!("bookmark delete {DOMAIN} Desk")).await;
-        expect_bookmark(&mut clients, None).await;
-    });
+    ctl(format!("group delete {DOMAIN} Staff")).await;
+    expect_bookmark(&mut clients[1..], None).await;
+    assert!(!ctl(format!("bookmark list {DOMAIN}")).await.contains("Staff"));
+    ctl(format!("bookmark update {DOMAIN} Desk --everybody")).await;
+    expect_bookmark(&mut clients[1..], Some("Helpdesk")).await;
+    ctl(format!("bookmark delete {DOMAIN} Desk")).await;
+    expect_bookmark(&mut clients, None).await;
 }

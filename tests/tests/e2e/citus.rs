@@ -9,7 +9,6 @@ use vesta_tests::ledger::clients::{Workload, WorkloadClients};
 use vesta_tests::ledger::nemesis::{Fault, Testbed};
 use vesta_tests::postgres::{self, execute_sql};
 use vesta_tests::process::run_vesta_with_env;
-use vesta_tests::run_async_test;
 
 use crate::ledger::{SEND_INTERVAL, run_with_faults, start_testbed};
 
@@ -96,32 +95,30 @@ async fn assert_nothing_is_lost(changes: &[Change]) {
     assert_eq!((summary.bounced_count, summary.new_sessions), (0, 0));
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "uses Citus; needs PostgreSQL: tests/run --full citus"]
-fn online_distribution_and_rebalancing_lose_nothing() {
-    run_async_test(assert_nothing_is_lost(&[Change::DistributeOnline, Change::RemoveWorker, Change::AddWorker]));
+async fn online_distribution_and_rebalancing_lose_nothing() {
+    assert_nothing_is_lost(&[Change::DistributeOnline, Change::RemoveWorker, Change::AddWorker]).await;
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "uses Citus; needs PostgreSQL: tests/run --full citus"]
-fn distribution_under_a_lock_loses_nothing() {
-    run_async_test(assert_nothing_is_lost(&[Change::DistributeUnderLock]));
+async fn distribution_under_a_lock_loses_nothing() {
+    assert_nothing_is_lost(&[Change::DistributeUnderLock]).await;
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "uses Citus; needs PostgreSQL, root: tests/run --full citus"]
-fn failing_nodes_lose_nothing() {
-    run_async_test(async {
-        let url = create_database().await;
-        distribute(&url, &[]).await;
-        let faults = [
-            Fault::KillLeader,
-            Fault::KillManager,
-            Fault::PauseLeader,
-            Fault::KillMajority,
-            Fault::CutLinks,
-            Fault::SlowDatabase,
-        ];
-        run_with_faults(start_testbed_on(&url).await, &faults, Testbed::inject_fault).await;
-    });
+async fn failing_nodes_lose_nothing() {
+    let url = create_database().await;
+    distribute(&url, &[]).await;
+    let faults = [
+        Fault::KillLeader,
+        Fault::KillManager,
+        Fault::PauseLeader,
+        Fault::KillMajority,
+        Fault::CutLinks,
+        Fault::SlowDatabase,
+    ];
+    run_with_faults(start_testbed_on(&url).await, &faults, Testbed::inject_fault).await;
 }

@@ -6,7 +6,7 @@ use tokio::process::Command;
 use vesta_client::xmpp::ns;
 use vesta_tests::deployment::{DOMAIN, Endpoints, PASSWORD, SingleServer};
 use vesta_tests::player::TestClient;
-use vesta_tests::{run_async_test, with_timeout};
+use vesta_tests::with_timeout;
 
 /// SASLprep changes the micro sign, the ligature and the fraction.
 const SASLPREP_SENSITIVE_PASSWORD: &str = "5\u{b5}m-\u{fb01}ve \u{bd}";
@@ -43,75 +43,63 @@ async fn assert_client_can_send(access: &Endpoints, client: impl Fn(bool, u16, &
 }
 
 /// go-sendxmpp sends a line feed after every element.
-#[test]
+#[tokio::test]
 #[ignore = "needs go-sendxmpp: tests/run --ci"]
-fn go_sendxmpp_logs_in_and_sends() {
-    run_async_test(async {
-        let single = SingleServer::start().await;
-        let client = |is_direct: bool, port: u16, sender: &str, password: &str, body: &str| {
-            let message = single.directory().join("message");
-            std::fs::write(&message, body).expect("a writable directory");
-            let mut command = Command::new("go-sendxmpp");
-            command
-                .env("HOME", single.directory())
-                .env("SSL_CERT_FILE", &single.endpoints.certificate.certificate_path);
-            command.args(["-u", sender, "-p", password, "-j", &format!("127.0.0.1:{port}"), "-m"]).arg(message);
-            command.args(is_direct.then_some("--tls")).arg(format!("juliet@{DOMAIN}"));
-            command
-        };
-        assert_client_can_send(&single.endpoints, client).await;
-    });
+async fn go_sendxmpp_logs_in_and_sends() {
+    let single = SingleServer::start().await;
+    let client = |is_direct: bool, port: u16, sender: &str, password: &str, body: &str| {
+        let message = single.directory().join("message");
+        std::fs::write(&message, body).expect("a writable directory");
+        let mut command = Command::new("go-sendxmpp");
+        command.env("HOME", single.directory()).env("SSL_CERT_FILE", &single.endpoints.certificate.certificate_path);
+        command.args(["-u", sender, "-p", password, "-j", &format!("127.0.0.1:{port}"), "-m"]).arg(message);
+        command.args(is_direct.then_some("--tls")).arg(format!("juliet@{DOMAIN}"));
+        command
+    };
+    assert_client_can_send(&single.endpoints, client).await;
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "needs libstrophe: tests/run --ci"]
-fn libstrophe_logs_in_and_sends() {
-    run_async_test(async {
-        let single = SingleServer::start().await;
-        let program = single.directory().join("send");
-        let mut compiler = Command::new("cc");
-        compiler
-            .args(["-Wall", "-Wextra", "-Werror"])
-            .arg(test_source_path("libstrophe/send.c"))
-            .args(["-lstrophe", "-o"]);
-        run_to_success(compiler.arg(&program)).await;
-        let client = |is_direct: bool, port: u16, sender: &str, password: &str, body: &str| {
-            let mut command = Command::new(&program);
-            command.args([if is_direct { "tls" } else { "starttls" }, &port.to_string()]);
-            command.arg(&single.endpoints.certificate.certificate_path).args([
-                sender,
-                password,
-                &format!("juliet@{DOMAIN}"),
-                body,
-            ]);
-            command
-        };
-        assert_client_can_send(&single.endpoints, client).await;
-    });
+async fn libstrophe_logs_in_and_sends() {
+    let single = SingleServer::start().await;
+    let program = single.directory().join("send");
+    let mut compiler = Command::new("cc");
+    compiler.args(["-Wall", "-Wextra", "-Werror"]).arg(test_source_path("libstrophe/send.c")).args(["-lstrophe", "-o"]);
+    run_to_success(compiler.arg(&program)).await;
+    let client = |is_direct: bool, port: u16, sender: &str, password: &str, body: &str| {
+        let mut command = Command::new(&program);
+        command.args([if is_direct { "tls" } else { "starttls" }, &port.to_string()]);
+        command.arg(&single.endpoints.certificate.certificate_path).args([
+            sender,
+            password,
+            &format!("juliet@{DOMAIN}"),
+            body,
+        ]);
+        command
+    };
+    assert_client_can_send(&single.endpoints, client).await;
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "needs slixmpp: tests/run --ci"]
-fn slixmpp_logs_in_with_every_password_that_is_accepted() {
-    run_async_test(async {
-        let (single, python) = (SingleServer::start().await, crate::slixmpp::python_path().await);
-        let passwords = [
-            SASLPREP_SENSITIVE_PASSWORD,
-            "\u{ff50}\u{ff41}ss\u{3000}x\u{b2}",
-            "cafe\u{301}\u{a0}\u{2122} \u{1f511}",
-            "שלום",
-        ];
-        for (number, password) in passwords.into_iter().enumerate() {
-            let account = format!("user{number}@{DOMAIN}");
-            single.endpoints.run_ctl_with_retry(&["user", "add", &account], &format!("{password}\n")).await;
-            let mut command = Command::new(&python);
-            command
-                .arg(test_source_path("slixmpp/login.py"))
-                .arg(single.endpoints.starttls_addresses[0].port().to_string());
-            run_to_success(command.arg(&single.endpoints.certificate.certificate_path).args([&account, password]))
-                .await;
-        }
-        let refused = single.endpoints.run_ctl(&["user", "add", &format!("mixed@{DOMAIN}")], "שלום123\n").await;
-        assert!(refused.stderr.contains("SASLprep"), "{}", refused.stderr);
-    });
+async fn slixmpp_logs_in_with_every_password_that_is_accepted() {
+    let (single, python) = (SingleServer::start().await, crate::slixmpp::python_path().await);
+    let passwords = [
+        SASLPREP_SENSITIVE_PASSWORD,
+        "\u{ff50}\u{ff41}ss\u{3000}x\u{b2}",
+        "cafe\u{301}\u{a0}\u{2122} \u{1f511}",
+        "שלום",
+    ];
+    for (number, password) in passwords.into_iter().enumerate() {
+        let account = format!("user{number}@{DOMAIN}");
+        single.endpoints.run_ctl_with_retry(&["user", "add", &account], &format!("{password}\n")).await;
+        let mut command = Command::new(&python);
+        command
+            .arg(test_source_path("slixmpp/login.py"))
+            .arg(single.endpoints.starttls_addresses[0].port().to_string());
+        run_to_success(command.arg(&single.endpoints.certificate.certificate_path).args([&account, password])).await;
+    }
+    let refused = single.endpoints.run_ctl(&["user", "add", &format!("mixed@{DOMAIN}")], "שלום123\n").await;
+    assert!(refused.stderr.contains("SASLprep"), "{}", refused.stderr);
 }

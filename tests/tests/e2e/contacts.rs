@@ -8,7 +8,6 @@ use tokio::sync::Notify;
 use vesta_client::xmpp::ns;
 use vesta_tests::deployment::Cluster;
 use vesta_tests::player::TestClient;
-use vesta_tests::run_async_test;
 
 use crate::fixtures::{account_jid, online_client};
 
@@ -19,26 +18,24 @@ fn user_name(index: usize) -> String {
     format!("guest-{}", index % USER_COUNT)
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
-fn subscriptions_complete_while_routers_are_stopped_and_killed() {
-    run_async_test(async {
-        let mut cluster = Cluster::start().await;
-        let mut users = Vec::new();
-        for index in 0..USER_COUNT {
-            cluster.endpoints.add_user(&account_jid(&user_name(index))).await;
-            let mut player = online_client(&cluster, &user_name(index), "hall", index % 2).await;
-            player.send_iq("type='get'", "<query xmlns='jabber:iq:roster'/>").await;
-            users.push(player);
-        }
-        cluster.wait_for_stable_placement().await;
-        let stopped = async { assert!(cluster.routers[0].process.terminate().await.success()) };
-        subscribe_all(&mut users, 1..USER_COUNT / 2, stopped).await;
-        cluster.routers[0].restart();
-        cluster.wait_until_ready().await;
-        cluster.wait_for_stable_placement().await;
-        subscribe_all(&mut users, USER_COUNT / 2..USER_COUNT, cluster.routers[1].process.kill()).await;
-    });
+async fn subscriptions_complete_while_routers_are_stopped_and_killed() {
+    let mut cluster = Cluster::start().await;
+    let mut users = Vec::new();
+    for index in 0..USER_COUNT {
+        cluster.endpoints.add_user(&account_jid(&user_name(index))).await;
+        let mut player = online_client(&cluster, &user_name(index), "hall", index % 2).await;
+        player.send_iq("type='get'", "<query xmlns='jabber:iq:roster'/>").await;
+        users.push(player);
+    }
+    cluster.wait_for_stable_placement().await;
+    let stopped = async { assert!(cluster.routers[0].process.terminate().await.success()) };
+    subscribe_all(&mut users, 1..USER_COUNT / 2, stopped).await;
+    cluster.routers[0].restart();
+    cluster.wait_until_ready().await;
+    cluster.wait_for_stable_placement().await;
+    subscribe_all(&mut users, USER_COUNT / 2..USER_COUNT, cluster.routers[1].process.kill()).await;
 }
 
 /// Each user subscribes to the users at `distances` ahead in the ring. The fault is injected when the first request is approved.

@@ -5,9 +5,9 @@ mod libpq;
 
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
 use vesta_tests::deployment::{DOMAIN, Options, SingleServer};
+use vesta_tests::poll_until;
 use vesta_tests::postgres::{self, execute_sql};
 use vesta_tests::process::{Output, run_vesta_with_env};
-use vesta_tests::{poll_until, run_async_test};
 
 async fn migrate(url: &str, variables: &[(&str, &str)]) -> Output {
     run_vesta_with_env(&[&[("VESTA_STORAGE_URL", url)], variables].concat(), &["migrate"], "").await
@@ -40,104 +40,95 @@ fn new_ca(name: &str) -> CertifiedIssuer<'static, KeyPair> {
     CertifiedIssuer::self_signed(parameters, KeyPair::generate().expect("a CA")).expect("a CA")
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "needs PostgreSQL: tests/run"]
-fn sslmode_and_sslrootcert_work_as_in_libpq() {
-    run_async_test(async {
-        let ((_database, url), directory) = (postgres::Server::start().await, tempfile::tempdir().unwrap());
-        let error = startup_error(&format!("{url}?sslmode=require")).await;
-        assert!(error.contains("TLS error"), "{error}");
+async fn sslmode_and_sslrootcert_work_as_in_libpq() {
+    let ((_database, url), directory) = (postgres::Server::start().await, tempfile::tempdir().unwrap());
+    let error = startup_error(&format!("{url}?sslmode=require")).await;
+    assert!(error.contains("TLS error"), "{error}");
 
-        let (ca, key) = (new_ca("right"), KeyPair::generate().unwrap());
-        let certificate = CertificateParams::new(["localhost".to_owned()]).unwrap().signed_by(&key, &ca).unwrap();
-        write_server_file(&url, "server.crt", &certificate.pem()).await;
-        write_server_file(&url, "server.key", &key.serialize_pem()).await;
-        execute_sql(&url, "ALTER SYSTEM SET ssl = on").await;
-        execute_sql(&url, "SELECT pg_reload_conf()").await;
-        poll_until("TLS to be on", async || (execute_sql(&url, "SHOW ssl").await == "on").then_some(())).await;
-        let [right, wrong] = [("right", ca.pem()), ("wrong", new_ca("wrong").pem())].map(|(name, pem)| {
-            let file = directory.path().join(name);
-            std::fs::write(&file, pem).unwrap();
-            file.display().to_string()
-        });
-        let hostname_url = url.replace("127.0.0.1", "localhost");
-        for (url, query, system_store, connects) in [
-            (&url, "sslmode=require".to_owned(), &wrong, true),
-            (&url, format!("sslmode=require&sslrootcert={right}"), &wrong, true),
-            (&url, format!("sslmode=require&sslrootcert={wrong}"), &right, false),
-            (&url, format!("sslmode=verify-ca&sslrootcert={right}"), &wrong, true),
-            (&url, format!("sslmode=verify-full&sslrootcert={right}"), &right, false),
-            (&hostname_url, format!("sslmode=verify-full&sslrootcert={right}"), &wrong, true),
-            (&hostname_url, "sslmode=verify-full&sslrootcert=/missing".to_owned(), &right, false),
-            (&hostname_url, "sslmode=verify-full".to_owned(), &right, true),
-            (&hostname_url, "sslmode=verify-full".to_owned(), &wrong, false),
-            (&hostname_url, "sslrootcert=system".to_owned(), &right, true),
-            (&hostname_url, "sslrootcert=system".to_owned(), &wrong, false),
-        ] {
-            let output = migrate(&format!("{url}?{query}"), &[("SSL_CERT_FILE", system_store)]).await;
-            assert_eq!(
-                (output.code == Some(0), output.stderr.contains("TLS error")),
-                (connects, !connects),
-                "{query}: {output:?}"
-            );
-        }
+    let (ca, key) = (new_ca("right"), KeyPair::generate().unwrap());
+    let certificate = CertificateParams::new(["localhost".to_owned()]).unwrap().signed_by(&key, &ca).unwrap();
+    write_server_file(&url, "server.crt", &certificate.pem()).await;
+    write_server_file(&url, "server.key", &key.serialize_pem()).await;
+    execute_sql(&url, "ALTER SYSTEM SET ssl = on").await;
+    execute_sql(&url, "SELECT pg_reload_conf()").await;
+    poll_until("TLS to be on", async || (execute_sql(&url, "SHOW ssl").await == "on").then_some(())).await;
+    let [right, wrong] = [("right", ca.pem()), ("wrong", new_ca("wrong").pem())].map(|(name, pem)| {
+        let file = directory.path().join(name);
+        std::fs::write(&file, pem).unwrap();
+        file.display().to_string()
     });
+    let hostname_url = url.replace("127.0.0.1", "localhost");
+    for (url, query, system_store, connects) in [
+        (&url, "sslmode=require".to_owned(), &wrong, true),
+        (&url, format!("sslmode=require&sslrootcert={right}"), &wrong, true),
+        (&url, format!("sslmode=require&sslrootcert={wrong}"), &right, false),
+        (&url, format!("sslmode=verify-ca&sslrootcert={right}"), &wrong, true),
+        (&url, format!("sslmode=verify-full&sslrootcert={right}"), &right, false),
+        (&hostname_url, format!("sslmode=verify-full&sslrootcert={right}"), &wrong, true),
+        (&hostname_url, "sslmode=verify-full&sslrootcert=/missing".to_owned(), &right, false),
+        (&hostname_url, "sslmode=verify-full".to_owned(), &right, true),
+        (&hostname_url, "sslmode=verify-full".to_owned(), &wrong, false),
+        (&hostname_url, "sslrootcert=system".to_owned(), &right, true),
+        (&hostname_url, "sslrootcert=system".to_owned(), &wrong, false),
+    ] {
+        let output = migrate(&format!("{url}?{query}"), &[("SSL_CERT_FILE", system_store)]).await;
+        assert_eq!(
+            (output.code == Some(0), output.stderr.contains("TLS error")),
+            (connects, !connects),
+            "{query}: {output:?}"
+        );
+    }
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "needs PostgreSQL: tests/run"]
-fn sslpassword_is_never_logged() {
-    run_async_test(async {
-        let url = postgres::create_database().await;
-        let settings = format!("storage.url = '{url}?sslpassword=s3cret'\ntelemetry.log = 'debug'");
-        let log = SingleServer::start_with(&Options::with_overrides(&settings)).await.process.read_log();
-        assert!(log.contains("sslpassword") && !log.contains("s3cret"), "{log}");
-    });
+async fn sslpassword_is_never_logged() {
+    let url = postgres::create_database().await;
+    let settings = format!("storage.url = '{url}?sslpassword=s3cret'\ntelemetry.log = 'debug'");
+    let log = SingleServer::start_with(&Options::with_overrides(&settings)).await.process.read_log();
+    assert!(log.contains("sslpassword") && !log.contains("s3cret"), "{log}");
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "needs PostgreSQL: tests/run"]
-fn latin1_database_is_refused_at_start_up() {
-    run_async_test(async {
-        let (_database, url) = postgres::Server::start().await;
-        execute_sql(&url, "CREATE DATABASE latin ENCODING 'LATIN1' TEMPLATE template0").await;
-        let error = startup_error(&url.replace("vesta_e2e", "latin")).await;
-        assert!(error.contains("LATIN1") && error.contains("UTF8"), "{error}");
-    });
+async fn latin1_database_is_refused_at_start_up() {
+    let (_database, url) = postgres::Server::start().await;
+    execute_sql(&url, "CREATE DATABASE latin ENCODING 'LATIN1' TEMPLATE template0").await;
+    let error = startup_error(&url.replace("vesta_e2e", "latin")).await;
+    assert!(error.contains("LATIN1") && error.contains("UTF8"), "{error}");
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "needs PostgreSQL: tests/run"]
-fn restricted_role_runs_on_a_migrated_schema_and_its_password_file_is_reloaded() {
-    run_async_test(async {
-        let ((_database, owner), directory) = (postgres::Server::start().await, tempfile::tempdir().unwrap());
-        let role = "CREATE ROLE app LOGIN PASSWORD 'first/@ 1'; REVOKE CREATE ON SCHEMA public FROM PUBLIC;
-            ALTER DEFAULT PRIVILEGES GRANT SELECT, INSERT, UPDATE, DELETE ON TABLES TO app;
-            ALTER DEFAULT PRIVILEGES GRANT USAGE ON SEQUENCES TO app";
-        execute_sql(&owner, role).await;
-        let url = owner.replace("vesta@", "app@");
-        let error = startup_error(&url).await;
-        assert!(error.contains("permission denied") && error.contains("vesta migrate"), "{error}");
-        migrate(&owner, &[]).await.expect_success();
+async fn restricted_role_runs_on_a_migrated_schema_and_its_password_file_is_reloaded() {
+    let ((_database, owner), directory) = (postgres::Server::start().await, tempfile::tempdir().unwrap());
+    let role = "CREATE ROLE app LOGIN PASSWORD 'first/@ 1'; REVOKE CREATE ON SCHEMA public FROM PUBLIC;
+        ALTER DEFAULT PRIVILEGES GRANT SELECT, INSERT, UPDATE, DELETE ON TABLES TO app;
+        ALTER DEFAULT PRIVILEGES GRANT USAGE ON SEQUENCES TO app";
+    execute_sql(&owner, role).await;
+    let url = owner.replace("vesta@", "app@");
+    let error = startup_error(&url).await;
+    assert!(error.contains("permission denied") && error.contains("vesta migrate"), "{error}");
+    migrate(&owner, &[]).await.expect_success();
 
-        write_server_file(&owner, "pg_hba.conf", "host all app samenet scram-sha-256\nhost all vesta samenet trust")
-            .await;
-        execute_sql(&owner, "SELECT pg_reload_conf()").await;
-        poll_until("a password to be required", async || {
-            migrate(&url, &[]).await.stderr.contains("password").then_some(())
-        })
-        .await;
-        let password = directory.path().join("password");
-        std::fs::write(&password, "first/@ 1\n").unwrap();
-        let settings = format!("storage.url = '{url}'\nstorage.password_file = '{}'", password.display());
-        let mut server = SingleServer::start_with(&Options::with_overrides(&settings)).await;
-        server.endpoints.add_user(&format!("juliet@{DOMAIN}")).await;
+    write_server_file(&owner, "pg_hba.conf", "host all app samenet scram-sha-256\nhost all vesta samenet trust").await;
+    execute_sql(&owner, "SELECT pg_reload_conf()").await;
+    poll_until("a password to be required", async || {
+        migrate(&url, &[]).await.stderr.contains("password").then_some(())
+    })
+    .await;
+    let password = directory.path().join("password");
+    std::fs::write(&password, "first/@ 1\n").unwrap();
+    let settings = format!("storage.url = '{url}'\nstorage.password_file = '{}'", password.display());
+    let mut server = SingleServer::start_with(&Options::with_overrides(&settings)).await;
+    server.endpoints.add_user(&format!("juliet@{DOMAIN}")).await;
 
-        execute_sql(&owner, "ALTER ROLE app PASSWORD 'second'").await;
-        std::fs::write(&password, "second\r\n").unwrap();
-        server.process.wait_for_log("reloaded the database credentials").await;
-        execute_sql(&owner, "SELECT pg_terminate_backend(pid, 5000) FROM pg_stat_activity WHERE usename = 'app'").await;
-        server.endpoints.add_user(&format!("romeo@{DOMAIN}")).await;
-        assert_eq!(server.endpoints.run_ctl_with_retry(&["user", "list", DOMAIN], "").await.lines().count(), 2);
-    });
+    execute_sql(&owner, "ALTER ROLE app PASSWORD 'second'").await;
+    std::fs::write(&password, "second\r\n").unwrap();
+    server.process.wait_for_log("reloaded the database credentials").await;
+    execute_sql(&owner, "SELECT pg_terminate_backend(pid, 5000) FROM pg_stat_activity WHERE usename = 'app'").await;
+    server.endpoints.add_user(&format!("romeo@{DOMAIN}")).await;
+    assert_eq!(server.endpoints.run_ctl_with_retry(&["user", "list", DOMAIN], "").await.lines().count(), 2);
 }

@@ -11,7 +11,7 @@ use vesta_tests::deployment::{Cluster, Options};
 use vesta_tests::ledger::wait_for_required_event;
 use vesta_tests::player::TestClient;
 use vesta_tests::process::ProcessOptions;
-use vesta_tests::{postgres, run_async_test, sandbox};
+use vesta_tests::{postgres, sandbox};
 
 use crate::fixtures::{
     MANAGER_A, MANAGER_B, account_jid, add_test_accounts, online_client, retry_login, send_until_delivered,
@@ -74,58 +74,56 @@ impl FsyncFaultInjector {
 
 /// Fault F13 and guarantee P7: only operations that must be stored wait for the database's disk. A router with a slow disk delays no
 /// client.
-#[test]
+#[tokio::test]
 #[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
-fn f13_slow_disks_delay_only_operations_that_write_to_them() {
-    run_async_test(async {
-        let (database_disk, raft_disk) = (FsyncFaultInjector::new().await, FsyncFaultInjector::new().await);
-        let (_database, url) = postgres::Server::start_durable(database_disk.environment()).await;
-        let process_options = |name: &str| {
-            let is_slow = name == format!("router-{FAULTY_ROUTER}");
-            ProcessOptions {
-                environment: if is_slow { raft_disk.environment() } else { Vec::new() },
-                ..ProcessOptions::default()
-            }
-        };
-        let mut cluster = Cluster::start_with_process_options(3, &Options::default(), &url, process_options).await;
-        add_test_accounts(&cluster).await;
-        let mut romeo = online_client(&cluster, "romeo", "orchard", MANAGER_A).await;
-        let mut juliet = online_client(&cluster, "juliet", "balcony", MANAGER_B).await;
-        let mut tybalt = online_client(&cluster, "tybalt", "street", MANAGER_A).await;
-
-        database_disk.set_mode("3000");
-        let message = |id: &str, hint: &str| {
-            format!("<message to='{}' type='chat' id='{id}'><body>Hark</body>{hint}</message>", juliet.address())
-        };
-        let (stored_message, unstored_message) =
-            (message("lasting", ""), message("fleeting", "<no-store xmlns='urn:xmpp:hints'/>"));
-        romeo.send(&stored_message).await;
-        database_disk.wait_for_delayed_sync().await;
-        let mut arrived_earlier = 0;
-        loop {
-            tybalt.send(&unstored_message).await;
-            tybalt.ping().await;
-            let received = juliet.wait_for("a message", |it| it.name() == "message").await;
-            if received.attribute("id") == Some("lasting") {
-                break;
-            }
-            arrived_earlier += 1;
+async fn f13_slow_disks_delay_only_operations_that_write_to_them() {
+    let (database_disk, raft_disk) = (FsyncFaultInjector::new().await, FsyncFaultInjector::new().await);
+    let (_database, url) = postgres::Server::start_durable(database_disk.environment()).await;
+    let process_options = |name: &str| {
+        let is_slow = name == format!("router-{FAULTY_ROUTER}");
+        ProcessOptions {
+            environment: if is_slow { raft_disk.environment() } else { Vec::new() },
+            ..ProcessOptions::default()
         }
-        database_disk.set_mode("");
-        println!("{arrived_earlier} unstored messages arrived before the stored one");
-        assert!(arrived_earlier > 1, "the run is invalid, or everything waits for the database's disk");
+    };
+    let mut cluster = Cluster::start_with_process_options(3, &Options::default(), &url, process_options).await;
+    add_test_accounts(&cluster).await;
+    let mut romeo = online_client(&cluster, "romeo", "orchard", MANAGER_A).await;
+    let mut juliet = online_client(&cluster, "juliet", "balcony", MANAGER_B).await;
+    let mut tybalt = online_client(&cluster, "tybalt", "street", MANAGER_A).await;
 
-        // Each login writes an entry to a shard's Raft log.
-        raft_disk.set_mode("300");
-        for name in ["romeo", "juliet", "tybalt"] {
-            let mut elsewhere = retry_login(&cluster, name, "elsewhere", MANAGER_B).await;
-            send_until_delivered(&mut elsewhere, &mut juliet).await;
+    database_disk.set_mode("3000");
+    let message = |id: &str, hint: &str| {
+        format!("<message to='{}' type='chat' id='{id}'><body>Hark</body>{hint}</message>", juliet.address())
+    };
+    let (stored_message, unstored_message) =
+        (message("lasting", ""), message("fleeting", "<no-store xmlns='urn:xmpp:hints'/>"));
+    romeo.send(&stored_message).await;
+    database_disk.wait_for_delayed_sync().await;
+    let mut arrived_earlier = 0;
+    loop {
+        tybalt.send(&unstored_message).await;
+        tybalt.ping().await;
+        let received = juliet.wait_for("a message", |it| it.name() == "message").await;
+        if received.attribute("id") == Some("lasting") {
+            break;
         }
-        raft_disk.wait_for_delayed_sync().await;
-        send_until_delivered(&mut juliet, &mut romeo).await;
-        raft_disk.set_mode("");
-        cluster.wait_until_ready().await;
-    });
+        arrived_earlier += 1;
+    }
+    database_disk.set_mode("");
+    println!("{arrived_earlier} unstored messages arrived before the stored one");
+    assert!(arrived_earlier > 1, "the run is invalid, or everything waits for the database's disk");
+
+    // Each login writes an entry to a shard's Raft log.
+    raft_disk.set_mode("300");
+    for name in ["romeo", "juliet", "tybalt"] {
+        let mut elsewhere = retry_login(&cluster, name, "elsewhere", MANAGER_B).await;
+        send_until_delivered(&mut elsewhere, &mut juliet).await;
+    }
+    raft_disk.wait_for_delayed_sync().await;
+    send_until_delivered(&mut juliet, &mut romeo).await;
+    raft_disk.set_mode("");
+    cluster.wait_until_ready().await;
 }
 
 /// Stops a router, moves its Raft log to a small dedicated disk, and restarts it. Returns the log's path.
@@ -232,33 +230,31 @@ fn f17_router_with_a_corrupt_raft_log_refuses_to_start_and_others_continue() {
     });
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
-fn router_restored_from_a_volume_snapshot_joins_as_a_new_member() {
-    run_async_test(async {
-        let mut cluster = Cluster::start().await;
-        add_test_accounts(&cluster).await;
-        let log = cluster.routers[FAULTY_ROUTER].data_directory().join("raft");
-        let snapshot = cluster.directory().join("snapshot");
-        cluster.routers[FAULTY_ROUTER].process.signal("STOP").await;
-        assert!(Command::new("cp").arg("-a").args([&log, &snapshot]).status().await.expect("cp runs").success());
-        cluster.routers[FAULTY_ROUTER].process.signal("CONT").await;
-        let names = Vec::from_iter((0..12).map(|number| format!("user{number}")));
-        let mut clients = Vec::new();
-        for name in &names {
-            cluster.endpoints.add_user(&account_jid(name)).await;
-            clients.push(retry_login(&cluster, name, "before", MANAGER_A).await);
-        }
+async fn router_restored_from_a_volume_snapshot_joins_as_a_new_member() {
+    let mut cluster = Cluster::start().await;
+    add_test_accounts(&cluster).await;
+    let log = cluster.routers[FAULTY_ROUTER].data_directory().join("raft");
+    let snapshot = cluster.directory().join("snapshot");
+    cluster.routers[FAULTY_ROUTER].process.signal("STOP").await;
+    assert!(Command::new("cp").arg("-a").args([&log, &snapshot]).status().await.expect("cp runs").success());
+    cluster.routers[FAULTY_ROUTER].process.signal("CONT").await;
+    let names = Vec::from_iter((0..12).map(|number| format!("user{number}")));
+    let mut clients = Vec::new();
+    for name in &names {
+        cluster.endpoints.add_user(&account_jid(name)).await;
+        clients.push(retry_login(&cluster, name, "before", MANAGER_A).await);
+    }
 
-        let router = &mut cluster.routers[FAULTY_ROUTER];
-        router.process.kill().await;
-        fs::remove_dir_all(&log).and_then(|()| fs::rename(&snapshot, &log)).expect("the copy is put back");
-        router.restart();
-        router.process.wait_for_log("deleting it and joining as a new member").await;
-        router.wait_until_ready().await;
-        cluster.wait_for_stable_placement().await;
-        for (name, before) in names.iter().zip(&mut clients) {
-            send_until_delivered(&mut retry_login(&cluster, name, "after", MANAGER_B).await, before).await;
-        }
-    });
+    let router = &mut cluster.routers[FAULTY_ROUTER];
+    router.process.kill().await;
+    fs::remove_dir_all(&log).and_then(|()| fs::rename(&snapshot, &log)).expect("the copy is put back");
+    router.restart();
+    router.process.wait_for_log("deleting it and joining as a new member").await;
+    router.wait_until_ready().await;
+    cluster.wait_for_stable_placement().await;
+    for (name, before) in names.iter().zip(&mut clients) {
+        send_until_delivered(&mut retry_login(&cluster, name, "after", MANAGER_B).await, before).await;
+    }
 }

@@ -7,7 +7,7 @@ use vesta_tests::deployment::{DOMAIN, Endpoints, Options, SingleServer, free_add
 use vesta_tests::otlp::Receiver;
 use vesta_tests::player::TestClient;
 use vesta_tests::prometheus::Prometheus;
-use vesta_tests::{http, poll_until, run_async_test};
+use vesta_tests::{http, poll_until};
 
 /// The series that [`cause_events`] raises by 1.
 const RAISED_SERIES: [&str; 4] = [
@@ -61,71 +61,64 @@ async fn cumulative_series(address: SocketAddr) -> BTreeSet<String> {
     series.filter(|it| it.contains("_total") || it.contains("_count")).map(str::to_owned).collect()
 }
 
-#[test]
-fn no_series_first_appears_above_zero() {
-    run_async_test(async {
-        let receiver = Receiver::start().await;
-        let settings = format!(
-            "[telemetry]\notlp = 'http://{}'\nprotocol = 'http/protobuf'\n{}",
-            receiver.http_address,
-            extension_settings()
-        );
-        let mut server = SingleServer::start_with(&Options::with_overrides(&settings)).await;
-        server.process.wait_for_log("a plug-in is failing").await;
-        let at_start = cumulative_series(server.http_address).await;
+#[tokio::test]
+async fn no_series_first_appears_above_zero() {
+    let receiver = Receiver::start().await;
+    let settings = format!(
+        "[telemetry]\notlp = 'http://{}'\nprotocol = 'http/protobuf'\n{}",
+        receiver.http_address,
+        extension_settings()
+    );
+    let mut server = SingleServer::start_with(&Options::with_overrides(&settings)).await;
+    server.process.wait_for_log("a plug-in is failing").await;
+    let at_start = cumulative_series(server.http_address).await;
 
-        server.endpoints.add_user(&format!("romeo@{DOMAIN}")).await;
-        let mut romeo = cause_events(&server.endpoints).await;
-        romeo.send(&format!("<message to='juliet@{DOMAIN}'><body>lottery</body></message>")).await;
-        romeo.send_iq(&format!("type='get' to='{DOMAIN}'"), "<query xmlns='urn:example:oracle'/>").await;
-        let publish = "<publish node='mood'><item><calm xmlns='urn:example:mood'/></item></publish>";
-        romeo
-            .send_iq("type='set'", &format!("<pubsub xmlns='http://jabber.org/protocol/pubsub'>{publish}</pubsub>"))
-            .await;
-        romeo.send("<message></presence>").await;
-        romeo.receive_until_closed().await;
-        for series in [
-            r#"vesta_rule_matches_total{rule="spam"}"#,
-            r#"vesta_plugin_calls_total{plugin="oracle",method="answer",result="failure"}"#,
-            r#"vesta_webhook_deliveries_total{webhook="audit",result="retried"}"#,
-        ] {
-            poll_until(series, async || http::fetch_metric(server.http_address, series).await.filter(|it| *it > 0))
-                .await;
-        }
-        assert_eq!(&cumulative_series(server.http_address).await - &at_start, BTreeSet::new());
+    server.endpoints.add_user(&format!("romeo@{DOMAIN}")).await;
+    let mut romeo = cause_events(&server.endpoints).await;
+    romeo.send(&format!("<message to='juliet@{DOMAIN}'><body>lottery</body></message>")).await;
+    romeo.send_iq(&format!("type='get' to='{DOMAIN}'"), "<query xmlns='urn:example:oracle'/>").await;
+    let publish = "<publish node='mood'><item><calm xmlns='urn:example:mood'/></item></publish>";
+    romeo.send_iq("type='set'", &format!("<pubsub xmlns='http://jabber.org/protocol/pubsub'>{publish}</pubsub>")).await;
+    romeo.send("<message></presence>").await;
+    romeo.receive_until_closed().await;
+    for series in [
+        r#"vesta_rule_matches_total{rule="spam"}"#,
+        r#"vesta_plugin_calls_total{plugin="oracle",method="answer",result="failure"}"#,
+        r#"vesta_webhook_deliveries_total{webhook="audit",result="retried"}"#,
+    ] {
+        poll_until(series, async || http::fetch_metric(server.http_address, series).await.filter(|it| *it > 0)).await;
+    }
+    assert_eq!(&cumulative_series(server.http_address).await - &at_start, BTreeSet::new());
 
-        server.process.terminate().await;
-        let exported = receiver.received_telemetry().counts_by_series.clone();
-        for (series, counts) in &exported {
-            assert!(counts[0] == 0.0 || series.starts_with("process_cpu"), "{series} was exported as {counts:?}");
-        }
-        assert_eq!(exported["vesta_router_sessions_bound_total{}"].last(), Some(&1.0));
-        assert!(exported["vesta_router_leaderships_total{}"].last() > Some(&0.0));
-    });
+    server.process.terminate().await;
+    let exported = receiver.received_telemetry().counts_by_series.clone();
+    for (series, counts) in &exported {
+        assert!(counts[0] == 0.0 || series.starts_with("process_cpu"), "{series} was exported as {counts:?}");
+    }
+    assert_eq!(exported["vesta_router_sessions_bound_total{}"].last(), Some(&1.0));
+    assert!(exported["vesta_router_leaderships_total{}"].last() > Some(&0.0));
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "needs Prometheus: tests/run --ci"]
-fn prometheus_counts_the_events_before_its_first_scrape_of_each_process() {
-    run_async_test(async {
-        let mut server = SingleServer::start().await;
-        server.endpoints.add_user(&format!("romeo@{DOMAIN}")).await;
-        cause_events(&server.endpoints).await;
-        assert_eq!(http::fetch_metric(server.http_address, "vesta_router_sessions_bound_total").await, Some(1));
-        let start = || Prometheus::start_scraping([server.http_address]);
-        let (prometheus, replica) = tokio::join!(start(), start());
-        assert_events_counted(&prometheus, 1.0).await;
-        assert_events_counted(&replica, 1.0).await;
+async fn prometheus_counts_the_events_before_its_first_scrape_of_each_process() {
+    let mut server = SingleServer::start().await;
+    server.endpoints.add_user(&format!("romeo@{DOMAIN}")).await;
+    cause_events(&server.endpoints).await;
+    assert_eq!(http::fetch_metric(server.http_address, "vesta_router_sessions_bound_total").await, Some(1));
+    let start = || Prometheus::start_scraping([server.http_address]);
+    let (prometheus, replica) = tokio::join!(start(), start());
+    assert_events_counted(&prometheus, 1.0).await;
+    assert_events_counted(&replica, 1.0).await;
 
-        // The new process reaches the same totals unobserved, so only its baselines reveal the restart.
-        server.process.kill().await;
-        wait_for_failed_scrape(&replica).await;
-        wait_for_failed_scrape(&prometheus).await;
-        prometheus.process.signal("STOP").await;
-        server.restart().await;
-        cause_events(&server.endpoints).await;
-        prometheus.process.signal("CONT").await;
-        assert_events_counted(&prometheus, 2.0).await;
-        assert_events_counted(&replica, 2.0).await;
-    });
+    // The new process reaches the same totals unobserved, so only its baselines reveal the restart.
+    server.process.kill().await;
+    wait_for_failed_scrape(&replica).await;
+    wait_for_failed_scrape(&prometheus).await;
+    prometheus.process.signal("STOP").await;
+    server.restart().await;
+    cause_events(&server.endpoints).await;
+    prometheus.process.signal("CONT").await;
+    assert_events_counted(&prometheus, 2.0).await;
+    assert_events_counted(&replica, 2.0).await;
 }

@@ -2,7 +2,6 @@
 
 use vesta_tests::deployment::{Cluster, Endpoints, SingleServer};
 use vesta_tests::player::TestClient;
-use vesta_tests::run_async_test;
 
 use crate::fixtures::account_jid;
 use crate::login::to_xml;
@@ -57,44 +56,40 @@ async fn assert_removal_revokes_pep_grants(access: &Endpoints) {
     assert_eq!(readable_nodes(&mut new_user(access, "ben").await).await, [""; 0]);
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "needs PostgreSQL: tests/run"]
-fn account_removal_revokes_pep_access_and_keeps_bans() {
-    run_async_test(async {
-        assert_removal_revokes_pep_grants(&SingleServer::start().await.endpoints).await;
-        assert_removal_revokes_pep_grants(&Cluster::start().await.endpoints).await;
-    });
+async fn account_removal_revokes_pep_access_and_keeps_bans() {
+    assert_removal_revokes_pep_grants(&SingleServer::start().await.endpoints).await;
+    assert_removal_revokes_pep_grants(&Cluster::start().await.endpoints).await;
 }
 
-#[test]
-fn account_removal_revokes_grants_and_keeps_bans_of_a_disabled_module() {
-    run_async_test(async {
-        let server = SingleServer::start().await;
-        let (access, room) = (&server.endpoints, "den@rooms.vesta.example");
-        let mut ben = new_user(access, "ben").await;
-        ben.send(&format!("<presence to='{room}/ben'><x xmlns='http://jabber.org/protocol/muc'/></presence>")).await;
-        let form = "<x xmlns='jabber:x:data' type='submit'><field var='muc#roomconfig_persistentroom'><value>1</value></field></x>";
-        send_iq_set(
-            &mut ben,
-            &format!("to='{room}'"),
-            &format!("<query xmlns='http://jabber.org/protocol/muc#owner'>{form}</query>"),
-        )
-        .await;
-        ben.send(&format!("<presence to='{room}/ben' type='unavailable'/>")).await;
-        ben.wait_for("the departure", |it| it.attribute("type") == Some("unavailable")).await;
-        let hall = "hall@rooms.vesta.example";
-        access.add_user(&account_jid("ann")).await;
-        run_ctl(access, &format!("room create {hall} --owner {}", account_jid("ann"))).await;
-        run_ctl(access, &format!("room affiliation {hall} {} outcast", account_jid("ben"))).await;
+#[tokio::test]
+async fn account_removal_revokes_grants_and_keeps_bans_of_a_disabled_module() {
+    let server = SingleServer::start().await;
+    let (access, room) = (&server.endpoints, "den@rooms.vesta.example");
+    let mut ben = new_user(access, "ben").await;
+    ben.send(&format!("<presence to='{room}/ben'><x xmlns='http://jabber.org/protocol/muc'/></presence>")).await;
+    let form = "<x xmlns='jabber:x:data' type='submit'><field var='muc#roomconfig_persistentroom'><value>1</value></field></x>";
+    send_iq_set(
+        &mut ben,
+        &format!("to='{room}'"),
+        &format!("<query xmlns='http://jabber.org/protocol/muc#owner'>{form}</query>"),
+    )
+    .await;
+    ben.send(&format!("<presence to='{room}/ben' type='unavailable'/>")).await;
+    ben.wait_for("the departure", |it| it.attribute("type") == Some("unavailable")).await;
+    let hall = "hall@rooms.vesta.example";
+    access.add_user(&account_jid("ann")).await;
+    run_ctl(access, &format!("room create {hall} --owner {}", account_jid("ann"))).await;
+    run_ctl(access, &format!("room affiliation {hall} {} outcast", account_jid("ben"))).await;
 
-        run_ctl(access, "setting set modules.muc.enabled false").await;
-        run_ctl(access, &format!("user remove {}", account_jid("ben"))).await;
-        let mut recreated = new_user(access, "ben").await;
-        run_ctl(access, "setting reset modules.muc.enabled").await;
-        let answer = recreated
-            .send_iq(&format!("type='get' to='{room}'"), "<query xmlns='http://jabber.org/protocol/muc#owner'/>")
-            .await;
-        assert!(to_xml(&answer).contains("<forbidden"), "{}", to_xml(&answer));
-        assert!(run_ctl(access, &format!("room affiliations {hall}")).await.contains("ben@vesta.example\toutcast"));
-    });
+    run_ctl(access, "setting set modules.muc.enabled false").await;
+    run_ctl(access, &format!("user remove {}", account_jid("ben"))).await;
+    let mut recreated = new_user(access, "ben").await;
+    run_ctl(access, "setting reset modules.muc.enabled").await;
+    let answer = recreated
+        .send_iq(&format!("type='get' to='{room}'"), "<query xmlns='http://jabber.org/protocol/muc#owner'/>")
+        .await;
+    assert!(to_xml(&answer).contains("<forbidden"), "{}", to_xml(&answer));
+    assert!(run_ctl(access, &format!("room affiliations {hall}")).await.contains("ben@vesta.example\toutcast"));
 }

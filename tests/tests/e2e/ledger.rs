@@ -18,7 +18,7 @@ use vesta_tests::ledger::relay::Relay;
 use vesta_tests::network::Network;
 use vesta_tests::process::ProcessOptions;
 use vesta_tests::redis::Redis;
-use vesta_tests::{http, poll_until, postgres, run_async_test, sandbox};
+use vesta_tests::{http, poll_until, postgres, sandbox};
 
 /// The minimum average rate of acked messages per second for a run to be valid.
 const MESSAGES_PER_SECOND_MIN: f64 = 50.0;
@@ -159,57 +159,50 @@ async fn record_history<F: Copy + Debug>(
     history
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "slow; needs PostgreSQL, root: tests/run --full faults"]
-fn nothing_acknowledged_is_lost_when_processes_of_a_cluster_die() {
-    run_async_test(async {
-        let faults = plan_faults(&Fault::ALL);
-        let (database, url) = postgres::Server::start().await;
-        // Raise the offline message quota, so that all messages sent to a client that reads nothing become offline messages when its
-        // session ends. Those over the quota would only be in its archive.
-        let large_quota = Options::with_overrides("modules.offline.messages_max = 100_000");
-        let cluster = Cluster::start_on_database(&large_quota, &url).await;
-        let stats =
-            run_with_faults(start_testbed(cluster, database, url, SEND_INTERVAL).await, &faults, Testbed::inject_fault)
-                .await;
-        let has_all_faults = Fault::ALL.iter().all(|fault| faults.contains(fault));
-        assert!(
-            stats.resumptions > 0 || !has_all_faults,
-            "no session was resumed after its connection was lost: {stats:?}"
-        );
-    });
+async fn nothing_acknowledged_is_lost_when_processes_of_a_cluster_die() {
+    let faults = plan_faults(&Fault::ALL);
+    let (database, url) = postgres::Server::start().await;
+    // Raise the offline message quota, so that all messages sent to a client that reads nothing become offline messages when its
+    // session ends. Those over the quota would only be in its archive.
+    let large_quota = Options::with_overrides("modules.offline.messages_max = 100_000");
+    let cluster = Cluster::start_on_database(&large_quota, &url).await;
+    let stats =
+        run_with_faults(start_testbed(cluster, database, url, SEND_INTERVAL).await, &faults, Testbed::inject_fault)
+            .await;
+    let has_all_faults = Fault::ALL.iter().all(|fault| faults.contains(fault));
+    assert!(
+        stats.resumptions > 0 || !has_all_faults,
+        "no session was resumed after its connection was lost: {stats:?}"
+    );
 }
 
 /// A short version of `nothing_acknowledged_is_lost_when_processes_of_a_cluster_die`, for the default test run.
-#[test]
+#[tokio::test]
 #[ignore = "needs PostgreSQL: tests/run"]
-fn short_run_loses_no_message_when_nodes_are_killed() {
-    run_async_test(async {
-        let faults = plan_faults(&[Fault::KillLeader, Fault::KillManager]);
-        let (database, url) = postgres::Server::start().await;
-        let cluster = Cluster::start_on_database(&Options::default(), &url).await;
-        let stats =
-            run_with_faults(start_testbed(cluster, database, url, SEND_INTERVAL).await, &faults, Testbed::inject_fault)
-                .await;
-        assert!(stats.resumptions > 0, "the run is invalid: no session was resumed: {stats:?}");
-    });
+async fn short_run_loses_no_message_when_nodes_are_killed() {
+    let faults = plan_faults(&[Fault::KillLeader, Fault::KillManager]);
+    let (database, url) = postgres::Server::start().await;
+    let cluster = Cluster::start_on_database(&Options::default(), &url).await;
+    let stats =
+        run_with_faults(start_testbed(cluster, database, url, SEND_INTERVAL).await, &faults, Testbed::inject_fault)
+            .await;
+    assert!(stats.resumptions > 0, "the run is invalid: no session was resumed: {stats:?}");
 }
 
 /// Tests durability (guarantee P1) with the archive disabled: messages for online users are not stored, so two nodes hold each message in
 /// memory.
-#[test]
+#[tokio::test]
 #[ignore = "slow; needs PostgreSQL, root: tests/run --full faults"]
-fn nothing_acknowledged_is_lost_without_archives() {
-    run_async_test(async {
-        let faults = plan_faults(&[Fault::KillLeader, Fault::KillManager, Fault::PauseLeader, Fault::CutLinks]);
-        let (database, url) = postgres::Server::start().await;
-        let cluster =
-            Cluster::start_on_database(&Options::with_overrides("modules.archive.enabled = false"), &url).await;
-        let testbed = start_testbed(cluster, database, url, SEND_INTERVAL).await;
-        let history = Box::pin(record_history(testbed, ArchiveMode::None, &faults, Testbed::inject_fault)).await;
-        println!("{:#?}", summarize(&history));
-        assert_eq!(find_violations_with(ArchiveMode::None, &history), []);
-    });
+async fn nothing_acknowledged_is_lost_without_archives() {
+    let faults = plan_faults(&[Fault::KillLeader, Fault::KillManager, Fault::PauseLeader, Fault::CutLinks]);
+    let (database, url) = postgres::Server::start().await;
+    let cluster = Cluster::start_on_database(&Options::with_overrides("modules.archive.enabled = false"), &url).await;
+    let testbed = start_testbed(cluster, database, url, SEND_INTERVAL).await;
+    let history = Box::pin(record_history(testbed, ArchiveMode::None, &faults, Testbed::inject_fault)).await;
+    println!("{:#?}", summarize(&history));
+    assert_eq!(find_violations_with(ArchiveMode::None, &history), []);
 }
 
 #[test]
@@ -254,20 +247,18 @@ async fn run_with_partitions(routers: usize, partitions: &[Partition]) {
     run_with_faults(testbed, partitions, inject).await;
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "slow; needs PostgreSQL: tests/run --full faults"]
-fn nothing_acknowledged_is_lost_when_the_database_fails_over() {
-    run_async_test(async { assert_no_violations(&record_database_failover(true).await) });
+async fn nothing_acknowledged_is_lost_when_the_database_fails_over() {
+    async { assert_no_violations(&record_database_failover(true).await) }.await;
 }
 
 /// Prints how much is lost in a database failover (fault F12) to an asynchronous standby, for which Vesta gives no guarantee (rule D4).
-#[test]
+#[tokio::test]
 #[ignore = "asserts nothing; needs PostgreSQL: by hand"]
-fn failover_to_an_asynchronous_standby_reports_data_loss() {
-    run_async_test(async {
-        let violations = print_violations(&record_database_failover(false).await);
-        println!("{violations} violations resulted from the loss of the primary");
-    });
+async fn failover_to_an_asynchronous_standby_reports_data_loss() {
+    let violations = print_violations(&record_database_failover(false).await);
+    println!("{violations} violations resulted from the loss of the primary");
 }
 
 /// Fault F12: the database address points to the standby before it is promoted, and the old primary later returns unaware of the failover.
@@ -306,66 +297,62 @@ async fn record_database_failover(is_synchronous: bool) -> History {
     .await
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "slow: tests/run --full faults"]
-fn nothing_acknowledged_is_lost_when_a_single_process_server_is_killed() {
-    run_async_test(async {
-        let kills = 3 * number_from_env("VESTA_LEDGER_ROUNDS", 1);
-        let mut single = SingleServer::start().await;
-        let (_relays, access) = start_relays(&single.endpoints).await;
-        let plan = Workload { account_pairs: 10, offline_accounts: 4, message_interval: Duration::from_millis(50) };
-        let mut workload = WorkloadClients::start(plan, "s", &single.endpoints, access).await;
-        workload.start_sending();
+async fn nothing_acknowledged_is_lost_when_a_single_process_server_is_killed() {
+    let kills = 3 * number_from_env("VESTA_LEDGER_ROUNDS", 1);
+    let mut single = SingleServer::start().await;
+    let (_relays, access) = start_relays(&single.endpoints).await;
+    let plan = Workload { account_pairs: 10, offline_accounts: 4, message_interval: Duration::from_millis(50) };
+    let mut workload = WorkloadClients::start(plan, "s", &single.endpoints, access).await;
+    workload.start_sending();
+    workload.wait_for_progress(MESSAGES_BETWEEN_FAULTS).await;
+    let traffic = ThroughputMeter::start(&workload);
+    for _ in 0..kills {
+        single.process.kill().await;
+        single.restart().await;
         workload.wait_for_progress(MESSAGES_BETWEEN_FAULTS).await;
-        let traffic = ThroughputMeter::start(&workload);
-        for _ in 0..kills {
-            single.process.kill().await;
-            single.restart().await;
-            workload.wait_for_progress(MESSAGES_BETWEEN_FAULTS).await;
-        }
-        traffic.finish(&workload);
-        workload.stop_and_drain().await;
-        let history = workload.into_history(ArchiveMode::Enabled).await;
-        println!("{kills} times the process was killed");
-        assert!(summarize(&history).new_sessions > 0, "the run is invalid: no client has noticed");
-        assert_no_violations(&history);
-    });
+    }
+    traffic.finish(&workload);
+    workload.stop_and_drain().await;
+    let history = workload.into_history(ArchiveMode::Enabled).await;
+    println!("{kills} times the process was killed");
+    assert!(summarize(&history).new_sessions > 0, "the run is invalid: no client has noticed");
+    assert_no_violations(&history);
 }
 
 /// Fault F19: connection managers are replaced one after the other, as by an upgrade.
-#[test]
+#[tokio::test]
 #[ignore = "slow; needs PostgreSQL: tests/run --full faults"]
-fn every_session_survives_a_rolling_drain_of_connection_managers() {
-    run_async_test(async {
-        let options = Options::with_overrides("clients.drain = '12 s'\nclients.settle = '1 s'");
-        let mut cluster = Cluster::start_with(&options).await;
-        let plan = Workload { account_pairs: 16, offline_accounts: 4, message_interval: Duration::from_millis(125) };
-        let mut workload = WorkloadClients::start(plan, "d", &cluster.endpoints, cluster.endpoints.clone()).await;
-        workload.start_sending();
+async fn every_session_survives_a_rolling_drain_of_connection_managers() {
+    let options = Options::with_overrides("clients.drain = '12 s'\nclients.settle = '1 s'");
+    let mut cluster = Cluster::start_with(&options).await;
+    let plan = Workload { account_pairs: 16, offline_accounts: 4, message_interval: Duration::from_millis(125) };
+    let mut workload = WorkloadClients::start(plan, "d", &cluster.endpoints, cluster.endpoints.clone()).await;
+    workload.start_sending();
+    workload.wait_for_progress(MESSAGES_BETWEEN_FAULTS).await;
+    let mut timer = PhaseTimer(Instant::now());
+    let traffic = ThroughputMeter::start(&workload);
+    for number in 0..cluster.managers.len() {
+        let before = workload.disconnections();
+        let status = cluster.managers[number].process.terminate().await;
+        assert_eq!(status.code(), Some(0), "{}", cluster.managers[number].process.read_log());
+        timer.print_phase(&format!(
+            "connection manager {number} has left, {} clients moved",
+            workload.disconnections() - before
+        ));
         workload.wait_for_progress(MESSAGES_BETWEEN_FAULTS).await;
-        let mut timer = PhaseTimer(Instant::now());
-        let traffic = ThroughputMeter::start(&workload);
-        for number in 0..cluster.managers.len() {
-            let before = workload.disconnections();
-            let status = cluster.managers[number].process.terminate().await;
-            assert_eq!(status.code(), Some(0), "{}", cluster.managers[number].process.read_log());
-            timer.print_phase(&format!(
-                "connection manager {number} has left, {} clients moved",
-                workload.disconnections() - before
-            ));
-            workload.wait_for_progress(MESSAGES_BETWEEN_FAULTS).await;
-            cluster.managers[number].restart();
-            cluster.wait_until_ready().await;
-        }
-        traffic.finish(&workload);
-        workload.stop_and_drain().await;
-        let history = workload.into_history(ArchiveMode::Enabled).await;
-        let stats = summarize(&history);
-        assert!(
-            stats.resumptions >= 2 * plan.account_pairs as usize,
-            "the run is invalid: not every client had to resume: {stats:?}"
-        );
-        assert_eq!(stats.new_sessions, 0, "{stats:?}");
-        assert_no_violations(&history);
-    });
+        cluster.managers[number].restart();
+        cluster.wait_until_ready().await;
+    }
+    traffic.finish(&workload);
+    workload.stop_and_drain().await;
+    let history = workload.into_history(ArchiveMode::Enabled).await;
+    let stats = summarize(&history);
+    assert!(
+        stats.resumptions >= 2 * plan.account_pairs as usize,
+        "the run is invalid: not every client had to resume: {stats:?}"
+    );
+    assert_eq!(stats.new_sessions, 0, "{stats:?}");
+    assert_no_violations(&history);
 }

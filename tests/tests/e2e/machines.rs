@@ -17,7 +17,7 @@ use vesta_tests::deployment::{Cluster, DOMAIN, Node, Options};
 use vesta_tests::ledger::nemesis::{ElectionMonitor, Testbed};
 use vesta_tests::ledger::{number_from_env, wait_for_required_event};
 use vesta_tests::player::TestClient;
-use vesta_tests::{http, poll_until, postgres, run_async_test, sandbox, with_timeout};
+use vesta_tests::{http, poll_until, postgres, sandbox, with_timeout};
 
 use crate::disks::{FAULTY_ROUTER, log_in_until_router_exits, run_shell, start_cluster_with_users};
 use crate::fixtures::{MANAGER_A, MANAGER_B, account_jid, add_test_accounts, online_client, send_until_delivered};
@@ -37,46 +37,44 @@ async fn restart_with_fake_clock(node: &mut Node, library: &Path) -> PathBuf {
 
 /// Fault F10. Every clock jumps by an hour, some forward and some back. Finally, some run 10% fast and some 10% slow. No client loses its
 /// connection, no leader changes, and archives keep growing.
-#[test]
+#[tokio::test]
 #[ignore = "slow; needs PostgreSQL: tests/run --full faults"]
-fn f10_clock_jumps_and_drift_cause_no_disconnects_or_elections() {
-    run_async_test(async {
-        let (database, url) = postgres::Server::start().await;
-        let mut cluster = Cluster::start_on_database(&Options::default(), &url).await;
-        let library = cluster.directory().join("clock.so");
-        run_shell("cc -shared -fPIC -o \"$1\" \"$2\"", &[&library, &test_source_path("wrong_clock.c")]).await;
-        let mut clocks = Vec::new();
-        for node in cluster.routers.iter_mut().chain(&mut cluster.managers) {
-            clocks.push(restart_with_fake_clock(node, &library).await);
+async fn f10_clock_jumps_and_drift_cause_no_disconnects_or_elections() {
+    let (database, url) = postgres::Server::start().await;
+    let mut cluster = Cluster::start_on_database(&Options::default(), &url).await;
+    let library = cluster.directory().join("clock.so");
+    run_shell("cc -shared -fPIC -o \"$1\" \"$2\"", &[&library, &test_source_path("wrong_clock.c")]).await;
+    let mut clocks = Vec::new();
+    for node in cluster.routers.iter_mut().chain(&mut cluster.managers) {
+        clocks.push(restart_with_fake_clock(node, &library).await);
+    }
+    cluster.wait_until_ready().await;
+    cluster.wait_for_stable_placement().await;
+    // Offsets each node's clock by `seconds` and makes it run `percent` too fast. The direction of both alternates from node to node.
+    let skew_clocks = async |testbed: &mut Testbed, (seconds, percent): (i64, i64)| {
+        let before = (testbed.clients.disconnections(), testbed.cluster.status().await.terms);
+        let directions = || [1, -1].into_iter().cycle();
+        for (clock, direction) in clocks.iter().zip(directions()) {
+            let skew = format!("{} {}", seconds * direction, percent * direction);
+            fs::write(clock, skew).expect("a writable directory");
         }
-        cluster.wait_until_ready().await;
-        cluster.wait_for_stable_placement().await;
-        // Offsets each node's clock by `seconds` and makes it run `percent` too fast. The direction of both alternates from node to node.
-        let skew_clocks = async |testbed: &mut Testbed, (seconds, percent): (i64, i64)| {
-            let before = (testbed.clients.disconnections(), testbed.cluster.status().await.terms);
-            let directions = || [1, -1].into_iter().cycle();
-            for (clock, direction) in clocks.iter().zip(directions()) {
-                let skew = format!("{} {}", seconds * direction, percent * direction);
-                fs::write(clock, skew).expect("a writable directory");
-            }
-            for ((node, clock), direction) in testbed.cluster.nodes().zip(&clocks).zip(directions()) {
-                let offset_file = clock.with_extension("told");
-                let is_skewed = async || {
-                    // Every HTTP response has a date, so the request makes the node read its clock.
-                    http::get(node.http_address, "/healthz").await?;
-                    let offset: i64 = fs::read_to_string(&offset_file).ok()?.parse().ok()?;
-                    // Expect at least ten seconds' worth of drift. It may be more, because other nodes were checked first.
-                    (percent / 10..60).contains(&(offset * direction - seconds)).then_some(())
-                };
-                wait_for_required_event(&format!("the clock of {} is skewed", node.name), is_skewed).await;
-            }
-            testbed.clients.wait_for_progress(MESSAGES_BETWEEN_FAULTS).await;
-            let after = (testbed.clients.disconnections(), testbed.cluster.status().await.terms);
-            assert_eq!(after, before, "a client disconnected or a leader changed");
-        };
-        let skews = [(3600, 0), (0, 0), (-3600, 0), (0, 10)];
-        run_with_faults(start_testbed(cluster, database, url, SEND_INTERVAL).await, &skews, skew_clocks).await;
-    });
+        for ((node, clock), direction) in testbed.cluster.nodes().zip(&clocks).zip(directions()) {
+            let offset_file = clock.with_extension("told");
+            let is_skewed = async || {
+                // Every HTTP response has a date, so the request makes the node read its clock.
+                http::get(node.http_address, "/healthz").await?;
+                let offset: i64 = fs::read_to_string(&offset_file).ok()?.parse().ok()?;
+                // Expect at least ten seconds' worth of drift. It may be more, because other nodes were checked first.
+                (percent / 10..60).contains(&(offset * direction - seconds)).then_some(())
+            };
+            wait_for_required_event(&format!("the clock of {} is skewed", node.name), is_skewed).await;
+        }
+        testbed.clients.wait_for_progress(MESSAGES_BETWEEN_FAULTS).await;
+        let after = (testbed.clients.disconnections(), testbed.cluster.status().await.terms);
+        assert_eq!(after, before, "a client disconnected or a leader changed");
+    };
+    let skews = [(3600, 0), (0, 0), (-3600, 0), (0, 10)];
+    run_with_faults(start_testbed(cluster, database, url, SEND_INTERVAL).await, &skews, skew_clocks).await;
 }
 
 fn test_source_path(name: &str) -> PathBuf {
@@ -92,28 +90,26 @@ fn starve_of_cpu(process: u32) -> Child {
 
 /// Fault F23. The router that leads the most shards gets a tenth of a core. It serves slowly or loses its leaderships, and every client
 /// makes progress. Leadership does not flap back to it.
-#[test]
+#[tokio::test]
 #[ignore = "slow; needs PostgreSQL: tests/run --full faults"]
-fn f23_cpu_starved_router_does_not_block_clients_permanently() {
+async fn f23_cpu_starved_router_does_not_block_clients_permanently() {
     /// Enough messages to last several leader leases.
     const MESSAGES_WHILE_STARVED: usize = 6 * MESSAGES_BETWEEN_FAULTS;
-    run_async_test(async {
-        let (database, url) = postgres::Server::start().await;
-        let cluster = Cluster::start_on_database(&Options::default(), &url).await;
-        let inject = async |testbed: &mut Testbed, _| {
-            let elections = ElectionMonitor::start(&testbed.cluster).await;
-            let router = testbed.busiest_router().await;
-            let process = testbed.cluster.routers[router].process.id();
-            let starving = starve_of_cpu(process);
-            testbed.clients.wait_for_progress(MESSAGES_WHILE_STARVED).await;
-            drop(starving);
-            // Resume the router, because the CPU throttling may have ended on a SIGSTOP.
-            testbed.cluster.routers[router].process.signal("CONT").await;
-            testbed.cluster.wait_until_ready().await;
-            elections.assert_no_election_storm(&testbed.cluster).await;
-        };
-        run_with_faults(start_testbed(cluster, database, url, SEND_INTERVAL).await, &["starvation"; 2], inject).await;
-    });
+    let (database, url) = postgres::Server::start().await;
+    let cluster = Cluster::start_on_database(&Options::default(), &url).await;
+    let inject = async |testbed: &mut Testbed, _| {
+        let elections = ElectionMonitor::start(&testbed.cluster).await;
+        let router = testbed.busiest_router().await;
+        let process = testbed.cluster.routers[router].process.id();
+        let starving = starve_of_cpu(process);
+        testbed.clients.wait_for_progress(MESSAGES_WHILE_STARVED).await;
+        drop(starving);
+        // Resume the router, because the CPU throttling may have ended on a SIGSTOP.
+        testbed.cluster.routers[router].process.signal("CONT").await;
+        testbed.cluster.wait_until_ready().await;
+        elections.assert_no_election_storm(&testbed.cluster).await;
+    };
+    run_with_faults(start_testbed(cluster, database, url, SEND_INTERVAL).await, &["starvation"; 2], inject).await;
 }
 
 /// Fault F21. Many clients connect to one connection manager at once, as after the loss of another. All of them log in, and existing
@@ -176,49 +172,47 @@ async fn log_in_with_retries(config: Config, logged_in: Arc<AtomicUsize>) -> Tes
 
 /// Fault F22. A connection manager near its memory limit refuses new logins. Existing sessions continue, and new clients log in at another
 /// manager.
-#[test]
+#[tokio::test]
 #[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
-fn f22_low_memory_refuses_new_logins_and_keeps_existing_sessions() {
+async fn f22_low_memory_refuses_new_logins_and_keeps_existing_sessions() {
     /// Memory headroom, more than the first sessions need.
     const MEMORY_HEADROOM_BYTES: u64 = 4 * 1024 * 1024;
     /// The sessions are divided among several accounts, because an account may have at most 64.
     const ACCOUNT_COUNT: usize = 20;
-    run_async_test(async {
-        let mut cluster = Cluster::start().await;
-        add_test_accounts(&cluster).await;
-        let manager = &mut cluster.managers[MANAGER_A];
-        let memory_limit = (manager.process.anonymous_memory_bytes() + MEMORY_HEADROOM_BYTES) / 9 * 10;
-        manager.process_options.environment.push(("VESTA_LIMITS_MEMORY".into(), format!("{memory_limit} B")));
-        manager.process.terminate().await;
-        manager.restart();
-        manager.wait_until_ready().await;
-        let mut romeo = online_client(&cluster, "romeo", "orchard", MANAGER_A).await;
-        let mut juliet = online_client(&cluster, "juliet", "balcony", MANAGER_A).await;
+    let mut cluster = Cluster::start().await;
+    add_test_accounts(&cluster).await;
+    let manager = &mut cluster.managers[MANAGER_A];
+    let memory_limit = (manager.process.anonymous_memory_bytes() + MEMORY_HEADROOM_BYTES) / 9 * 10;
+    manager.process_options.environment.push(("VESTA_LIMITS_MEMORY".into(), format!("{memory_limit} B")));
+    manager.process.terminate().await;
+    manager.restart();
+    manager.wait_until_ready().await;
+    let mut romeo = online_client(&cluster, "romeo", "orchard", MANAGER_A).await;
+    let mut juliet = online_client(&cluster, "juliet", "balcony", MANAGER_A).await;
 
-        for guest in 0..ACCOUNT_COUNT {
-            cluster.endpoints.add_user(&account_jid(&format!("guest-{guest}"))).await;
+    for guest in 0..ACCOUNT_COUNT {
+        cluster.endpoints.add_user(&account_jid(&format!("guest-{guest}"))).await;
+    }
+    let mut guests = Vec::new();
+    let refusal = loop {
+        let account = account_jid(&format!("guest-{}", guests.len() % ACCOUNT_COUNT));
+        let config = cluster.endpoints.client_config(&format!("{account}/{}", guests.len()), MANAGER_A);
+        let mut guest = TestClient::new("a guest", config);
+        match guest.try_log_in().await {
+            Ok(()) => guests.push(guest),
+            Err(error) => break error.to_string(),
         }
-        let mut guests = Vec::new();
-        let refusal = loop {
-            let account = account_jid(&format!("guest-{}", guests.len() % ACCOUNT_COUNT));
-            let config = cluster.endpoints.client_config(&format!("{account}/{}", guests.len()), MANAGER_A);
-            let mut guest = TestClient::new("a guest", config);
-            match guest.try_log_in().await {
-                Ok(()) => guests.push(guest),
-                Err(error) => break error.to_string(),
-            }
-        };
-        println!("after {} guests: {refusal}", guests.len());
-        assert!(refusal.contains("resource-constraint"), "{refusal}");
-        let refused =
-            http::fetch_metric(cluster.managers[MANAGER_A].http_address, "xmpp_server_limits_total{limit=\"Memory\"}")
-                .await;
-        assert!(refused > Some(0), "the login was not refused by the memory limit");
-        send_until_delivered(&mut romeo, &mut juliet).await;
-        send_until_delivered(guests.last_mut().expect("some guests logged in"), &mut juliet).await;
-        let mut elsewhere = online_client(&cluster, "tybalt", "street", MANAGER_B).await;
-        send_until_delivered(&mut elsewhere, &mut juliet).await;
-    });
+    };
+    println!("after {} guests: {refusal}", guests.len());
+    assert!(refusal.contains("resource-constraint"), "{refusal}");
+    let refused =
+        http::fetch_metric(cluster.managers[MANAGER_A].http_address, "xmpp_server_limits_total{limit=\"Memory\"}")
+            .await;
+    assert!(refused > Some(0), "the login was not refused by the memory limit");
+    send_until_delivered(&mut romeo, &mut juliet).await;
+    send_until_delivered(guests.last_mut().expect("some guests logged in"), &mut juliet).await;
+    let mut elsewhere = online_client(&cluster, "tybalt", "street", MANAGER_B).await;
+    send_until_delivered(&mut elsewhere, &mut juliet).await;
 }
 
 /// Limits a process to the memory that it already has, so that the kernel kills it when it allocates more. Returns its new control group.

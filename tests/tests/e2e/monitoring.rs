@@ -14,7 +14,7 @@ use vesta_tests::ledger::rooms::RoomWorkload;
 use vesta_tests::otlp::Receiver;
 use vesta_tests::process::{Process, ProcessOptions};
 use vesta_tests::prometheus::{Prometheus, monitoring_path};
-use vesta_tests::{http, poll_until, postgres, run_async_test};
+use vesta_tests::{http, poll_until, postgres};
 
 use crate::first_events::extension_settings;
 
@@ -115,96 +115,92 @@ fn assert_passes_promtool(metrics: &str) {
     assert!(promtool.wait().expect("promtool ends").success());
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "slow; needs PostgreSQL, Prometheus: tests/run --full extended"]
-fn every_query_has_data_and_faults_raise_their_alerts() {
-    run_async_test(async {
-        let (receiver, (database, url)) = (Receiver::start().await, postgres::Server::start().await);
-        let settings = format!(
-            "[telemetry]\notlp = 'http://{}'\nprotocol = 'http/protobuf'\ntrace_ratio = 0.5\n{}",
-            receiver.http_address,
-            extension_settings()
-        );
-        let mut cluster = Cluster::start_on_database(&Options::with_overrides(&settings), &url).await;
-        let prometheus = Prometheus::start_scraping(cluster.nodes().map(|node| node.http_address)).await;
-        check_queries(&cluster, &prometheus).await;
-        for node in cluster.nodes() {
-            assert_passes_promtool(&http::get(node.http_address, "/metrics").await.unwrap().1);
-            let log = node.process.read_log();
-            assert!(!log.contains("fjall") && !log.contains("lsm_tree"), "{log}");
-        }
+async fn every_query_has_data_and_faults_raise_their_alerts() {
+    let (receiver, (database, url)) = (Receiver::start().await, postgres::Server::start().await);
+    let settings = format!(
+        "[telemetry]\notlp = 'http://{}'\nprotocol = 'http/protobuf'\ntrace_ratio = 0.5\n{}",
+        receiver.http_address,
+        extension_settings()
+    );
+    let mut cluster = Cluster::start_on_database(&Options::with_overrides(&settings), &url).await;
+    let prometheus = Prometheus::start_scraping(cluster.nodes().map(|node| node.http_address)).await;
+    check_queries(&cluster, &prometheus).await;
+    for node in cluster.nodes() {
+        assert_passes_promtool(&http::get(node.http_address, "/metrics").await.unwrap().1);
+        let log = node.process.read_log();
+        assert!(!log.contains("fjall") && !log.contains("lsm_tree"), "{log}");
+    }
 
-        let files = &cluster.endpoints.certificate;
-        assert_alert_fires(&prometheus, "VestaCertificateExpiresSoon", async {
-            let key = KeyPair::from_pem(&std::fs::read_to_string(&files.key_path).unwrap()).unwrap();
-            let mut expiring = CertificateParams::new([DOMAIN.to_owned()]).unwrap();
-            let now = prometheus.query_values("vector(time())").await[0];
-            expiring.not_after = rcgen::date_time_ymd(1970, 1, 3) + Duration::from_secs_f64(now);
-            std::fs::write(&files.certificate_path, expiring.self_signed(&key).unwrap().pem()).unwrap();
-        })
-        .await;
-        assert_alert_fires(&prometheus, "VestaDatabaseDown", database.kill()).await;
-        assert_alert_fires(&prometheus, "VestaQuorumAtRisk", cluster.routers[2].process.kill()).await;
-        assert_alert_fires(&prometheus, "VestaShardWithoutLeader", cluster.routers[1].process.kill()).await;
-    });
+    let files = &cluster.endpoints.certificate;
+    assert_alert_fires(&prometheus, "VestaCertificateExpiresSoon", async {
+        let key = KeyPair::from_pem(&std::fs::read_to_string(&files.key_path).unwrap()).unwrap();
+        let mut expiring = CertificateParams::new([DOMAIN.to_owned()]).unwrap();
+        let now = prometheus.query_values("vector(time())").await[0];
+        expiring.not_after = rcgen::date_time_ymd(1970, 1, 3) + Duration::from_secs_f64(now);
+        std::fs::write(&files.certificate_path, expiring.self_signed(&key).unwrap().pem()).unwrap();
+    })
+    .await;
+    assert_alert_fires(&prometheus, "VestaDatabaseDown", database.kill()).await;
+    assert_alert_fires(&prometheus, "VestaQuorumAtRisk", cluster.routers[2].process.kill()).await;
+    assert_alert_fires(&prometheus, "VestaShardWithoutLeader", cluster.routers[1].process.kill()).await;
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "uses the Collector; needs PostgreSQL, Prometheus: tests/run --full collector"]
-fn metrics_keep_their_names_through_the_collector() {
-    run_async_test(async {
-        let (receiver, directory) = (Receiver::start().await, tempfile::tempdir().unwrap());
-        let [grpc, http, scraped] = [(); 3].map(|()| free_address(None));
-        let arguments = [
-            &format!("--config={}", monitoring_path("collector.yaml").display()),
-            &format!("--set=receivers.otlp.protocols.grpc.endpoint={grpc}"),
-            &format!("--set=receivers.otlp.protocols.http.endpoint={http}"),
-            &format!("--set=exporters.prometheus.endpoint={scraped}"),
-            &format!("--set=exporters.otlp_grpc.endpoint={}", receiver.grpc_address),
-            "--set=exporters.otlp_grpc.compression=none",
-            "--set=service.telemetry.metrics.level=none",
-        ];
-        let (program, log) = (std::env::var("VESTA_TEST_COLLECTOR").unwrap(), directory.path().join("log"));
-        let mut collector =
-            Process::start_program("otelcol", Path::new(&program), &arguments, &log, &ProcessOptions::default());
-        collector.wait_for_log("Everything is ready").await;
+async fn metrics_keep_their_names_through_the_collector() {
+    let (receiver, directory) = (Receiver::start().await, tempfile::tempdir().unwrap());
+    let [grpc, http, scraped] = [(); 3].map(|()| free_address(None));
+    let arguments = [
+        &format!("--config={}", monitoring_path("collector.yaml").display()),
+        &format!("--set=receivers.otlp.protocols.grpc.endpoint={grpc}"),
+        &format!("--set=receivers.otlp.protocols.http.endpoint={http}"),
+        &format!("--set=exporters.prometheus.endpoint={scraped}"),
+        &format!("--set=exporters.otlp_grpc.endpoint={}", receiver.grpc_address),
+        "--set=exporters.otlp_grpc.compression=none",
+        "--set=service.telemetry.metrics.level=none",
+    ];
+    let (program, log) = (std::env::var("VESTA_TEST_COLLECTOR").unwrap(), directory.path().join("log"));
+    let mut collector =
+        Process::start_program("otelcol", Path::new(&program), &arguments, &log, &ProcessOptions::default());
+    collector.wait_for_log("Everything is ready").await;
 
-        // Routers export over gRPC, and connection managers over HTTP.
-        let process_options = |name: &str| {
-            let (address, protocol) = if name.starts_with("router") { (grpc, "grpc") } else { (http, "http/protobuf") };
-            let variables = [
-                ("OTEL_EXPORTER_OTLP_ENDPOINT", &*format!("http://{address}")),
-                ("OTEL_EXPORTER_OTLP_PROTOCOL", protocol),
-                ("OTEL_EXPORTER_OTLP_COMPRESSION", "gzip"),
-                ("OTEL_METRIC_EXPORT_INTERVAL", "1000"),
-                ("OTEL_LOGS_EXPORTER", "none"),
-                ("OTEL_TRACES_SAMPLER", "always_on"),
-            ]
-            .map(|(name, value)| (name.to_owned(), value.to_owned()));
-            ProcessOptions { environment: variables.into(), ..ProcessOptions::default() }
-        };
-        let cluster = Cluster::start_with_process_options(
-            3,
-            &Options::with_overrides(&extension_settings()),
-            &postgres::create_database().await,
-            process_options,
-        )
-        .await;
-        let (exported, direct) = (
-            Prometheus::start_scraping([scraped]).await,
-            Prometheus::start_scraping(cluster.nodes().map(|it| it.http_address)).await,
-        );
-        check_queries(&cluster, &exported).await;
+    // Routers export over gRPC, and connection managers over HTTP.
+    let process_options = |name: &str| {
+        let (address, protocol) = if name.starts_with("router") { (grpc, "grpc") } else { (http, "http/protobuf") };
+        let variables = [
+            ("OTEL_EXPORTER_OTLP_ENDPOINT", &*format!("http://{address}")),
+            ("OTEL_EXPORTER_OTLP_PROTOCOL", protocol),
+            ("OTEL_EXPORTER_OTLP_COMPRESSION", "gzip"),
+            ("OTEL_METRIC_EXPORT_INTERVAL", "1000"),
+            ("OTEL_LOGS_EXPORTER", "none"),
+            ("OTEL_TRACES_SAMPLER", "always_on"),
+        ]
+        .map(|(name, value)| (name.to_owned(), value.to_owned()));
+        ProcessOptions { environment: variables.into(), ..ProcessOptions::default() }
+    };
+    let cluster = Cluster::start_with_process_options(
+        3,
+        &Options::with_overrides(&extension_settings()),
+        &postgres::create_database().await,
+        process_options,
+    )
+    .await;
+    let (exported, direct) = (
+        Prometheus::start_scraping([scraped]).await,
+        Prometheus::start_scraping(cluster.nodes().map(|it| it.http_address)).await,
+    );
+    check_queries(&cluster, &exported).await;
 
-        let names = async |prometheus: &Prometheus| -> BTreeSet<String> {
-            let all: BTreeSet<String> =
-                serde_json::from_value(prometheus.call_api("label/__name__/values", "").await).unwrap();
-            all.into_iter().filter(|name| !name.starts_with("ALERTS") && name != "target_info").collect()
-        };
-        assert_eq!(names(&exported).await, names(&direct).await);
-        poll_until("a forwarded span", async || {
-            receiver.received_telemetry().spans.iter().any(|it| it.name == "deliver").then_some(())
-        })
-        .await;
-    });
+    let names = async |prometheus: &Prometheus| -> BTreeSet<String> {
+        let all: BTreeSet<String> =
+            serde_json::from_value(prometheus.call_api("label/__name__/values", "").await).unwrap();
+        all.into_iter().filter(|name| !name.starts_with("ALERTS") && name != "target_info").collect()
+    };
+    assert_eq!(names(&exported).await, names(&direct).await);
+    poll_until("a forwarded span", async || {
+        receiver.received_telemetry().spans.iter().any(|it| it.name == "deliver").then_some(())
+    })
+    .await;
 }

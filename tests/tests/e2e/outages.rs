@@ -6,7 +6,7 @@ use tokio::time::{Instant, sleep};
 use vesta_tests::deployment::{Cluster, Options};
 use vesta_tests::ledger::clients::{Workload, WorkloadClients};
 use vesta_tests::prometheus::Prometheus;
-use vesta_tests::{http, poll_until, postgres, run_async_test};
+use vesta_tests::{http, poll_until, postgres};
 
 use crate::login::ctl_json;
 
@@ -62,41 +62,35 @@ impl Monitored {
     }
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "slow; needs PostgreSQL, Prometheus: tests/run --full extended"]
-fn full_database_is_critical_and_leaves_nodes_ready() {
-    run_async_test(async {
-        let url = postgres::create_database().await;
-        let monitored = Monitored::start(&url).await;
-        postgres::execute_sql(&url, REFUSE_MESSAGES).await;
-        monitored.assert_outage_is_reported("No space left on device").await;
-        for node in monitored.cluster.nodes() {
-            assert_eq!(http::get(node.http_address, "/readyz").await.expect("an answer").0, 200);
-        }
-    });
+async fn full_database_is_critical_and_leaves_nodes_ready() {
+    let url = postgres::create_database().await;
+    let monitored = Monitored::start(&url).await;
+    postgres::execute_sql(&url, REFUSE_MESSAGES).await;
+    monitored.assert_outage_is_reported("No space left on device").await;
+    for node in monitored.cluster.nodes() {
+        assert_eq!(http::get(node.http_address, "/readyz").await.expect("an answer").0, 200);
+    }
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "slow; needs PostgreSQL, Prometheus: tests/run --full extended"]
-fn killed_database_is_critical() {
-    run_async_test(async {
-        let (database, url) = postgres::Server::start().await;
-        let monitored = Monitored::start(&url).await;
-        database.kill().await;
-        monitored.assert_outage_is_reported("database").await;
-    });
+async fn killed_database_is_critical() {
+    let (database, url) = postgres::Server::start().await;
+    let monitored = Monitored::start(&url).await;
+    database.kill().await;
+    monitored.assert_outage_is_reported("database").await;
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "slow; needs PostgreSQL, Prometheus: tests/run --full extended"]
-fn killed_router_is_critical_only_without_a_quorum() {
-    run_async_test(async {
-        let mut monitored = Monitored::start(&postgres::create_database().await).await;
-        monitored.cluster.routers[2].process.kill().await;
-        sleep(DETECTION_TIME).await;
-        assert!(!monitored.has_raised_critical_alert().await);
-        assert_eq!(monitored.critical_problems().await, "");
-        monitored.cluster.routers[1].process.kill().await;
-        monitored.assert_outage_is_reported("shard-without-leader").await;
-    });
+async fn killed_router_is_critical_only_without_a_quorum() {
+    let mut monitored = Monitored::start(&postgres::create_database().await).await;
+    monitored.cluster.routers[2].process.kill().await;
+    sleep(DETECTION_TIME).await;
+    assert!(!monitored.has_raised_critical_alert().await);
+    assert_eq!(monitored.critical_problems().await, "");
+    monitored.cluster.routers[1].process.kill().await;
+    monitored.assert_outage_is_reported("shard-without-leader").await;
 }

@@ -11,8 +11,8 @@ use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 use tokio_rustls::TlsAcceptor;
 use vesta_tests::deployment::{DOMAIN, Options, SingleServer};
+use vesta_tests::poll_until;
 use vesta_tests::process::run_program;
-use vesta_tests::{poll_until, run_async_test};
 
 async fn version_1_acceptor(directory: &Path) -> TlsAcceptor {
     // Newer versions of OpenSSL create version 1 only on request.
@@ -27,37 +27,35 @@ async fn version_1_acceptor(directory: &Path) -> TlsAcceptor {
     Arc::new(builder.with_no_client_auth().with_cert_resolver(Arc::new(SingleCertAndKey::from(identity)))).into()
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "needs OpenSSL: tests/run --ci"]
-fn version_1_certificate_gets_its_remedy() {
-    run_async_test(async {
-        let (directory, listener) = (tempfile::tempdir().unwrap(), TcpListener::bind("127.0.0.1:0").await.unwrap());
-        let (acceptor, port) = (version_1_acceptor(directory.path()).await, listener.local_addr().unwrap().port());
-        let mut mock = JoinSet::new();
-        mock.spawn(async move {
-            while let Ok((socket, _)) = listener.accept().await {
-                drop(acceptor.accept(socket).await);
-            }
-        });
-        let settings = format!(
-            "smtp = {{ host = '127.0.0.1', port = {port}, security = 'tls', from = 'chat@example.com' }}
-            redis.url = 'rediss://127.0.0.1:{port}'
-            authentication.providers = ['internal', 'ldap', 'oidc']
-            authentication.ldap = {{ urls = ['ldaps://127.0.0.1:{port}'], base_dn = 'dc=example' }}
-            authentication.oidc = {{ issuer = 'https://127.0.0.1:{port}', client_id = 'vesta' }}
-            [[bridges.mqtt]]
-            component.domain = 'mqtt.{DOMAIN}'
-            url = 'mqtts://127.0.0.1:{port}'
-            routes = [{{ subscribe = 'a', chat = ['romeo@{DOMAIN}'] }}]"
-        );
-        let server = SingleServer::start_with(&Options::with_overrides(&settings)).await;
-        for command in [["ldap", "test", DOMAIN], ["oidc", "test", DOMAIN], ["mail", "test", "a@example.com"]] {
-            let output = format!("{:?}", server.endpoints.run_ctl(&command, "").await);
-            assert!(output.contains("Reissue it"), "{command:?}: {output}");
-        }
-        for source in ["vesta_bridges", "vesta_connection_manager"] {
-            let has_remedy = |line: &str| line.contains(source) && line.contains("Reissue it");
-            poll_until(source, async || server.process.read_log().lines().any(has_remedy).then_some(())).await;
+async fn version_1_certificate_gets_its_remedy() {
+    let (directory, listener) = (tempfile::tempdir().unwrap(), TcpListener::bind("127.0.0.1:0").await.unwrap());
+    let (acceptor, port) = (version_1_acceptor(directory.path()).await, listener.local_addr().unwrap().port());
+    let mut mock = JoinSet::new();
+    mock.spawn(async move {
+        while let Ok((socket, _)) = listener.accept().await {
+            drop(acceptor.accept(socket).await);
         }
     });
+    let settings = format!(
+        "smtp = {{ host = '127.0.0.1', port = {port}, security = 'tls', from = 'chat@example.com' }}
+        redis.url = 'rediss://127.0.0.1:{port}'
+        authentication.providers = ['internal', 'ldap', 'oidc']
+        authentication.ldap = {{ urls = ['ldaps://127.0.0.1:{port}'], base_dn = 'dc=example' }}
+        authentication.oidc = {{ issuer = 'https://127.0.0.1:{port}', client_id = 'vesta' }}
+        [[bridges.mqtt]]
+        component.domain = 'mqtt.{DOMAIN}'
+        url = 'mqtts://127.0.0.1:{port}'
+        routes = [{{ subscribe = 'a', chat = ['romeo@{DOMAIN}'] }}]"
+    );
+    let server = SingleServer::start_with(&Options::with_overrides(&settings)).await;
+    for command in [["ldap", "test", DOMAIN], ["oidc", "test", DOMAIN], ["mail", "test", "a@example.com"]] {
+        let output = format!("{:?}", server.endpoints.run_ctl(&command, "").await);
+        assert!(output.contains("Reissue it"), "{command:?}: {output}");
+    }
+    for source in ["vesta_bridges", "vesta_connection_manager"] {
+        let has_remedy = |line: &str| line.contains(source) && line.contains("Reissue it");
+        poll_until(source, async || server.process.read_log().lines().any(has_remedy).then_some(())).await;
+    }
 }

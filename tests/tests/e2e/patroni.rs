@@ -4,7 +4,7 @@ use vesta_tests::deployment::{Cluster, Options};
 use vesta_tests::ledger::check::ArchiveMode;
 use vesta_tests::ledger::clients::{Workload, WorkloadClients};
 use vesta_tests::patroni::Patroni;
-use vesta_tests::{http, poll_until, run_async_test};
+use vesta_tests::{http, poll_until};
 
 use crate::ledger::{MESSAGES_BETWEEN_FAULTS, SEND_INTERVAL, assert_no_violations};
 
@@ -25,22 +25,20 @@ async fn assert_recovered(cluster: &Cluster, clients: &mut WorkloadClients, prim
     }
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "needs PostgreSQL, Patroni: tests/run --full postgres"]
-fn switchover_and_failover_lose_no_message_and_no_session() {
-    run_async_test(Box::pin(async {
-        let mut patroni = Patroni::start().await;
-        let settings = format!("storage.retry_timeout = '60 s'\nstorage.replica_url = '{}'", patroni.url());
-        let cluster = Cluster::start_on_database(&Options::with_overrides(&settings), &patroni.url()).await;
-        let workload = Workload { account_pairs: 8, offline_accounts: 4, message_interval: SEND_INTERVAL };
-        let mut clients = WorkloadClients::start(workload, "p", &cluster.endpoints, cluster.endpoints.clone()).await;
-        clients.start_sending();
-        assert_recovered(&cluster, &mut clients, 0).await;
-        patroni.switch_over().await;
-        assert_recovered(&cluster, &mut clients, 1).await;
-        patroni.fail_over().await;
-        assert_recovered(&cluster, &mut clients, 2).await;
-        clients.stop_and_drain().await;
-        assert_no_violations(&clients.into_history(ArchiveMode::Enabled).await);
-    }));
+async fn switchover_and_failover_lose_no_message_and_no_session() {
+    let mut patroni = Patroni::start().await;
+    let settings = format!("storage.retry_timeout = '60 s'\nstorage.replica_url = '{}'", patroni.url());
+    let cluster = Cluster::start_on_database(&Options::with_overrides(&settings), &patroni.url()).await;
+    let workload = Workload { account_pairs: 8, offline_accounts: 4, message_interval: SEND_INTERVAL };
+    let mut clients = WorkloadClients::start(workload, "p", &cluster.endpoints, cluster.endpoints.clone()).await;
+    clients.start_sending();
+    assert_recovered(&cluster, &mut clients, 0).await;
+    patroni.switch_over().await;
+    assert_recovered(&cluster, &mut clients, 1).await;
+    patroni.fail_over().await;
+    assert_recovered(&cluster, &mut clients, 2).await;
+    clients.stop_and_drain().await;
+    assert_no_violations(&clients.into_history(ArchiveMode::Enabled).await);
 }

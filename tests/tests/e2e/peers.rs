@@ -12,7 +12,7 @@ use vesta_client::xmpp::payload::carbon::Direction;
 use vesta_client::xmpp::{BareJid, Jid};
 use vesta_client::{ArchivedMessage, Backoff, Client, Config, Error, Event, Events, History, Security, Trust, stanza};
 use vesta_tests::ledger::relay::Relay;
-use vesta_tests::{run_async_test, with_timeout};
+use vesta_tests::with_timeout;
 
 const PASSWORD: &str = "a rose";
 
@@ -150,135 +150,127 @@ fn numbered_bodies(numbers: std::ops::RangeInclusive<u32>) -> Vec<String> {
 }
 
 /// XEP-0198: the connection is cut repeatedly while messages flow both ways. No message is lost, duplicated or reordered.
-#[test]
+#[tokio::test]
 #[ignore = "needs Prosody, OpenSSL: tests/run --ci"]
-fn prosody_resumes_sessions_whose_connections_were_cut() {
-    run_async_test(async {
-        let prosody = Prosody::start().await;
-        let relay = Relay::start(prosody.address).await;
-        let mut juliet = prosody.online_client("juliet", "balcony", relay.address).await;
-        let mut romeo = prosody.online_client("romeo", "orchard", prosody.address).await;
-        for round in 0..5 {
-            let numbers = round * 10 + 1..=round * 10 + 10;
-            for number in numbers.clone() {
-                if number % 10 == 5 {
-                    relay.cut_connections();
-                }
-                juliet.send_chat("romeo@localhost", &number.to_string()).await;
-                romeo.send_chat("juliet@localhost", &number.to_string()).await;
+async fn prosody_resumes_sessions_whose_connections_were_cut() {
+    let prosody = Prosody::start().await;
+    let relay = Relay::start(prosody.address).await;
+    let mut juliet = prosody.online_client("juliet", "balcony", relay.address).await;
+    let mut romeo = prosody.online_client("romeo", "orchard", prosody.address).await;
+    for round in 0..5 {
+        let numbers = round * 10 + 1..=round * 10 + 10;
+        for number in numbers.clone() {
+            if number % 10 == 5 {
+                relay.cut_connections();
             }
-            let last = numbers.end().to_string();
-            assert_eq!(juliet.read_until(&last).await, numbered_bodies(numbers.clone()));
-            assert_eq!(romeo.read_until(&last).await, numbered_bodies(numbers));
+            juliet.send_chat("romeo@localhost", &number.to_string()).await;
+            romeo.send_chat("juliet@localhost", &number.to_string()).await;
         }
-        assert_eq!((juliet.resumptions, romeo.resumptions), (5, 0));
-        juliet.client.close().await;
-        romeo.client.close().await;
-    });
+        let last = numbers.end().to_string();
+        assert_eq!(juliet.read_until(&last).await, numbered_bodies(numbers.clone()));
+        assert_eq!(romeo.read_until(&last).await, numbered_bodies(numbers));
+    }
+    assert_eq!((juliet.resumptions, romeo.resumptions), (5, 0));
+    juliet.client.close().await;
+    romeo.client.close().await;
 }
 
 /// XEP-0198 §5: a restarted server has forgotten the session. The client starts a new one, and reports the stanzas that may be lost.
-#[test]
+#[tokio::test]
 #[ignore = "needs Prosody, OpenSSL: tests/run --ci"]
-fn prosody_forgets_sessions_when_it_is_restarted() {
-    run_async_test(async {
-        let prosody = Prosody::start().await;
-        let mut juliet = prosody.online_client("juliet", "balcony", prosody.address).await;
-        juliet.send_chat("romeo@localhost", "before").await;
-        juliet
-            .wait_for("an acknowledgement", |event| {
-                matches!(event, Event::Acknowledged(message) if stanza::body(&message).as_deref() == Some("before"))
-                    .then_some(())
-            })
-            .await;
-        prosody.restart().await;
-        let unacknowledged = juliet
-            .wait_for("a new session", |event| match event {
-                Event::NewSession { unacknowledged, .. } => Some(unacknowledged),
-                Event::Resumed => panic!("the restarted server resumed the session"),
-                _ => None,
-            })
-            .await;
-        assert_eq!(unacknowledged, []);
-        juliet.send_chat("juliet@localhost", "after").await;
-        juliet.client.set_available().await.expect("there is a session");
-        assert_eq!(juliet.read_until("after").await, ["after"]);
-        juliet.client.close().await;
-    });
+async fn prosody_forgets_sessions_when_it_is_restarted() {
+    let prosody = Prosody::start().await;
+    let mut juliet = prosody.online_client("juliet", "balcony", prosody.address).await;
+    juliet.send_chat("romeo@localhost", "before").await;
+    juliet
+        .wait_for("an acknowledgement", |event| {
+            matches!(event, Event::Acknowledged(message) if stanza::body(&message).as_deref() == Some("before"))
+                .then_some(())
+        })
+        .await;
+    prosody.restart().await;
+    let unacknowledged = juliet
+        .wait_for("a new session", |event| match event {
+            Event::NewSession { unacknowledged, .. } => Some(unacknowledged),
+            Event::Resumed => panic!("the restarted server resumed the session"),
+            _ => None,
+        })
+        .await;
+    assert_eq!(unacknowledged, []);
+    juliet.send_chat("juliet@localhost", "after").await;
+    juliet.client.set_available().await.expect("there is a session");
+    assert_eq!(juliet.read_until("after").await, ["after"]);
+    juliet.client.close().await;
 }
 
 /// XEP-0313: pages through the archive forward, backward, from a given message, and filtered by one contact.
-#[test]
+#[tokio::test]
 #[ignore = "needs Prosody, OpenSSL: tests/run --ci"]
-fn client_pages_through_prosodys_archive() {
-    run_async_test(async {
-        let prosody = Prosody::start().await;
-        let juliet = prosody.online_client("juliet", "balcony", prosody.address).await;
-        let mut romeo = prosody.online_client("romeo", "orchard", prosody.address).await;
-        for number in 1..=25 {
-            juliet.send_chat("romeo@localhost", &number.to_string()).await;
-        }
-        romeo.read_until("25").await;
-        let archive = || romeo.client.archive().page_size(7);
-        assert_eq!(read_archived_bodies(archive().catch_up(None)).await, numbered_bodies(1..=25));
-        let mut backwards = read_archived_bodies(archive().backwards(None)).await;
-        backwards.reverse();
-        assert_eq!(backwards, numbered_bodies(1..=25));
-        let mut pages = archive().catch_up(None);
-        let mut tenth = None;
-        for _ in 0..10 {
-            tenth = pages.next().await.expect("an archive");
-        }
-        let tenth = tenth.expect("ten messages");
-        assert_eq!(read_archived_bodies(archive().catch_up(Some(&tenth.id))).await, numbered_bodies(11..=25));
-        let contact = |name| BareJid::parse(name).expect("a bare JID");
-        assert_eq!(
-            read_archived_bodies(archive().with(contact("juliet@localhost")).catch_up(None)).await,
-            numbered_bodies(1..=25)
-        );
-        assert_eq!(read_archived_bodies(archive().with(contact("tybalt@localhost")).catch_up(None)).await, [""; 0]);
-        let mut unknown = archive().catch_up(Some("no-such-id"));
-        assert!(matches!(unknown.next().await, Err(Error::Refused(_))));
-        juliet.client.close().await;
-        romeo.client.close().await;
-    });
+async fn client_pages_through_prosodys_archive() {
+    let prosody = Prosody::start().await;
+    let juliet = prosody.online_client("juliet", "balcony", prosody.address).await;
+    let mut romeo = prosody.online_client("romeo", "orchard", prosody.address).await;
+    for number in 1..=25 {
+        juliet.send_chat("romeo@localhost", &number.to_string()).await;
+    }
+    romeo.read_until("25").await;
+    let archive = || romeo.client.archive().page_size(7);
+    assert_eq!(read_archived_bodies(archive().catch_up(None)).await, numbered_bodies(1..=25));
+    let mut backwards = read_archived_bodies(archive().backwards(None)).await;
+    backwards.reverse();
+    assert_eq!(backwards, numbered_bodies(1..=25));
+    let mut pages = archive().catch_up(None);
+    let mut tenth = None;
+    for _ in 0..10 {
+        tenth = pages.next().await.expect("an archive");
+    }
+    let tenth = tenth.expect("ten messages");
+    assert_eq!(read_archived_bodies(archive().catch_up(Some(&tenth.id))).await, numbered_bodies(11..=25));
+    let contact = |name| BareJid::parse(name).expect("a bare JID");
+    assert_eq!(
+        read_archived_bodies(archive().with(contact("juliet@localhost")).catch_up(None)).await,
+        numbered_bodies(1..=25)
+    );
+    assert_eq!(read_archived_bodies(archive().with(contact("tybalt@localhost")).catch_up(None)).await, [""; 0]);
+    let mut unknown = archive().catch_up(Some("no-such-id"));
+    assert!(matches!(unknown.next().await, Err(Error::Refused(_))));
+    juliet.client.close().await;
+    romeo.client.close().await;
 }
 
 /// XEP-0280 and XEP-0184: carbon copies in both directions, and requested delivery receipts.
-#[test]
+#[tokio::test]
 #[ignore = "needs Prosody, OpenSSL: tests/run --ci"]
-fn prosody_sends_carbons_and_routes_receipts() {
-    run_async_test(async {
-        let prosody = Prosody::start().await;
-        let juliet = prosody.online_client("juliet", "balcony", prosody.address).await;
-        let mut phone = prosody.online_client("juliet", "phone", prosody.address).await;
-        let mut romeo = prosody.online_client("romeo", "orchard", prosody.address).await;
-        phone.client.enable_carbons().await.expect("Prosody supports carbons");
-        let mut copy = async |expected: Direction, body: &str| {
-            let (direction, copied) = phone
-                .wait_for("a copy", |event| match event {
-                    Event::Carbon { direction, message, .. } => Some((direction, stanza::body(&message))),
-                    _ => None,
-                })
-                .await;
-            assert_eq!((direction, copied.as_deref()), (expected, Some(body)));
-        };
-        juliet.send_chat("romeo@localhost", "Art thou not Romeo?").await;
-        copy(Direction::Sent, "Art thou not Romeo?").await;
-        let balcony = Jid::parse("juliet@localhost/balcony").expect("a JID");
-        let message = stanza::with_receipt_request(stanza::chat(balcony.clone(), "Neither, fair saint"));
-        let sent = message.id.clone().expect("it has an id");
-        romeo.client.send(message).await.expect("there is a session");
-        copy(Direction::Received, "Neither, fair saint").await;
-        let receipt = romeo
-            .wait_for("a receipt", |event| match event {
-                Event::Delivered { id, from } => Some((id, from)),
+async fn prosody_sends_carbons_and_routes_receipts() {
+    let prosody = Prosody::start().await;
+    let juliet = prosody.online_client("juliet", "balcony", prosody.address).await;
+    let mut phone = prosody.online_client("juliet", "phone", prosody.address).await;
+    let mut romeo = prosody.online_client("romeo", "orchard", prosody.address).await;
+    phone.client.enable_carbons().await.expect("Prosody supports carbons");
+    let mut copy = async |expected: Direction, body: &str| {
+        let (direction, copied) = phone
+            .wait_for("a copy", |event| match event {
+                Event::Carbon { direction, message, .. } => Some((direction, stanza::body(&message))),
                 _ => None,
             })
             .await;
-        assert_eq!(receipt, (sent.to_string(), balcony));
-        for player in [juliet, romeo, phone] {
-            player.client.close().await;
-        }
-    });
+        assert_eq!((direction, copied.as_deref()), (expected, Some(body)));
+    };
+    juliet.send_chat("romeo@localhost", "Art thou not Romeo?").await;
+    copy(Direction::Sent, "Art thou not Romeo?").await;
+    let balcony = Jid::parse("juliet@localhost/balcony").expect("a JID");
+    let message = stanza::with_receipt_request(stanza::chat(balcony.clone(), "Neither, fair saint"));
+    let sent = message.id.clone().expect("it has an id");
+    romeo.client.send(message).await.expect("there is a session");
+    copy(Direction::Received, "Neither, fair saint").await;
+    let receipt = romeo
+        .wait_for("a receipt", |event| match event {
+            Event::Delivered { id, from } => Some((id, from)),
+            _ => None,
+        })
+        .await;
+    assert_eq!(receipt, (sent.to_string(), balcony));
+    for player in [juliet, romeo, phone] {
+        player.client.close().await;
+    }
 }

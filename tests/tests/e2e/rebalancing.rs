@@ -8,7 +8,7 @@ use vesta_tests::ledger::check::{ArchiveMode, find_violations, summarize};
 use vesta_tests::ledger::clients::{Workload, WorkloadClients};
 use vesta_tests::player::TestClient;
 use vesta_tests::process::{Process, ProcessOptions, run_program};
-use vesta_tests::{http, poll_until, run_async_test};
+use vesta_tests::{http, poll_until};
 
 /// A cluster whose balancer leads only to manager 0.
 struct Scenario {
@@ -76,91 +76,81 @@ pub async fn assert_nothing_lost(mut workload: WorkloadClients) {
     assert!(stats.resumptions > 0 && (stats.bounced_count, stats.new_sessions) == (0, 0));
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
-fn resumable_sessions_move_to_a_new_manager_without_losing_a_message() {
-    run_async_test(async {
-        let mut scenario = Scenario::start().await;
-        let workload = scenario.start_workload(2).await;
-        let unresumable = scenario.log_in("unresumable", "").await;
-        let hasty = scenario.log_in("hasty", "resume='true' max='5'").await;
-        let mut phone = scenario.log_in("phone", "resume='true'").await;
-        phone.send("<inactive xmlns='urn:xmpp:csi:0'/>").await;
+async fn resumable_sessions_move_to_a_new_manager_without_losing_a_message() {
+    let mut scenario = Scenario::start().await;
+    let workload = scenario.start_workload(2).await;
+    let unresumable = scenario.log_in("unresumable", "").await;
+    let hasty = scenario.log_in("hasty", "resume='true' max='5'").await;
+    let mut phone = scenario.log_in("phone", "resume='true'").await;
+    phone.send("<inactive xmlns='urn:xmpp:csi:0'/>").await;
 
-        scenario.scale_up().await;
-        scenario.balancer.set_targets(&scenario.cluster.endpoints.starttls_addresses[1..]);
-        wait_for_metric(&scenario.cluster.managers[0], "vesta_rebalance_sessions_total{outcome=\"moved\"}", 2).await;
-        poll_until("the status to show both managers as balanced", async || {
-            let status = scenario.cluster.endpoints.run_ctl_with_retry(&["cluster", "status"], "").await;
-            (status.matches("rebalancing: balanced").count() == 2).then_some(())
-        })
-        .await;
-        for mut client in [unresumable, hasty, phone] {
-            client.ping().await;
-        }
-        assert_nothing_lost(workload).await;
-    });
+    scenario.scale_up().await;
+    scenario.balancer.set_targets(&scenario.cluster.endpoints.starttls_addresses[1..]);
+    wait_for_metric(&scenario.cluster.managers[0], "vesta_rebalance_sessions_total{outcome=\"moved\"}", 2).await;
+    poll_until("the status to show both managers as balanced", async || {
+        let status = scenario.cluster.endpoints.run_ctl_with_retry(&["cluster", "status"], "").await;
+        (status.matches("rebalancing: balanced").count() == 2).then_some(())
+    })
+    .await;
+    for mut client in [unresumable, hasty, phone] {
+        client.ping().await;
+    }
+    assert_nothing_lost(workload).await;
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "waits for a back-off; needs PostgreSQL: tests/run --full faults"]
-fn moves_pause_while_clients_come_back_and_finish_once_the_balancer_spreads_them() {
-    run_async_test(async {
-        let mut scenario = Scenario::start().await;
-        let workload = scenario.start_workload(10).await;
-        scenario.scale_up().await;
-        scenario.wait_for_state("ineffective").await;
-        assert!(scenario.outcome_count("returned").await > 0);
-        scenario.balancer.set_targets(&scenario.cluster.endpoints.starttls_addresses);
-        scenario.wait_for_state("moving").await;
-        wait_for_metric(&scenario.cluster.managers[1], "xmpp_session_active", 4).await;
-        assert_nothing_lost(workload).await;
-    });
+async fn moves_pause_while_clients_come_back_and_finish_once_the_balancer_spreads_them() {
+    let mut scenario = Scenario::start().await;
+    let workload = scenario.start_workload(10).await;
+    scenario.scale_up().await;
+    scenario.wait_for_state("ineffective").await;
+    assert!(scenario.outcome_count("returned").await > 0);
+    scenario.balancer.set_targets(&scenario.cluster.endpoints.starttls_addresses);
+    scenario.wait_for_state("moving").await;
+    wait_for_metric(&scenario.cluster.managers[1], "xmpp_session_active", 4).await;
+    assert_nothing_lost(workload).await;
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "waits for clients that never resume; needs PostgreSQL: tests/run --full faults"]
-fn moves_wait_for_a_missing_router_and_stop_when_clients_do_not_resume() {
-    run_async_test(async {
-        let mut scenario = Scenario::start().await;
-        let mut clients = Vec::new();
-        for number in 0..16 {
-            clients.push(scenario.log_in(&format!("bot-{number}"), "resume='true'").await);
-        }
-        scenario.cluster.routers[2].process.terminate().await;
-        scenario.scale_up().await;
-        // Three times the delay.
-        tokio::time::sleep(Duration::from_secs(12)).await;
-        for client in &mut clients {
-            client.ping().await;
-        }
-        scenario.cluster.routers[2].restart();
-        scenario.cluster.wait_for_stable_placement().await;
-        scenario.wait_for_state("moving").await;
-        scenario.wait_for_state("not_resuming").await;
-        assert_eq!(scenario.outcome_count("moved").await, 0);
-    });
+async fn moves_wait_for_a_missing_router_and_stop_when_clients_do_not_resume() {
+    let mut scenario = Scenario::start().await;
+    let mut clients = Vec::new();
+    for number in 0..16 {
+        clients.push(scenario.log_in(&format!("bot-{number}"), "resume='true'").await);
+    }
+    scenario.cluster.routers[2].process.terminate().await;
+    scenario.scale_up().await;
+    // Three times the delay.
+    tokio::time::sleep(Duration::from_secs(12)).await;
+    for client in &mut clients {
+        client.ping().await;
+    }
+    scenario.cluster.routers[2].restart();
+    scenario.cluster.wait_for_stable_placement().await;
+    scenario.wait_for_state("moving").await;
+    scenario.wait_for_state("not_resuming").await;
+    assert_eq!(scenario.outcome_count("moved").await, 0);
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "needs PostgreSQL, Java: tests/run --full smack"]
-fn smack_resumes_after_a_move_and_reconnects_after_a_drain() {
-    run_async_test(async {
-        let classpath = run_program(concat!(env!("CARGO_MANIFEST_DIR"), "/interop/classpath"), &[]).await;
-        let mut scenario = Scenario::start().await;
-        let (port, log) =
-            (scenario.balancer.address.port().to_string(), scenario.cluster.directory().join("smack.log"));
-        let arguments = ["-cp", classpath.trim(), "interop.Reconnector", &port, DOMAIN, "romeo", PASSWORD];
-        let mut smack = Process::start_program("Smack", "java".as_ref(), &arguments, &log, &ProcessOptions::default());
-        smack.wait_for_log("login 1: new session").await;
-        let _unresumable =
-            [scenario.log_in("a", "").await, scenario.log_in("b", "").await, scenario.log_in("c", "").await];
+async fn smack_resumes_after_a_move_and_reconnects_after_a_drain() {
+    let classpath = run_program(concat!(env!("CARGO_MANIFEST_DIR"), "/interop/classpath"), &[]).await;
+    let mut scenario = Scenario::start().await;
+    let (port, log) = (scenario.balancer.address.port().to_string(), scenario.cluster.directory().join("smack.log"));
+    let arguments = ["-cp", classpath.trim(), "interop.Reconnector", &port, DOMAIN, "romeo", PASSWORD];
+    let mut smack = Process::start_program("Smack", "java".as_ref(), &arguments, &log, &ProcessOptions::default());
+    smack.wait_for_log("login 1: new session").await;
+    let _unresumable = [scenario.log_in("a", "").await, scenario.log_in("b", "").await, scenario.log_in("c", "").await];
 
-        scenario.scale_up().await;
-        scenario.balancer.set_targets(&scenario.cluster.endpoints.starttls_addresses[1..]);
-        smack.wait_for_log("login 2: resumed").await;
-        scenario.balancer.set_targets(&scenario.cluster.endpoints.starttls_addresses[..1]);
-        scenario.cluster.managers[1].process.terminate().await;
-        smack.wait_for_log("login 3: new session").await;
-    });
+    scenario.scale_up().await;
+    scenario.balancer.set_targets(&scenario.cluster.endpoints.starttls_addresses[1..]);
+    smack.wait_for_log("login 2: resumed").await;
+    scenario.balancer.set_targets(&scenario.cluster.endpoints.starttls_addresses[..1]);
+    scenario.cluster.managers[1].process.terminate().await;
+    smack.wait_for_log("login 3: new session").await;
 }

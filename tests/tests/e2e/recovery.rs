@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use vesta_tests::deployment::{Cluster, Options};
-use vesta_tests::{postgres, run_async_test, sandbox};
+use vesta_tests::{postgres, sandbox};
 
 use crate::faults::partition_minority;
 use crate::ledger::{MESSAGES_BETWEEN_FAULTS, SEND_INTERVAL, start_testbed};
@@ -23,29 +23,27 @@ pub fn report_durations(label: &str, mut times: Vec<Duration>, target: Duration)
 }
 
 /// Kills the router that leads a third of the shards. All clients send continuously, so the slowest message measures the outage.
-#[test]
+#[tokio::test]
 #[ignore = "a benchmark; needs PostgreSQL: tests/run --full large"]
-fn messages_flow_again_after_a_leader_was_killed() {
-    run_async_test(async {
-        let (database, url) = postgres::Server::start().await;
-        let cluster = Cluster::start_on_database(&Options::default(), &url).await;
-        let mut testbed = start_testbed(cluster, database, url, SEND_INTERVAL).await;
-        testbed.clients.start_sending();
+async fn messages_flow_again_after_a_leader_was_killed() {
+    let (database, url) = postgres::Server::start().await;
+    let cluster = Cluster::start_on_database(&Options::default(), &url).await;
+    let mut testbed = start_testbed(cluster, database, url, SEND_INTERVAL).await;
+    testbed.clients.start_sending();
+    testbed.clients.wait_for_progress(MESSAGES_BETWEEN_FAULTS).await;
+    let mut times = Vec::new();
+    for _ in 0..REPETITIONS {
+        let router = testbed.busiest_router().await;
+        testbed.clients.take_latencies();
+        testbed.cluster.routers[router].process.kill().await;
+        testbed.wait_for_leader_failover(router).await;
         testbed.clients.wait_for_progress(MESSAGES_BETWEEN_FAULTS).await;
-        let mut times = Vec::new();
-        for _ in 0..REPETITIONS {
-            let router = testbed.busiest_router().await;
-            testbed.clients.take_latencies();
-            testbed.cluster.routers[router].process.kill().await;
-            testbed.wait_for_leader_failover(router).await;
-            testbed.clients.wait_for_progress(MESSAGES_BETWEEN_FAULTS).await;
-            times.extend(testbed.clients.max_latency_per_pair().pop());
-            testbed.cluster.routers[router].restart();
-            testbed.cluster.wait_until_ready().await;
-            testbed.cluster.wait_for_stable_placement().await;
-        }
-        report_durations("messages flowed again after a leader was killed", times, Duration::from_secs(3));
-    });
+        times.extend(testbed.clients.max_latency_per_pair().pop());
+        testbed.cluster.routers[router].restart();
+        testbed.cluster.wait_until_ready().await;
+        testbed.cluster.wait_for_stable_placement().await;
+    }
+    report_durations("messages flowed again after a leader was killed", times, Duration::from_secs(3));
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use vesta_client::xmpp::{Element, ns};
 use vesta_tests::deployment::{Cluster, DOMAIN, Endpoints, Options};
 use vesta_tests::player::TestClient;
-use vesta_tests::{poll_until, postgres, run_async_test};
+use vesta_tests::{poll_until, postgres};
 
 /// Enough rooms that every router leads the shard of at least one.
 const ROOM_COUNT: usize = 12;
@@ -52,51 +52,45 @@ async fn assert_recreated_account_cannot_join(access: &Endpoints, name: &str) {
     }
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "needs PostgreSQL: tests/run"]
-fn removal_revokes_affiliations_and_stores_no_unacked_message() {
-    run_async_test(async {
-        let cluster = Cluster::start_with(&Options::with_overrides("modules.registration.enabled = true")).await;
-        let mut juliet = create_owner_of_members_only_rooms(&cluster.endpoints, "juliet").await;
-        juliet.send(&format!("<enable xmlns='{}'/>", ns::STREAM_MANAGEMENT)).await;
-        juliet.wait_for("<enabled/>", |it| it.name() == "enabled").await;
-        let mut romeo = new_user(&cluster.endpoints, "romeo").await;
-        let message =
-            |id| format!("<message type='chat' id='{id}' to='{}'><body>Hi</body></message>", juliet.address());
-        romeo.send(&(1..=1_000).map(message).collect::<String>()).await;
-        juliet.wait_for("the last message", |it| it.attribute("id") == Some("1000")).await;
+async fn removal_revokes_affiliations_and_stores_no_unacked_message() {
+    let cluster = Cluster::start_with(&Options::with_overrides("modules.registration.enabled = true")).await;
+    let mut juliet = create_owner_of_members_only_rooms(&cluster.endpoints, "juliet").await;
+    juliet.send(&format!("<enable xmlns='{}'/>", ns::STREAM_MANAGEMENT)).await;
+    juliet.wait_for("<enabled/>", |it| it.name() == "enabled").await;
+    let mut romeo = new_user(&cluster.endpoints, "romeo").await;
+    let message = |id| format!("<message type='chat' id='{id}' to='{}'><body>Hi</body></message>", juliet.address());
+    romeo.send(&(1..=1_000).map(message).collect::<String>()).await;
+    juliet.wait_for("the last message", |it| it.attribute("id") == Some("1000")).await;
 
-        let answer = juliet.send_iq("type='set'", "<query xmlns='jabber:iq:register'><remove/></query>").await;
-        assert_eq!(answer.attribute("type"), Some("result"), "{answer:?}");
-        juliet.receive_until_closed().await;
-        assert_recreated_account_cannot_join(&cluster.endpoints, "juliet").await;
-        for router in &cluster.routers {
-            let log = router.process.read_log();
-            assert!(!log.contains("database write failed") && log.matches("does not exist").count() <= 1, "{log}");
-        }
-    });
+    let answer = juliet.send_iq("type='set'", "<query xmlns='jabber:iq:register'><remove/></query>").await;
+    assert_eq!(answer.attribute("type"), Some("result"), "{answer:?}");
+    juliet.receive_until_closed().await;
+    assert_recreated_account_cannot_join(&cluster.endpoints, "juliet").await;
+    for router in &cluster.routers {
+        let log = router.process.read_log();
+        assert!(!log.contains("database write failed") && log.matches("does not exist").count() <= 1, "{log}");
+    }
 }
 
 /// The SQL statements simulate the first step of a removal, as if its router had been killed right after that step.
-#[test]
+#[tokio::test]
 #[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
-fn an_interrupted_removal_is_finished_by_another_router() {
-    run_async_test(async {
-        let database = postgres::create_database().await;
-        let mut cluster = Cluster::start_on_database(&Options::default(), &database).await;
-        create_owner_of_members_only_rooms(&cluster.endpoints, "juliet").await.close_stream().await;
-        let account = account_jid("juliet");
-        let sql = format!(
-            "DELETE FROM accounts WHERE account = '{account}'; INSERT INTO pending_removals VALUES ('{account}')"
-        );
-        postgres::execute_sql(&database, &sql).await;
-        cluster.routers[1].process.kill().await;
+async fn an_interrupted_removal_is_finished_by_another_router() {
+    let database = postgres::create_database().await;
+    let mut cluster = Cluster::start_on_database(&Options::default(), &database).await;
+    create_owner_of_members_only_rooms(&cluster.endpoints, "juliet").await.close_stream().await;
+    let account = account_jid("juliet");
+    let sql =
+        format!("DELETE FROM accounts WHERE account = '{account}'; INSERT INTO pending_removals VALUES ('{account}')");
+    postgres::execute_sql(&database, &sql).await;
+    cluster.routers[1].process.kill().await;
 
-        let affiliations = format!("SELECT count(*) FROM account_data WHERE key LIKE '%:{account}'");
-        poll_until("the affiliations to be revoked", async || {
-            (postgres::execute_sql(&database, &affiliations).await == "0").then_some(())
-        })
-        .await;
-        assert_recreated_account_cannot_join(&cluster.endpoints, "juliet").await;
-    });
+    let affiliations = format!("SELECT count(*) FROM account_data WHERE key LIKE '%:{account}'");
+    poll_until("the affiliations to be revoked", async || {
+        (postgres::execute_sql(&database, &affiliations).await == "0").then_some(())
+    })
+    .await;
+    assert_recreated_account_cannot_join(&cluster.endpoints, "juliet").await;
 }

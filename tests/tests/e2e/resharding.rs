@@ -10,7 +10,7 @@ use vesta_tests::ledger::clients::{Workload, WorkloadClients};
 use vesta_tests::ledger::history::Event;
 use vesta_tests::player::TestClient;
 use vesta_tests::process::{Output, ProcessOptions, run_vesta};
-use vesta_tests::{poll_until, postgres, run_async_test};
+use vesta_tests::{poll_until, postgres};
 use vesta_xmpp::{Envelope, Jid, MessageType, PresenceType, StanzaType, ns};
 
 use crate::federation::components::{COMPONENT_DOMAIN, new_component, server_options, start_component};
@@ -110,45 +110,43 @@ async fn expect_queued_messages(cluster: &Cluster, count: usize) {
     }
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "needs PostgreSQL: tests/run"]
-fn queued_messages_and_a_components_occupant_survive() {
-    run_async_test(async {
-        let (listen, url) = (free_address(None), postgres::create_database().await);
-        let mut options = server_options(listen, "[modules.archive]\nenabled = false");
-        options.node_overrides.insert("manager-1".into(), format!("components.listen = ['{}']", free_address(None)));
-        let mut cluster = Cluster::start_on_database(&options, &url).await;
-        queue_for_detached_session(&cluster, 3).await;
-        let config = cluster.endpoints.client_config(&account_jid("romeo"), 0);
-        let mut romeo = User::new_online(config.clone()).await;
-        romeo.join_room(ROOM, "romeo").await;
-        let (component, _task) = start_component(new_component(listen, "secret")).await;
-        let bot = Jid::parse(&format!("bot@{COMPONENT_DOMAIN}/bridge")).unwrap();
-        let mut join = Envelope::new(StanzaType::Presence(PresenceType::Available)).with_from(bot.clone());
-        join.content = format!("<x xmlns='{}'/>", ns::MUC).into();
-        component.send(join.with_to(Jid::parse(&format!("{ROOM}/bot")).unwrap())).await.unwrap();
-        romeo.expect_stanza(&["<presence", &format!("{ROOM}/bot")]).await;
-        drop(romeo);
+async fn queued_messages_and_a_components_occupant_survive() {
+    let (listen, url) = (free_address(None), postgres::create_database().await);
+    let mut options = server_options(listen, "[modules.archive]\nenabled = false");
+    options.node_overrides.insert("manager-1".into(), format!("components.listen = ['{}']", free_address(None)));
+    let mut cluster = Cluster::start_on_database(&options, &url).await;
+    queue_for_detached_session(&cluster, 3).await;
+    let config = cluster.endpoints.client_config(&account_jid("romeo"), 0);
+    let mut romeo = User::new_online(config.clone()).await;
+    romeo.join_room(ROOM, "romeo").await;
+    let (component, _task) = start_component(new_component(listen, "secret")).await;
+    let bot = Jid::parse(&format!("bot@{COMPONENT_DOMAIN}/bridge")).unwrap();
+    let mut join = Envelope::new(StanzaType::Presence(PresenceType::Available)).with_from(bot.clone());
+    join.content = format!("<x xmlns='{}'/>", ns::MUC).into();
+    component.send(join.with_to(Jid::parse(&format!("{ROOM}/bot")).unwrap())).await.unwrap();
+    romeo.expect_stanza(&["<presence", &format!("{ROOM}/bot")]).await;
+    drop(romeo);
 
-        for count in [0, 4097] {
-            assert_refused(&cluster.routers[0], count, "1 to 4096").await;
-        }
-        let old_generation = postgres::execute_sql(&url, "SELECT max(generation) FROM fences").await;
-        begin(&cluster.routers[1], 3).await;
-        begin(&cluster.routers[2], 3).await;
-        wait_for_shards(&cluster.routers[0], 3).await;
+    for count in [0, 4097] {
+        assert_refused(&cluster.routers[0], count, "1 to 4096").await;
+    }
+    let old_generation = postgres::execute_sql(&url, "SELECT max(generation) FROM fences").await;
+    begin(&cluster.routers[1], 3).await;
+    begin(&cluster.routers[2], 3).await;
+    wait_for_shards(&cluster.routers[0], 3).await;
 
-        let fenced = format!("SELECT count(*) FROM fences WHERE generation > {old_generation}");
-        assert_eq!(postgres::execute_sql(&url, &fenced).await.trim(), "8", "every old shard is fenced");
-        expect_queued_messages(&cluster, 3).await;
-        let mut romeo = User::new_online(config).await;
-        romeo.join_room(ROOM, "romeo").await;
-        let message = vesta_client::stanza::message(MessageType::Groupchat, Jid::parse(ROOM).unwrap(), "still here");
-        component.send(message.with_from(bot)).await.unwrap();
-        romeo.expect_stanza(&[&format!("{ROOM}/bot"), "still here"]).await;
-        assert!(ctl(&cluster.routers[0], "audit list").await.expect_success().contains("cluster.reshard"));
-        cluster.routers[0].process.wait_for_log("deleted the Raft data of replaced shards").await;
-    });
+    let fenced = format!("SELECT count(*) FROM fences WHERE generation > {old_generation}");
+    assert_eq!(postgres::execute_sql(&url, &fenced).await.trim(), "8", "every old shard is fenced");
+    expect_queued_messages(&cluster, 3).await;
+    let mut romeo = User::new_online(config).await;
+    romeo.join_room(ROOM, "romeo").await;
+    let message = vesta_client::stanza::message(MessageType::Groupchat, Jid::parse(ROOM).unwrap(), "still here");
+    component.send(message.with_from(bot)).await.unwrap();
+    romeo.expect_stanza(&[&format!("{ROOM}/bot"), "still here"]).await;
+    assert!(ctl(&cluster.routers[0], "audit list").await.expect_success().contains("cluster.reshard"));
+    cluster.routers[0].process.wait_for_log("deleted the Raft data of replaced shards").await;
 }
 
 /// What happens to the leader of `meta` during a change.
@@ -210,63 +208,59 @@ async fn run_ledger(archives: ArchiveMode, changes: &[(usize, Fault)]) {
     assert_all_delivered(workload, archives).await;
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "slow; needs PostgreSQL: tests/run --full faults"]
-fn slow_ledger_holds_when_a_router_fails_in_any_phase() {
+async fn slow_ledger_holds_when_a_router_fails_in_any_phase() {
     const CHANGES: [(usize, Fault); 4] = [
         (13, Fault::KilledWhileSessionsEnd),
         (3, Fault::PausedThroughout),
         (6, Fault::KilledWhileShardsStart),
         (1, Fault::KilledAtOnce),
     ];
-    run_async_test(run_ledger(ArchiveMode::Enabled, &CHANGES));
+    run_ledger(ArchiveMode::Enabled, &CHANGES).await;
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "slow; needs PostgreSQL: tests/run --full faults"]
-fn slow_ledger_holds_without_archives() {
-    run_async_test(run_ledger(ArchiveMode::None, &[(12, Fault::None), (5, Fault::KilledWhileSessionsEnd)]));
+async fn slow_ledger_holds_without_archives() {
+    run_ledger(ArchiveMode::None, &[(12, Fault::None), (5, Fault::KilledWhileSessionsEnd)]).await;
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "slow; needs PostgreSQL: tests/run --full faults"]
-fn slow_backlog_survives_the_death_of_all_routers() {
+async fn slow_backlog_survives_the_death_of_all_routers() {
     /// More than an account may write at a time.
     const BACKLOG: usize = 1_100;
-    run_async_test(async {
-        let options = Options::with_overrides("modules.archive.enabled = false\nmodules.offline.messages_max = 5000");
-        let mut cluster = Cluster::start_with(&options).await;
-        queue_for_detached_session(&cluster, BACKLOG).await;
-        begin(&cluster.routers[0], 5).await;
-        assert_refused(&cluster.routers[1], 6, "in progress").await;
-        for router in &mut cluster.routers {
-            router.process.kill().await;
-        }
-        cluster.routers.iter_mut().for_each(Node::restart);
-        wait_for_shards(&cluster.routers[0], 5).await;
-        cluster.wait_until_ready().await;
-        expect_queued_messages(&cluster, BACKLOG).await;
-    });
+    let options = Options::with_overrides("modules.archive.enabled = false\nmodules.offline.messages_max = 5000");
+    let mut cluster = Cluster::start_with(&options).await;
+    queue_for_detached_session(&cluster, BACKLOG).await;
+    begin(&cluster.routers[0], 5).await;
+    assert_refused(&cluster.routers[1], 6, "in progress").await;
+    for router in &mut cluster.routers {
+        router.process.kill().await;
+    }
+    cluster.routers.iter_mut().for_each(Node::restart);
+    wait_for_shards(&cluster.routers[0], 5).await;
+    cluster.wait_until_ready().await;
+    expect_queued_messages(&cluster, BACKLOG).await;
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "slow; needs PostgreSQL: tests/run --full faults"]
-fn slow_late_ack_prevents_a_second_delivery() {
-    run_async_test(async {
-        let (url, jid) = (postgres::create_database().await, account_jid("juliet"));
-        let cluster = Cluster::start_on_database(&Options::default(), &url).await;
-        cluster.endpoints.add_user(&jid).await;
-        let mut juliet = TestClient::new_online("juliet", cluster.endpoints.client_config(&jid, 0)).await;
-        juliet.send("<enable xmlns='urn:xmpp:sm:3' resume='true'/>").await;
-        juliet.wait_for("stream management", |it| it.name() == "enabled").await;
-        juliet.send(&format!("<message type='chat' to='{jid}'><body>Once</body></message>")).await;
-        juliet.wait_for("the message", |it| it.name() == "message").await;
-        begin(&cluster.routers[0], 3).await;
-        tokio::time::sleep(Duration::from_millis(3_500)).await;
-        juliet.try_send("<a xmlns='urn:xmpp:sm:3' h='1'/>").await;
-        wait_for_shards(&cluster.routers[0], 3).await;
-        assert_eq!(postgres::execute_sql(&url, "SELECT count(*) FROM log_entries WHERE waiting").await.trim(), "0");
-    });
+async fn slow_late_ack_prevents_a_second_delivery() {
+    let (url, jid) = (postgres::create_database().await, account_jid("juliet"));
+    let cluster = Cluster::start_on_database(&Options::default(), &url).await;
+    cluster.endpoints.add_user(&jid).await;
+    let mut juliet = TestClient::new_online("juliet", cluster.endpoints.client_config(&jid, 0)).await;
+    juliet.send("<enable xmlns='urn:xmpp:sm:3' resume='true'/>").await;
+    juliet.wait_for("stream management", |it| it.name() == "enabled").await;
+    juliet.send(&format!("<message type='chat' to='{jid}'><body>Once</body></message>")).await;
+    juliet.wait_for("the message", |it| it.name() == "message").await;
+    begin(&cluster.routers[0], 3).await;
+    tokio::time::sleep(Duration::from_millis(3_500)).await;
+    juliet.try_send("<a xmlns='urn:xmpp:sm:3' h='1'/>").await;
+    wait_for_shards(&cluster.routers[0], 3).await;
+    assert_eq!(postgres::execute_sql(&url, "SELECT count(*) FROM log_entries WHERE waiting").await.trim(), "0");
 }
 
 /// Makes writes to `table` fail as after a lock timeout, until the function `refuse` is dropped.
@@ -302,16 +296,16 @@ async fn reshard_with_failing_database(has_new_leaders: bool) {
     expect_queued_messages(&cluster, 3).await;
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "slow; needs PostgreSQL: tests/run --full faults"]
-fn slow_queued_messages_survive_failed_writes() {
-    run_async_test(reshard_with_failing_database(false));
+async fn slow_queued_messages_survive_failed_writes() {
+    reshard_with_failing_database(false).await;
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "slow; needs PostgreSQL: tests/run --full faults"]
-fn slow_queued_messages_survive_failed_reads_of_a_new_leader() {
-    run_async_test(reshard_with_failing_database(true));
+async fn slow_queued_messages_survive_failed_reads_of_a_new_leader() {
+    reshard_with_failing_database(true).await;
 }
 
 async fn restart_routers(cluster: &mut Cluster, shards: u32, auto_reshard: bool) {
@@ -326,56 +320,49 @@ async fn restart_routers(cluster: &mut Cluster, shards: u32, auto_reshard: bool)
     }
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "slow; needs PostgreSQL: tests/run --full faults"]
-fn slow_configuration_reshards_only_when_it_changes() {
-    run_async_test(async {
-        let mut cluster = Cluster::start().await;
-        restart_routers(&mut cluster, 64, true).await;
-        let has_warned = |router: &&Node| router.process.read_log().contains("keeps its number of shards");
-        poll_until("the warning", async || cluster.routers.iter().find(has_warned).map(drop)).await;
-        wait_for_shards(&cluster.routers[0], 8).await;
+async fn slow_configuration_reshards_only_when_it_changes() {
+    let mut cluster = Cluster::start().await;
+    restart_routers(&mut cluster, 64, true).await;
+    let has_warned = |router: &&Node| router.process.read_log().contains("keeps its number of shards");
+    poll_until("the warning", async || cluster.routers.iter().find(has_warned).map(drop)).await;
+    wait_for_shards(&cluster.routers[0], 8).await;
 
-        restart_routers(&mut cluster, 4, true).await;
-        wait_for_shards(&cluster.routers[0], 4).await;
-        let audit = ctl(&cluster.routers[0], "audit list --search reshard").await.stdout;
-        assert!(
-            audit.lines().count() == 1 && audit.contains("the server") && audit.contains(r#"{"shards":4}"#),
-            "{audit}"
-        );
+    restart_routers(&mut cluster, 4, true).await;
+    wait_for_shards(&cluster.routers[0], 4).await;
+    let audit = ctl(&cluster.routers[0], "audit list --search reshard").await.stdout;
+    assert!(audit.lines().count() == 1 && audit.contains("the server") && audit.contains(r#"{"shards":4}"#), "{audit}");
 
-        begin(&cluster.routers[0], 6).await;
-        println!("{}", ctl(&cluster.routers[0], "cluster reshard 6 --wait").await.expect_success());
-        restart_routers(&mut cluster, 4, true).await;
-        restart_routers(&mut cluster, 8, false).await;
-        wait_for_shards(&cluster.routers[0], 6).await;
-    });
+    begin(&cluster.routers[0], 6).await;
+    println!("{}", ctl(&cluster.routers[0], "cluster reshard 6 --wait").await.expect_success());
+    restart_routers(&mut cluster, 4, true).await;
+    restart_routers(&mut cluster, 8, false).await;
+    wait_for_shards(&cluster.routers[0], 6).await;
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "uses a release's binary; needs PostgreSQL: tests/run --full upgrade"]
-fn cluster_survives_a_rolling_upgrade_and_reshards_only_afterwards() {
-    run_async_test(async {
-        let previous = std::env::var_os("VESTA_PREVIOUS_BINARY").expect("VESTA_PREVIOUS_BINARY names an older build");
-        let old = |_: &str| ProcessOptions { program: Some(previous.clone().into()), ..ProcessOptions::default() };
-        let url = postgres::create_database().await;
-        let mut cluster = Cluster::start_with_process_options(3, &Options::default(), &url, old).await;
-        let (first, others) = cluster.routers.split_first_mut().expect("a router");
-        upgrade(first).await;
-        let can_reshard = wait_for_status(first, "a status", |_| true).await["feature_level"].as_u64() >= Some(9);
-        for node in others.iter_mut().chain(&mut cluster.managers) {
-            let has_managers = |status: &Value| status["connection_managers"][1].is_object();
-            wait_for_status(first, "both connection managers", has_managers).await;
-            if !can_reshard {
-                assert_refused(first, 4, &node.name).await;
-            }
-            upgrade(node).await;
+async fn cluster_survives_a_rolling_upgrade_and_reshards_only_afterwards() {
+    let previous = std::env::var_os("VESTA_PREVIOUS_BINARY").expect("VESTA_PREVIOUS_BINARY names an older build");
+    let old = |_: &str| ProcessOptions { program: Some(previous.clone().into()), ..ProcessOptions::default() };
+    let url = postgres::create_database().await;
+    let mut cluster = Cluster::start_with_process_options(3, &Options::default(), &url, old).await;
+    let (first, others) = cluster.routers.split_first_mut().expect("a router");
+    upgrade(first).await;
+    let can_reshard = wait_for_status(first, "a status", |_| true).await["feature_level"].as_u64() >= Some(9);
+    for node in others.iter_mut().chain(&mut cluster.managers) {
+        let has_managers = |status: &Value| status["connection_managers"][1].is_object();
+        wait_for_status(first, "both connection managers", has_managers).await;
+        if !can_reshard {
+            assert_refused(first, 4, &node.name).await;
         }
-        queue_for_detached_session(&cluster, 3).await;
-        begin(&cluster.routers[0], 4).await;
-        wait_for_shards(&cluster.routers[0], 4).await;
-        expect_queued_messages(&cluster, 3).await;
-    });
+        upgrade(node).await;
+    }
+    queue_for_detached_session(&cluster, 3).await;
+    begin(&cluster.routers[0], 4).await;
+    wait_for_shards(&cluster.routers[0], 4).await;
+    expect_queued_messages(&cluster, 3).await;
 }
 
 async fn upgrade(node: &mut Node) {

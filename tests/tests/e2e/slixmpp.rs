@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::Command;
 use vesta_tests::deployment::{Cluster, DOMAIN, Endpoints, Options, PASSWORD, SingleServer};
-use vesta_tests::{run_async_test, with_timeout};
+use vesta_tests::with_timeout;
 
 /// The Python interpreter that has slixmpp. `tests/slixmpp/install` installs it if necessary.
 pub async fn python_path() -> PathBuf {
@@ -42,105 +42,87 @@ async fn run_script(script: &str, access: &Endpoints, mut drop_connection: impl 
     assert!(status.success(), "the slixmpp script failed: {status}");
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "needs PostgreSQL, slixmpp: tests/run --ci"]
-fn slixmpp_xep_conformance_checks_pass() {
-    run_async_test(async {
-        let no_drop = async || panic!("no connection is to be lost");
-        run_script("conform.py", &SingleServer::start().await.endpoints, no_drop).await;
-        run_script("conform.py", &Cluster::start().await.endpoints, no_drop).await;
-    });
+async fn slixmpp_xep_conformance_checks_pass() {
+    let no_drop = async || panic!("no connection is to be lost");
+    run_script("conform.py", &SingleServer::start().await.endpoints, no_drop).await;
+    run_script("conform.py", &Cluster::start().await.endpoints, no_drop).await;
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "needs PostgreSQL, slixmpp: tests/run --ci"]
-fn slixmpp_muc_conformance_checks_pass() {
-    run_async_test(async {
-        let no_drop = async || panic!("no connection is to be lost");
-        run_script("rooms.py", &SingleServer::start().await.endpoints, no_drop).await;
-        run_script("rooms.py", &Cluster::start().await.endpoints, no_drop).await;
-    });
+async fn slixmpp_muc_conformance_checks_pass() {
+    let no_drop = async || panic!("no connection is to be lost");
+    run_script("rooms.py", &SingleServer::start().await.endpoints, no_drop).await;
+    run_script("rooms.py", &Cluster::start().await.endpoints, no_drop).await;
 }
 
 /// Runs each use case of XEP-0045.
-#[test]
+#[tokio::test]
 #[ignore = "slow; needs PostgreSQL, slixmpp: tests/run --full extended"]
-fn slixmpp_completes_every_muc_use_case() {
-    run_async_test(async {
-        let no_drop = async || panic!("no connection is to be lost");
-        run_script("muc.py", &SingleServer::start().await.endpoints, no_drop).await;
-        run_script("muc.py", &Cluster::start().await.endpoints, no_drop).await;
-    });
+async fn slixmpp_completes_every_muc_use_case() {
+    let no_drop = async || panic!("no connection is to be lost");
+    run_script("muc.py", &SingleServer::start().await.endpoints, no_drop).await;
+    run_script("muc.py", &Cluster::start().await.endpoints, no_drop).await;
 }
 
 /// XEP-0050: ad-hoc commands on the MUC service.
-#[test]
+#[tokio::test]
 #[ignore = "slow; needs PostgreSQL, slixmpp: tests/run --full extended"]
-fn slixmpp_administers_rooms_with_ad_hoc_commands() {
-    run_async_test(async {
-        let no_drop = async || panic!("no connection is to be lost");
-        let options = Options::with_overrides(&format!("modules.muc.administrators = ['juliet@{DOMAIN}']"));
-        run_script("administer.py", &SingleServer::start_with(&options).await.endpoints, no_drop).await;
-        run_script("administer.py", &Cluster::start_with(&options).await.endpoints, no_drop).await;
-    });
+async fn slixmpp_administers_rooms_with_ad_hoc_commands() {
+    let no_drop = async || panic!("no connection is to be lost");
+    let options = Options::with_overrides(&format!("modules.muc.administrators = ['juliet@{DOMAIN}']"));
+    run_script("administer.py", &SingleServer::start_with(&options).await.endpoints, no_drop).await;
+    run_script("administer.py", &Cluster::start_with(&options).await.endpoints, no_drop).await;
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "needs slixmpp: tests/run --ci"]
-fn slixmpp_chats_through_a_single_process_server() {
-    run_async_test(async {
-        let single = SingleServer::start().await;
-        // Both clients are connected to the same process, so close Juliet's session instead of killing the process.
-        let access = single.endpoints.clone();
-        let close = async || {
-            access.run_ctl(&["session", "close", &format!("juliet@{DOMAIN}")], "").await.expect_success();
-        };
-        run_script("converse.py", &single.endpoints, close).await;
-    });
+async fn slixmpp_chats_through_a_single_process_server() {
+    let single = SingleServer::start().await;
+    // Both clients are connected to the same process, so close Juliet's session instead of killing the process.
+    let access = single.endpoints.clone();
+    let close = async || {
+        access.run_ctl(&["session", "close", &format!("juliet@{DOMAIN}")], "").await.expect_success();
+    };
+    run_script("converse.py", &single.endpoints, close).await;
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "slow; needs PostgreSQL, slixmpp: tests/run --full extended"]
-fn slixmpp_chats_across_a_cluster_and_sees_a_killed_connection_manager() {
-    run_async_test(async {
-        let mut cluster = Cluster::start().await;
-        let access = cluster.endpoints.clone();
-        run_script("converse.py", &access, async || cluster.managers[1].process.kill().await).await;
-    });
+async fn slixmpp_chats_across_a_cluster_and_sees_a_killed_connection_manager() {
+    let mut cluster = Cluster::start().await;
+    let access = cluster.endpoints.clone();
+    run_script("converse.py", &access, async || cluster.managers[1].process.kill().await).await;
 }
 
 /// XEP-0198: resumes after a draining connection manager sent a stream error and closed the stream.
-#[test]
+#[tokio::test]
 #[ignore = "needs PostgreSQL, slixmpp: tests/run --ci"]
-fn slixmpp_resumes_after_its_connection_manager_drains() {
-    run_async_test(async {
-        let mut cluster = Cluster::start().await;
-        let access = cluster.endpoints.clone();
-        let drain = async || {
-            let status = cluster.managers[1].process.terminate().await;
-            assert_eq!(status.code(), Some(0), "{}", cluster.managers[1].process.read_log());
-        };
-        run_script("resume.py", &access, drain).await;
-    });
+async fn slixmpp_resumes_after_its_connection_manager_drains() {
+    let mut cluster = Cluster::start().await;
+    let access = cluster.endpoints.clone();
+    let drain = async || {
+        let status = cluster.managers[1].process.terminate().await;
+        assert_eq!(status.code(), Some(0), "{}", cluster.managers[1].process.read_log());
+    };
+    run_script("resume.py", &access, drain).await;
 }
 
 /// XEP-0198: resumes at the other connection manager after the first was killed.
-#[test]
+#[tokio::test]
 #[ignore = "needs PostgreSQL, slixmpp: tests/run --ci"]
-fn slixmpp_resumes_after_its_connection_manager_is_killed() {
-    run_async_test(async {
-        let mut cluster = Cluster::start().await;
-        let access = cluster.endpoints.clone();
-        run_script("resume.py", &access, async || cluster.managers[1].process.kill().await).await;
-    });
+async fn slixmpp_resumes_after_its_connection_manager_is_killed() {
+    let mut cluster = Cluster::start().await;
+    let access = cluster.endpoints.clone();
+    run_script("resume.py", &access, async || cluster.managers[1].process.kill().await).await;
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "needs PostgreSQL, slixmpp: tests/run --ci"]
-fn exchanges_omemo_messages_and_uses_pep_pubsub_and_push() {
-    run_async_test(async {
-        let no_drop = async || panic!("no connection is to be lost");
-        run_script("messenger.py", &SingleServer::start().await.endpoints, no_drop).await;
-        run_script("messenger.py", &Cluster::start().await.endpoints, no_drop).await;
-    });
+async fn exchanges_omemo_messages_and_uses_pep_pubsub_and_push() {
+    let no_drop = async || panic!("no connection is to be lost");
+    run_script("messenger.py", &SingleServer::start().await.endpoints, no_drop).await;
+    run_script("messenger.py", &Cluster::start().await.endpoints, no_drop).await;
 }

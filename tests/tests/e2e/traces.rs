@@ -7,7 +7,7 @@ use vesta_tests::deployment::{Cluster, DOMAIN, Options};
 use vesta_tests::otlp::{Receiver, Span};
 use vesta_tests::player::TestClient;
 use vesta_tests::process::{Process, ProcessOptions};
-use vesta_tests::{poll_until, postgres, run_async_test};
+use vesta_tests::{poll_until, postgres};
 
 const BODY: &str = "wherefore art thou";
 
@@ -66,109 +66,99 @@ fn node_names(trace: &[Span]) -> BTreeSet<&str> {
 
 const MESSAGE_SPANS: [&str; 4] = ["sender's shard", "database write", "recipient's shard", "deliver"];
 
-#[test]
+#[tokio::test]
 #[ignore = "needs PostgreSQL: tests/run"]
-fn message_login_and_room_message_each_form_one_trace_across_processes() {
-    run_async_test(async {
-        let receiver = Receiver::start().await;
-        let cluster = start_traced_cluster(&receiver, 1.0, "1 h").await;
-        let (mut romeo, mut juliet) = (new_user(&cluster, "romeo", 0).await, new_user(&cluster, "juliet", 1).await);
-        assert_eq!(node_names(&wait_for_trace(&receiver, "login", "ratio", &["authenticate", "bind"]).await).len(), 2);
+async fn message_login_and_room_message_each_form_one_trace_across_processes() {
+    let receiver = Receiver::start().await;
+    let cluster = start_traced_cluster(&receiver, 1.0, "1 h").await;
+    let (mut romeo, mut juliet) = (new_user(&cluster, "romeo", 0).await, new_user(&cluster, "juliet", 1).await);
+    assert_eq!(node_names(&wait_for_trace(&receiver, "login", "ratio", &["authenticate", "bind"]).await).len(), 2);
 
-        deliver_message(&mut romeo, &format!("juliet@{DOMAIN}"), "chat", &mut juliet).await;
-        let trace = wait_for_trace(&receiver, "message", "ratio", &MESSAGE_SPANS).await;
-        assert!(node_names(&trace).len() >= 3, "{trace:#?}");
+    deliver_message(&mut romeo, &format!("juliet@{DOMAIN}"), "chat", &mut juliet).await;
+    let trace = wait_for_trace(&receiver, "message", "ratio", &MESSAGE_SPANS).await;
+    assert!(node_names(&trace).len() >= 3, "{trace:#?}");
 
-        let room = format!("ball@rooms.{DOMAIN}");
-        for (player, nick) in [(&mut romeo, "r"), (&mut juliet, "j")] {
-            player.send(&format!("<presence to='{room}/{nick}'><x xmlns='{}'/></presence>", ns::MUC)).await;
-            player.wait_for("the subject", |it| it.child(ns::CLIENT, "subject").is_some()).await;
-            let form = format!("<query xmlns='{}'><x xmlns='jabber:x:data' type='submit'/></query>", ns::MUC_OWNER);
-            player.send_iq(&format!("type='set' to='{room}'"), &form).await;
-        }
-        deliver_message(&mut romeo, &room, "groupchat", &mut juliet).await;
-        let room_nodes =
-            async || node_names(&wait_for_trace(&receiver, "room message", "ratio", &MESSAGE_SPANS).await).len();
-        poll_until("both occupants' managers to export", async || (room_nodes().await >= 3).then_some(())).await;
+    let room = format!("ball@rooms.{DOMAIN}");
+    for (player, nick) in [(&mut romeo, "r"), (&mut juliet, "j")] {
+        player.send(&format!("<presence to='{room}/{nick}'><x xmlns='{}'/></presence>", ns::MUC)).await;
+        player.wait_for("the subject", |it| it.child(ns::CLIENT, "subject").is_some()).await;
+        let form = format!("<query xmlns='{}'><x xmlns='jabber:x:data' type='submit'/></query>", ns::MUC_OWNER);
+        player.send_iq(&format!("type='set' to='{room}'"), &form).await;
+    }
+    deliver_message(&mut romeo, &room, "groupchat", &mut juliet).await;
+    let room_nodes =
+        async || node_names(&wait_for_trace(&receiver, "room message", "ratio", &MESSAGE_SPANS).await).len();
+    poll_until("both occupants' managers to export", async || (room_nodes().await >= 3).then_some(())).await;
 
-        let spans = receiver.received_telemetry().spans.clone();
-        assert!(spans.iter().any(|span| span.name == "take over a shard"));
-        let all = format!("{spans:?}");
-        assert!(![BODY, "romeo", "juliet"].iter().any(|private| all.contains(private)), "{all}");
-    });
+    let spans = receiver.received_telemetry().spans.clone();
+    assert!(spans.iter().any(|span| span.name == "take over a shard"));
+    let all = format!("{spans:?}");
+    assert!(![BODY, "romeo", "juliet"].iter().any(|private| all.contains(private)), "{all}");
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "needs PostgreSQL: tests/run"]
-fn without_sampling_only_failed_and_requested_traces_are_exported() {
-    run_async_test(async {
-        let receiver = Receiver::start().await;
-        let cluster = start_traced_cluster(&receiver, 0.0, "1 h").await;
-        let (mut romeo, mut juliet) = (new_user(&cluster, "romeo", 0).await, new_user(&cluster, "juliet", 1).await);
-        let address = format!("juliet@{DOMAIN}");
-        deliver_message(&mut romeo, &address, "chat", &mut juliet).await;
+async fn without_sampling_only_failed_and_requested_traces_are_exported() {
+    let receiver = Receiver::start().await;
+    let cluster = start_traced_cluster(&receiver, 0.0, "1 h").await;
+    let (mut romeo, mut juliet) = (new_user(&cluster, "romeo", 0).await, new_user(&cluster, "juliet", 1).await);
+    let address = format!("juliet@{DOMAIN}");
+    deliver_message(&mut romeo, &address, "chat", &mut juliet).await;
 
-        romeo.send("<message to='tybalt@elsewhere.example' type='chat' id='1'><body/></message>").await;
-        let failed = wait_for_trace(&receiver, "message", "failed", &["sender's shard"]).await;
-        assert!(failed.iter().all(|span| span.attributes["error.type"] == "remote-server-not-found"), "{failed:#?}");
-        assert_eq!(receiver.received_telemetry().spans.len(), failed.len());
+    romeo.send("<message to='tybalt@elsewhere.example' type='chat' id='1'><body/></message>").await;
+    let failed = wait_for_trace(&receiver, "message", "failed", &["sender's shard"]).await;
+    assert!(failed.iter().all(|span| span.attributes["error.type"] == "remote-server-not-found"), "{failed:#?}");
+    assert_eq!(receiver.received_telemetry().spans.len(), failed.len());
 
-        cluster.endpoints.run_ctl_with_retry(&["trace", &address, "--for", "5m"], "").await;
-        let mut cluster = cluster;
-        cluster.managers[0].process.wait_for_log("tracing an account").await;
-        deliver_message(&mut romeo, &address, "chat", &mut juliet).await;
-        wait_for_trace(&receiver, "message", "on_demand", &MESSAGE_SPANS).await;
-    });
+    cluster.endpoints.run_ctl_with_retry(&["trace", &address, "--for", "5m"], "").await;
+    let mut cluster = cluster;
+    cluster.managers[0].process.wait_for_log("tracing an account").await;
+    deliver_message(&mut romeo, &address, "chat", &mut juliet).await;
+    wait_for_trace(&receiver, "message", "on_demand", &MESSAGE_SPANS).await;
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "needs PostgreSQL: tests/run"]
-fn slow_message_is_traced_without_being_sampled() {
-    run_async_test(async {
-        let receiver = Receiver::start().await;
-        // With a threshold of zero, every message counts as slow.
-        let cluster = start_traced_cluster(&receiver, 0.0, "0 s").await;
-        let (mut romeo, mut juliet) = (new_user(&cluster, "romeo", 0).await, new_user(&cluster, "juliet", 1).await);
-        deliver_message(&mut romeo, &format!("juliet@{DOMAIN}"), "chat", &mut juliet).await;
-        wait_for_trace(&receiver, "message", "slow", &MESSAGE_SPANS).await;
-    });
+async fn slow_message_is_traced_without_being_sampled() {
+    let receiver = Receiver::start().await;
+    // With a threshold of zero, every message counts as slow.
+    let cluster = start_traced_cluster(&receiver, 0.0, "0 s").await;
+    let (mut romeo, mut juliet) = (new_user(&cluster, "romeo", 0).await, new_user(&cluster, "juliet", 1).await);
+    deliver_message(&mut romeo, &format!("juliet@{DOMAIN}"), "chat", &mut juliet).await;
+    wait_for_trace(&receiver, "message", "slow", &MESSAGE_SPANS).await;
 }
 
-#[test]
-fn otel_environment_variables_configure_export_of_all_signals_over_http() {
-    run_async_test(async {
-        let (receiver, directory) = (Receiver::start().await, tempfile::tempdir().unwrap());
-        let variables = [
-            ("OTEL_EXPORTER_OTLP_ENDPOINT", &*format!("http://{}/otlp", receiver.http_address)),
-            ("OTEL_EXPORTER_OTLP_HEADERS", "authorization=Bearer%20s3cret"),
-            ("OTEL_EXPORTER_OTLP_COMPRESSION", "gzip"),
-            ("OTEL_SERVICE_NAME", "chat"),
-            ("OTEL_RESOURCE_ATTRIBUTES", "service.instance.id=pod-1"),
-            ("OTEL_TRACES_SAMPLER", "xray"),
-            ("VESTA_CLIENTS_STARTTLS", "127.0.0.1:0"),
-            ("VESTA_CLIENTS_DIRECT_TLS", "127.0.0.1:0"),
-            ("VESTA_ADMINISTRATION_HTTP", "127.0.0.1:0"),
-        ]
-        .map(|(name, value)| (name.to_owned(), value.to_owned()));
-        let (process_options, data) = (
-            ProcessOptions { environment: variables.into(), ..ProcessOptions::default() },
-            directory.path().join("data"),
-        );
-        let mut server = Process::start(
-            "vesta",
-            &["serve", "--data", data.to_str().unwrap()],
-            &directory.path().join("log"),
-            &process_options,
-        );
-        server.wait_for_log("clients can connect").await;
-        assert!(server.terminate().await.success());
-        assert!(server.read_log().contains("ignoring OTEL_TRACES_SAMPLER") && !server.read_log().contains("s3cret"));
+#[tokio::test]
+async fn otel_environment_variables_configure_export_of_all_signals_over_http() {
+    let (receiver, directory) = (Receiver::start().await, tempfile::tempdir().unwrap());
+    let variables = [
+        ("OTEL_EXPORTER_OTLP_ENDPOINT", &*format!("http://{}/otlp", receiver.http_address)),
+        ("OTEL_EXPORTER_OTLP_HEADERS", "authorization=Bearer%20s3cret"),
+        ("OTEL_EXPORTER_OTLP_COMPRESSION", "gzip"),
+        ("OTEL_SERVICE_NAME", "chat"),
+        ("OTEL_RESOURCE_ATTRIBUTES", "service.instance.id=pod-1"),
+        ("OTEL_TRACES_SAMPLER", "xray"),
+        ("VESTA_CLIENTS_STARTTLS", "127.0.0.1:0"),
+        ("VESTA_CLIENTS_DIRECT_TLS", "127.0.0.1:0"),
+        ("VESTA_ADMINISTRATION_HTTP", "127.0.0.1:0"),
+    ]
+    .map(|(name, value)| (name.to_owned(), value.to_owned()));
+    let (process_options, data) =
+        (ProcessOptions { environment: variables.into(), ..ProcessOptions::default() }, directory.path().join("data"));
+    let mut server = Process::start(
+        "vesta",
+        &["serve", "--data", data.to_str().unwrap()],
+        &directory.path().join("log"),
+        &process_options,
+    );
+    server.wait_for_log("clients can connect").await;
+    assert!(server.terminate().await.success());
+    assert!(server.read_log().contains("ignoring OTEL_TRACES_SAMPLER") && !server.read_log().contains("s3cret"));
 
-        let requests = &receiver.received_telemetry().last_request_by_path;
-        assert_eq!(Vec::from_iter(requests.keys()), ["/otlp/v1/logs", "/otlp/v1/metrics", "/otlp/v1/traces"]);
-        for (headers, resource) in requests.values() {
-            assert_eq!([&headers["authorization"], &headers["content-encoding"]], ["Bearer s3cret", "gzip"]);
-            assert_eq!([&resource["service.name"], &resource["service.instance.id"]], ["chat", "pod-1"]);
-        }
-    });
+    let requests = &receiver.received_telemetry().last_request_by_path;
+    assert_eq!(Vec::from_iter(requests.keys()), ["/otlp/v1/logs", "/otlp/v1/metrics", "/otlp/v1/traces"]);
+    for (headers, resource) in requests.values() {
+        assert_eq!([&headers["authorization"], &headers["content-encoding"]], ["Bearer s3cret", "gzip"]);
+        assert_eq!([&resource["service.name"], &resource["service.instance.id"]], ["chat", "pod-1"]);
+    }
 }

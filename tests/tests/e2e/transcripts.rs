@@ -3,26 +3,21 @@
 use std::panic::AssertUnwindSafe;
 
 use vesta_tests::deployment::{Cluster, Endpoints, Options, SingleServer};
-use vesta_tests::run_async_test;
 use vesta_tests::transcript::{Transcript, load_all, run_transcript};
 
-#[test]
-fn transcripts_pass_on_one_process() {
-    run_async_test(async {
-        let transcripts = selected_transcripts();
-        let single = SingleServer::start_with(&options_with_hosts(&transcripts)).await;
-        run_transcripts(&transcripts, &single.endpoints).await;
-    });
+#[tokio::test]
+async fn transcripts_pass_on_one_process() {
+    let transcripts = selected_transcripts();
+    let single = SingleServer::start_with(&options_with_hosts(&transcripts)).await;
+    run_transcripts(&transcripts, &single.endpoints).await;
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "needs PostgreSQL: tests/run"]
-fn transcripts_pass_on_a_cluster() {
-    run_async_test(async {
-        let transcripts = selected_transcripts();
-        let cluster = Cluster::start_with(&options_with_hosts(&transcripts)).await;
-        run_transcripts(&transcripts, &cluster.endpoints).await;
-    });
+async fn transcripts_pass_on_a_cluster() {
+    let transcripts = selected_transcripts();
+    let cluster = Cluster::start_with(&options_with_hosts(&transcripts)).await;
+    run_transcripts(&transcripts, &cluster.endpoints).await;
 }
 
 /// All transcripts, or those whose name contains the value of `VESTA_TRANSCRIPT`.

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair, date_time_ymd};
 use serde_json::{Value, json};
 use vesta_tests::deployment::{Cluster, DOMAIN, Options, SingleServer};
-use vesta_tests::{poll_until, run_async_test};
+use vesta_tests::poll_until;
 
 use super::{ApiClient, console_url, server_options};
 
@@ -53,77 +53,67 @@ impl Ca {
     }
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
-fn uploaded_certificate_reaches_every_node_until_it_is_removed() {
-    run_async_test(async {
-        let options =
-            Options::with_overrides("console.https = '127.0.0.1:0'\nclients.certificate_reload_interval = '1 s'");
-        let (mut cluster, ca) = (Cluster::start_with(&options).await, Ca::new());
-        let (file, input) =
-            (cluster.directory().join("combined.pem"), ca.issue("new.example *.new.example", 2020..2200));
-        std::fs::write(&file, ["private_key", "certificate"].map(|part| input[part].as_str().unwrap()).concat())
-            .unwrap();
-        for host in [HOST, "eu.new.example"] {
-            cluster.endpoints.run_ctl_with_retry(&["domain", "add", host], "").await;
-        }
-        cluster.endpoints.run_ctl_with_retry(&["certificate", "upload", HOST, file.to_str().unwrap()], "").await;
-        cluster.add_manager().await;
-        cluster.wait_until_ready().await;
-        let mut listeners = cluster.endpoints.direct_tls_addresses.clone();
-        for router in &cluster.routers {
-            listeners.push(console_url(&router.process).replace("https://localhost", "127.0.0.1").parse().unwrap());
-        }
-        for &address in &listeners {
-            ca.wait_until_verifies(address, true).await;
-            assert!(!ca.verifies(address, "eu.new.example").await, "the wildcard took over another host");
-        }
-        cluster.endpoints.run_ctl_with_retry(&["certificate", "remove", HOST], "").await;
-        for address in listeners {
-            ca.wait_until_verifies(address, false).await;
-        }
-    });
+async fn uploaded_certificate_reaches_every_node_until_it_is_removed() {
+    let options = Options::with_overrides("console.https = '127.0.0.1:0'\nclients.certificate_reload_interval = '1 s'");
+    let (mut cluster, ca) = (Cluster::start_with(&options).await, Ca::new());
+    let (file, input) = (cluster.directory().join("combined.pem"), ca.issue("new.example *.new.example", 2020..2200));
+    std::fs::write(&file, ["private_key", "certificate"].map(|part| input[part].as_str().unwrap()).concat()).unwrap();
+    for host in [HOST, "eu.new.example"] {
+        cluster.endpoints.run_ctl_with_retry(&["domain", "add", host], "").await;
+    }
+    cluster.endpoints.run_ctl_with_retry(&["certificate", "upload", HOST, file.to_str().unwrap()], "").await;
+    cluster.add_manager().await;
+    cluster.wait_until_ready().await;
+    let mut listeners = cluster.endpoints.direct_tls_addresses.clone();
+    for router in &cluster.routers {
+        listeners.push(console_url(&router.process).replace("https://localhost", "127.0.0.1").parse().unwrap());
+    }
+    for &address in &listeners {
+        ca.wait_until_verifies(address, true).await;
+        assert!(!ca.verifies(address, "eu.new.example").await, "the wildcard took over another host");
+    }
+    cluster.endpoints.run_ctl_with_retry(&["certificate", "remove", HOST], "").await;
+    for address in listeners {
+        ca.wait_until_verifies(address, false).await;
+    }
 }
 
-#[test]
-fn unusable_or_oversized_certificate_is_refused_and_the_upload_survives_a_restart() {
-    run_async_test(async {
-        let (mut server, ca) = (SingleServer::start_with(&server_options("")).await, Ca::new());
-        let client = async |grant: &str| ApiClient::new(&server.process, &server.endpoints, grant).await;
-        let api = client("administrator").await;
-        api.request_ok("POST /domains", json!({ "name": HOST })).await;
-        let (own, good) = (client("administrator --domain new.example").await, ca.issue(HOST, 2020..2200));
-        own.request_ok(UPLOAD, good.clone()).await;
-        let secret = good["private_key"].as_str().unwrap().lines().nth(2).unwrap();
-        let with_key = |key: Value| json!({ "certificate": good["certificate"], "private_key": key });
-        for (input, cause) in [
-            (ca.issue("*.new.example", 2020..2200), "is for *.new.example, not for new.example"),
-            (ca.issue(HOST, 2020..2021), "expired at 2021-01-01"),
-            (ca.issue(HOST, 2199..2200), "not valid before"),
-            (ca.issue(&vec![HOST; 2000].join(" "), 2020..2200), "at most 32 KiB"),
-            (with_key(ca.issue(HOST, 2020..2200)["private_key"].take()), "does not belong"),
-            (with_key(Value::Null), "no private key"),
-            (with_key(format!("{secret}!").into()), "key is damaged"),
-        ] {
-            let (status, problem) = own.request(UPLOAD, input).await;
-            assert!(status.is_client_error() && problem.to_string().contains(cause), "{cause}: {problem}");
-        }
-        let first = client(&format!("administrator --domain {DOMAIN}")).await;
-        for (api, status) in [(&own, 403), (&first, 403), (&api, 409)] {
-            assert_eq!(
-                api.request(&format!("PUT /certificates/{DOMAIN}"), ca.issue(DOMAIN, 2020..2200)).await.0,
-                status
-            );
-        }
-        poll_until("the report", async || {
-            (own.get_field_values("/certificates", "issuer").await == ["Verona CA"]).then_some(())
-        })
-        .await;
-        for path in ["/audit", "/certificates", "/settings?domain=new.example&limit=1000"] {
-            assert!(!api.get(path).await.to_string().contains(secret), "{path}");
-        }
-        server.restart().await;
-        ca.wait_until_verifies(server.endpoints.direct_tls_addresses[0], true).await;
-        assert!(!server.process.read_log().contains(secret));
-    });
+#[tokio::test]
+async fn unusable_or_oversized_certificate_is_refused_and_the_upload_survives_a_restart() {
+    let (mut server, ca) = (SingleServer::start_with(&server_options("")).await, Ca::new());
+    let client = async |grant: &str| ApiClient::new(&server.process, &server.endpoints, grant).await;
+    let api = client("administrator").await;
+    api.request_ok("POST /domains", json!({ "name": HOST })).await;
+    let (own, good) = (client("administrator --domain new.example").await, ca.issue(HOST, 2020..2200));
+    own.request_ok(UPLOAD, good.clone()).await;
+    let secret = good["private_key"].as_str().unwrap().lines().nth(2).unwrap();
+    let with_key = |key: Value| json!({ "certificate": good["certificate"], "private_key": key });
+    for (input, cause) in [
+        (ca.issue("*.new.example", 2020..2200), "is for *.new.example, not for new.example"),
+        (ca.issue(HOST, 2020..2021), "expired at 2021-01-01"),
+        (ca.issue(HOST, 2199..2200), "not valid before"),
+        (ca.issue(&vec![HOST; 2000].join(" "), 2020..2200), "at most 32 KiB"),
+        (with_key(ca.issue(HOST, 2020..2200)["private_key"].take()), "does not belong"),
+        (with_key(Value::Null), "no private key"),
+        (with_key(format!("{secret}!").into()), "key is damaged"),
+    ] {
+        let (status, problem) = own.request(UPLOAD, input).await;
+        assert!(status.is_client_error() && problem.to_string().contains(cause), "{cause}: {problem}");
+    }
+    let first = client(&format!("administrator --domain {DOMAIN}")).await;
+    for (api, status) in [(&own, 403), (&first, 403), (&api, 409)] {
+        assert_eq!(api.request(&format!("PUT /certificates/{DOMAIN}"), ca.issue(DOMAIN, 2020..2200)).await.0, status);
+    }
+    poll_until("the report", async || {
+        (own.get_field_values("/certificates", "issuer").await == ["Verona CA"]).then_some(())
+    })
+    .await;
+    for path in ["/audit", "/certificates", "/settings?domain=new.example&limit=1000"] {
+        assert!(!api.get(path).await.to_string().contains(secret), "{path}");
+    }
+    server.restart().await;
+    ca.wait_until_verifies(server.endpoints.direct_tls_addresses[0], true).await;
+    assert!(!server.process.read_log().contains(secret));
 }

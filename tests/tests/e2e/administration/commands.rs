@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 use vesta_tests::deployment::{Cluster, DOMAIN, Endpoints, PASSWORD, SingleServer};
 use vesta_tests::player::TestClient;
-use vesta_tests::{poll_until, run_async_test};
+use vesta_tests::poll_until;
 
 use super::{ApiClient, new_user, server_options, to_xml, wait_for_text};
 
@@ -146,56 +146,45 @@ async fn check_statistics_commands(api: &ApiClient) {
     assert_eq!(api.get("/cluster").await["shards_without_leader"], 0);
 }
 
-#[test]
-fn commands_work_in_a_single_process() {
-    run_async_test(async {
-        let server = SingleServer::start_with(&server_options("storage.search_index = true")).await;
-        Box::pin(check_all_commands(
-            &ApiClient::new(&server.process, &server.endpoints, "administrator").await,
-            &server.endpoints,
-        ))
-        .await;
-    });
+#[tokio::test]
+async fn commands_work_in_a_single_process() {
+    let server = SingleServer::start_with(&server_options("storage.search_index = true")).await;
+    Box::pin(check_all_commands(
+        &ApiClient::new(&server.process, &server.endpoints, "administrator").await,
+        &server.endpoints,
+    ))
+    .await;
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "needs PostgreSQL: tests/run"]
-fn commands_work_at_any_router_of_a_cluster() {
-    run_async_test(async {
-        let cluster = Cluster::start_with(&server_options("storage.search_index = true")).await;
-        Box::pin(check_all_commands(
-            &ApiClient::new(&cluster.routers[2].process, &cluster.endpoints, "administrator").await,
-            &cluster.endpoints,
-        ))
-        .await;
-    });
+async fn commands_work_at_any_router_of_a_cluster() {
+    let cluster = Cluster::start_with(&server_options("storage.search_index = true")).await;
+    Box::pin(check_all_commands(
+        &ApiClient::new(&cluster.routers[2].process, &cluster.endpoints, "administrator").await,
+        &cluster.endpoints,
+    ))
+    .await;
 }
 
-#[test]
-fn ctl_prints_json_and_reports_failures_by_exit_code() {
-    run_async_test(async {
-        let server = SingleServer::start_with(&server_options("")).await;
-        let ctl = async |line: &str| server.endpoints.run_ctl(&line.split(' ').collect::<Vec<_>>(), "secret\n").await;
-        let json = async |line: &str| serde_json::from_str::<Value>(&ctl(line).await.stdout).unwrap();
-        assert!(json(&format!("user add {ROMEO} --json")).await["message"].is_string());
-        assert_eq!(json(&format!("--json user list {DOMAIN}")).await["items"][0]["account"], ROMEO);
-        assert_eq!(ctl(&format!("user list {DOMAIN}")).await.expect_success(), format!("{ROMEO}\n"));
-        assert_eq!(json("--json user show nobody@vesta.example").await["error"]["kind"], "not-found");
-        assert!(json("cluster status --json").await["routers"].is_array());
-        ctl("setting set limits.roster_items 7").await.expect_success();
-        assert!(
-            ctl("setting list --search roster_items")
-                .await
-                .expect_success()
-                .contains("limits.roster_items\t7\tdatabase")
-        );
-        for (line, code) in
-            [("user show nobody@vesta.example", 1), ("user lock", 2), ("setting set limits.roster_items many", 64)]
-        {
-            assert_eq!(ctl(line).await.code, Some(code), "{line}");
-        }
-        assert!(
-            vesta_tests::process::run_vesta(&["completions", "bash"], "").await.expect_success().contains("reindex")
-        );
-    });
+#[tokio::test]
+async fn ctl_prints_json_and_reports_failures_by_exit_code() {
+    let server = SingleServer::start_with(&server_options("")).await;
+    let ctl = async |line: &str| server.endpoints.run_ctl(&line.split(' ').collect::<Vec<_>>(), "secret\n").await;
+    let json = async |line: &str| serde_json::from_str::<Value>(&ctl(line).await.stdout).unwrap();
+    assert!(json(&format!("user add {ROMEO} --json")).await["message"].is_string());
+    assert_eq!(json(&format!("--json user list {DOMAIN}")).await["items"][0]["account"], ROMEO);
+    assert_eq!(ctl(&format!("user list {DOMAIN}")).await.expect_success(), format!("{ROMEO}\n"));
+    assert_eq!(json("--json user show nobody@vesta.example").await["error"]["kind"], "not-found");
+    assert!(json("cluster status --json").await["routers"].is_array());
+    ctl("setting set limits.roster_items 7").await.expect_success();
+    assert!(
+        ctl("setting list --search roster_items").await.expect_success().contains("limits.roster_items\t7\tdatabase")
+    );
+    for (line, code) in
+        [("user show nobody@vesta.example", 1), ("user lock", 2), ("setting set limits.roster_items many", 64)]
+    {
+        assert_eq!(ctl(line).await.code, Some(code), "{line}");
+    }
+    assert!(vesta_tests::process::run_vesta(&["completions", "bash"], "").await.expect_success().contains("reindex"));
 }

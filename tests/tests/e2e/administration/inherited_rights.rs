@@ -2,7 +2,6 @@
 
 use serde_json::{Value, json};
 use vesta_tests::deployment::{DOMAIN, PASSWORD, SingleServer};
-use vesta_tests::run_async_test;
 
 use super::{ApiClient, server_options};
 use crate::plugins::run_ctl;
@@ -18,113 +17,98 @@ async fn start(settings: &str, role: &str) -> (SingleServer, ApiClient, ApiClien
     (server, root, lesser)
 }
 
-#[test]
-fn back_end_cannot_change_a_recovery_email() {
-    run_async_test(async {
-        let (_server, root, back_end) = start("", "back-end").await;
-        for (api, email) in [(&root, "ann@mail.example"), (&back_end, "app@mail.example")] {
-            api.request_ok(&format!("PUT /users/{ANN}/profile"), json!({ "email": email })).await;
-            assert_eq!(root.get(&format!("/users/{ANN}/recovery-email")).await["email"], "ann@mail.example");
-        }
-    });
+#[tokio::test]
+async fn back_end_cannot_change_a_recovery_email() {
+    let (_server, root, back_end) = start("", "back-end").await;
+    for (api, email) in [(&root, "ann@mail.example"), (&back_end, "app@mail.example")] {
+        api.request_ok(&format!("PUT /users/{ANN}/profile"), json!({ "email": email })).await;
+        assert_eq!(root.get(&format!("/users/{ANN}/recovery-email")).await["email"], "ann@mail.example");
+    }
 }
 
-#[test]
-fn invitation_ends_with_its_api_token() {
-    run_async_test(async {
-        let (server, root, manager) =
-            start("modules.invitations.accounts = 'administrators'", "user-manager --lifetime 1h").await;
-        let invitation = manager.request_ok("POST /invitations", json!({ "invited": DOMAIN })).await;
-        let (tokens, list) = (root.get("/tokens").await, format!("/domains/{DOMAIN}/invitations"));
-        let token = tokens["items"].as_array().unwrap().iter().find(|it| it["role"] == "user-manager").unwrap();
-        assert_eq!(invitation["expires"].as_str().unwrap()[..19], token["expires"].as_str().unwrap()[..19]);
-        assert_eq!(root.get_field_values(&list, "id").await.len(), 1);
-        run_ctl(&server.endpoints, &format!("token revoke {}", token["id"].as_str().unwrap())).await;
-        assert!(root.get_field_values(&list, "id").await.is_empty());
-    });
+#[tokio::test]
+async fn invitation_ends_with_its_api_token() {
+    let (server, root, manager) =
+        start("modules.invitations.accounts = 'administrators'", "user-manager --lifetime 1h").await;
+    let invitation = manager.request_ok("POST /invitations", json!({ "invited": DOMAIN })).await;
+    let (tokens, list) = (root.get("/tokens").await, format!("/domains/{DOMAIN}/invitations"));
+    let token = tokens["items"].as_array().unwrap().iter().find(|it| it["role"] == "user-manager").unwrap();
+    assert_eq!(invitation["expires"].as_str().unwrap()[..19], token["expires"].as_str().unwrap()[..19]);
+    assert_eq!(root.get_field_values(&list, "id").await.len(), 1);
+    run_ctl(&server.endpoints, &format!("token revoke {}", token["id"].as_str().unwrap())).await;
+    assert!(root.get_field_values(&list, "id").await.is_empty());
 }
 
-#[test]
-fn lesser_role_cannot_undo_a_lock() {
-    run_async_test(async {
-        let (_server, root, manager) = start("", "user-manager").await;
-        let [lock, unlock] = ["PUT", "DELETE"].map(|method| format!("{method} /users/{ANN}/lock"));
-        for (api, route) in [(&manager, &lock), (&manager, &unlock), (&root, &lock), (&manager, &lock)] {
-            api.request_ok(route, json!({})).await;
-        }
-        for (route, body) in [
-            (unlock.clone(), Value::Null),
-            (format!("PATCH /users/{ANN}"), json!({ "locked": false })),
-            (format!("POST /users/{ANN}/rename"), json!({ "new_name": "anna" })),
-            (format!("DELETE /users/{ANN}"), Value::Null),
-        ] {
-            assert_eq!(manager.request(&route, body).await.0, 403, "{route}");
-        }
-        root.request_ok(&unlock, Value::Null).await;
-    });
+#[tokio::test]
+async fn lesser_role_cannot_undo_a_lock() {
+    let (_server, root, manager) = start("", "user-manager").await;
+    let [lock, unlock] = ["PUT", "DELETE"].map(|method| format!("{method} /users/{ANN}/lock"));
+    for (api, route) in [(&manager, &lock), (&manager, &unlock), (&root, &lock), (&manager, &lock)] {
+        api.request_ok(route, json!({})).await;
+    }
+    for (route, body) in [
+        (unlock.clone(), Value::Null),
+        (format!("PATCH /users/{ANN}"), json!({ "locked": false })),
+        (format!("POST /users/{ANN}/rename"), json!({ "new_name": "anna" })),
+        (format!("DELETE /users/{ANN}"), Value::Null),
+    ] {
+        assert_eq!(manager.request(&route, body).await.0, 403, "{route}");
+    }
+    root.request_ok(&unlock, Value::Null).await;
 }
 
-#[test]
-fn user_manager_changes_a_group_with_rights_only_while_it_is_delegated() {
-    run_async_test(async {
-        let (server, root, manager) = start("modules.muc.creator_groups = ['creators']", "user-manager").await;
-        let (groups, room) = (format!("/domains/{DOMAIN}/groups"), format!("board@rooms.{DOMAIN}"));
-        for (api, name, expected) in
-            [(&manager, "board", 200), (&manager, "muted", 200), (&manager, "creators", 403), (&root, "creators", 200)]
-        {
-            assert_eq!(api.request(&format!("POST {groups}"), json!({ "name": name })).await.0, expected, "{name}");
-        }
-        let members = json!({ "accounts": [ANN] });
-        manager.request_ok(&format!("POST {groups}/board/members"), members.clone()).await;
-        root.request_ok("POST /rooms", json!({ "room": room, "owner": [ANN] })).await;
-        root.request_ok(&format!("PUT /rooms/{room}/groups/board"), json!({ "affiliation": "member" })).await;
-        run_ctl(&server.endpoints, &format!("rule add quiet reject --senders group:muted@{DOMAIN}")).await;
-        for name in ["board", "muted", "creators"] {
-            for (expected, next) in [(403, "PUT"), (200, "DELETE"), (403, "DELETE")] {
-                for method in ["POST", "DELETE"] {
-                    let route = format!("{method} {groups}/{name}/members");
-                    assert_eq!(manager.request(&route, members.clone()).await.0, expected, "{route}");
-                }
-                assert_eq!(manager.request(&format!("DELETE {groups}/{name}"), Value::Null).await.0, 403);
-                root.request_ok(&format!("{next} {groups}/{name}/delegation"), json!({})).await;
+#[tokio::test]
+async fn user_manager_changes_a_group_with_rights_only_while_it_is_delegated() {
+    let (server, root, manager) = start("modules.muc.creator_groups = ['creators']", "user-manager").await;
+    let (groups, room) = (format!("/domains/{DOMAIN}/groups"), format!("board@rooms.{DOMAIN}"));
+    for (api, name, expected) in
+        [(&manager, "board", 200), (&manager, "muted", 200), (&manager, "creators", 403), (&root, "creators", 200)]
+    {
+        assert_eq!(api.request(&format!("POST {groups}"), json!({ "name": name })).await.0, expected, "{name}");
+    }
+    let members = json!({ "accounts": [ANN] });
+    manager.request_ok(&format!("POST {groups}/board/members"), members.clone()).await;
+    root.request_ok("POST /rooms", json!({ "room": room, "owner": [ANN] })).await;
+    root.request_ok(&format!("PUT /rooms/{room}/groups/board"), json!({ "affiliation": "member" })).await;
+    run_ctl(&server.endpoints, &format!("rule add quiet reject --senders group:muted@{DOMAIN}")).await;
+    for name in ["board", "muted", "creators"] {
+        for (expected, next) in [(403, "PUT"), (200, "DELETE"), (403, "DELETE")] {
+            for method in ["POST", "DELETE"] {
+                let route = format!("{method} {groups}/{name}/members");
+                assert_eq!(manager.request(&route, members.clone()).await.0, expected, "{route}");
             }
+            assert_eq!(manager.request(&format!("DELETE {groups}/{name}"), Value::Null).await.0, 403);
+            root.request_ok(&format!("{next} {groups}/{name}/delegation"), json!({})).await;
         }
-    });
+    }
 }
 
-#[test]
-fn run_time_settings_follow_a_rename_and_drop_a_removed_account() {
-    run_async_test(async {
-        let (server, root, manager) = start("", "user-manager").await;
-        let access = &server.endpoints;
-        run_ctl(access, &format!("rule add trusted allow --senders {ANN} --notify {ANN}")).await;
-        run_ctl(access, &format!("setting set modules.muc.creators {ANN}")).await;
-        manager.request_ok(&format!("POST /users/{ANN}/rename"), json!({ "new_name": "anna" })).await;
-        let (rule, anna) = (root.get("/rules/trusted").await, "anna@vesta.example");
-        assert_eq!([&rule["senders"], &rule["notify"]], [&json!([anna]); 2]);
-        assert!(run_ctl(access, "--json setting list").await.contains(anna));
+#[tokio::test]
+async fn run_time_settings_follow_a_rename_and_drop_a_removed_account() {
+    let (server, root, manager) = start("", "user-manager").await;
+    let access = &server.endpoints;
+    run_ctl(access, &format!("rule add trusted allow --senders {ANN} --notify {ANN}")).await;
+    run_ctl(access, &format!("setting set modules.muc.creators {ANN}")).await;
+    manager.request_ok(&format!("POST /users/{ANN}/rename"), json!({ "new_name": "anna" })).await;
+    let (rule, anna) = (root.get("/rules/trusted").await, "anna@vesta.example");
+    assert_eq!([&rule["senders"], &rule["notify"]], [&json!([anna]); 2]);
+    assert!(run_ctl(access, "--json setting list").await.contains(anna));
 
-        assert_eq!(
-            manager.request(&format!("PUT /users/{anna}/password"), json!({ "password": PASSWORD })).await.0,
-            403
-        );
-        root.request_ok(&format!("DELETE /users/{anna}"), Value::Null).await;
-        let rule = root.get("/rules/trusted").await;
-        assert_eq!([&rule["enabled"], &rule["notify"]], [&json!(false), &json!([])]);
-        for account in [ANN, anna] {
-            assert!(!run_ctl(access, "--json setting list").await.contains(account));
-            manager.request_ok("POST /users", json!({ "account": account, "password": PASSWORD })).await;
-        }
-    });
+    assert_eq!(manager.request(&format!("PUT /users/{anna}/password"), json!({ "password": PASSWORD })).await.0, 403);
+    root.request_ok(&format!("DELETE /users/{anna}"), Value::Null).await;
+    let rule = root.get("/rules/trusted").await;
+    assert_eq!([&rule["enabled"], &rule["notify"]], [&json!(false), &json!([])]);
+    for account in [ANN, anna] {
+        assert!(!run_ctl(access, "--json setting list").await.contains(account));
+        manager.request_ok("POST /users", json!({ "account": account, "password": PASSWORD })).await;
+    }
 }
 
-#[test]
-fn only_an_administrator_reassigns_a_name_that_the_file_lists() {
-    run_async_test(async {
-        let (_server, root, back_end) = start(&format!("modules.muc.creators = ['{ANN}']"), "back-end").await;
-        back_end.request_ok(&format!("DELETE /users/{ANN}"), Value::Null).await;
-        let user = json!({ "account": ANN, "password": PASSWORD });
-        assert_eq!(back_end.request("POST /users", user.clone()).await.0, 403);
-        root.request_ok("POST /users", user).await;
-    });
+#[tokio::test]
+async fn only_an_administrator_reassigns_a_name_that_the_file_lists() {
+    let (_server, root, back_end) = start(&format!("modules.muc.creators = ['{ANN}']"), "back-end").await;
+    back_end.request_ok(&format!("DELETE /users/{ANN}"), Value::Null).await;
+    let user = json!({ "account": ANN, "password": PASSWORD });
+    assert_eq!(back_end.request("POST /users", user.clone()).await.0, 403);
+    root.request_ok("POST /users", user).await;
 }

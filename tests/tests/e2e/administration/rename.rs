@@ -4,7 +4,7 @@ use serde_json::json;
 use vesta_client::xmpp::ns;
 use vesta_tests::deployment::{Cluster, DOMAIN, Endpoints, SingleServer};
 use vesta_tests::player::{TestClient, subscribe};
-use vesta_tests::{poll_until, postgres, run_async_test};
+use vesta_tests::{poll_until, postgres};
 
 use super::{ApiClient, new_user, server_options, to_xml, wait_for_text};
 use crate::fixtures::account_jid;
@@ -220,132 +220,123 @@ async fn check_rename(access: &Endpoints) {
     assert_eq!(read_data(&mut TestClient::new_online("ann", access.client_config(OLD, 0)).await).await, before);
 }
 
-#[test]
-fn renamed_user_keeps_everything_on_sqlite() {
-    run_async_test(async { Box::pin(check_rename(&SingleServer::start().await.endpoints)).await });
+#[tokio::test]
+async fn renamed_user_keeps_everything_on_sqlite() {
+    async { Box::pin(check_rename(&SingleServer::start().await.endpoints)).await }.await;
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
-fn renamed_user_keeps_everything_in_a_cluster() {
-    run_async_test(async { Box::pin(check_rename(&Cluster::start().await.endpoints)).await });
+async fn renamed_user_keeps_everything_in_a_cluster() {
+    async { Box::pin(check_rename(&Cluster::start().await.endpoints)).await }.await;
 }
 
-#[test]
-fn erasure_finds_what_rooms_relayed_before_a_rename() {
-    run_async_test(async {
-        let server = SingleServer::start().await;
-        let access = &server.endpoints;
-        let [mut ann, mut ben, _cat] = Box::pin(create_users(access)).await;
-        access.add_user(&account_jid("dan")).await;
-        run_ctl(access, &format!("room configure {DEN} whois=anyone")).await;
-        join(&mut ann, DEN).await;
-        ben.send(&format!("<presence to='{DEN}/Ben'><x xmlns='{}'/></presence>", ns::MUC)).await;
-        wait_for_text(&mut ben, "<subject").await;
-        let invite = format!("<invite to='{}'><reason>come in</reason></invite>", account_jid("dan"));
-        ann.send(&format!("<message to='{DEN}'><x xmlns='{}'>{invite}</x></message>", ns::MUC_USER)).await;
-        chat(&mut ann, &format!("{DEN}/Ben"), "whisper").await;
-        wait_for_text(&mut ben, "whisper").await;
-        run_ctl(access, &format!("user rename {OLD} anna")).await;
+#[tokio::test]
+async fn erasure_finds_what_rooms_relayed_before_a_rename() {
+    let server = SingleServer::start().await;
+    let access = &server.endpoints;
+    let [mut ann, mut ben, _cat] = Box::pin(create_users(access)).await;
+    access.add_user(&account_jid("dan")).await;
+    run_ctl(access, &format!("room configure {DEN} whois=anyone")).await;
+    join(&mut ann, DEN).await;
+    ben.send(&format!("<presence to='{DEN}/Ben'><x xmlns='{}'/></presence>", ns::MUC)).await;
+    wait_for_text(&mut ben, "<subject").await;
+    let invite = format!("<invite to='{}'><reason>come in</reason></invite>", account_jid("dan"));
+    ann.send(&format!("<message to='{DEN}'><x xmlns='{}'>{invite}</x></message>", ns::MUC_USER)).await;
+    chat(&mut ann, &format!("{DEN}/Ben"), "whisper").await;
+    wait_for_text(&mut ben, "whisper").await;
+    run_ctl(access, &format!("user rename {OLD} anna")).await;
 
-        let query = "<query xmlns='urn:xmpp:mam:2'/>";
-        run_ctl(access, &format!("user erase {OLD}")).await;
-        assert_has(&set(&mut ben, "", query).await, "whisper");
-        run_ctl(access, &format!("user erase {NEW}")).await;
-        assert!(!set(&mut ben, "", query).await.contains("whisper"));
-        let mut dan = TestClient::new_logged_in("dan", access.client_config(&account_jid("dan"), 0)).await;
-        chat(&mut ben, &account_jid("dan"), "later").await;
-        dan.send("<presence/>").await;
-        assert_has(&to_xml(&dan.wait_for("a message", |it| it.name() == "message").await), "later");
-    });
+    let query = "<query xmlns='urn:xmpp:mam:2'/>";
+    run_ctl(access, &format!("user erase {OLD}")).await;
+    assert_has(&set(&mut ben, "", query).await, "whisper");
+    run_ctl(access, &format!("user erase {NEW}")).await;
+    assert!(!set(&mut ben, "", query).await.contains("whisper"));
+    let mut dan = TestClient::new_logged_in("dan", access.client_config(&account_jid("dan"), 0)).await;
+    chat(&mut ben, &account_jid("dan"), "later").await;
+    dan.send("<presence/>").await;
+    assert_has(&to_xml(&dan.wait_for("a message", |it| it.name() == "message").await), "later");
 }
 
-#[test]
-fn rename_moves_the_data_of_disabled_modules() {
-    run_async_test(async {
-        let server = SingleServer::start().await;
-        let (access, modules) = (&server.endpoints, ["muc", "blocking", "groups"]);
-        drop(Box::pin(create_users(access)).await);
-        for module in modules {
-            run_ctl(access, &format!("setting set modules.{module}.enabled false")).await;
-        }
-        run_ctl(access, &format!("user rename {OLD} anna")).await;
-        for module in modules {
-            run_ctl(access, &format!("setting reset modules.{module}.enabled")).await;
-        }
-        Box::pin(assert_rights_and_bans_have_moved(access)).await;
-    });
+#[tokio::test]
+async fn rename_moves_the_data_of_disabled_modules() {
+    let server = SingleServer::start().await;
+    let (access, modules) = (&server.endpoints, ["muc", "blocking", "groups"]);
+    drop(Box::pin(create_users(access)).await);
+    for module in modules {
+        run_ctl(access, &format!("setting set modules.{module}.enabled false")).await;
+    }
+    run_ctl(access, &format!("user rename {OLD} anna")).await;
+    for module in modules {
+        run_ctl(access, &format!("setting reset modules.{module}.enabled")).await;
+    }
+    Box::pin(assert_rights_and_bans_have_moved(access)).await;
 }
 
-#[test]
-fn rename_refuses_bad_names_and_gives_no_privileges() {
-    run_async_test(async {
-        let settings =
-            "administration.admins = ['root@vesta.example']\nmodules.muc.administrators = ['mod@vesta.example']";
-        let server = SingleServer::start_with(&server_options(settings)).await;
-        let access = &server.endpoints;
-        for account in [OLD, BEN] {
-            access.add_user(account).await;
-        }
-        run_ctl(access, &format!("role grant {BEN} administrator")).await;
-        run_ctl(access, &format!("user lock {BEN}")).await;
-        let manager = ApiClient::new(&server.process, access, "user-manager").await;
-        let root = ApiClient::new(&server.process, access, "administrator").await;
-        root.request_ok(&format!("PUT /users/{BEN}/properties"), json!({ "properties": ["desk=7"] })).await;
-        run_ctl(access, &format!("rule add quiet reject --senders {BEN} --senders bob@vesta.example")).await;
-        for (api, old, new, expected) in [
-            (&root, "ben", "bill", 400),
-            (&root, "ann", "BEN", 409),
-            (&root, "nobody", "anna", 404),
-            (&root, "ann", "", 400),
-            (&root, "ann", "a b", 400),
-            (&root, "ann", "ann@other.example", 400),
-            (&root, "ann", "mod", 403),
-            (&manager, "ann", "root", 403),
-            (&manager, "ben", "bob", 403),
-            (&manager, "ann", "Ann", 200),
-            (&manager, "ann", "anna", 200),
-            (&root, "ben", "bob", 200),
-        ] {
-            let route = format!("POST /users/{}/rename", account_jid(old));
-            let (status, output) = api.request(&route, json!({ "new_name": new })).await;
-            assert_eq!(status, expected, "{old} to {new}: {output}");
-        }
-        let bob = root.get("/users/bob@vesta.example").await;
-        assert_eq!([&bob["status"], &bob["role"]], ["locked", "administrator"]);
-        assert_has(&root.get("/users/bob@vesta.example/properties").await.to_string(), "desk=7");
-    });
+#[tokio::test]
+async fn rename_refuses_bad_names_and_gives_no_privileges() {
+    let settings = "administration.admins = ['root@vesta.example']\nmodules.muc.administrators = ['mod@vesta.example']";
+    let server = SingleServer::start_with(&server_options(settings)).await;
+    let access = &server.endpoints;
+    for account in [OLD, BEN] {
+        access.add_user(account).await;
+    }
+    run_ctl(access, &format!("role grant {BEN} administrator")).await;
+    run_ctl(access, &format!("user lock {BEN}")).await;
+    let manager = ApiClient::new(&server.process, access, "user-manager").await;
+    let root = ApiClient::new(&server.process, access, "administrator").await;
+    root.request_ok(&format!("PUT /users/{BEN}/properties"), json!({ "properties": ["desk=7"] })).await;
+    run_ctl(access, &format!("rule add quiet reject --senders {BEN} --senders bob@vesta.example")).await;
+    for (api, old, new, expected) in [
+        (&root, "ben", "bill", 400),
+        (&root, "ann", "BEN", 409),
+        (&root, "nobody", "anna", 404),
+        (&root, "ann", "", 400),
+        (&root, "ann", "a b", 400),
+        (&root, "ann", "ann@other.example", 400),
+        (&root, "ann", "mod", 403),
+        (&manager, "ann", "root", 403),
+        (&manager, "ben", "bob", 403),
+        (&manager, "ann", "Ann", 200),
+        (&manager, "ann", "anna", 200),
+        (&root, "ben", "bob", 200),
+    ] {
+        let route = format!("POST /users/{}/rename", account_jid(old));
+        let (status, output) = api.request(&route, json!({ "new_name": new })).await;
+        assert_eq!(status, expected, "{old} to {new}: {output}");
+    }
+    let bob = root.get("/users/bob@vesta.example").await;
+    assert_eq!([&bob["status"], &bob["role"]], ["locked", "administrator"]);
+    assert_has(&root.get("/users/bob@vesta.example/properties").await.to_string(), "desk=7");
 }
 
 /// A constraint makes the rename fail at the ban, after other steps have succeeded.
-#[test]
+#[tokio::test]
 #[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
-fn interrupted_rename_blocks_both_names_and_completes_by_itself() {
-    run_async_test(async {
-        let database = postgres::create_database().await;
-        let mut cluster = Cluster::start_on_database(&server_options(""), &database).await;
-        let (access, sql) = (&cluster.endpoints, async |text: &str| postgres::execute_sql(&database, text).await);
-        drop(Box::pin(create_users(access)).await);
-        let api = ApiClient::new(&cluster.routers[0].process, access, "administrator").await;
-        let rename = async |old: &str, new: &str| {
-            api.request(&format!("POST /users/{old}/rename"), json!({ "new_name": new })).await.0
-        };
-        sql(&format!("ALTER TABLE account_data ADD CONSTRAINT fault CHECK (account <> '{HALL}') NOT VALID")).await;
-        for (old, new, expected) in [(OLD, "anna", 503), (OLD, "anna", 503), (NEW, "annie", 503), (BEN, "ann", 409)] {
-            assert_eq!(rename(old, new).await, expected, "{old} to {new}");
-        }
-        assert!(!can_log_in(access, OLD).await && !can_log_in(access, NEW).await);
-        assert_eq!(api.request("POST /users", json!({ "account": OLD, "password": "the heir's" })).await.0, 409);
+async fn interrupted_rename_blocks_both_names_and_completes_by_itself() {
+    let database = postgres::create_database().await;
+    let mut cluster = Cluster::start_on_database(&server_options(""), &database).await;
+    let (access, sql) = (&cluster.endpoints, async |text: &str| postgres::execute_sql(&database, text).await);
+    drop(Box::pin(create_users(access)).await);
+    let api = ApiClient::new(&cluster.routers[0].process, access, "administrator").await;
+    let rename = async |old: &str, new: &str| {
+        api.request(&format!("POST /users/{old}/rename"), json!({ "new_name": new })).await.0
+    };
+    sql(&format!("ALTER TABLE account_data ADD CONSTRAINT fault CHECK (account <> '{HALL}') NOT VALID")).await;
+    for (old, new, expected) in [(OLD, "anna", 503), (OLD, "anna", 503), (NEW, "annie", 503), (BEN, "ann", 409)] {
+        assert_eq!(rename(old, new).await, expected, "{old} to {new}");
+    }
+    assert!(!can_log_in(access, OLD).await && !can_log_in(access, NEW).await);
+    assert_eq!(api.request("POST /users", json!({ "account": OLD, "password": "the heir's" })).await.0, 409);
 
-        cluster.routers[1].process.kill().await;
-        sql("ALTER TABLE account_data DROP CONSTRAINT fault").await;
-        poll_until("the rename to complete", async || {
-            (sql("SELECT count(*) FROM pending_removals").await == "0").then_some(())
-        })
-        .await;
-        Box::pin(assert_rights_and_bans_have_moved(access)).await;
+    cluster.routers[1].process.kill().await;
+    sql("ALTER TABLE account_data DROP CONSTRAINT fault").await;
+    poll_until("the rename to complete", async || {
+        (sql("SELECT count(*) FROM pending_removals").await == "0").then_some(())
+    })
+    .await;
+    Box::pin(assert_rights_and_bans_have_moved(access)).await;
 
-        sql(&format!("INSERT INTO account_data VALUES ('{BEN}', 'identity:ldap', '<identity/>')")).await;
-        assert_eq!(rename(BEN, "bob").await, 400, "a directory owns the account");
-    });
+    sql(&format!("INSERT INTO account_data VALUES ('{BEN}', 'identity:ldap', '<identity/>')")).await;
+    assert_eq!(rename(BEN, "bob").await, 400, "a directory owns the account");
 }

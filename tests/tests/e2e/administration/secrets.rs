@@ -5,9 +5,9 @@ use std::path::PathBuf;
 
 use serde_json::json;
 use vesta_tests::deployment::{Cluster, DOMAIN, Endpoints, Options, SingleServer, free_address};
+use vesta_tests::poll_until;
 use vesta_tests::postgres::{create_database, execute_sql};
 use vesta_tests::process::{run_program, run_vesta};
-use vesta_tests::{poll_until, run_async_test};
 
 use super::{ApiClient, new_user, server_options};
 use crate::login::fast::{TOKEN_REQUEST, authenticate_with_password, authenticate_with_token, issued_token};
@@ -74,148 +74,134 @@ async fn restart(server: &mut SingleServer) {
     server.restart().await;
 }
 
-#[test]
-fn new_installation_stores_neither_secrets_nor_its_key_in_the_database() {
-    run_async_test(async {
-        let (server, api) = start().await;
-        store_secrets(&api, &server.endpoints).await;
-        let issued = rcgen::generate_simple_self_signed(vec!["new.example".to_owned()]).unwrap();
-        api.request_ok("POST /domains", json!({ "name": "new.example" })).await;
-        let upload = json!({ "certificate": issued.cert.pem(), "private_key": issued.signing_key.serialize_pem() });
-        api.request_ok("PUT /certificates/new.example", upload).await;
+#[tokio::test]
+async fn new_installation_stores_neither_secrets_nor_its_key_in_the_database() {
+    let (server, api) = start().await;
+    store_secrets(&api, &server.endpoints).await;
+    let issued = rcgen::generate_simple_self_signed(vec!["new.example".to_owned()]).unwrap();
+    api.request_ok("POST /domains", json!({ "name": "new.example" })).await;
+    let upload = json!({ "certificate": issued.cert.pem(), "private_key": issued.signing_key.serialize_pem() });
+    api.request_ok("PUT /certificates/new.example", upload).await;
 
-        let key_file = data_file(&server, "secrets.key");
-        assert_eq!(key_file.metadata().unwrap().permissions().mode() & 0o777, 0o600);
-        assert_eq!(sqlite(&server, SELECT_SECRETS).await.matches(ENCRYPTED).count(), 5);
-        for text in [SECRET, "PRIVATE KEY", std::fs::read_to_string(key_file).unwrap().trim()] {
-            assert!(!database_contains(&server, text), "{text}");
-        }
-    });
+    let key_file = data_file(&server, "secrets.key");
+    assert_eq!(key_file.metadata().unwrap().permissions().mode() & 0o777, 0o600);
+    assert_eq!(sqlite(&server, SELECT_SECRETS).await.matches(ENCRYPTED).count(), 5);
+    for text in [SECRET, "PRIVATE KEY", std::fs::read_to_string(key_file).unwrap().trim()] {
+        assert!(!database_contains(&server, text), "{text}");
+    }
 }
 
-#[test]
-fn existing_installation_is_encrypted_only_by_the_command() {
-    run_async_test(async {
-        let (mut server, api) = start().await;
-        server.process.terminate().await;
-        std::fs::remove_file(data_file(&server, "secrets.key")).unwrap();
-        sqlite(&server, "DELETE FROM deployment_secrets WHERE name = 'data-key'").await;
-        let row = format!("'acme@shared-state.{DOMAIN}', 'value', CAST('<value>{SECRET}</value>' AS BLOB)");
-        sqlite(&server, &format!("INSERT INTO account_data (account, key, value) VALUES ({row})")).await;
-        server.restart().await;
-        let token = store_secrets(&api, &server.endpoints).await;
-        assert!(!sqlite(&server, SELECT_SECRETS).await.contains(ENCRYPTED));
+#[tokio::test]
+async fn existing_installation_is_encrypted_only_by_the_command() {
+    let (mut server, api) = start().await;
+    server.process.terminate().await;
+    std::fs::remove_file(data_file(&server, "secrets.key")).unwrap();
+    sqlite(&server, "DELETE FROM deployment_secrets WHERE name = 'data-key'").await;
+    let row = format!("'acme@shared-state.{DOMAIN}', 'value', CAST('<value>{SECRET}</value>' AS BLOB)");
+    sqlite(&server, &format!("INSERT INTO account_data (account, key, value) VALUES ({row})")).await;
+    server.restart().await;
+    let token = store_secrets(&api, &server.endpoints).await;
+    assert!(!sqlite(&server, SELECT_SECRETS).await.contains(ENCRYPTED));
 
-        ctl(&server.endpoints, "secrets encrypt").await;
-        let stored = sqlite(&server, SELECT_SECRETS).await;
-        assert_eq!(stored.matches(ENCRYPTED).count(), 5);
-        assert!(!database_contains(&server, SECRET));
-        ctl(&server.endpoints, "secrets encrypt").await;
-        assert_eq!(sqlite(&server, SELECT_SECRETS).await, stored);
-        restart(&mut server).await;
-        assert!(accepts(&server.endpoints, &token).await);
-    });
+    ctl(&server.endpoints, "secrets encrypt").await;
+    let stored = sqlite(&server, SELECT_SECRETS).await;
+    assert_eq!(stored.matches(ENCRYPTED).count(), 5);
+    assert!(!database_contains(&server, SECRET));
+    ctl(&server.endpoints, "secrets encrypt").await;
+    assert_eq!(sqlite(&server, SELECT_SECRETS).await, stored);
+    restart(&mut server).await;
+    assert!(accepts(&server.endpoints, &token).await);
 }
 
-#[test]
-fn wrong_key_changes_no_secret_and_the_right_key_repairs_it() {
-    run_async_test(async {
-        let (mut server, api) = start().await;
-        let token = store_secrets(&api, &server.endpoints).await;
-        let key_file = data_file(&server, "secrets.key");
-        let (key, stored) = (std::fs::read(&key_file).unwrap(), sqlite(&server, SELECT_SECRETS).await);
-        std::fs::write(&key_file, "x".repeat(64)).unwrap();
-        restart(&mut server).await;
-        server.process.wait_for_log(LOST).await;
-        assert!(reports_loss(&server.endpoints).await);
-        assert!(!accepts(&server.endpoints, &token).await);
-        new_user(&server.endpoints, "ben", 0).await;
-        assert!(api.request(SET_JWT_KEY, json!({ "value": SECRET })).await.1.to_string().contains(LOST));
-        assert_eq!(api.request("POST /secrets/encryption", json!({})).await.0, 409);
-        assert_eq!(sqlite(&server, SELECT_SECRETS).await, stored);
+#[tokio::test]
+async fn wrong_key_changes_no_secret_and_the_right_key_repairs_it() {
+    let (mut server, api) = start().await;
+    let token = store_secrets(&api, &server.endpoints).await;
+    let key_file = data_file(&server, "secrets.key");
+    let (key, stored) = (std::fs::read(&key_file).unwrap(), sqlite(&server, SELECT_SECRETS).await);
+    std::fs::write(&key_file, "x".repeat(64)).unwrap();
+    restart(&mut server).await;
+    server.process.wait_for_log(LOST).await;
+    assert!(reports_loss(&server.endpoints).await);
+    assert!(!accepts(&server.endpoints, &token).await);
+    new_user(&server.endpoints, "ben", 0).await;
+    assert!(api.request(SET_JWT_KEY, json!({ "value": SECRET })).await.1.to_string().contains(LOST));
+    assert_eq!(api.request("POST /secrets/encryption", json!({})).await.0, 409);
+    assert_eq!(sqlite(&server, SELECT_SECRETS).await, stored);
 
-        std::fs::write(&key_file, key).unwrap();
-        restart(&mut server).await;
-        assert!(accepts(&server.endpoints, &token).await && !reports_loss(&server.endpoints).await);
-    });
+    std::fs::write(&key_file, key).unwrap();
+    restart(&mut server).await;
+    assert!(accepts(&server.endpoints, &token).await && !reports_loss(&server.endpoints).await);
 }
 
-#[test]
-fn lost_key_is_repaired_by_a_reset_and_new_secrets() {
-    run_async_test(async {
-        let (mut server, api) = start().await;
-        store_secrets(&api, &server.endpoints).await;
-        std::fs::remove_file(data_file(&server, "secrets.key")).unwrap();
-        restart(&mut server).await;
-        new_token(&server.endpoints).await;
-        assert!(!data_file(&server, "secrets.key").exists());
+#[tokio::test]
+async fn lost_key_is_repaired_by_a_reset_and_new_secrets() {
+    let (mut server, api) = start().await;
+    store_secrets(&api, &server.endpoints).await;
+    std::fs::remove_file(data_file(&server, "secrets.key")).unwrap();
+    restart(&mut server).await;
+    new_token(&server.endpoints).await;
+    assert!(!data_file(&server, "secrets.key").exists());
 
-        ctl(&server.endpoints, "secrets reset").await;
-        restart(&mut server).await;
-        assert!(api.get("/cluster/problems").await.to_string().contains("authentication.jwt.secret"));
-        let refusal = api.request("PATCH /webhooks/crm", json!({ "include_body": true })).await.1;
-        assert!(refusal.to_string().contains("enter it again"), "{refusal}");
-        api.request_ok(SET_JWT_KEY, json!({ "value": SECRET })).await;
-        ctl(&server.endpoints, "webhook remove crm").await;
-        new_token(&server.endpoints).await;
-        assert!(!reports_loss(&server.endpoints).await);
-        assert_eq!(sqlite(&server, SELECT_SECRETS).await.matches(ENCRYPTED).count(), 2);
-    });
+    ctl(&server.endpoints, "secrets reset").await;
+    restart(&mut server).await;
+    assert!(api.get("/cluster/problems").await.to_string().contains("authentication.jwt.secret"));
+    let refusal = api.request("PATCH /webhooks/crm", json!({ "include_body": true })).await.1;
+    assert!(refusal.to_string().contains("enter it again"), "{refusal}");
+    api.request_ok(SET_JWT_KEY, json!({ "value": SECRET })).await;
+    ctl(&server.endpoints, "webhook remove crm").await;
+    new_token(&server.endpoints).await;
+    assert!(!reports_loss(&server.endpoints).await);
+    assert_eq!(sqlite(&server, SELECT_SECRETS).await.matches(ENCRYPTED).count(), 2);
 }
 
-#[test]
-fn backup_restores_into_installations_with_other_keys() {
-    run_async_test(async {
-        let (server, api) = start().await;
-        let token = store_secrets(&api, &server.endpoints).await;
-        let data = |server: &SingleServer| server.endpoints.admin_data_directory.display().to_string();
-        let [backup, own_key] = ["backup", "own.key"].map(|name| server.directory().join(name).display().to_string());
-        run_vesta(&["backup", &backup, "--data", &data(&server)], "").await.expect_success();
-        for overrides in [String::new(), format!("storage.secrets_key_file = '{own_key}'")] {
-            let mut target = SingleServer::start_with(&server_options(&overrides)).await;
-            target.process.terminate().await;
-            run_vesta(&["restore", &backup, "--overwrite", "--data", &data(&target)], "").await.expect_success();
-            target.restart().await;
-            assert!(accepts(&target.endpoints, &token).await, "{overrides}");
-            assert_eq!(sqlite(&target, SELECT_SECRETS).await, sqlite(&server, SELECT_SECRETS).await);
-        }
-    });
+#[tokio::test]
+async fn backup_restores_into_installations_with_other_keys() {
+    let (server, api) = start().await;
+    let token = store_secrets(&api, &server.endpoints).await;
+    let data = |server: &SingleServer| server.endpoints.admin_data_directory.display().to_string();
+    let [backup, own_key] = ["backup", "own.key"].map(|name| server.directory().join(name).display().to_string());
+    run_vesta(&["backup", &backup, "--data", &data(&server)], "").await.expect_success();
+    for overrides in [String::new(), format!("storage.secrets_key_file = '{own_key}'")] {
+        let mut target = SingleServer::start_with(&server_options(&overrides)).await;
+        target.process.terminate().await;
+        run_vesta(&["restore", &backup, "--overwrite", "--data", &data(&target)], "").await.expect_success();
+        target.restart().await;
+        assert!(accepts(&target.endpoints, &token).await, "{overrides}");
+        assert_eq!(sqlite(&target, SELECT_SECRETS).await, sqlite(&server, SELECT_SECRETS).await);
+    }
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "needs PostgreSQL: tests/run"]
-fn routers_of_a_new_cluster_share_one_key() {
-    run_async_test(async {
-        let database = create_database().await;
-        let cluster = Cluster::start_on_database(&server_options(""), &database).await;
-        poll_until("encryption to be on", async || {
-            execute_sql(&database, "SELECT name FROM deployment_secrets").await.contains("data-key").then_some(())
-        })
-        .await;
-        for router in &cluster.routers {
-            let api = ApiClient::new(&router.process, &cluster.endpoints, "administrator").await;
-            assert!(!api.get("/cluster/problems").await.to_string().contains(LOST));
-            api.request_ok(SET_JWT_KEY, json!({ "value": SECRET })).await;
-            let stored = execute_sql(&database, "SELECT value FROM runtime_settings").await;
-            assert!(stored.contains(ENCRYPTED) && !stored.contains(SECRET), "{stored}");
-        }
-    });
+async fn routers_of_a_new_cluster_share_one_key() {
+    let database = create_database().await;
+    let cluster = Cluster::start_on_database(&server_options(""), &database).await;
+    poll_until("encryption to be on", async || {
+        execute_sql(&database, "SELECT name FROM deployment_secrets").await.contains("data-key").then_some(())
+    })
+    .await;
+    for router in &cluster.routers {
+        let api = ApiClient::new(&router.process, &cluster.endpoints, "administrator").await;
+        assert!(!api.get("/cluster/problems").await.to_string().contains(LOST));
+        api.request_ok(SET_JWT_KEY, json!({ "value": SECRET })).await;
+        let stored = execute_sql(&database, "SELECT value FROM runtime_settings").await;
+        assert!(stored.contains(ENCRYPTED) && !stored.contains(SECRET), "{stored}");
+    }
 }
 
-#[test]
-fn audit_log_hides_a_webhooks_path_and_a_backup_needs_the_key() {
-    run_async_test(async {
-        let server = SingleServer::start().await;
-        let (access, data) = (&server.endpoints, &server.endpoints.admin_data_directory);
-        for url in ["https://hooks.invalid/hush", "http://127.0.0.1:1/hush"] {
-            access.run_ctl(&["webhook", "add", "app", url], "").await;
-        }
-        let log = access.run_ctl_with_retry(&["--json", "audit", "list"], "").await;
-        assert!(log.contains("hooks.invalid") && !log.contains("hush"), "{log}");
-        std::fs::remove_file(data.join("secrets.key")).unwrap();
-        let backup = server.directory().join("backup");
-        let output =
-            run_vesta(&["backup", backup.to_str().unwrap(), "--keep", "1", "--data", data.to_str().unwrap()], "").await;
-        assert!(output.code != Some(0) && output.stderr.contains("secrets.key"), "{output:?}");
-    });
+#[tokio::test]
+async fn audit_log_hides_a_webhooks_path_and_a_backup_needs_the_key() {
+    let server = SingleServer::start().await;
+    let (access, data) = (&server.endpoints, &server.endpoints.admin_data_directory);
+    for url in ["https://hooks.invalid/hush", "http://127.0.0.1:1/hush"] {
+        access.run_ctl(&["webhook", "add", "app", url], "").await;
+    }
+    let log = access.run_ctl_with_retry(&["--json", "audit", "list"], "").await;
+    assert!(log.contains("hooks.invalid") && !log.contains("hush"), "{log}");
+    std::fs::remove_file(data.join("secrets.key")).unwrap();
+    let backup = server.directory().join("backup");
+    let output =
+        run_vesta(&["backup", backup.to_str().unwrap(), "--keep", "1", "--data", data.to_str().unwrap()], "").await;
+    assert!(output.code != Some(0) && output.stderr.contains("secrets.key"), "{output:?}");
 }

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 use vesta_tests::deployment::{Cluster, DOMAIN, Endpoints, SingleServer};
-use vesta_tests::{poll_until, postgres, run_async_test};
+use vesta_tests::{poll_until, postgres};
 
 use super::{ApiClient, new_user, server_options};
 
@@ -69,51 +69,44 @@ async fn check_search(api: &ApiClient, access: &Endpoints) {
     assert_eq!(find(api, "search=nunez").await, "");
 }
 
-#[test]
-fn users_are_searched_and_sorted_on_sqlite() {
-    run_async_test(async {
-        let server = SingleServer::start_with(&server_options("")).await;
-        let api = ApiClient::new(&server.process, &server.endpoints, &format!("administrator --domain {DOMAIN}")).await;
-        Box::pin(check_search(&api, &server.endpoints)).await;
-    });
+#[tokio::test]
+async fn users_are_searched_and_sorted_on_sqlite() {
+    let server = SingleServer::start_with(&server_options("")).await;
+    let api = ApiClient::new(&server.process, &server.endpoints, &format!("administrator --domain {DOMAIN}")).await;
+    Box::pin(check_search(&api, &server.endpoints)).await;
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
-fn users_are_searched_and_sorted_in_a_cluster() {
-    run_async_test(async {
-        let database = postgres::create_database().await;
-        let cluster = Cluster::start_on_database(&server_options(""), &database).await;
-        let grant = format!("administrator --domain {DOMAIN}");
-        let api = ApiClient::new(&cluster.routers[0].process, &cluster.endpoints, &grant).await;
-        Box::pin(check_search(&api, &cluster.endpoints)).await;
+async fn users_are_searched_and_sorted_in_a_cluster() {
+    let database = postgres::create_database().await;
+    let cluster = Cluster::start_on_database(&server_options(""), &database).await;
+    let grant = format!("administrator --domain {DOMAIN}");
+    let api = ApiClient::new(&cluster.routers[0].process, &cluster.endpoints, &grant).await;
+    Box::pin(check_search(&api, &cluster.endpoints)).await;
 
-        // An earlier release writes vCards without knowing the index. A corrupt one must not hide its account.
-        let card = r#"<vCard xmlns="vcard-temp"><FN>Bentley</FN></vCard>"#;
-        let sql = format!(
-            "INSERT INTO account_data VALUES ('ben@{DOMAIN}', 'vcard', '<'), ('cat@{DOMAIN}', 'vcard', '{card}')"
-        );
-        postgres::execute_sql(&database, &sql).await;
-        assert_eq!(find(&api, "search=ben").await, "ben cat");
-    });
+    // An earlier release writes vCards without knowing the index. A corrupt one must not hide its account.
+    let card = r#"<vCard xmlns="vcard-temp"><FN>Bentley</FN></vCard>"#;
+    let sql =
+        format!("INSERT INTO account_data VALUES ('ben@{DOMAIN}', 'vcard', '<'), ('cat@{DOMAIN}', 'vcard', '{card}')");
+    postgres::execute_sql(&database, &sql).await;
+    assert_eq!(find(&api, "search=ben").await, "ben cat");
 }
 
-#[test]
-fn profile_is_saved_whole_or_not_at_all() {
-    run_async_test(async {
-        let server = SingleServer::start_with(&server_options("modules.vcard.bytes_max = 2000")).await;
-        let api = ApiClient::new(&server.process, &server.endpoints, "administrator").await;
-        assert!(api.request("POST /users", new_account("ann", Some(&"x".repeat(2_000)))).await.0.is_client_error());
-        api.request_ok("POST /users", new_account("ann", Some(&"x".repeat(300)))).await;
-        assert_eq!(api.get_field_values(&format!("/users?domain={DOMAIN}"), "name").await, ["x".repeat(256) + "…"]);
+#[tokio::test]
+async fn profile_is_saved_whole_or_not_at_all() {
+    let server = SingleServer::start_with(&server_options("modules.vcard.bytes_max = 2000")).await;
+    let api = ApiClient::new(&server.process, &server.endpoints, "administrator").await;
+    assert!(api.request("POST /users", new_account("ann", Some(&"x".repeat(2_000)))).await.0.is_client_error());
+    api.request_ok("POST /users", new_account("ann", Some(&"x".repeat(300)))).await;
+    assert_eq!(api.get_field_values(&format!("/users?domain={DOMAIN}"), "name").await, ["x".repeat(256) + "…"]);
 
-        let ann = format!("/users/ann@{DOMAIN}");
-        let card = "<vCard xmlns='vcard-temp'><EMAIL><USERID>old@a.test</USERID></EMAIL><EMAIL><USERID>home@a.test</USERID></EMAIL>\
-                    <ORG><ORGNAME>Acme</ORGNAME><ORGUNIT>Sales</ORGUNIT></ORG></vCard>";
-        api.request_ok(&format!("PUT {ann}/vcard"), json!({ "vcard": card })).await;
-        api.request_ok(&format!("PUT {ann}/profile"), json!({ "email": "new@a.test" })).await;
-        assert_eq!(api.get(&ann).await["email"], "new@a.test");
-        let card = api.get(&format!("{ann}/vcard")).await.to_string();
-        assert!(card.contains("home@a.test") && card.contains("Sales") && !card.contains("Acme"), "{card}");
-    });
+    let ann = format!("/users/ann@{DOMAIN}");
+    let card = "<vCard xmlns='vcard-temp'><EMAIL><USERID>old@a.test</USERID></EMAIL><EMAIL><USERID>home@a.test</USERID></EMAIL>\
+                <ORG><ORGNAME>Acme</ORGNAME><ORGUNIT>Sales</ORGUNIT></ORG></vCard>";
+    api.request_ok(&format!("PUT {ann}/vcard"), json!({ "vcard": card })).await;
+    api.request_ok(&format!("PUT {ann}/profile"), json!({ "email": "new@a.test" })).await;
+    assert_eq!(api.get(&ann).await["email"], "new@a.test");
+    let card = api.get(&format!("{ann}/vcard")).await.to_string();
+    assert!(card.contains("home@a.test") && card.contains("Sales") && !card.contains("Acme"), "{card}");
 }

@@ -2,7 +2,6 @@
 
 use vesta_tests::deployment::{DOMAIN, SingleServer};
 use vesta_tests::player::TestClient;
-use vesta_tests::run_async_test;
 
 use super::{new_user, server_options, to_xml, wait_for_text};
 
@@ -32,60 +31,55 @@ async fn list_commands(player: &mut TestClient) -> String {
     )
 }
 
-#[test]
-fn only_administrators_can_run_admin_commands() {
-    run_async_test(async {
-        let mut server =
-            SingleServer::start_with(&server_options("administration.admins = ['ann@vesta.example']")).await;
-        let (mut ann, mut romeo) =
-            (new_user(&server.endpoints, "ann", 0).await, new_user(&server.endpoints, "romeo", 0).await);
-        assert!(!list_commands(&mut romeo).await.contains("admin#"));
-        let offered = list_commands(&mut ann).await;
-        let names: Vec<_> = offered.split("admin#").skip(1).map(|rest| rest.split('\'').next().unwrap()).collect();
-        assert_eq!(names.len(), 30);
-        for name in names {
-            assert!(execute_ad_hoc_command(&mut romeo, name, Some(&[])).await.contains("<forbidden"), "{name}");
-            assert!(execute_ad_hoc_command(&mut ann, name, None).await.contains("type='result'"), "{name}");
-        }
-        let (paris, accounts) = ("paris@vesta.example", "accountjids");
-        for (name, fields, expected) in [
-            ("add-user", &[("accountjid", paris), ("password", "a"), ("password-verify", "a")][..], ""),
-            ("change-user-password", &[("accountjid", paris), ("password", "b")], ""),
-            ("get-registered-users-num", &[], "<value>3<"),
-            ("get-registered-users-list", &[("max_items", "25")], paris),
-            ("disable-user", &[(accounts, paris)], ""),
-            ("get-disabled-users-list", &[], paris),
-            ("reenable-user", &[(accounts, paris)], ""),
-            ("get-disabled-users-num", &[], "<value>0<"),
-            ("get-user-roster", &[(accounts, paris)], "jabber:iq:roster"),
-            ("get-user-lastlogin", &[(accounts, paris)], "lastlogin"),
-            ("user-stats", &[("accountjid", "romeo@vesta.example")], "<value>pc<"),
-            ("get-online-users-num", &[], "<value>2<"),
-            ("get-active-users", &[], "romeo@"),
-            ("get-idle-users-num", &[], "<value>0<"),
-            ("edit-admin", &[("adminjids", paris)], ""),
-            ("edit-blacklist", &[("blacklistjids", "spam.example")], ""),
-            ("edit-whitelist", &[("whitelistjids", "good.example")], ""),
-            ("set-motd", &[("motd", "News")], ""),
-            ("set-welcome", &[("welcome", "Hello")], ""),
-            ("announce", &[("announcement", "Hear ye")], ""),
-        ] {
-            let answer = execute_ad_hoc_command(&mut ann, name, Some(fields)).await;
-            assert!(answer.contains("status='completed'") && answer.contains(expected), "{name}: {answer}");
-        }
-        wait_for_text(&mut romeo, "Hear ye").await;
-        for (name, current) in [("edit-admin", paris), ("edit-blacklist", "spam.example"), ("edit-motd", "News")] {
-            assert!(execute_ad_hoc_command(&mut ann, name, None).await.contains(current), "{name}");
-        }
-        execute_ad_hoc_command(&mut ann, "end-user-session", Some(&[(accounts, "romeo@vesta.example")])).await;
-        romeo.receive_until_closed().await;
-        execute_ad_hoc_command(&mut ann, "delete-user", Some(&[(accounts, paris)])).await;
-        assert!(
-            execute_ad_hoc_command(&mut ann, "delete-user", Some(&[(accounts, paris)]))
-                .await
-                .contains("<item-not-found")
-        );
-        execute_ad_hoc_command(&mut ann, "shutdown", Some(&[("delay", "1")])).await;
-        assert!(server.process.wait_for_exit().await.success());
-    });
+#[tokio::test]
+async fn only_administrators_can_run_admin_commands() {
+    let mut server = SingleServer::start_with(&server_options("administration.admins = ['ann@vesta.example']")).await;
+    let (mut ann, mut romeo) =
+        (new_user(&server.endpoints, "ann", 0).await, new_user(&server.endpoints, "romeo", 0).await);
+    assert!(!list_commands(&mut romeo).await.contains("admin#"));
+    let offered = list_commands(&mut ann).await;
+    let names: Vec<_> = offered.split("admin#").skip(1).map(|rest| rest.split('\'').next().unwrap()).collect();
+    assert_eq!(names.len(), 30);
+    for name in names {
+        assert!(execute_ad_hoc_command(&mut romeo, name, Some(&[])).await.contains("<forbidden"), "{name}");
+        assert!(execute_ad_hoc_command(&mut ann, name, None).await.contains("type='result'"), "{name}");
+    }
+    let (paris, accounts) = ("paris@vesta.example", "accountjids");
+    for (name, fields, expected) in [
+        ("add-user", &[("accountjid", paris), ("password", "a"), ("password-verify", "a")][..], ""),
+        ("change-user-password", &[("accountjid", paris), ("password", "b")], ""),
+        ("get-registered-users-num", &[], "<value>3<"),
+        ("get-registered-users-list", &[("max_items", "25")], paris),
+        ("disable-user", &[(accounts, paris)], ""),
+        ("get-disabled-users-list", &[], paris),
+        ("reenable-user", &[(accounts, paris)], ""),
+        ("get-disabled-users-num", &[], "<value>0<"),
+        ("get-user-roster", &[(accounts, paris)], "jabber:iq:roster"),
+        ("get-user-lastlogin", &[(accounts, paris)], "lastlogin"),
+        ("user-stats", &[("accountjid", "romeo@vesta.example")], "<value>pc<"),
+        ("get-online-users-num", &[], "<value>2<"),
+        ("get-active-users", &[], "romeo@"),
+        ("get-idle-users-num", &[], "<value>0<"),
+        ("edit-admin", &[("adminjids", paris)], ""),
+        ("edit-blacklist", &[("blacklistjids", "spam.example")], ""),
+        ("edit-whitelist", &[("whitelistjids", "good.example")], ""),
+        ("set-motd", &[("motd", "News")], ""),
+        ("set-welcome", &[("welcome", "Hello")], ""),
+        ("announce", &[("announcement", "Hear ye")], ""),
+    ] {
+        let answer = execute_ad_hoc_command(&mut ann, name, Some(fields)).await;
+        assert!(answer.contains("status='completed'") && answer.contains(expected), "{name}: {answer}");
+    }
+    wait_for_text(&mut romeo, "Hear ye").await;
+    for (name, current) in [("edit-admin", paris), ("edit-blacklist", "spam.example"), ("edit-motd", "News")] {
+        assert!(execute_ad_hoc_command(&mut ann, name, None).await.contains(current), "{name}");
+    }
+    execute_ad_hoc_command(&mut ann, "end-user-session", Some(&[(accounts, "romeo@vesta.example")])).await;
+    romeo.receive_until_closed().await;
+    execute_ad_hoc_command(&mut ann, "delete-user", Some(&[(accounts, paris)])).await;
+    assert!(
+        execute_ad_hoc_command(&mut ann, "delete-user", Some(&[(accounts, paris)])).await.contains("<item-not-found")
+    );
+    execute_ad_hoc_command(&mut ann, "shutdown", Some(&[("delay", "1")])).await;
+    assert!(server.process.wait_for_exit().await.success());
 }

@@ -7,7 +7,7 @@ use tokio::task::JoinSet;
 use vesta_client::xmpp::{Element, Jid, MessageType};
 use vesta_client::{Client, Event, stanza};
 use vesta_tests::deployment::{Cluster, DOMAIN, Endpoints, Options, SingleServer};
-use vesta_tests::{postgres, run_async_test, with_timeout};
+use vesta_tests::{postgres, with_timeout};
 
 const SETTINGS: &str = "[modules.mucsub]\nenabled = true\n[modules.muc.limits]\nmessages_per_minute = 0";
 const NAMESPACE: &str = "urn:xmpp:mucsub:0";
@@ -69,62 +69,58 @@ impl Device {
     }
 }
 
-#[test]
-fn offline_subscriber_gets_only_its_missed_messages_after_a_restart() {
-    run_async_test(async {
-        let mut server = SingleServer::start_with(&Options::with_overrides(SETTINGS)).await;
-        for member in 0..2 {
-            server.endpoints.add_user(&format!("member-{member}@{DOMAIN}")).await;
-        }
-        let mut sender = Device::subscribe(&server.endpoints, 0).await;
-        let mut reader = Device::subscribe(&server.endpoints, 1).await;
-        sender.send(0).await;
-        reader.assert_receives(0..1).await;
-        reader.client.close().await;
-        sender.send(1).await;
-        sender.assert_receives(0..2).await;
-        sender.client.close().await;
-        server.process.terminate().await;
-        server.restart().await;
-        Device::log_in(&server.endpoints, 1, "tablet").await.assert_receives(1..2).await;
-    });
+#[tokio::test]
+async fn offline_subscriber_gets_only_its_missed_messages_after_a_restart() {
+    let mut server = SingleServer::start_with(&Options::with_overrides(SETTINGS)).await;
+    for member in 0..2 {
+        server.endpoints.add_user(&format!("member-{member}@{DOMAIN}")).await;
+    }
+    let mut sender = Device::subscribe(&server.endpoints, 0).await;
+    let mut reader = Device::subscribe(&server.endpoints, 1).await;
+    sender.send(0).await;
+    reader.assert_receives(0..1).await;
+    reader.client.close().await;
+    sender.send(1).await;
+    sender.assert_receives(0..2).await;
+    sender.client.close().await;
+    server.process.terminate().await;
+    server.restart().await;
+    Device::log_in(&server.endpoints, 1, "tablet").await.assert_receives(1..2).await;
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
-fn slow_no_subscriber_misses_a_message_while_each_router_is_killed() {
+async fn slow_no_subscriber_misses_a_message_while_each_router_is_killed() {
     const MEMBERS: usize = 12;
     const ONLINE: usize = 8;
     const MESSAGES_PER_KILL: usize = 200;
-    run_async_test(async {
-        let database = postgres::create_database().await;
-        let mut cluster = Cluster::start_on_database(&Options::with_overrides(SETTINGS), &database).await;
-        cluster.endpoints.add_user(&format!("member-0@{DOMAIN}")).await;
-        postgres::create_account_copies(&database, "member", DOMAIN, MEMBERS).await;
-        let mut devices = vec![Device::log_in(&cluster.endpoints, 1, "tablet").await];
-        for member in 0..MEMBERS {
-            let device = Device::subscribe(&cluster.endpoints, member).await;
-            if member < ONLINE { devices.push(device) } else { device.client.close().await }
-        }
-        let mut sent = 0;
-        for router in 0..cluster.routers.len() {
-            for number in 0..MESSAGES_PER_KILL {
-                devices[0].send(sent).await;
-                sent += 1;
-                tokio::time::sleep(Duration::from_millis(5)).await;
-                if number == MESSAGES_PER_KILL / 2 {
-                    cluster.routers[router].process.kill().await;
-                }
+    let database = postgres::create_database().await;
+    let mut cluster = Cluster::start_on_database(&Options::with_overrides(SETTINGS), &database).await;
+    cluster.endpoints.add_user(&format!("member-0@{DOMAIN}")).await;
+    postgres::create_account_copies(&database, "member", DOMAIN, MEMBERS).await;
+    let mut devices = vec![Device::log_in(&cluster.endpoints, 1, "tablet").await];
+    for member in 0..MEMBERS {
+        let device = Device::subscribe(&cluster.endpoints, member).await;
+        if member < ONLINE { devices.push(device) } else { device.client.close().await }
+    }
+    let mut sent = 0;
+    for router in 0..cluster.routers.len() {
+        for number in 0..MESSAGES_PER_KILL {
+            devices[0].send(sent).await;
+            sent += 1;
+            tokio::time::sleep(Duration::from_millis(5)).await;
+            if number == MESSAGES_PER_KILL / 2 {
+                cluster.routers[router].process.kill().await;
             }
-            devices.push(Device::log_in(&cluster.endpoints, ONLINE + router, "tablet").await);
-            for device in &mut devices {
-                device.assert_receives(0..sent).await;
-            }
-            cluster.routers[router].restart();
-            cluster.wait_until_ready().await;
-            cluster.wait_for_stable_placement().await;
         }
-        Device::log_in(&cluster.endpoints, MEMBERS - 1, "tablet").await.assert_receives(0..sent).await;
-        assert_eq!(postgres::execute_sql(&database, "SELECT count(*) FROM log_entries").await.trim(), sent.to_string());
-    });
+        devices.push(Device::log_in(&cluster.endpoints, ONLINE + router, "tablet").await);
+        for device in &mut devices {
+            device.assert_receives(0..sent).await;
+        }
+        cluster.routers[router].restart();
+        cluster.wait_until_ready().await;
+        cluster.wait_for_stable_placement().await;
+    }
+    Device::log_in(&cluster.endpoints, MEMBERS - 1, "tablet").await.assert_receives(0..sent).await;
+    assert_eq!(postgres::execute_sql(&database, "SELECT count(*) FROM log_entries").await.trim(), sent.to_string());
 }

@@ -7,7 +7,6 @@ use vesta_client::xmpp::ns;
 use vesta_tests::deployment::{Cluster, Endpoints, Options, SingleServer};
 use vesta_tests::player::TestClient;
 use vesta_tests::process::Process;
-use vesta_tests::run_async_test;
 
 use crate::administration::ApiClient;
 use crate::login::to_xml;
@@ -109,40 +108,36 @@ async fn check_markers_rename_and_erasure(process: &Process, access: &Endpoints)
     assert_eq!(inbox(&mut anna).await, ["den 0 text-0"]);
 }
 
-#[test]
-fn inbox_survives_a_crash_and_follows_rename_and_erasure() {
-    run_async_test(async {
-        let mut server = SingleServer::start_with(&Options::with_overrides(SETTINGS)).await;
-        let [mut ann, mut ben] = Box::pin(set_up(&server.endpoints)).await;
-        send_texts(&mut ben, ANN, 1..=20).await;
-        wait_for_text(&mut ann, "text-20").await;
-        send_texts(&mut ben, DEN, 21..=40).await;
-        wait_for_text(&mut ann, "text-40").await;
-        server.process.kill().await;
-        server.restart().await;
-        Box::pin(check_markers_rename_and_erasure(&server.process, &server.endpoints)).await;
-    });
+#[tokio::test]
+async fn inbox_survives_a_crash_and_follows_rename_and_erasure() {
+    let mut server = SingleServer::start_with(&Options::with_overrides(SETTINGS)).await;
+    let [mut ann, mut ben] = Box::pin(set_up(&server.endpoints)).await;
+    send_texts(&mut ben, ANN, 1..=20).await;
+    wait_for_text(&mut ann, "text-20").await;
+    send_texts(&mut ben, DEN, 21..=40).await;
+    wait_for_text(&mut ann, "text-40").await;
+    server.process.kill().await;
+    server.restart().await;
+    Box::pin(check_markers_rename_and_erasure(&server.process, &server.endpoints)).await;
 }
 
 /// Each router dies once, so the leaders of both accounts and of the room change.
-#[test]
+#[tokio::test]
 #[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
-fn slow_inbox_counts_each_message_once_while_routers_die() {
-    run_async_test(async {
-        let mut cluster = Cluster::start_with(&Options::with_overrides(SETTINGS)).await;
-        let [mut ann, mut ben] = Box::pin(set_up(&cluster.endpoints)).await;
-        for (router, first) in [1, 7, 13].into_iter().enumerate() {
-            send_texts(&mut ben, ANN, first..=first + 5).await;
-            send_texts(&mut ben, DEN, first + 20..=first + 25).await;
-            cluster.routers[router].process.kill().await;
-            wait_for_text(&mut ann, &format!("text-{}<", first + 5)).await;
-            cluster.routers[router].restart();
-            cluster.wait_until_ready().await;
-        }
-        send_texts(&mut ben, ANN, 19..=20).await;
-        wait_for_text(&mut ann, "text-20").await;
-        send_texts(&mut ben, DEN, 39..=40).await;
-        wait_for_text(&mut ann, "text-40").await;
-        Box::pin(check_markers_rename_and_erasure(&cluster.routers[0].process, &cluster.endpoints)).await;
-    });
+async fn slow_inbox_counts_each_message_once_while_routers_die() {
+    let mut cluster = Cluster::start_with(&Options::with_overrides(SETTINGS)).await;
+    let [mut ann, mut ben] = Box::pin(set_up(&cluster.endpoints)).await;
+    for (router, first) in [1, 7, 13].into_iter().enumerate() {
+        send_texts(&mut ben, ANN, first..=first + 5).await;
+        send_texts(&mut ben, DEN, first + 20..=first + 25).await;
+        cluster.routers[router].process.kill().await;
+        wait_for_text(&mut ann, &format!("text-{}<", first + 5)).await;
+        cluster.routers[router].restart();
+        cluster.wait_until_ready().await;
+    }
+    send_texts(&mut ben, ANN, 19..=20).await;
+    wait_for_text(&mut ann, "text-20").await;
+    send_texts(&mut ben, DEN, 39..=40).await;
+    wait_for_text(&mut ann, "text-40").await;
+    Box::pin(check_markers_rename_and_erasure(&cluster.routers[0].process, &cluster.endpoints)).await;
 }

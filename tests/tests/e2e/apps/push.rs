@@ -5,8 +5,8 @@ use vesta_client::xmpp::ns;
 use vesta_tests::deployment::{Cluster, DOMAIN, Endpoints, Options, PASSWORD, SingleServer};
 use vesta_tests::manual::adapted_code_block;
 use vesta_tests::player::TestClient;
+use vesta_tests::poll_until;
 use vesta_tests::push::Providers;
-use vesta_tests::{poll_until, run_async_test};
 
 use crate::fixtures::account_jid;
 use crate::login::{ctl_json, to_xml, user_agent, user_config};
@@ -62,124 +62,116 @@ async fn wait_for_devices(access: &Endpoints, account: &str, count: usize) -> Ve
     .await
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "needs Node.js: tests/run --ci"]
-fn offline_phone_gets_chats_groups_calls_and_badges_but_not_muted_chats() {
-    run_async_test(async {
-        let providers = Providers::start().await;
-        let server = SingleServer::start_with(&options(&providers)).await;
-        let (access, token, voip) = (&server.endpoints, "a1".repeat(32), "b2".repeat(32));
-        let (mut juliet, mut romeo, mut nurse) =
-            (new_user(access, "juliet").await, new_user(access, "romeo").await, new_user(access, "nurse").await);
-        register(&mut juliet, "<enable", "apns", &token).await;
-        register(&mut juliet, "<enable", "apns-voip", &voip).await;
-        send_example(&mut juliet, &adapted_code_block("apps/mute.md", "<iq", &[("example.com", DOMAIN)])).await;
-        subscribe(&mut nurse, "Angelica").await;
-        subscribe(&mut juliet, "Jules").await;
-        juliet.close_stream().await;
+async fn offline_phone_gets_chats_groups_calls_and_badges_but_not_muted_chats() {
+    let providers = Providers::start().await;
+    let server = SingleServer::start_with(&options(&providers)).await;
+    let (access, token, voip) = (&server.endpoints, "a1".repeat(32), "b2".repeat(32));
+    let (mut juliet, mut romeo, mut nurse) =
+        (new_user(access, "juliet").await, new_user(access, "romeo").await, new_user(access, "nurse").await);
+    register(&mut juliet, "<enable", "apns", &token).await;
+    register(&mut juliet, "<enable", "apns-voip", &voip).await;
+    send_example(&mut juliet, &adapted_code_block("apps/mute.md", "<iq", &[("example.com", DOMAIN)])).await;
+    subscribe(&mut nurse, "Angelica").await;
+    subscribe(&mut juliet, "Jules").await;
+    juliet.close_stream().await;
 
-        send(&mut romeo, JULIET, "muted").await;
-        romeo.send_iq(&format!("type='get' to='{JULIET}'"), "<ping xmlns='urn:xmpp:ping'/>").await;
-        for (count, (to, body)) in (1..).zip([(JULIET, "chat"), (ROOM, "group")]) {
-            send(&mut nurse, to, body).await;
-            let aps = providers.wait_for(&token, count).await[count - 1]["payload"]["aps"].clone();
-            assert!(aps["alert"]["body"] == body && aps["badge"] == count + 1, "{aps}");
-        }
-        run_ctl(access, &format!("inbox mark-read {JULIET} {ROOM}")).await;
-        let aps = providers.wait_for(&token, 3).await[2]["payload"]["aps"].clone();
-        assert!(aps["alert"].is_null() && aps["badge"] == 2, "{aps}");
-        let call = format!("<propose xmlns='{}' id='ring'/>", ns::JINGLE_MESSAGE);
-        nurse.send(&format!("<message type='chat' to='{JULIET}'>{call}</message>")).await;
-        assert_eq!(providers.wait_for(&voip, 1).await[0]["payload"]["id"], "ring");
+    send(&mut romeo, JULIET, "muted").await;
+    romeo.send_iq(&format!("type='get' to='{JULIET}'"), "<ping xmlns='urn:xmpp:ping'/>").await;
+    for (count, (to, body)) in (1..).zip([(JULIET, "chat"), (ROOM, "group")]) {
+        send(&mut nurse, to, body).await;
+        let aps = providers.wait_for(&token, count).await[count - 1]["payload"]["aps"].clone();
+        assert!(aps["alert"]["body"] == body && aps["badge"] == count + 1, "{aps}");
+    }
+    run_ctl(access, &format!("inbox mark-read {JULIET} {ROOM}")).await;
+    let aps = providers.wait_for(&token, 3).await[2]["payload"]["aps"].clone();
+    assert!(aps["alert"].is_null() && aps["badge"] == 2, "{aps}");
+    let call = format!("<propose xmlns='{}' id='ring'/>", ns::JINGLE_MESSAGE);
+    nurse.send(&format!("<message type='chat' to='{JULIET}'>{call}</message>")).await;
+    assert_eq!(providers.wait_for(&voip, 1).await[0]["payload"]["id"], "ring");
 
-        providers.unregister(&token).await;
-        send(&mut nurse, JULIET, "gone").await;
-        assert_eq!(wait_for_devices(access, JULIET, 1).await[0]["provider"], "apns-voip");
-        assert_eq!(providers.delivered(&token).await.len(), 3);
-    });
+    providers.unregister(&token).await;
+    send(&mut nurse, JULIET, "gone").await;
+    assert_eq!(wait_for_devices(access, JULIET, 1).await[0]["provider"], "apns-voip");
+    assert_eq!(providers.delivered(&token).await.len(), 3);
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "needs Node.js: tests/run --ci"]
-fn administrator_lists_tests_and_ends_registrations() {
-    run_async_test(async {
-        let providers = Providers::start().await;
-        let server = SingleServer::start_with(&options(&providers)).await;
-        let access = &server.endpoints;
-        assert!(run_ctl(access, &format!("push apps {DOMAIN}")).await.contains("webpush"));
-        let mut juliet = new_user(access, "juliet").await;
-        register(&mut juliet, "<command", "fcm", "secret-token").await;
-        let device = wait_for_devices(access, JULIET, 1).await.remove(0);
-        assert!(device["enabled"] == false && !device.to_string().contains("secret-token"), "{device}");
-        let id = device["id"].as_str().expect("an id");
-        assert_eq!(ctl_json(access, &format!("push test {JULIET} {id}")).await["delivered"], true);
-        providers.unregister("secret-token").await;
-        let refused = ctl_json(access, &format!("push test {JULIET} {id}")).await;
-        assert!(refused["delivered"] == false && refused["answer"].to_string().contains("UNREGISTERED"), "{refused}");
-        let refusal = access.run_ctl(&["push", "remove-device", JULIET, "unknown"], "").await.stderr;
-        assert!(refusal.contains("no push device"), "{refusal}");
+async fn administrator_lists_tests_and_ends_registrations() {
+    let providers = Providers::start().await;
+    let server = SingleServer::start_with(&options(&providers)).await;
+    let access = &server.endpoints;
+    assert!(run_ctl(access, &format!("push apps {DOMAIN}")).await.contains("webpush"));
+    let mut juliet = new_user(access, "juliet").await;
+    register(&mut juliet, "<command", "fcm", "secret-token").await;
+    let device = wait_for_devices(access, JULIET, 1).await.remove(0);
+    assert!(device["enabled"] == false && !device.to_string().contains("secret-token"), "{device}");
+    let id = device["id"].as_str().expect("an id");
+    assert_eq!(ctl_json(access, &format!("push test {JULIET} {id}")).await["delivered"], true);
+    providers.unregister("secret-token").await;
+    let refused = ctl_json(access, &format!("push test {JULIET} {id}")).await;
+    assert!(refused["delivered"] == false && refused["answer"].to_string().contains("UNREGISTERED"), "{refused}");
+    let refusal = access.run_ctl(&["push", "remove-device", JULIET, "unknown"], "").await.stderr;
+    assert!(refusal.contains("no push device"), "{refusal}");
 
-        let client = ctl_json(access, &format!("user clients {JULIET}")).await["items"][0]["id"].take();
-        for (command, name) in [
-            (format!("push remove-device {JULIET} {id}"), "juliet"),
-            (format!("user revoke {JULIET} {}", client.as_str().expect("an id")), "juliet"),
-            (format!("user rename {JULIET} julia"), "julia"),
-        ] {
-            register(&mut log_in(access, "juliet").await, "<enable", "fcm", "secret-token").await;
-            run_ctl(access, &command).await;
-            wait_for_devices(access, &account_jid(name), 0).await;
-        }
-    });
+    let client = ctl_json(access, &format!("user clients {JULIET}")).await["items"][0]["id"].take();
+    for (command, name) in [
+        (format!("push remove-device {JULIET} {id}"), "juliet"),
+        (format!("user revoke {JULIET} {}", client.as_str().expect("an id")), "juliet"),
+        (format!("user rename {JULIET} julia"), "julia"),
+    ] {
+        register(&mut log_in(access, "juliet").await, "<enable", "fcm", "secret-token").await;
+        run_ctl(access, &command).await;
+        wait_for_devices(access, &account_jid(name), 0).await;
+    }
 }
 
-#[test]
-fn mute_follows_a_renamed_stranger_and_ends_with_its_erasure() {
-    run_async_test(async {
-        let server = SingleServer::start_with(&Options::with_overrides("modules.inbox.enabled = true")).await;
-        let access = &server.endpoints;
-        access.add_user(&account_jid("romeo")).await;
-        let mut juliet = new_user(access, "juliet").await;
-        send_example(&mut juliet, &adapted_code_block("apps/mute.md", "<iq", &[("example.com", DOMAIN)])).await;
-        let read = format!("<pubsub xmlns='{}'><items node='urn:xmpp:notification-settings:1'/></pubsub>", ns::PUBSUB);
-        run_ctl(access, &format!("user rename romeo@{DOMAIN} montague")).await;
-        let items = to_xml(&juliet.send_iq("type='get'", &read).await);
-        assert!(items.contains("montague@") && items.contains("<never") && !items.contains("romeo@"), "{items}");
-        run_ctl(access, &format!("user erase montague@{DOMAIN}")).await;
-        let items = to_xml(&juliet.send_iq("type='get'", &read).await);
-        assert!(items.contains("<items") && !items.contains("montague@"), "{items}");
-    });
+#[tokio::test]
+async fn mute_follows_a_renamed_stranger_and_ends_with_its_erasure() {
+    let server = SingleServer::start_with(&Options::with_overrides("modules.inbox.enabled = true")).await;
+    let access = &server.endpoints;
+    access.add_user(&account_jid("romeo")).await;
+    let mut juliet = new_user(access, "juliet").await;
+    send_example(&mut juliet, &adapted_code_block("apps/mute.md", "<iq", &[("example.com", DOMAIN)])).await;
+    let read = format!("<pubsub xmlns='{}'><items node='urn:xmpp:notification-settings:1'/></pubsub>", ns::PUBSUB);
+    run_ctl(access, &format!("user rename romeo@{DOMAIN} montague")).await;
+    let items = to_xml(&juliet.send_iq("type='get'", &read).await);
+    assert!(items.contains("montague@") && items.contains("<never") && !items.contains("romeo@"), "{items}");
+    run_ctl(access, &format!("user erase montague@{DOMAIN}")).await;
+    let items = to_xml(&juliet.send_iq("type='get'", &read).await);
+    assert!(items.contains("<items") && !items.contains("montague@"), "{items}");
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "slow; needs PostgreSQL, Node.js: tests/run --full extended"]
-fn slow_device_moves_between_accounts_and_survives_a_router_failure() {
-    run_async_test(async {
-        let providers = Providers::start().await;
-        let mut cluster = Cluster::start_with(&options(&providers)).await;
-        let mut romeo = new_user(&cluster.endpoints, "romeo").await;
-        let earlier_owners = ["ann", "ben", "cleo", "dan"];
-        for name in earlier_owners.into_iter().chain(["juliet"]) {
-            let mut client = new_user(&cluster.endpoints, name).await;
-            register(&mut client, "<command", "fcm", "phone").await;
-            register(&mut client, "<enable", "fcm", "phone").await;
-            client.close_stream().await;
-        }
-        for name in earlier_owners {
-            wait_for_devices(&cluster.endpoints, &account_jid(name), 0).await;
-        }
-        for router in 0..cluster.routers.len() {
-            cluster.routers[router].process.kill().await;
-            send(&mut romeo, JULIET, &format!("m{router}")).await;
-            assert_eq!(
-                providers.wait_for("phone", router + 1).await[router]["payload"]["data"]["body"],
-                format!("m{router}")
-            );
-            cluster.routers[router].restart();
-            cluster.wait_until_ready().await;
-            cluster.wait_for_stable_placement().await;
-        }
-        providers.unregister("phone").await;
-        send(&mut romeo, JULIET, "gone").await;
-        wait_for_devices(&cluster.endpoints, JULIET, 0).await;
-    });
+async fn slow_device_moves_between_accounts_and_survives_a_router_failure() {
+    let providers = Providers::start().await;
+    let mut cluster = Cluster::start_with(&options(&providers)).await;
+    let mut romeo = new_user(&cluster.endpoints, "romeo").await;
+    let earlier_owners = ["ann", "ben", "cleo", "dan"];
+    for name in earlier_owners.into_iter().chain(["juliet"]) {
+        let mut client = new_user(&cluster.endpoints, name).await;
+        register(&mut client, "<command", "fcm", "phone").await;
+        register(&mut client, "<enable", "fcm", "phone").await;
+        client.close_stream().await;
+    }
+    for name in earlier_owners {
+        wait_for_devices(&cluster.endpoints, &account_jid(name), 0).await;
+    }
+    for router in 0..cluster.routers.len() {
+        cluster.routers[router].process.kill().await;
+        send(&mut romeo, JULIET, &format!("m{router}")).await;
+        assert_eq!(
+            providers.wait_for("phone", router + 1).await[router]["payload"]["data"]["body"],
+            format!("m{router}")
+        );
+        cluster.routers[router].restart();
+        cluster.wait_until_ready().await;
+        cluster.wait_for_stable_placement().await;
+    }
+    providers.unregister("phone").await;
+    send(&mut romeo, JULIET, "gone").await;
+    wait_for_devices(&cluster.endpoints, JULIET, 0).await;
 }

@@ -7,9 +7,9 @@ use vesta_tests::deployment::{DOMAIN, Options, SingleServer};
 use vesta_tests::http::fetch_metric;
 use vesta_tests::manual::{adapted_code_block, code_block};
 use vesta_tests::player::TestClient;
+use vesta_tests::poll_until;
 use vesta_tests::process::run_vesta_with_env;
 use vesta_tests::push::{Providers, Subscription};
-use vesta_tests::{poll_until, run_async_test};
 
 use crate::fixtures::account_jid;
 
@@ -106,188 +106,168 @@ impl Fixture {
     }
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "needs Node.js: tests/run --ci"]
-fn requests_follow_each_providers_rules() {
-    run_async_test(async {
-        let mut test =
-            Fixture::start(|config| config.replace("content =", "collapse_key = '{conversation}'\ncontent =")).await;
-        test.add_device("ben", "pushkit", &[("service", "apns-voip"), ("token", VOIP)]).await;
-        let body = "\"},{badge}\\😀".repeat(2000);
-        test.send("ben", &body).await;
-        let [apns, fcm, web] = test.nth_pushes(1).await;
-        for fields in [&apns["payload"]["aps"]["alert"], &fcm["payload"]["data"], &web["payload"]] {
-            let start = fields["body"].as_str().unwrap().trim_end_matches('…');
-            assert!(start.len() > 100 && body.starts_with(start), "{fields}");
-        }
-        assert_eq!((&apns["headers"]["apns-priority"], &apns["payload"]["aps"]["badge"]), (&json!("10"), &json!(1)));
-        assert_eq!(fcm["payload"]["android"]["priority"], "HIGH");
-        for id in
-            [&apns["headers"]["apns-collapse-id"], &fcm["payload"]["android"]["collapse_key"], &web["headers"]["topic"]]
-        {
-            assert_eq!(id.as_str().unwrap().len(), 32);
-        }
+async fn requests_follow_each_providers_rules() {
+    let mut test =
+        Fixture::start(|config| config.replace("content =", "collapse_key = '{conversation}'\ncontent =")).await;
+    test.add_device("ben", "pushkit", &[("service", "apns-voip"), ("token", VOIP)]).await;
+    let body = "\"},{badge}\\😀".repeat(2000);
+    test.send("ben", &body).await;
+    let [apns, fcm, web] = test.nth_pushes(1).await;
+    for fields in [&apns["payload"]["aps"]["alert"], &fcm["payload"]["data"], &web["payload"]] {
+        let start = fields["body"].as_str().unwrap().trim_end_matches('…');
+        assert!(start.len() > 100 && body.starts_with(start), "{fields}");
+    }
+    assert_eq!((&apns["headers"]["apns-priority"], &apns["payload"]["aps"]["badge"]), (&json!("10"), &json!(1)));
+    assert_eq!(fcm["payload"]["android"]["priority"], "HIGH");
+    for id in
+        [&apns["headers"]["apns-collapse-id"], &fcm["payload"]["android"]["collapse_key"], &web["headers"]["topic"]]
+    {
+        assert_eq!(id.as_str().unwrap().len(), 32);
+    }
 
-        let media = "<description xmlns='urn:xmpp:jingle:apps:rtp:1' media='audio'/>";
-        let call = format!(
-            "<propose xmlns='urn:xmpp:jingle-message:0' id='c1'>{media}</propose><store xmlns='urn:xmpp:hints'/>"
-        );
-        test.ann.send(&format!("<message type='chat' to='ben@{DOMAIN}'>{call}</message>")).await;
-        let voip = test.providers.wait_for(VOIP, 1).await.remove(0);
-        assert_eq!((&voip["headers"]["apns-push-type"], &voip["payload"]["kind"]), (&json!("voip"), &json!("call")));
-        let ring = test.providers.wait_for(ANDROID, 2).await.remove(1);
+    let media = "<description xmlns='urn:xmpp:jingle:apps:rtp:1' media='audio'/>";
+    let call =
+        format!("<propose xmlns='urn:xmpp:jingle-message:0' id='c1'>{media}</propose><store xmlns='urn:xmpp:hints'/>");
+    test.ann.send(&format!("<message type='chat' to='ben@{DOMAIN}'>{call}</message>")).await;
+    let voip = test.providers.wait_for(VOIP, 1).await.remove(0);
+    assert_eq!((&voip["headers"]["apns-push-type"], &voip["payload"]["kind"]), (&json!("voip"), &json!("call")));
+    let ring = test.providers.wait_for(ANDROID, 2).await.remove(1);
+    assert!(ring["payload"]["android"]["ttl"].as_str().unwrap().trim_end_matches('s').parse::<u32>().unwrap() <= 30);
+    assert_eq!(ring["headers"]["authorization"], fcm["headers"]["authorization"]);
+}
+
+#[tokio::test]
+#[ignore = "needs Node.js: tests/run --ci"]
+async fn token_that_dies_after_a_retry_is_removed_and_a_redirect_is_not_followed() {
+    let mut test = Fixture::start(|config| config.replace("\"full\"", "\"none\"")).await;
+    for token in [IPHONE, ANDROID] {
+        test.providers.script(token, json!([{ "status": 429, "headers": { "retry-after": "2" } }])).await;
+        test.providers.unregister(token).await;
+    }
+    let redirect = json!([{ "status": 307, "headers": { "location": "/elsewhere" }, "body": "x".repeat(100_000) }]);
+    test.providers.script(&test.browser.endpoint, redirect).await;
+    test.send("ben", "confidential").await;
+    test.wait_for_outcome("webpush", "rejected").await;
+    test.wait_for_outcome("fcm", "dead_token").await;
+    poll_until("the removals", async || (test.registered_providers().await == ["webpush"]).then_some(())).await;
+    for token in [IPHONE, ANDROID] {
+        let requests = test.providers.requests(token).await;
+        assert!(requests[1]["at"].as_u64().unwrap() - requests[0]["at"].as_u64().unwrap() >= 2000);
+        let request = requests[0].to_string();
+        assert!(!request.contains("confidential") && !request.contains(DOMAIN), "{request}");
+    }
+}
+
+#[tokio::test]
+#[ignore = "needs Node.js: tests/run --ci"]
+async fn private_push_endpoint_is_refused_at_registration_and_at_connection() {
+    let mut test = Fixture::start(|config| config.replace("[\"127.0.0.1\"]", "['127.0.0.1', '::1']")).await;
+    let endpoint = test.browser.endpoint.clone();
+    test.server.endpoints.add_user(&account_jid("eve")).await;
+    for host in ["127.0.0.1", "localhost"] {
+        let keys = test.providers.subscribe(host).await;
+        test.add_device("eve", host, &web_fields(&keys.endpoint.replace("127.0.0.1", host), &keys)).await;
+    }
+    let file = test.server.directory().join("vesta.toml");
+    let mut config: toml::Table = std::fs::read_to_string(&file).unwrap().parse().unwrap();
+    config["push"].as_table_mut().unwrap().remove("allow_private");
+    std::fs::write(file, config.to_string()).unwrap();
+    test.server.process.kill().await;
+    test.server.restart().await;
+    test.ann = log_in(&test.server, "ann", "desk").await;
+
+    for host in ["127.0.0.1", "localhost", "LOCALHOST.", "2130706433", "0x7f.1", "[::ffff:127.0.0.1]"] {
+        let response = register(&mut test.ann, &web_fields(&endpoint.replace("127.0.0.1", host), &test.browser)).await;
+        assert!(response.contains("private address"), "{host}: {response}");
+    }
+    for (start, cause) in [("http://", "must be an https"), ("https://user@", "user name")] {
+        let response = register(&mut test.ann, &web_fields(&endpoint.replace("https://", start), &test.browser)).await;
+        assert!(response.contains(cause), "{response}");
+    }
+    test.send("eve", "hello").await;
+    test.wait_for_outcome("webpush", "rejected").await;
+    test.wait_for_retry("webpush").await;
+    assert_eq!(test.providers.connections().await, 0);
+}
+
+#[tokio::test]
+#[ignore = "needs Node.js: tests/run --ci"]
+async fn check_accepts_the_manuals_example_and_names_a_wrong_key() {
+    let providers = Providers::start().await;
+    let directory = providers.directory().to_str().unwrap();
+    let config = adapted_code_block("apps/push.md", "team_id", &[("/etc/vesta", directory)])
+        + &code_block("apps/push.md", "loc-key");
+    let account = std::fs::read_to_string(format!("{directory}/firebase.json")).unwrap();
+    let check = async |from: &str, to: &str| {
+        let file = format!("{directory}/check.toml");
+        std::fs::write(&file, config.replace(from, to)).unwrap();
+        run_vesta_with_env(&[("FIREBASE", &account)], &["check", "push", "--config", &file], "").await
+    };
+    let listing = check("service_account_file", "service_account_variable = 'FIREBASE' #").await.expect_success();
+    assert!(listing.split_whitespace().any(|word| word.len() == 87), "no VAPID key in {listing}");
+    for (from, to, cause) in [
+        ("apns.p8", "ca.pem", "apns.private_key_file: not a P-256"),
+        ("firebase.json", "apns.p8", "fcm.service_account_file: not JSON (invalid number at line 1"),
+        ("vapid.pem", "absent.pem", "absent.pem"),
+        ("apns.p8", "-----BEGIN PRIVATE KEY-----", "belongs in private_key"),
+        ("mailto:", "", "webpush.subject"),
+        ("{title}", "{titel}", "apns.templates.message"),
+    ] {
+        let output = check(from, to).await;
         assert!(
-            ring["payload"]["android"]["ttl"].as_str().unwrap().trim_end_matches('s').parse::<u32>().unwrap() <= 30
+            output.code != Some(0) && output.stderr.contains(cause) && !output.stderr.contains("BEGIN"),
+            "{output:?}"
         );
-        assert_eq!(ring["headers"]["authorization"], fcm["headers"]["authorization"]);
-    });
+    }
 }
 
-#[test]
-#[ignore = "needs Node.js: tests/run --ci"]
-fn token_that_dies_after_a_retry_is_removed_and_a_redirect_is_not_followed() {
-    run_async_test(async {
-        let mut test = Fixture::start(|config| config.replace("\"full\"", "\"none\"")).await;
-        for token in [IPHONE, ANDROID] {
-            test.providers.script(token, json!([{ "status": 429, "headers": { "retry-after": "2" } }])).await;
-            test.providers.unregister(token).await;
-        }
-        let redirect = json!([{ "status": 307, "headers": { "location": "/elsewhere" }, "body": "x".repeat(100_000) }]);
-        test.providers.script(&test.browser.endpoint, redirect).await;
-        test.send("ben", "confidential").await;
-        test.wait_for_outcome("webpush", "rejected").await;
-        test.wait_for_outcome("fcm", "dead_token").await;
-        poll_until("the removals", async || (test.registered_providers().await == ["webpush"]).then_some(())).await;
-        for token in [IPHONE, ANDROID] {
-            let requests = test.providers.requests(token).await;
-            assert!(requests[1]["at"].as_u64().unwrap() - requests[0]["at"].as_u64().unwrap() >= 2000);
-            let request = requests[0].to_string();
-            assert!(!request.contains("confidential") && !request.contains(DOMAIN), "{request}");
-        }
-    });
-}
-
-#[test]
-#[ignore = "needs Node.js: tests/run --ci"]
-fn private_push_endpoint_is_refused_at_registration_and_at_connection() {
-    run_async_test(async {
-        let mut test = Fixture::start(|config| config.replace("[\"127.0.0.1\"]", "['127.0.0.1', '::1']")).await;
-        let endpoint = test.browser.endpoint.clone();
-        test.server.endpoints.add_user(&account_jid("eve")).await;
-        for host in ["127.0.0.1", "localhost"] {
-            let keys = test.providers.subscribe(host).await;
-            test.add_device("eve", host, &web_fields(&keys.endpoint.replace("127.0.0.1", host), &keys)).await;
-        }
-        let file = test.server.directory().join("vesta.toml");
-        let mut config: toml::Table = std::fs::read_to_string(&file).unwrap().parse().unwrap();
-        config["push"].as_table_mut().unwrap().remove("allow_private");
-        std::fs::write(file, config.to_string()).unwrap();
-        test.server.process.kill().await;
-        test.server.restart().await;
-        test.ann = log_in(&test.server, "ann", "desk").await;
-
-        for host in ["127.0.0.1", "localhost", "LOCALHOST.", "2130706433", "0x7f.1", "[::ffff:127.0.0.1]"] {
-            let response =
-                register(&mut test.ann, &web_fields(&endpoint.replace("127.0.0.1", host), &test.browser)).await;
-            assert!(response.contains("private address"), "{host}: {response}");
-        }
-        for (start, cause) in [("http://", "must be an https"), ("https://user@", "user name")] {
-            let response =
-                register(&mut test.ann, &web_fields(&endpoint.replace("https://", start), &test.browser)).await;
-            assert!(response.contains(cause), "{response}");
-        }
-        test.send("eve", "hello").await;
-        test.wait_for_outcome("webpush", "rejected").await;
-        test.wait_for_retry("webpush").await;
-        assert_eq!(test.providers.connections().await, 0);
-    });
-}
-
-#[test]
-#[ignore = "needs Node.js: tests/run --ci"]
-fn check_accepts_the_manuals_example_and_names_a_wrong_key() {
-    run_async_test(async {
-        let providers = Providers::start().await;
-        let directory = providers.directory().to_str().unwrap();
-        let config = adapted_code_block("apps/push.md", "team_id", &[("/etc/vesta", directory)])
-            + &code_block("apps/push.md", "loc-key");
-        let account = std::fs::read_to_string(format!("{directory}/firebase.json")).unwrap();
-        let check = async |from: &str, to: &str| {
-            let file = format!("{directory}/check.toml");
-            std::fs::write(&file, config.replace(from, to)).unwrap();
-            run_vesta_with_env(&[("FIREBASE", &account)], &["check", "push", "--config", &file], "").await
-        };
-        let listing = check("service_account_file", "service_account_variable = 'FIREBASE' #").await.expect_success();
-        assert!(listing.split_whitespace().any(|word| word.len() == 87), "no VAPID key in {listing}");
-        for (from, to, cause) in [
-            ("apns.p8", "ca.pem", "apns.private_key_file: not a P-256"),
-            ("firebase.json", "apns.p8", "fcm.service_account_file: not JSON (invalid number at line 1"),
-            ("vapid.pem", "absent.pem", "absent.pem"),
-            ("apns.p8", "-----BEGIN PRIVATE KEY-----", "belongs in private_key"),
-            ("mailto:", "", "webpush.subject"),
-            ("{title}", "{titel}", "apns.templates.message"),
-        ] {
-            let output = check(from, to).await;
-            assert!(
-                output.code != Some(0) && output.stderr.contains(cause) && !output.stderr.contains("BEGIN"),
-                "{output:?}"
-            );
-        }
-    });
-}
-
-#[test]
+#[tokio::test]
 #[ignore = "slow; needs Node.js: tests/run --full extended"]
-fn slow_rotated_key_refused_access_token_and_stalled_request_lose_nothing() {
-    run_async_test(async {
-        let mut test = Fixture::start(|config| config).await;
-        test.providers.script(ANDROID, json!([{ "status": 401 }])).await;
-        test.providers.script(&test.browser.endpoint, json!([{ "stall": true }])).await;
-        test.providers.rotate_apns_key().await;
-        test.send("ben", "hello").await;
-        test.nth_pushes(1).await;
-        let requests = test.providers.requests(ANDROID).await;
-        assert_ne!(requests[0]["headers"]["authorization"], requests[1]["headers"]["authorization"]);
-        assert_eq!(test.registered_providers().await, PROVIDERS);
-    });
+async fn slow_rotated_key_refused_access_token_and_stalled_request_lose_nothing() {
+    let mut test = Fixture::start(|config| config).await;
+    test.providers.script(ANDROID, json!([{ "status": 401 }])).await;
+    test.providers.script(&test.browser.endpoint, json!([{ "stall": true }])).await;
+    test.providers.rotate_apns_key().await;
+    test.send("ben", "hello").await;
+    test.nth_pushes(1).await;
+    let requests = test.providers.requests(ANDROID).await;
+    assert_ne!(requests[0]["headers"]["authorization"], requests[1]["headers"]["authorization"]);
+    assert_eq!(test.registered_providers().await, PROVIDERS);
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "slow; needs Node.js: tests/run --full extended"]
-fn slow_shutdown_flushes_the_queue() {
-    run_async_test(async {
-        let mut test = Fixture::start(|config| config).await;
-        test.providers.script(IPHONE, Value::from(vec![json!({ "status": 500 }); 4])).await;
-        test.send("ben", "hello").await;
-        let retries = async || test.metric("retries_total", "apns", ",reason=\"unavailable\"").await;
-        poll_until("a long back-off", async || (retries().await == 4).then_some(())).await;
-        assert!(test.server.process.terminate().await.success());
-        assert_eq!(test.providers.delivered(IPHONE).await.len(), 1);
-    });
+async fn slow_shutdown_flushes_the_queue() {
+    let mut test = Fixture::start(|config| config).await;
+    test.providers.script(IPHONE, Value::from(vec![json!({ "status": 500 }); 4])).await;
+    test.send("ben", "hello").await;
+    let retries = async || test.metric("retries_total", "apns", ",reason=\"unavailable\"").await;
+    poll_until("a long back-off", async || (retries().await == 4).then_some(())).await;
+    assert!(test.server.process.terminate().await.success());
+    assert_eq!(test.providers.delivered(IPHONE).await.len(), 1);
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "slow; needs Node.js: tests/run --full extended"]
-fn slow_outage_of_a_minute_leaves_chat_working_and_the_queue_bounded() {
-    run_async_test(async {
-        let mut test = Fixture::start(|config| config.replace("[push]", "[push]\nqueue_notifications = 10")).await;
-        test.send("ben", "before").await;
-        test.nth_pushes(1).await;
-        test.providers.set_down(true).await;
-        for second in 1..=60 {
-            test.send("ben", &format!("message {second}")).await;
-            for provider in PROVIDERS {
-                assert!(test.metric("queued_notifications", provider, "").await <= 10);
-            }
-            tokio::time::sleep(Duration::from_secs(1)).await;
+async fn slow_outage_of_a_minute_leaves_chat_working_and_the_queue_bounded() {
+    let mut test = Fixture::start(|config| config.replace("[push]", "[push]\nqueue_notifications = 10")).await;
+    test.send("ben", "before").await;
+    test.nth_pushes(1).await;
+    test.providers.set_down(true).await;
+    for second in 1..=60 {
+        test.send("ben", &format!("message {second}")).await;
+        for provider in PROVIDERS {
+            assert!(test.metric("queued_notifications", provider, "").await <= 10);
         }
-        test.providers.set_down(false).await;
-        for (provider, token) in PROVIDERS.into_iter().zip(test.tokens()) {
-            let is_newest = |push: &Value| push.to_string().contains("message 60");
-            poll_until("the newest message", async || test.providers.delivered(token).await.pop().filter(is_newest))
-                .await;
-            test.wait_for_outcome(provider, "dropped").await;
-        }
-        assert_eq!(test.registered_providers().await, PROVIDERS);
-    });
+        tokio::time::sleep(Duration::from_secs(1)).await;
+    }
+    test.providers.set_down(false).await;
+    for (provider, token) in PROVIDERS.into_iter().zip(test.tokens()) {
+        let is_newest = |push: &Value| push.to_string().contains("message 60");
+        poll_until("the newest message", async || test.providers.delivered(token).await.pop().filter(is_newest)).await;
+        test.wait_for_outcome(provider, "dropped").await;
+    }
+    assert_eq!(test.registered_providers().await, PROVIDERS);
 }

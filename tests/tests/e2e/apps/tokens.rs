@@ -13,8 +13,8 @@ use vesta_tests::deployment::{Certificate, Cluster, DOMAIN, Endpoints, Options, 
 use vesta_tests::manual::adapted_code_block;
 use vesta_tests::pki::Ca;
 use vesta_tests::player::TestClient;
+use vesta_tests::poll_until;
 use vesta_tests::process::{Process, ProcessOptions, start_node_script};
-use vesta_tests::{poll_until, run_async_test};
 
 use crate::login::oidc::{bearer_token_config, start_oidc_provider};
 use crate::login::slapd::{BASE_DN, SERVICE_PASSWORD, Slapd, person_ldif};
@@ -85,226 +85,210 @@ async fn provider_of(access: &Endpoints, name: &str) -> Value {
     ctl_json(access, &format!("user show {name}@{DOMAIN}")).await["provider"].take()
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "needs Node.js: tests/run --ci"]
-fn long_token_logs_in_on_every_transport_and_keys_rotate() {
-    run_async_test(async {
-        let (app, web) = (BackEnd::start().await, free_address(None));
-        let certificate = Certificate::generate_for(app.directory.path(), vec!["localhost".into()]);
-        let host = format!("localhost:{}", web.port());
-        let listener = format!(
-            "[web]\nhttps = ['{web}']\npublic_url = 'https://{host}'\ncertificate = {:?}\nkey = {:?}",
-            certificate.certificate_path, certificate.key_path
-        );
-        let server = SingleServer::start_with(&Options::with_overrides(&(app.settings() + &listener))).await;
-        let access = &server.endpoints;
-        let token = app.sign("HS512", KEY, json!({ "sub": 42, "name": "Ann", "padding": "x".repeat(12_000) })).await;
-        for (config, mechanism) in
-            [(plain_config(access, "42", &token), "PLAIN"), (bearer_token_config(access, "42", &token), "OAUTHBEARER")]
-        {
+async fn long_token_logs_in_on_every_transport_and_keys_rotate() {
+    let (app, web) = (BackEnd::start().await, free_address(None));
+    let certificate = Certificate::generate_for(app.directory.path(), vec!["localhost".into()]);
+    let host = format!("localhost:{}", web.port());
+    let listener = format!(
+        "[web]\nhttps = ['{web}']\npublic_url = 'https://{host}'\ncertificate = {:?}\nkey = {:?}",
+        certificate.certificate_path, certificate.key_path
+    );
+    let server = SingleServer::start_with(&Options::with_overrides(&(app.settings() + &listener))).await;
+    let access = &server.endpoints;
+    let token = app.sign("HS512", KEY, json!({ "sub": 42, "name": "Ann", "padding": "x".repeat(12_000) })).await;
+    for (config, mechanism) in
+        [(plain_config(access, "42", &token), "PLAIN"), (bearer_token_config(access, "42", &token), "OAUTHBEARER")]
+    {
+        assert_eq!(login_outcome(&config).await, mechanism);
+        for url in [format!("wss://{host}/ws"), format!("https://{host}/http-bind")] {
+            let config = config.clone().with_url(url).with_trust(Trust::Only(vec![certificate.der.clone()]));
             assert_eq!(login_outcome(&config).await, mechanism);
-            for url in [format!("wss://{host}/ws"), format!("https://{host}/http-bind")] {
-                let config = config.clone().with_url(url).with_trust(Trust::Only(vec![certificate.der.clone()]));
-                assert_eq!(login_outcome(&config).await, mechanism);
-            }
-            assert_eq!(login_outcome(&config.with_device(user_agent(mechanism))).await, mechanism);
         }
-        assert_eq!(ctl_json(access, "user show 42@vesta.example").await["name"], "Ann");
-        assert_eq!(try_plain(access, "ben", &token).await, "not-authorized");
-        assert_eq!(login_outcome(&bearer_token_config(access, "ben", &token)).await, "invalid-authzid");
-        assert_refused(access, "42", &app.sign("HS256", KEY, json!({ "sub": 42, "exp": 1 })).await, "expired").await;
-        let unsigned = format!("{}.{}.", URL_SAFE_NO_PAD.encode(r#"{"alg":"none"}"#), token.split('.').nth(1).unwrap());
-        assert_refused(access, "42", &unsigned, "not supported").await;
+        assert_eq!(login_outcome(&config.with_device(user_agent(mechanism))).await, mechanism);
+    }
+    assert_eq!(ctl_json(access, "user show 42@vesta.example").await["name"], "Ann");
+    assert_eq!(try_plain(access, "ben", &token).await, "not-authorized");
+    assert_eq!(login_outcome(&bearer_token_config(access, "ben", &token)).await, "invalid-authzid");
+    assert_refused(access, "42", &app.sign("HS256", KEY, json!({ "sub": 42, "exp": 1 })).await, "expired").await;
+    let unsigned = format!("{}.{}.", URL_SAFE_NO_PAD.encode(r#"{"alg":"none"}"#), token.split('.').nth(1).unwrap());
+    assert_refused(access, "42", &unsigned, "not supported").await;
 
-        let next = app.sign("HS384", NEXT_KEY, json!({ "sub": "42" })).await;
-        for (keys, old_outcome) in [(format!("{KEY}\n{NEXT_KEY}"), "PLAIN"), (NEXT_KEY.into(), "not-authorized")] {
-            app.save_keys(&keys);
-            tokio::time::sleep(std::time::Duration::from_secs(1)).await;
-            assert_eq!(try_plain(access, "42", &next).await, "PLAIN");
-            assert_eq!(try_plain(access, "42", &token).await, old_outcome);
-        }
-        poll_until("the login history", async || {
-            ctl_json(access, "user logins 42@vesta.example").await.to_string().contains("token-rejected").then_some(())
-        })
-        .await;
-    });
+    let next = app.sign("HS384", NEXT_KEY, json!({ "sub": "42" })).await;
+    for (keys, old_outcome) in [(format!("{KEY}\n{NEXT_KEY}"), "PLAIN"), (NEXT_KEY.into(), "not-authorized")] {
+        app.save_keys(&keys);
+        tokio::time::sleep(std::time::Duration::from_secs(1)).await;
+        assert_eq!(try_plain(access, "42", &next).await, "PLAIN");
+        assert_eq!(try_plain(access, "42", &token).await, old_outcome);
+    }
+    poll_until("the login history", async || {
+        ctl_json(access, "user logins 42@vesta.example").await.to_string().contains("token-rejected").then_some(())
+    })
+    .await;
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "needs Node.js: tests/run --ci"]
-fn tokens_follow_the_ownership_rules() {
-    run_async_test(async {
-        let (app, server) = (BackEnd::start().await, SingleServer::start().await);
-        let access = &server.endpoints;
-        let configure = ["jwt", "configure", DOMAIN, "--logins", "on", "--secret"];
-        assert!(access.run_ctl(&configure, "short").await.stderr.contains("at least 32 bytes"));
-        access.run_ctl_with_retry(&configure, KEY).await;
-        let token = app.token("Cleo").await;
-        poll_until("the new provider", async || (try_plain(access, "cleo", &token).await == "PLAIN").then_some(()))
-            .await;
-        assert_refused(access, "cleo", &app.token("cleo").await, "letter case").await;
+async fn tokens_follow_the_ownership_rules() {
+    let (app, server) = (BackEnd::start().await, SingleServer::start().await);
+    let access = &server.endpoints;
+    let configure = ["jwt", "configure", DOMAIN, "--logins", "on", "--secret"];
+    assert!(access.run_ctl(&configure, "short").await.stderr.contains("at least 32 bytes"));
+    access.run_ctl_with_retry(&configure, KEY).await;
+    let token = app.token("Cleo").await;
+    poll_until("the new provider", async || (try_plain(access, "cleo", &token).await == "PLAIN").then_some(())).await;
+    assert_refused(access, "cleo", &app.token("cleo").await, "letter case").await;
 
-        access.add_user("boss@vesta.example").await;
-        ctl_json(access, "role grant boss@vesta.example administrator").await;
-        assert_refused(access, "boss", &app.token("boss").await, "has a role").await;
-        assert!(access.run_ctl(&["jwt", "add-user", "boss@vesta.example"], "").await.stderr.contains("has a role"));
-        assert!(access.run_ctl(&["user", "passwd", "boss@vesta.example"], &token).await.stderr.contains("login token"));
-        assert!(login_outcome(&user_config(access, "boss", PASSWORD)).await.starts_with("SCRAM"));
+    access.add_user("boss@vesta.example").await;
+    ctl_json(access, "role grant boss@vesta.example administrator").await;
+    assert_refused(access, "boss", &app.token("boss").await, "has a role").await;
+    assert!(access.run_ctl(&["jwt", "add-user", "boss@vesta.example"], "").await.stderr.contains("has a role"));
+    assert!(access.run_ctl(&["user", "passwd", "boss@vesta.example"], &token).await.stderr.contains("login token"));
+    assert!(login_outcome(&user_config(access, "boss", PASSWORD)).await.starts_with("SCRAM"));
 
-        access.add_user("ann@vesta.example").await;
-        ctl_json(access, "jwt add-user ann@vesta.example").await;
-        assert_eq!(try_plain(access, "ann", PASSWORD).await, "PLAIN");
-        let old = app.sign("HS256", KEY, json!({ "sub": "ann", "iat": 1 })).await;
-        for (password, outcome) in [(old.as_str(), "PLAIN"), (PASSWORD, "not-authorized"), (&old, "PLAIN")] {
-            assert_eq!(try_plain(access, "ann", password).await, outcome);
-        }
-        ctl_json(access, "user lock ann@vesta.example").await;
-        assert_eq!(try_plain(access, "ann", &old).await, "account-disabled");
-        ctl_json(access, "user unlock ann@vesta.example").await;
-        assert_refused(access, "ann", &old, "revoked").await;
-        assert_eq!(try_plain(access, "ann", &app.token("ann").await).await, "PLAIN");
-        for command in ["audit list", "setting list --domain vesta.example", "jwt show vesta.example"] {
-            let output = ctl_json(access, command).await.to_string();
-            assert!(!output.contains(KEY) && !output.contains(&old), "{output}");
-        }
-    });
+    access.add_user("ann@vesta.example").await;
+    ctl_json(access, "jwt add-user ann@vesta.example").await;
+    assert_eq!(try_plain(access, "ann", PASSWORD).await, "PLAIN");
+    let old = app.sign("HS256", KEY, json!({ "sub": "ann", "iat": 1 })).await;
+    for (password, outcome) in [(old.as_str(), "PLAIN"), (PASSWORD, "not-authorized"), (&old, "PLAIN")] {
+        assert_eq!(try_plain(access, "ann", password).await, outcome);
+    }
+    ctl_json(access, "user lock ann@vesta.example").await;
+    assert_eq!(try_plain(access, "ann", &old).await, "account-disabled");
+    ctl_json(access, "user unlock ann@vesta.example").await;
+    assert_refused(access, "ann", &old, "revoked").await;
+    assert_eq!(try_plain(access, "ann", &app.token("ann").await).await, "PLAIN");
+    for command in ["audit list", "setting list --domain vesta.example", "jwt show vesta.example"] {
+        let output = ctl_json(access, command).await.to_string();
+        assert!(!output.contains(KEY) && !output.contains(&old), "{output}");
+    }
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "needs Node.js: tests/run --ci"]
-fn token_creates_no_administrator_and_is_revoked_without_iat() {
-    run_async_test(async {
-        let app = BackEnd::start().await;
-        let settings = format!("administration.admins = ['root@{DOMAIN}']\n{}", app.settings());
-        let server = SingleServer::start_with(&Options::with_overrides(&settings)).await;
-        let (access, root) = (&server.endpoints, app.token("root").await);
-        assert_refused(access, "root", &root, "has privileges").await;
-        ctl_json(access, "jwt add-user root@vesta.example").await;
-        assert_eq!(try_plain(access, "root", &root).await, "PLAIN");
+async fn token_creates_no_administrator_and_is_revoked_without_iat() {
+    let app = BackEnd::start().await;
+    let settings = format!("administration.admins = ['root@{DOMAIN}']\n{}", app.settings());
+    let server = SingleServer::start_with(&Options::with_overrides(&settings)).await;
+    let (access, root) = (&server.endpoints, app.token("root").await);
+    assert_refused(access, "root", &root, "has privileges").await;
+    ctl_json(access, "jwt add-user root@vesta.example").await;
+    assert_eq!(try_plain(access, "root", &root).await, "PLAIN");
 
-        let undated = app.sign("HS256", KEY, json!({ "sub": "ann", "iat": null })).await;
-        for command in ["jwt add-user", "user lock", "user unlock"] {
-            ctl_json(access, &format!("{command} ann@vesta.example")).await;
-        }
-        assert_eq!(try_plain(access, "ann", &undated).await, "PLAIN");
-        ctl_json(access, "jwt revoke ann@vesta.example").await;
-        assert_refused(access, "ann", &undated, "needs the claim").await;
-        assert_eq!(try_plain(access, "ann", &app.token("ann").await).await, "PLAIN");
-        ctl_json(access, "user set-provider ann@vesta.example jwt").await;
-        assert_eq!(try_plain(access, "ann", &undated).await, "PLAIN");
-    });
+    let undated = app.sign("HS256", KEY, json!({ "sub": "ann", "iat": null })).await;
+    for command in ["jwt add-user", "user lock", "user unlock"] {
+        ctl_json(access, &format!("{command} ann@vesta.example")).await;
+    }
+    assert_eq!(try_plain(access, "ann", &undated).await, "PLAIN");
+    ctl_json(access, "jwt revoke ann@vesta.example").await;
+    assert_refused(access, "ann", &undated, "needs the claim").await;
+    assert_eq!(try_plain(access, "ann", &app.token("ann").await).await, "PLAIN");
+    ctl_json(access, "user set-provider ann@vesta.example jwt").await;
+    assert_eq!(try_plain(access, "ann", &undated).await, "PLAIN");
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "slow; needs PostgreSQL, Node.js: tests/run --full extended"]
-fn slow_cluster_creates_accounts_ahead_and_revokes_their_logins() {
-    run_async_test(async {
-        let app = BackEnd::start().await;
-        let cluster = Cluster::start_with(&Options::with_overrides(&app.settings())).await;
-        let access = &cluster.endpoints;
-        ctl_json(access, "jwt add-user ann@vesta.example").await;
-        assert_eq!(provider_of(access, "ann").await, "jwt");
-        let mut ben = TestClient::new_online("ben", plain_config(access, "ben", &app.token("ben").await)).await;
-        ben.send("<message to='ann@vesta.example' type='chat'><body>Welcome</body></message>").await;
-        ben.ping().await;
-        let token = app.token("ann").await;
-        let mut ann = TestClient::new_logged_in("ann", plain_config(access, "ann", &token)).await;
-        ann.send("<presence/>").await;
-        ann.wait_for("the offline message", |it| to_xml(it).contains("Welcome")).await;
-        ann.send("<enable xmlns='urn:xmpp:sm:3' resume='true'/>").await;
-        let enabled = ann.wait_for("stream management", |it| it.name() == "enabled").await;
-        let phone = plain_config(access, "ann", &token).with_device(user_agent("phone"));
-        assert_eq!([login_outcome(&phone).await, login_outcome(&phone).await], ["PLAIN", "HT-SHA-256-EXPR"]);
+async fn slow_cluster_creates_accounts_ahead_and_revokes_their_logins() {
+    let app = BackEnd::start().await;
+    let cluster = Cluster::start_with(&Options::with_overrides(&app.settings())).await;
+    let access = &cluster.endpoints;
+    ctl_json(access, "jwt add-user ann@vesta.example").await;
+    assert_eq!(provider_of(access, "ann").await, "jwt");
+    let mut ben = TestClient::new_online("ben", plain_config(access, "ben", &app.token("ben").await)).await;
+    ben.send("<message to='ann@vesta.example' type='chat'><body>Welcome</body></message>").await;
+    ben.ping().await;
+    let token = app.token("ann").await;
+    let mut ann = TestClient::new_logged_in("ann", plain_config(access, "ann", &token)).await;
+    ann.send("<presence/>").await;
+    ann.wait_for("the offline message", |it| to_xml(it).contains("Welcome")).await;
+    ann.send("<enable xmlns='urn:xmpp:sm:3' resume='true'/>").await;
+    let enabled = ann.wait_for("stream management", |it| it.name() == "enabled").await;
+    let phone = plain_config(access, "ann", &token).with_device(user_agent("phone"));
+    assert_eq!([login_outcome(&phone).await, login_outcome(&phone).await], ["PLAIN", "HT-SHA-256-EXPR"]);
 
-        ctl_json(access, "jwt revoke ann@vesta.example").await;
-        assert_closed_with(&mut ann, "revoked").await;
-        assert_eq!(login_outcome(&phone).await, "not-authorized");
-        assert_refused(access, "ann", &token, "revoked").await;
+    ctl_json(access, "jwt revoke ann@vesta.example").await;
+    assert_closed_with(&mut ann, "revoked").await;
+    assert_eq!(login_outcome(&phone).await, "not-authorized");
+    assert_refused(access, "ann", &token, "revoked").await;
 
-        // A new token logs in, even without a user name, but does not bring the session back.
-        let (mut ann, _) = open_tls_stream(user_config(access, "ann", "")).await;
-        let request = encode_base64(format!("n,,\x01auth=Bearer {}\x01\x01", app.token("ann").await).as_bytes());
-        let resume = format!("<resume xmlns='urn:xmpp:sm:3' h='0' previd='{}'/>", enabled.attribute("id").unwrap());
-        ann.send(&format!("<authenticate xmlns='{}' mechanism='OAUTHBEARER'><initial-response>{request}</initial-response>{resume}</authenticate>", ns::SASL2)).await;
-        let answer = to_xml(&ann.receive_element().await);
-        assert!(answer.starts_with("<success") && answer.contains("<failed"), "{answer}");
-    });
+    // A new token logs in, even without a user name, but does not bring the session back.
+    let (mut ann, _) = open_tls_stream(user_config(access, "ann", "")).await;
+    let request = encode_base64(format!("n,,\x01auth=Bearer {}\x01\x01", app.token("ann").await).as_bytes());
+    let resume = format!("<resume xmlns='urn:xmpp:sm:3' h='0' previd='{}'/>", enabled.attribute("id").unwrap());
+    ann.send(&format!("<authenticate xmlns='{}' mechanism='OAUTHBEARER'><initial-response>{request}</initial-response>{resume}</authenticate>", ns::SASL2)).await;
+    let answer = to_xml(&ann.receive_element().await);
+    assert!(answer.starts_with("<success") && answer.contains("<failed"), "{answer}");
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "slow; needs Node.js: tests/run --full extended"]
-fn slow_keys_come_from_a_file_or_a_url() {
-    run_async_test(async {
-        let (mut app, claims) = (BackEnd::start().await, || json!({ "jid": "ann@vesta.example", "aud": null }));
-        let path = app.save_keys(&json!({ "kty": "oct", "k": URL_SAFE_NO_PAD.encode(KEY) }).to_string());
-        let settings = adapted_code_block("apps/tokens.md", "key_file", &[("/etc/vesta/secret.jwk", &path)]);
-        let server = SingleServer::start_with(&Options::with_overrides(&format!(
-            "[authentication]\nproviders = ['jwt']\n{settings}"
-        )))
-        .await;
-        let access = &server.endpoints;
+async fn slow_keys_come_from_a_file_or_a_url() {
+    let (mut app, claims) = (BackEnd::start().await, || json!({ "jid": "ann@vesta.example", "aud": null }));
+    let path = app.save_keys(&json!({ "kty": "oct", "k": URL_SAFE_NO_PAD.encode(KEY) }).to_string());
+    let settings = adapted_code_block("apps/tokens.md", "key_file", &[("/etc/vesta/secret.jwk", &path)]);
+    let server = SingleServer::start_with(&Options::with_overrides(&format!(
+        "[authentication]\nproviders = ['jwt']\n{settings}"
+    )))
+    .await;
+    let access = &server.endpoints;
+    assert_eq!(offered_mechanisms(&open_tls_stream(user_config(access, "ann", "")).await.1), ["PLAIN", "OAUTHBEARER"]);
+    assert_eq!(try_plain(access, "ann", &app.sign("HS256", KEY, claims()).await).await, "PLAIN");
+    for algorithm in ["RS256", "PS384", "ES256", "ES384", "EdDSA"] {
+        let pem = fetch(&format!("http://{}/pem?alg={algorithm}&key={algorithm}", app.address)).await;
+        app.save_keys(&pem);
+        tokio::time::sleep(std::time::Duration::from_secs(1)).await;
         assert_eq!(
-            offered_mechanisms(&open_tls_stream(user_config(access, "ann", "")).await.1),
-            ["PLAIN", "OAUTHBEARER"]
+            try_plain(access, "ann", &app.sign(algorithm, algorithm, claims()).await).await,
+            "PLAIN",
+            "{algorithm}"
         );
-        assert_eq!(try_plain(access, "ann", &app.sign("HS256", KEY, claims()).await).await, "PLAIN");
-        for algorithm in ["RS256", "PS384", "ES256", "ES384", "EdDSA"] {
-            let pem = fetch(&format!("http://{}/pem?alg={algorithm}&key={algorithm}", app.address)).await;
-            app.save_keys(&pem);
-            tokio::time::sleep(std::time::Duration::from_secs(1)).await;
-            assert_eq!(
-                try_plain(access, "ann", &app.sign(algorithm, algorithm, claims()).await).await,
-                "PLAIN",
-                "{algorithm}"
-            );
-            assert_refused(access, "ann", &app.sign("HS256", &pem, claims()).await, "no configured key").await;
-        }
+        assert_refused(access, "ann", &app.sign("HS256", &pem, claims()).await, "no configured key").await;
+    }
 
-        ctl_json(access, &format!("jwt configure {DOMAIN} --jwks-url http://{}/jwks", app.address)).await;
-        let token = app.sign("ES256", "first", claims()).await;
-        assert_eq!(try_plain(access, "ann", &token).await, "PLAIN");
-        assert_eq!(try_plain(access, "ann", &app.sign("ES256", "second", claims()).await).await, "PLAIN");
-        let unseen = app.sign("ES256", "third", claims()).await;
-        app.process.kill().await;
-        assert_eq!(try_plain(access, "ann", &unseen).await, "temporary-auth-failure");
-        assert_eq!(try_plain(access, "ann", &token).await, "PLAIN");
-    });
+    ctl_json(access, &format!("jwt configure {DOMAIN} --jwks-url http://{}/jwks", app.address)).await;
+    let token = app.sign("ES256", "first", claims()).await;
+    assert_eq!(try_plain(access, "ann", &token).await, "PLAIN");
+    assert_eq!(try_plain(access, "ann", &app.sign("ES256", "second", claims()).await).await, "PLAIN");
+    let unseen = app.sign("ES256", "third", claims()).await;
+    app.process.kill().await;
+    assert_eq!(try_plain(access, "ann", &unseen).await, "temporary-auth-failure");
+    assert_eq!(try_plain(access, "ann", &token).await, "PLAIN");
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "slow; needs OpenLDAP, Node.js: tests/run --full extended"]
-fn slow_tokens_share_a_host_with_ldap_and_single_sign_on() {
-    run_async_test(async {
-        let (app, issuer) = (BackEnd::start().await, free_address(None));
-        let _provider = start_oidc_provider(issuer.port(), &app.directory.path().join("provider")).await;
-        let ca = Ca::new(app.directory.path(), "ca");
-        let slapd = Slapd::start(&ca, &person_ldif("ann")).await;
-        let settings = format!(
-            "[authentication]\nproviders = ['ldap', 'oidc', 'jwt', 'internal']\njwt.secret = '{KEY}'\n\
-             oidc = {{ issuer = 'http://{issuer}', client_id = 'vesta' }}\n\
-             [authentication.ldap]\nurls = ['ldap://{}']\nca_file = {:?}\nbase_dn = '{BASE_DN}'\nbind_dn = 'cn=vesta,{BASE_DN}'\n\
-             bind_password = '{SERVICE_PASSWORD}'",
-            slapd.ldap_address, ca.certificate_path
-        );
-        let server = SingleServer::start_with(&Options::with_overrides(&settings)).await;
-        let access = &server.endpoints;
-        let sign_on = async |name: &str| {
-            let token = fetch(&format!("http://{issuer}/mint?user={name}&jwt={{}}")).await;
-            login_outcome(&bearer_token_config(access, name, &token)).await
-        };
-        for (name, owner) in [("ann", "ldap"), ("ben", "jwt")] {
-            assert_eq!(try_plain(access, name, &app.token(name).await).await, "PLAIN");
-            assert_eq!(provider_of(access, name).await, owner);
-        }
-        assert_eq!([sign_on("cleo").await, sign_on("ben").await], ["OAUTHBEARER", "not-authorized"]);
-        assert_refused(access, "cleo", &app.token("cleo").await, "another provider").await;
+async fn slow_tokens_share_a_host_with_ldap_and_single_sign_on() {
+    let (app, issuer) = (BackEnd::start().await, free_address(None));
+    let _provider = start_oidc_provider(issuer.port(), &app.directory.path().join("provider")).await;
+    let ca = Ca::new(app.directory.path(), "ca");
+    let slapd = Slapd::start(&ca, &person_ldif("ann")).await;
+    let settings = format!(
+        "[authentication]\nproviders = ['ldap', 'oidc', 'jwt', 'internal']\njwt.secret = '{KEY}'\n\
+         oidc = {{ issuer = 'http://{issuer}', client_id = 'vesta' }}\n\
+         [authentication.ldap]\nurls = ['ldap://{}']\nca_file = {:?}\nbase_dn = '{BASE_DN}'\nbind_dn = 'cn=vesta,{BASE_DN}'\n\
+         bind_password = '{SERVICE_PASSWORD}'",
+        slapd.ldap_address, ca.certificate_path
+    );
+    let server = SingleServer::start_with(&Options::with_overrides(&settings)).await;
+    let access = &server.endpoints;
+    let sign_on = async |name: &str| {
+        let token = fetch(&format!("http://{issuer}/mint?user={name}&jwt={{}}")).await;
+        login_outcome(&bearer_token_config(access, name, &token)).await
+    };
+    for (name, owner) in [("ann", "ldap"), ("ben", "jwt")] {
+        assert_eq!(try_plain(access, name, &app.token(name).await).await, "PLAIN");
+        assert_eq!(provider_of(access, name).await, owner);
+    }
+    assert_eq!([sign_on("cleo").await, sign_on("ben").await], ["OAUTHBEARER", "not-authorized"]);
+    assert_refused(access, "cleo", &app.token("cleo").await, "another provider").await;
 
-        let has_bound_as_ann = || slapd.process.read_log().contains("BIND dn=\"uid=ann");
-        assert_eq!(try_plain(access, "ann", &app.token("ann").await[..60]).await, "not-authorized");
-        assert!(!has_bound_as_ann());
-        ctl_json(access, "role grant ann@vesta.example administrator").await;
-        assert_refused(access, "ann", &app.token("ann").await, "has a role").await;
-        assert_eq!(try_plain(access, "ann", "a wrong password").await, "not-authorized");
-        poll_until("the directory to get the password", async || has_bound_as_ann().then_some(())).await;
-    });
+    let has_bound_as_ann = || slapd.process.read_log().contains("BIND dn=\"uid=ann");
+    assert_eq!(try_plain(access, "ann", &app.token("ann").await[..60]).await, "not-authorized");
+    assert!(!has_bound_as_ann());
+    ctl_json(access, "role grant ann@vesta.example administrator").await;
+    assert_refused(access, "ann", &app.token("ann").await, "has a role").await;
+    assert_eq!(try_plain(access, "ann", "a wrong password").await, "not-authorized");
+    poll_until("the directory to get the password", async || has_bound_as_ann().then_some(())).await;
 }

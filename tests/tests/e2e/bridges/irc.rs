@@ -8,7 +8,7 @@ use vesta_tests::deployment::{DOMAIN, Options, SingleServer, free_address};
 use vesta_tests::pki::Ca;
 use vesta_tests::process::{Process, ProcessOptions, system_program};
 use vesta_tests::raw::RawConnection;
-use vesta_tests::{http, poll_until, run_async_test};
+use vesta_tests::{http, poll_until};
 
 use super::{
     ROOM, groupchat_xml, launch_system_program, start_bridge, start_server_with_bridge_config, wait_for_bridge_status,
@@ -36,188 +36,183 @@ pub(super) async fn connect_irc_user(address: SocketAddr, nick: &str) -> RawConn
     irc
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "needs ngIRCd: tests/run --ci"]
-fn irc_bridge_relays_both_ways_and_recovers_from_restarts() {
-    run_async_test(async {
-        let (directory, plain, tls) = (world_writable_directory(), free_address(None), free_address(None));
-        let (path, ca) = (directory.path(), Ca::new(directory.path(), "ca"));
-        ca.issue_for_loopback(path);
-        let config = format!(
-            "{}[SSL]\nCertFile = {2}/server.pem\nKeyFile = {2}/server.key\nPorts = {}\n",
-            stock_ngircd_config(path, plain),
-            tls.port(),
-            path.display()
-        );
-        let arguments = ["--nodaemon", "--config", &write_file(path, "ngircd.conf", &config)];
-        let mut ngircd = launch_system_program("ngircd", &arguments, path, tls).await;
-        let options = format!(
-            "components.listen = ['{}']\n[[bridges.irc]]\ncomponent.domain = 'irc.{DOMAIN}'\nurl = 'ircs://{tls}'\nca_file = {:?}\n\
-             line_interval = '20ms'\nlinks = [{{ room = '{ROOM}', channel = '#cell' }}]",
-            free_address(None),
-            ca.certificate_path
-        );
-        let mut single = SingleServer::start_with(&Options::with_overrides(&options)).await;
-        wait_for_bridge_status(&single.endpoints, "the missing room to be reported", |it| {
-            it["description"].as_str().is_some_and(|it| it.contains("cannot join the room"))
-        })
-        .await;
-        run_ctl(&single.endpoints, &format!("room create {ROOM} --owner prince@{DOMAIN} changesubject=1")).await;
-        wait_until_connected(&single.endpoints).await;
-        let ([mut romeo], mut friar) =
-            (online_users(&single.endpoints, ["romeo"]).await, connect_irc_user(plain, "Friar").await);
-        romeo.join_room(ROOM, "romeo").await;
-        friar.read_until("* romeo has joined").await;
-        let from_friar = format!("from='{ROOM}/Friar'");
-        romeo.expect_stanza(&["<presence", &from_friar]).await;
+async fn irc_bridge_relays_both_ways_and_recovers_from_restarts() {
+    let (directory, plain, tls) = (world_writable_directory(), free_address(None), free_address(None));
+    let (path, ca) = (directory.path(), Ca::new(directory.path(), "ca"));
+    ca.issue_for_loopback(path);
+    let config = format!(
+        "{}[SSL]\nCertFile = {2}/server.pem\nKeyFile = {2}/server.key\nPorts = {}\n",
+        stock_ngircd_config(path, plain),
+        tls.port(),
+        path.display()
+    );
+    let arguments = ["--nodaemon", "--config", &write_file(path, "ngircd.conf", &config)];
+    let mut ngircd = launch_system_program("ngircd", &arguments, path, tls).await;
+    let options = format!(
+        "components.listen = ['{}']\n[[bridges.irc]]\ncomponent.domain = 'irc.{DOMAIN}'\nurl = 'ircs://{tls}'\nca_file = {:?}\n\
+         line_interval = '20ms'\nlinks = [{{ room = '{ROOM}', channel = '#cell' }}]",
+        free_address(None),
+        ca.certificate_path
+    );
+    let mut single = SingleServer::start_with(&Options::with_overrides(&options)).await;
+    wait_for_bridge_status(&single.endpoints, "the missing room to be reported", |it| {
+        it["description"].as_str().is_some_and(|it| it.contains("cannot join the room"))
+    })
+    .await;
+    run_ctl(&single.endpoints, &format!("room create {ROOM} --owner prince@{DOMAIN} changesubject=1")).await;
+    wait_until_connected(&single.endpoints).await;
+    let ([mut romeo], mut friar) =
+        (online_users(&single.endpoints, ["romeo"]).await, connect_irc_user(plain, "Friar").await);
+    romeo.join_room(ROOM, "romeo").await;
+    friar.read_until("* romeo has joined").await;
+    let from_friar = format!("from='{ROOM}/Friar'");
+    romeo.expect_stanza(&["<presence", &from_friar]).await;
 
-        friar.send(b"PRIVMSG #cell :\x0304caf\xe9 <&\x07\r\nPRIVMSG #cell :\x01ACTION prays\x01\r\nTOPIC #cell :Herbs\r\nPRIVMSG xmpp :romeo: psst\r\n").await;
-        romeo.expect_stanza(&[&from_friar, ">café &lt;&amp;<"]).await;
-        romeo.expect_stanza(&[&from_friar, ">/me prays<"]).await;
-        romeo.expect_stanza(&["<subject>Herbs<"]).await;
-        romeo.expect_stanza(&[&from_friar, "type='chat'", ">psst<"]).await;
+    friar.send(b"PRIVMSG #cell :\x0304caf\xe9 <&\x07\r\nPRIVMSG #cell :\x01ACTION prays\x01\r\nTOPIC #cell :Herbs\r\nPRIVMSG xmpp :romeo: psst\r\n").await;
+    romeo.expect_stanza(&[&from_friar, ">café &lt;&amp;<"]).await;
+    romeo.expect_stanza(&[&from_friar, ">/me prays<"]).await;
+    romeo.expect_stanza(&["<subject>Herbs<"]).await;
+    romeo.expect_stanza(&[&from_friar, "type='chat'", ">psst<"]).await;
 
-        romeo.send(groupchat_xml("1", &format!("<body>one&#13;QUIT :bye&#10;{}end</body>", "é".repeat(500))));
-        romeo.send(groupchat_xml("2", "<body>/me sighs</body>"));
-        romeo.send(groupchat_xml("3", "<subject>Love&#10;KICK #cell Friar</subject>"));
-        romeo.send(format!("<message to='{ROOM}/Friar' type='chat'><body>a secret</body></message>"));
-        let text = friar.read_until("<romeo> a secret\r\n").await;
-        for part in [
-            ":<romeo> one\r\n",
-            ":<romeo> QUIT :bye\r\n",
-            "end\r\n",
-            ":\u{1}ACTION <romeo> sighs\u{1}",
-            ":Love KICK #cell Friar\r\n",
-            "PRIVMSG Friar :",
-        ] {
-            assert!(text.contains(part), "{part} in {text}");
-        }
-        assert!(
-            text.matches('é').count() == 500 && text.lines().all(|it| it.len() <= 510) && !text.contains("prays"),
-            "{text}"
-        );
-        friar.send("NICK Laurence\r\n").await;
-        romeo.expect_stanza(&[&from_friar, "type='unavailable'"]).await;
-        romeo.expect_stanza(&["<presence", &format!("from='{ROOM}/Laurence'")]).await;
+    romeo.send(groupchat_xml("1", &format!("<body>one&#13;QUIT :bye&#10;{}end</body>", "é".repeat(500))));
+    romeo.send(groupchat_xml("2", "<body>/me sighs</body>"));
+    romeo.send(groupchat_xml("3", "<subject>Love&#10;KICK #cell Friar</subject>"));
+    romeo.send(format!("<message to='{ROOM}/Friar' type='chat'><body>a secret</body></message>"));
+    let text = friar.read_until("<romeo> a secret\r\n").await;
+    for part in [
+        ":<romeo> one\r\n",
+        ":<romeo> QUIT :bye\r\n",
+        "end\r\n",
+        ":\u{1}ACTION <romeo> sighs\u{1}",
+        ":Love KICK #cell Friar\r\n",
+        "PRIVMSG Friar :",
+    ] {
+        assert!(text.contains(part), "{part} in {text}");
+    }
+    assert!(
+        text.matches('é').count() == 500 && text.lines().all(|it| it.len() <= 510) && !text.contains("prays"),
+        "{text}"
+    );
+    friar.send("NICK Laurence\r\n").await;
+    romeo.expect_stanza(&[&from_friar, "type='unavailable'"]).await;
+    romeo.expect_stanza(&["<presence", &format!("from='{ROOM}/Laurence'")]).await;
 
-        ngircd.kill().await;
-        romeo.expect_stanza(&[&format!("from='{ROOM}/Laurence'"), "type='unavailable'"]).await;
-        wait_for_bridge_status(&single.endpoints, "the outage to be reported", |it| it["status"] == "failing").await;
-        let _ngircd = launch_system_program("ngircd", &arguments, path, tls).await;
-        let mut namesake = connect_irc_user(plain, "romeo").await;
-        romeo.expect_stanza(&["<presence", &format!("from='{ROOM}/romeo|irc'")]).await;
-        assert_eq!(romeo.unmatched_stanzas.iter().filter(|it| to_xml(it).contains("sighs")).count(), 1);
+    ngircd.kill().await;
+    romeo.expect_stanza(&[&format!("from='{ROOM}/Laurence'"), "type='unavailable'"]).await;
+    wait_for_bridge_status(&single.endpoints, "the outage to be reported", |it| it["status"] == "failing").await;
+    let _ngircd = launch_system_program("ngircd", &arguments, path, tls).await;
+    let mut namesake = connect_irc_user(plain, "romeo").await;
+    romeo.expect_stanza(&["<presence", &format!("from='{ROOM}/romeo|irc'")]).await;
+    assert_eq!(romeo.unmatched_stanzas.iter().filter(|it| to_xml(it).contains("sighs")).count(), 1);
 
-        single.process.kill().await;
-        single.restart().await;
-        let mut romeo = User::new_online(single.endpoints.client_config(&romeo.bare_jid, 0)).await;
-        romeo.join_room(ROOM, "montague").await;
-        romeo.expect_stanza(&["<presence", &format!("from='{ROOM}/romeo'")]).await;
-        namesake.send("PRIVMSG #cell :again\r\nPART #cell\r\n").await;
-        romeo.expect_stanza(&[">again<"]).await;
-        romeo.expect_stanza(&[&format!("from='{ROOM}/romeo'"), "type='unavailable'"]).await;
-        assert_eq!(
-            http::fetch_metric(
-                single.http_address,
-                &format!("vesta_bridge_connected{{bridge=\"irc.{DOMAIN}\",side=\"remote\"}}")
-            )
-            .await,
-            Some(1)
-        );
-    });
+    single.process.kill().await;
+    single.restart().await;
+    let mut romeo = User::new_online(single.endpoints.client_config(&romeo.bare_jid, 0)).await;
+    romeo.join_room(ROOM, "montague").await;
+    romeo.expect_stanza(&["<presence", &format!("from='{ROOM}/romeo'")]).await;
+    namesake.send("PRIVMSG #cell :again\r\nPART #cell\r\n").await;
+    romeo.expect_stanza(&[">again<"]).await;
+    romeo.expect_stanza(&[&format!("from='{ROOM}/romeo'"), "type='unavailable'"]).await;
+    assert_eq!(
+        http::fetch_metric(
+            single.http_address,
+            &format!("vesta_bridge_connected{{bridge=\"irc.{DOMAIN}\",side=\"remote\"}}")
+        )
+        .await,
+        Some(1)
+    );
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "needs root, InspIRCd, Atheme: tests/run --full bridges"]
-fn the_bridge_logs_in_with_sasl() {
-    run_async_test(async {
-        let (directory, clients, link) = (world_writable_directory(), free_address(None), free_address(None));
-        let (path, link_port) = (directory.path(), link.port());
-        let modules = ["cap", "sasl", "services_account", "spanningtree"]
-            .map(|name| format!("<module name=\"{name}\">\n"))
-            .concat();
-        let config = format!(
-            "<server name=\"irc.example\" description=\"test\" id=\"001\" network=\"test\">\n<admin name=\"a\" nick=\"a\" email=\"a@example\">\n\
-             <bind address=\"127.0.0.1\" port=\"{}\" type=\"clients\">\n<bind address=\"127.0.0.1\" port=\"{link_port}\" type=\"servers\">\n\
-             <connect allow=\"*\" resolvehostnames=\"no\" useident=\"no\" localmax=\"20\" globalmax=\"20\">\n{modules}\
-             <link name=\"services.example\" ipaddr=\"127.0.0.1\" port=\"{link_port}\" allowmask=\"127.0.0.0/8\" sendpass=\"link\" recvpass=\"link\">\n\
-             <uline server=\"services.example\">\n<sasl target=\"services.example\" requiressl=\"no\">\n",
-            clients.port()
-        );
-        let arguments =
-            ["--nofork", "--nopid", "--runasroot", "--nolog", "--config", &write_file(path, "inspircd.conf", &config)];
-        let _inspircd = launch_system_program("inspircd", &arguments, path, clients).await;
-        let modules = [
-            "protocol/inspircd",
-            "backend/opensex",
-            "crypto/pbkdf2v2",
-            "nickserv/main",
-            "nickserv/register",
-            "saslserv/main",
-            "saslserv/plain",
-        ];
-        let config = format!(
-            "{}serverinfo {{ name = \"services.example\"; desc = \"test\"; numeric = \"00A\"; recontime = 10; netname = \"test\"; adminname = \"a\"; \
-             adminemail = \"a@example.com\"; registeremail = \"a@example.com\"; auth = none; casemapping = rfc1459; }};\n\
-             uplink \"irc.example\" {{ host = \"127.0.0.1\"; port = {link_port}; password = \"link\"; }};\n\
-             nickserv {{ nick = \"NickServ\"; user = \"n\"; host = \"services.example\"; real = \"n\"; }};\n\
-             saslserv {{ nick = \"SaslServ\"; user = \"s\"; host = \"services.example\"; real = \"s\"; }};\n",
-            modules.map(|name| format!("loadmodule \"modules/{name}\";\n")).concat()
-        );
-        let (config, data, pid, log) = (
-            write_file(path, "atheme.conf", &config),
-            path.display().to_string(),
-            write_file(path, "pid", ""),
-            write_file(path, "services.log", ""),
-        );
-        write_file(path, "services.db", "DBV 12\n");
-        let atheme = system_program("atheme-services").display().to_string();
-        let arguments = [
-            "--user",
-            "--map-user=1000",
-            "--map-group=1000",
-            &atheme,
-            "-n",
-            "-c",
-            &config,
-            "-D",
-            &data,
-            "-p",
-            &pid,
-            "-l",
-            &log,
-        ];
-        let _atheme = Process::start_program(
-            "atheme",
-            &system_program("unshare"),
-            &arguments,
-            &path.join("atheme.log"),
-            &ProcessOptions::default(),
-        );
-        let mut owner = connect_irc_user(clients, "relay").await;
-        Box::pin(poll_until("the services", async || {
-            owner.send("ISON NickServ\r\nPING :asked\r\n").await;
-            owner.read_until(":asked").await.contains(":NickServ").then_some(())
-        }))
-        .await;
-        owner.send("PRIVMSG NickServ :REGISTER sesame-1234 a@example.com\r\n").await;
-        owner.read_until("registered").await;
+async fn the_bridge_logs_in_with_sasl() {
+    let (directory, clients, link) = (world_writable_directory(), free_address(None), free_address(None));
+    let (path, link_port) = (directory.path(), link.port());
+    let modules =
+        ["cap", "sasl", "services_account", "spanningtree"].map(|name| format!("<module name=\"{name}\">\n")).concat();
+    let config = format!(
+        "<server name=\"irc.example\" description=\"test\" id=\"001\" network=\"test\">\n<admin name=\"a\" nick=\"a\" email=\"a@example\">\n\
+         <bind address=\"127.0.0.1\" port=\"{}\" type=\"clients\">\n<bind address=\"127.0.0.1\" port=\"{link_port}\" type=\"servers\">\n\
+         <connect allow=\"*\" resolvehostnames=\"no\" useident=\"no\" localmax=\"20\" globalmax=\"20\">\n{modules}\
+         <link name=\"services.example\" ipaddr=\"127.0.0.1\" port=\"{link_port}\" allowmask=\"127.0.0.0/8\" sendpass=\"link\" recvpass=\"link\">\n\
+         <uline server=\"services.example\">\n<sasl target=\"services.example\" requiressl=\"no\">\n",
+        clients.port()
+    );
+    let arguments =
+        ["--nofork", "--nopid", "--runasroot", "--nolog", "--config", &write_file(path, "inspircd.conf", &config)];
+    let _inspircd = launch_system_program("inspircd", &arguments, path, clients).await;
+    let modules = [
+        "protocol/inspircd",
+        "backend/opensex",
+        "crypto/pbkdf2v2",
+        "nickserv/main",
+        "nickserv/register",
+        "saslserv/main",
+        "saslserv/plain",
+    ];
+    let config = format!(
+        "{}serverinfo {{ name = \"services.example\"; desc = \"test\"; numeric = \"00A\"; recontime = 10; netname = \"test\"; adminname = \"a\"; \
+         adminemail = \"a@example.com\"; registeremail = \"a@example.com\"; auth = none; casemapping = rfc1459; }};\n\
+         uplink \"irc.example\" {{ host = \"127.0.0.1\"; port = {link_port}; password = \"link\"; }};\n\
+         nickserv {{ nick = \"NickServ\"; user = \"n\"; host = \"services.example\"; real = \"n\"; }};\n\
+         saslserv {{ nick = \"SaslServ\"; user = \"s\"; host = \"services.example\"; real = \"s\"; }};\n",
+        modules.map(|name| format!("loadmodule \"modules/{name}\";\n")).concat()
+    );
+    let (config, data, pid, log) = (
+        write_file(path, "atheme.conf", &config),
+        path.display().to_string(),
+        write_file(path, "pid", ""),
+        write_file(path, "services.log", ""),
+    );
+    write_file(path, "services.db", "DBV 12\n");
+    let atheme = system_program("atheme-services").display().to_string();
+    let arguments = [
+        "--user",
+        "--map-user=1000",
+        "--map-group=1000",
+        &atheme,
+        "-n",
+        "-c",
+        &config,
+        "-D",
+        &data,
+        "-p",
+        &pid,
+        "-l",
+        &log,
+    ];
+    let _atheme = Process::start_program(
+        "atheme",
+        &system_program("unshare"),
+        &arguments,
+        &path.join("atheme.log"),
+        &ProcessOptions::default(),
+    );
+    let mut owner = connect_irc_user(clients, "relay").await;
+    Box::pin(poll_until("the services", async || {
+        owner.send("ISON NickServ\r\nPING :asked\r\n").await;
+        owner.read_until(":asked").await.contains(":NickServ").then_some(())
+    }))
+    .await;
+    owner.send("PRIVMSG NickServ :REGISTER sesame-1234 a@example.com\r\n").await;
+    owner.read_until("registered").await;
 
-        let (single, file) = start_server_with_bridge_config(
-            "irc",
-            &format!("url = 'irc://{clients}'\naccount = 'relay'\npassword = 'wrong'"),
-        )
-        .await;
-        let mut bridge = start_bridge("irc", &file);
-        wait_for_bridge_status(&single.endpoints, "the refusal", |it| {
-            it["description"].as_str().is_some_and(|it| it.contains("the login is refused"))
-        })
-        .await;
-        bridge.kill().await;
-        std::fs::write(&file, std::fs::read_to_string(&file).unwrap().replace("wrong", "sesame-1234")).unwrap();
-        let _bridge = start_bridge("irc", &file);
-        wait_until_connected(&single.endpoints).await;
-        owner.send("WHOIS xmpp\r\n").await;
-        assert!(owner.read_until(" 318 ").await.contains("xmpp relay :is logged in as"));
-    });
+    let (single, file) = start_server_with_bridge_config(
+        "irc",
+        &format!("url = 'irc://{clients}'\naccount = 'relay'\npassword = 'wrong'"),
+    )
+    .await;
+    let mut bridge = start_bridge("irc", &file);
+    wait_for_bridge_status(&single.endpoints, "the refusal", |it| {
+        it["description"].as_str().is_some_and(|it| it.contains("the login is refused"))
+    })
+    .await;
+    bridge.kill().await;
+    std::fs::write(&file, std::fs::read_to_string(&file).unwrap().replace("wrong", "sesame-1234")).unwrap();
+    let _bridge = start_bridge("irc", &file);
+    wait_until_connected(&single.endpoints).await;
+    owner.send("WHOIS xmpp\r\n").await;
+    assert!(owner.read_until(" 318 ").await.contains("xmpp relay :is logged in as"));
 }

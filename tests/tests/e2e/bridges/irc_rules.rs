@@ -3,7 +3,7 @@
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 use vesta_tests::deployment::{DOMAIN, free_address};
-use vesta_tests::{http, run_async_test, with_timeout};
+use vesta_tests::{http, with_timeout};
 
 use super::irc::{connect_irc_user, stock_ngircd_config};
 use super::{
@@ -13,69 +13,59 @@ use super::{
 use crate::federation::user::to_xml;
 use crate::plugins::online_users;
 
-#[test]
+#[tokio::test]
 #[ignore = "waits for flood limits; needs ngIRCd: tests/run --full bridges"]
-fn manual_works_with_stock_ngircd_and_senders_learn_of_refusals() {
-    run_async_test(async {
-        let (directory, address) = (world_writable_directory(), free_address(None));
-        let config = write_file(directory.path(), "ngircd.conf", &stock_ngircd_config(directory.path(), address));
-        let _ngircd =
-            launch_system_program("ngircd", &["--nodaemon", "--config", &config], directory.path(), address).await;
-        let mut friar = connect_irc_user(address, "Friar").await;
-        friar.send("JOIN #garden\r\n").await;
-        friar.read_until(" 366 ").await;
-        let single = start_server_as_in_manual("irc", &[("ircs://irc.example.net", &format!("irc://{address}"))]).await;
-        let access = &single.endpoints;
-        wait_until_connected(access).await;
-        let [mut romeo] = online_users(access, ["romeo"]).await;
-        romeo.join_room(ROOM, "romeo").await;
-        romeo.send(groupchat_text("hello"));
-        friar.read_until("PRIVMSG #garden :<romeo> hello").await;
+async fn manual_works_with_stock_ngircd_and_senders_learn_of_refusals() {
+    let (directory, address) = (world_writable_directory(), free_address(None));
+    let config = write_file(directory.path(), "ngircd.conf", &stock_ngircd_config(directory.path(), address));
+    let _ngircd =
+        launch_system_program("ngircd", &["--nodaemon", "--config", &config], directory.path(), address).await;
+    let mut friar = connect_irc_user(address, "Friar").await;
+    friar.send("JOIN #garden\r\n").await;
+    friar.read_until(" 366 ").await;
+    let single = start_server_as_in_manual("irc", &[("ircs://irc.example.net", &format!("irc://{address}"))]).await;
+    let access = &single.endpoints;
+    wait_until_connected(access).await;
+    let [mut romeo] = online_users(access, ["romeo"]).await;
+    romeo.join_room(ROOM, "romeo").await;
+    romeo.send(groupchat_text("hello"));
+    friar.read_until("PRIVMSG #garden :<romeo> hello").await;
 
-        friar.send("MODE #garden +m\r\n").await;
-        friar.read_until("#garden +m").await;
-        romeo.send(groupchat_text("two\nlines"));
-        romeo.expect_stanza(&["type='chat'", "was not relayed", "Cannot send to channel"]).await;
-        wait_for_row(access, "links", &[("status", "failing"), ("sent", "1"), ("dropped", "1")]).await;
-        let labels = format!("bridge=\"irc.{DOMAIN}\",link=\"{ROOM} #garden\"");
-        let metric = async |name: String| http::fetch_metric(single.http_address, &name).await;
-        assert_eq!(metric(format!("vesta_bridge_link_up{{{labels}}}")).await, Some(0));
-        assert_eq!(
-            metric(format!("vesta_bridge_dropped_messages_total{{{labels},reason=\"refused\"}}")).await,
-            Some(1)
-        );
-        friar.send("MODE #garden +v relay\r\n").await;
-        friar.read_until("+v relay").await;
-        romeo.send(groupchat_text("voiced"));
-        wait_for_row(access, "links", &[("status", "connected"), ("last_error", "Cannot send")]).await;
+    friar.send("MODE #garden +m\r\n").await;
+    friar.read_until("#garden +m").await;
+    romeo.send(groupchat_text("two\nlines"));
+    romeo.expect_stanza(&["type='chat'", "was not relayed", "Cannot send to channel"]).await;
+    wait_for_row(access, "links", &[("status", "failing"), ("sent", "1"), ("dropped", "1")]).await;
+    let labels = format!("bridge=\"irc.{DOMAIN}\",link=\"{ROOM} #garden\"");
+    let metric = async |name: String| http::fetch_metric(single.http_address, &name).await;
+    assert_eq!(metric(format!("vesta_bridge_link_up{{{labels}}}")).await, Some(0));
+    assert_eq!(metric(format!("vesta_bridge_dropped_messages_total{{{labels},reason=\"refused\"}}")).await, Some(1));
+    friar.send("MODE #garden +v relay\r\n").await;
+    friar.read_until("+v relay").await;
+    romeo.send(groupchat_text("voiced"));
+    wait_for_row(access, "links", &[("status", "connected"), ("last_error", "Cannot send")]).await;
 
-        friar.send("MODE #garden +i\r\nKICK #garden relay :enough\r\n").await;
-        wait_for_row(access, "links", &[("status", "failing")]).await;
-        romeo.send(groupchat_text("anyone?"));
-        romeo.expect_stanza(&["was not relayed", "not in #garden"]).await;
-        friar.send("INVITE relay #garden\r\n").await;
-        wait_until_connected(access).await;
+    friar.send("MODE #garden +i\r\nKICK #garden relay :enough\r\n").await;
+    wait_for_row(access, "links", &[("status", "failing")]).await;
+    romeo.send(groupchat_text("anyone?"));
+    romeo.expect_stanza(&["was not relayed", "not in #garden"]).await;
+    friar.send("INVITE relay #garden\r\n").await;
+    wait_until_connected(access).await;
 
-        let ban = format!(
-            "<query xmlns='http://jabber.org/protocol/muc#admin'><item affiliation='outcast' jid='friar@irc.{DOMAIN}'/></query>"
-        );
-        romeo.send_iq(&format!("type='set' to='{ROOM}'"), &ban).await;
-        friar.send("PRIVMSG #garden :banished\r\n").await;
-        friar.read_until("NOTICE Friar :Your message was not relayed").await;
+    let ban = format!(
+        "<query xmlns='http://jabber.org/protocol/muc#admin'><item affiliation='outcast' jid='friar@irc.{DOMAIN}'/></query>"
+    );
+    romeo.send_iq(&format!("type='set' to='{ROOM}'"), &ban).await;
+    friar.send("PRIVMSG #garden :banished\r\n").await;
+    friar.read_until("NOTICE Friar :Your message was not relayed").await;
 
-        // A second bridge has a long nickname, and no invitation.
-        let keys = format!(
-            "url = 'irc://{address}'\nnick = 'garden-relay'\nlinks = [{{ room = '{ROOM}', channel = '#garden' }}]"
-        );
-        let (other, file) = start_server_with_bridge_config("irc", &keys).await;
-        let _bridge = start_bridge("irc", &file);
-        wait_for_row(
-            &other.endpoints,
-            "list",
-            &[("description", "#garden: cannot join"), ("last_error", "as garden-re")],
-        )
+    // A second bridge has a long nickname, and no invitation.
+    let keys =
+        format!("url = 'irc://{address}'\nnick = 'garden-relay'\nlinks = [{{ room = '{ROOM}', channel = '#garden' }}]");
+    let (other, file) = start_server_with_bridge_config("irc", &keys).await;
+    let _bridge = start_bridge("irc", &file);
+    wait_for_row(&other.endpoints, "list", &[("description", "#garden: cannot join"), ("last_error", "as garden-re")])
         .await;
-    });
 }
 
 /// Reads up to a line that begins with `start`, and answers it.
@@ -89,38 +79,36 @@ async fn answer(server: &mut BufReader<TcpStream>, start: &str, reply: &str) -> 
     line
 }
 
-#[test]
-fn announced_case_mapping_and_lengths_are_obeyed_and_notices_are_limited() {
-    run_async_test(async {
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let keys = format!(
-            "url = 'irc://{}'\nnick = 'a-very-long-nick'\nburst = 100\nannounce_joins = false\nlinks = [{{ room = '{ROOM}', channel = '#a[1]' }}]",
-            listener.local_addr().unwrap()
-        );
-        let (single, file) = start_server_with_bridge_config("irc", &keys).await;
-        let _bridge = start_bridge("irc", &file);
-        let server = &mut BufReader::new(listener.accept().await.unwrap().0);
-        answer(server, "USER", "432 * a-very-long-nick :Too long\r\n").await;
-        answer(server, "NICK a-very-lo\r", "433 * a-very-lo :In use\r\n").await;
-        let welcome = "001 a-very-l1 :Hi\r\n005 a-very-l1 CASEMAPPING=rfc1459 NICKLEN=11 LINELEN=300 PREFIX=(Yo)!@ :are supported\r\n";
-        answer(server, "NICK a-very-l1\r", welcome).await;
-        answer(server, "JOIN", ":a-very-l1!u@h JOIN #A{1}\r\n353 a-very-l1 = #A{1} :!Ann[m]\r\n").await;
-        wait_until_connected(&single.endpoints).await;
-        let [mut romeo] = online_users(&single.endpoints, ["romeo"]).await;
-        romeo.join_room(ROOM, "romeo").await;
-        answer(server, "NICK a-very-long\r", ":ann{m}!u@h PRIVMSG #a{1} :folded\r\n").await;
-        romeo.expect_stanza(&["/Ann[m]'", ">folded<"]).await;
-        romeo.send(groupchat_text(&"x".repeat(350)));
-        assert!(answer(server, "PRIVMSG", "404 a-very-l1 #A{1} :Moderated\r\n").await.len() < 220);
-        answer(server, "PING :1", "PONG irc.example :1\r\n:op!u@h KICK #A{1} A-VERY-L1 :out\r\n").await;
-        romeo.expect_stanza(&["was not relayed", "Moderated"]).await;
+#[tokio::test]
+async fn announced_case_mapping_and_lengths_are_obeyed_and_notices_are_limited() {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let keys = format!(
+        "url = 'irc://{}'\nnick = 'a-very-long-nick'\nburst = 100\nannounce_joins = false\nlinks = [{{ room = '{ROOM}', channel = '#a[1]' }}]",
+        listener.local_addr().unwrap()
+    );
+    let (single, file) = start_server_with_bridge_config("irc", &keys).await;
+    let _bridge = start_bridge("irc", &file);
+    let server = &mut BufReader::new(listener.accept().await.unwrap().0);
+    answer(server, "USER", "432 * a-very-long-nick :Too long\r\n").await;
+    answer(server, "NICK a-very-lo\r", "433 * a-very-lo :In use\r\n").await;
+    let welcome = "001 a-very-l1 :Hi\r\n005 a-very-l1 CASEMAPPING=rfc1459 NICKLEN=11 LINELEN=300 PREFIX=(Yo)!@ :are supported\r\n";
+    answer(server, "NICK a-very-l1\r", welcome).await;
+    answer(server, "JOIN", ":a-very-l1!u@h JOIN #A{1}\r\n353 a-very-l1 = #A{1} :!Ann[m]\r\n").await;
+    wait_until_connected(&single.endpoints).await;
+    let [mut romeo] = online_users(&single.endpoints, ["romeo"]).await;
+    romeo.join_room(ROOM, "romeo").await;
+    answer(server, "NICK a-very-long\r", ":ann{m}!u@h PRIVMSG #a{1} :folded\r\n").await;
+    romeo.expect_stanza(&["/Ann[m]'", ">folded<"]).await;
+    romeo.send(groupchat_text(&"x".repeat(350)));
+    assert!(answer(server, "PRIVMSG", "404 a-very-l1 #A{1} :Moderated\r\n").await.len() < 220);
+    answer(server, "PING :1", "PONG irc.example :1\r\n:op!u@h KICK #A{1} A-VERY-L1 :out\r\n").await;
+    romeo.expect_stanza(&["was not relayed", "Moderated"]).await;
 
-        wait_for_row(&single.endpoints, "links", &[("description", "removed from the channel")]).await;
-        (0..20).for_each(|_| romeo.send(groupchat_text("lost")));
-        wait_for_row(&single.endpoints, "drops", &[("reason", "link_down"), ("dropped", "20")]).await;
-        server.write_all(b":op!u@h PRIVMSG #a{1} :last\r\n").await.unwrap();
-        romeo.expect_stanza(&["last<"]).await;
-        let notices = romeo.unmatched_stanzas.iter().filter(|it| to_xml(it).contains("was not relayed")).count();
-        assert!((4..10).contains(&notices), "{notices}");
-    });
+    wait_for_row(&single.endpoints, "links", &[("description", "removed from the channel")]).await;
+    (0..20).for_each(|_| romeo.send(groupchat_text("lost")));
+    wait_for_row(&single.endpoints, "drops", &[("reason", "link_down"), ("dropped", "20")]).await;
+    server.write_all(b":op!u@h PRIVMSG #a{1} :last\r\n").await.unwrap();
+    romeo.expect_stanza(&["last<"]).await;
+    let notices = romeo.unmatched_stanzas.iter().filter(|it| to_xml(it).contains("was not relayed")).count();
+    assert!((4..10).contains(&notices), "{notices}");
 }

@@ -7,7 +7,6 @@ use tempfile::TempDir;
 use vesta_tests::deployment::{DOMAIN, Endpoints, free_address};
 use vesta_tests::pki::Ca;
 use vesta_tests::process::{Process, ProcessOptions, run_program, system_program};
-use vesta_tests::run_async_test;
 
 use super::{
     ROOM, groupchat_xml, launch_system_program, start_bridge, start_server_with_bridge_config, wait_for_bridge_status,
@@ -172,71 +171,68 @@ async fn check_topic_mapping(version: &str) {
     watcher.wait_for_log("bridge offline").await;
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "needs Mosquitto: tests/run --ci"]
-fn topics_are_bridged_both_ways_with_mqtt_5() {
-    run_async_test(check_topic_mapping("5"));
+async fn topics_are_bridged_both_ways_with_mqtt_5() {
+    check_topic_mapping("5").await;
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "needs Mosquitto: tests/run --ci"]
-fn topics_are_bridged_both_ways_with_mqtt_3() {
-    run_async_test(check_topic_mapping("3.1.1"));
+async fn topics_are_bridged_both_ways_with_mqtt_3() {
+    check_topic_mapping("3.1.1").await;
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "needs Mosquitto: tests/run --ci"]
-fn nothing_acknowledged_is_lost_when_any_side_restarts() {
-    run_async_test(async {
-        let mut broker = Broker::start("").await;
-        let routes = format!(
-            "{{ subscribe = 'in', chat = ['{}'] }}, {{ subscribe = 'home/#', node = '{PUBSUB_SERVICE}/home' }}, {{ publish = 'out', room = '{ROOM}' }}",
-            account_jid("juliet")
-        );
-        let (mut single, file) =
-            start_server_with_bridge_config("mqtt", &format!("{}routes = [{routes}]", broker.tls_settings)).await;
-        single.endpoints.add_user(&account_jid("juliet")).await;
-        let (mut bridge, mut watcher) = (start_bridge("mqtt", &file), broker.subscribe("watcher", "-t out").await);
-        wait_until_connected(&single.endpoints).await;
+async fn nothing_acknowledged_is_lost_when_any_side_restarts() {
+    let mut broker = Broker::start("").await;
+    let routes = format!(
+        "{{ subscribe = 'in', chat = ['{}'] }}, {{ subscribe = 'home/#', node = '{PUBSUB_SERVICE}/home' }}, {{ publish = 'out', room = '{ROOM}' }}",
+        account_jid("juliet")
+    );
+    let (mut single, file) =
+        start_server_with_bridge_config("mqtt", &format!("{}routes = [{routes}]", broker.tls_settings)).await;
+    single.endpoints.add_user(&account_jid("juliet")).await;
+    let (mut bridge, mut watcher) = (start_bridge("mqtt", &file), broker.subscribe("watcher", "-t out").await);
+    wait_until_connected(&single.endpoints).await;
 
-        // The target pubsub node does not exist yet, so this MQTT message stays unacknowledged at the broker and survives the bridge's
-        // restart.
-        broker.publish("", "-t home/early -m kept").await;
-        wait_for_bridge_status(&single.endpoints, "the refusal", |it| {
-            it["description"].as_str().is_some_and(|it| it.contains("delivery to XMPP"))
-        })
-        .await;
-        bridge.kill().await;
-        create_node(&single.endpoints).await;
-        bridge = start_bridge("mqtt", &file);
-        wait_until_connected(&single.endpoints).await;
+    // The target pubsub node does not exist yet, so this MQTT message stays unacknowledged at the broker and survives the bridge's
+    // restart.
+    broker.publish("", "-t home/early -m kept").await;
+    wait_for_bridge_status(&single.endpoints, "the refusal", |it| {
+        it["description"].as_str().is_some_and(|it| it.contains("delivery to XMPP"))
+    })
+    .await;
+    bridge.kill().await;
+    create_node(&single.endpoints).await;
+    bridge = start_bridge("mqtt", &file);
+    wait_until_connected(&single.endpoints).await;
 
-        broker.publish("seq 1 100 |", "-t in -l").await;
-        single.process.kill().await;
-        broker.publish("seq 101 200 |", "-t in -l").await;
-        single.restart().await;
-        broker.publish("seq 201 300 |", "-t in -l").await;
-        broker.stop().await;
-        let [mut romeo] = online_users(&single.endpoints, ["romeo"]).await;
-        romeo.join_room(ROOM, "romeo").await;
-        romeo.send(groupchat_xml("1", "<body>while the broker is away</body>"));
-        broker.start_process().await;
-        watcher.wait_for_log("out while the broker is away").await;
-        broker.publish("seq 301 400 |", "-t in -l").await;
-        bridge.kill().await;
-        let _bridge = start_bridge("mqtt", &file);
+    broker.publish("seq 1 100 |", "-t in -l").await;
+    single.process.kill().await;
+    broker.publish("seq 101 200 |", "-t in -l").await;
+    single.restart().await;
+    broker.publish("seq 201 300 |", "-t in -l").await;
+    broker.stop().await;
+    let [mut romeo] = online_users(&single.endpoints, ["romeo"]).await;
+    romeo.join_room(ROOM, "romeo").await;
+    romeo.send(groupchat_xml("1", "<body>while the broker is away</body>"));
+    broker.start_process().await;
+    watcher.wait_for_log("out while the broker is away").await;
+    broker.publish("seq 301 400 |", "-t in -l").await;
+    bridge.kill().await;
+    let _bridge = start_bridge("mqtt", &file);
 
-        let (mut juliet, mut numbers) =
-            (User::new_online(single.endpoints.client_config(&account_jid("juliet"), 0)).await, BTreeSet::new());
-        while numbers.len() < 400 {
-            numbers
-                .insert(juliet.expect_stanza(&["<body>"]).await.child(vesta_xmpp::ns::CLIENT, "body").unwrap().text());
-        }
-        assert!(
-            romeo
-                .send_iq(&format!("type='get' to='{PUBSUB_SERVICE}'"), &pubsub_xml("<items node='home'/>"))
-                .await
-                .contains(">kept<")
-        );
-    });
+    let (mut juliet, mut numbers) =
+        (User::new_online(single.endpoints.client_config(&account_jid("juliet"), 0)).await, BTreeSet::new());
+    while numbers.len() < 400 {
+        numbers.insert(juliet.expect_stanza(&["<body>"]).await.child(vesta_xmpp::ns::CLIENT, "body").unwrap().text());
+    }
+    assert!(
+        romeo
+            .send_iq(&format!("type='get' to='{PUBSUB_SERVICE}'"), &pubsub_xml("<items node='home'/>"))
+            .await
+            .contains(">kept<")
+    );
 }

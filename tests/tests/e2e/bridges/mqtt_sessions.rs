@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use vesta_tests::deployment::{DOMAIN, SingleServer};
+use vesta_tests::postgres;
 use vesta_tests::process::Process;
-use vesta_tests::{postgres, run_async_test};
 
 use super::mqtt::{Broker, PUBSUB_SERVICE, create_node};
 use super::{
@@ -53,101 +53,89 @@ impl Setup {
     }
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "needs Mosquitto: tests/run --ci"]
-fn removed_route_is_unsubscribed() {
-    run_async_test(async {
-        for version in ["5", "3.1.1"] {
-            let mut setup = Setup::new(version).await;
-            setup.start_bridge(&["old/+/x/#"]).await.kill().await;
-            let _bridge = setup.start_bridge(&["new"]).await;
-            setup.broker.publish("", "-t old/1/x/2 -m unwanted").await;
-            // Mosquitto logs UNSUBSCRIBE as the client id and the filter.
-            setup.broker.process().wait_for_log(&format!("mqtt.{DOMAIN} old/+/x/#")).await;
-            setup.broker.publish("", "-t new -m wanted").await;
-            setup.romeo.expect_stanza(&[">wanted<"]).await;
-        }
-    });
-}
-
-#[test]
-#[ignore = "needs Mosquitto: tests/run --ci"]
-fn removed_shared_route_is_unsubscribed_by_name() {
-    run_async_test(async {
-        let mut setup = Setup::new("5").await;
-        setup.start_bridge(&["$share/chat/alarms/#"]).await.kill().await;
-        setup.config += "\nunsubscribe = ['$share/chat/alarms/#']";
+async fn removed_route_is_unsubscribed() {
+    for version in ["5", "3.1.1"] {
+        let mut setup = Setup::new(version).await;
+        setup.start_bridge(&["old/+/x/#"]).await.kill().await;
         let _bridge = setup.start_bridge(&["new"]).await;
-        setup.broker.process().wait_for_log(&format!("mqtt.{DOMAIN} $share/chat/alarms/#")).await;
-    });
+        setup.broker.publish("", "-t old/1/x/2 -m unwanted").await;
+        // Mosquitto logs UNSUBSCRIBE as the client id and the filter.
+        setup.broker.process().wait_for_log(&format!("mqtt.{DOMAIN} old/+/x/#")).await;
+        setup.broker.publish("", "-t new -m wanted").await;
+        setup.romeo.expect_stanza(&[">wanted<"]).await;
+    }
 }
 
-#[test]
+#[tokio::test]
+#[ignore = "needs Mosquitto: tests/run --ci"]
+async fn removed_shared_route_is_unsubscribed_by_name() {
+    let mut setup = Setup::new("5").await;
+    setup.start_bridge(&["$share/chat/alarms/#"]).await.kill().await;
+    setup.config += "\nunsubscribe = ['$share/chat/alarms/#']";
+    let _bridge = setup.start_bridge(&["new"]).await;
+    setup.broker.process().wait_for_log(&format!("mqtt.{DOMAIN} $share/chat/alarms/#")).await;
+}
+
+#[tokio::test]
 #[ignore = "relays more messages than the receive window holds; needs Mosquitto: tests/run --full bridges"]
-fn backlog_survives_a_change_of_routes() {
-    run_async_test(async {
-        for filters in [&["a/#"][..], &["a/#", "a/+"]] {
-            let mut setup = Setup::new("5").await;
-            setup.start_bridge(&["a/+"]).await.kill().await;
-            setup.broker.publish("seq 1 2200 |", "-t a/b -l").await;
-            let _bridge = setup.start_bridge(filters).await;
-            setup.receive(2_200).await;
-        }
-    });
-}
-
-#[test]
-#[ignore = "needs Mosquitto: tests/run --ci"]
-fn backlog_of_overlapping_routes_is_not_doubled() {
-    run_async_test(async {
+async fn backlog_survives_a_change_of_routes() {
+    for filters in [&["a/#"][..], &["a/#", "a/+"]] {
         let mut setup = Setup::new("5").await;
-        setup.start_bridge(&["a/+", "a/#"]).await.kill().await;
-        setup.broker.publish("seq 1 20 |", "-t a/b -l").await;
-        let _bridge = setup.start_bridge(&["a/+", "a/#"]).await;
-        let duplicates = setup.receive(20).await;
-        setup.broker.publish("", "-t a/b/c -m end").await;
-        setup.romeo.expect_stanza(&[">end<"]).await;
-        let late = setup.romeo.unmatched_stanzas.iter().filter(|it| it.child(vesta_xmpp::ns::CLIENT, "body").is_some());
-        assert!(duplicates + late.count() <= 1);
-    });
+        setup.start_bridge(&["a/+"]).await.kill().await;
+        setup.broker.publish("seq 1 2200 |", "-t a/b -l").await;
+        let _bridge = setup.start_bridge(filters).await;
+        setup.receive(2_200).await;
+    }
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "needs Mosquitto: tests/run --ci"]
-fn subscription_is_renewed_when_the_broker_restores_an_older_session() {
-    run_async_test(async {
-        let mut setup = Setup::new("5").await;
-        setup.start_bridge(&["old"]).await.kill().await;
-        setup.broker.stop().await;
-        setup.broker.start_process().await;
-        let _bridge = setup.start_bridge(&["new", "old"]).await;
-        setup.broker.process().kill().await;
-        wait_for_row(&setup.single.endpoints, "list", &[("status", "failing")]).await;
-        setup.broker.start_process().await;
-        wait_until_connected(&setup.single.endpoints).await;
-        setup.broker.publish("", "-t new -m renewed").await;
-        setup.romeo.expect_stanza(&[">renewed<"]).await;
-    });
+async fn backlog_of_overlapping_routes_is_not_doubled() {
+    let mut setup = Setup::new("5").await;
+    setup.start_bridge(&["a/+", "a/#"]).await.kill().await;
+    setup.broker.publish("seq 1 20 |", "-t a/b -l").await;
+    let _bridge = setup.start_bridge(&["a/+", "a/#"]).await;
+    let duplicates = setup.receive(20).await;
+    setup.broker.publish("", "-t a/b/c -m end").await;
+    setup.romeo.expect_stanza(&[">end<"]).await;
+    let late = setup.romeo.unmatched_stanzas.iter().filter(|it| it.child(vesta_xmpp::ns::CLIENT, "body").is_some());
+    assert!(duplicates + late.count() <= 1);
 }
 
-#[test]
+#[tokio::test]
+#[ignore = "needs Mosquitto: tests/run --ci"]
+async fn subscription_is_renewed_when_the_broker_restores_an_older_session() {
+    let mut setup = Setup::new("5").await;
+    setup.start_bridge(&["old"]).await.kill().await;
+    setup.broker.stop().await;
+    setup.broker.start_process().await;
+    let _bridge = setup.start_bridge(&["new", "old"]).await;
+    setup.broker.process().kill().await;
+    wait_for_row(&setup.single.endpoints, "list", &[("status", "failing")]).await;
+    setup.broker.start_process().await;
+    wait_until_connected(&setup.single.endpoints).await;
+    setup.broker.publish("", "-t new -m renewed").await;
+    setup.romeo.expect_stanza(&[">renewed<"]).await;
+}
+
+#[tokio::test]
 #[ignore = "waits for the check of the subscription; needs Mosquitto: tests/run --full bridges"]
-fn silently_ended_node_subscription_is_reported_and_renewed() {
-    run_async_test(async {
-        let broker = Broker::start("").await;
-        let keys = format!("{}routes = [{{ publish = 'out', node = '{PUBSUB_SERVICE}/home' }}]", broker.tls_settings);
-        let (single, file) = start_server_with_bridge_config("mqtt", &keys).await;
-        let (access, command) =
-            (&single.endpoints, format!("pubsub affiliation {PUBSUB_SERVICE} home bridge@mqtt.{DOMAIN}"));
-        create_node(access).await;
-        let _bridge = start_bridge("mqtt", &file);
-        wait_until_connected(access).await;
-        run_ctl(access, &format!("{command} outcast")).await;
-        tokio::time::sleep(Duration::from_secs(25)).await;
-        wait_for_row(access, "links", &[("description", "cannot subscribe")]).await;
-        run_ctl(access, &format!("{command} publisher")).await;
-        wait_until_connected(access).await;
-    });
+async fn silently_ended_node_subscription_is_reported_and_renewed() {
+    let broker = Broker::start("").await;
+    let keys = format!("{}routes = [{{ publish = 'out', node = '{PUBSUB_SERVICE}/home' }}]", broker.tls_settings);
+    let (single, file) = start_server_with_bridge_config("mqtt", &keys).await;
+    let (access, command) =
+        (&single.endpoints, format!("pubsub affiliation {PUBSUB_SERVICE} home bridge@mqtt.{DOMAIN}"));
+    create_node(access).await;
+    let _bridge = start_bridge("mqtt", &file);
+    wait_until_connected(access).await;
+    run_ctl(access, &format!("{command} outcast")).await;
+    tokio::time::sleep(Duration::from_secs(25)).await;
+    wait_for_row(access, "links", &[("description", "cannot subscribe")]).await;
+    run_ctl(access, &format!("{command} publisher")).await;
+    wait_until_connected(access).await;
 }
 
 /// The QoS 0 route retries as IRC and Matrix links do. Without `is_crash`, the database answers every statement with an error.
@@ -196,14 +184,14 @@ async fn check_database_failure(is_crash: bool) {
     wait_for_row(&single.endpoints, "links", &copied_once).await;
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "outlasts the limited retries; needs PostgreSQL, Mosquitto: tests/run --full bridges"]
-fn messages_wait_while_the_database_is_down() {
-    run_async_test(check_database_failure(true));
+async fn messages_wait_while_the_database_is_down() {
+    check_database_failure(true).await;
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "outlasts the limited retries; needs PostgreSQL, Mosquitto: tests/run --full bridges"]
-fn messages_wait_while_the_database_is_broken() {
-    run_async_test(check_database_failure(false));
+async fn messages_wait_while_the_database_is_broken() {
+    check_database_failure(false).await;
 }

@@ -7,7 +7,6 @@ use tempfile::TempDir;
 use vesta_tests::deployment::{DOMAIN, Options, SingleServer, free_address};
 use vesta_tests::manual::{adapted_code_block, code_block};
 use vesta_tests::process::{Process, ProcessOptions, run_program, system_program};
-use vesta_tests::run_async_test;
 
 use super::{start_server_on_database, startup_error};
 
@@ -59,59 +58,52 @@ impl Drop for DebianServer {
     }
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "needs PostgreSQL, root, PgBouncer, OpenSSL: tests/run --full stores"]
-fn manual_works_with_stock_postgresql_and_pgbouncer() {
-    run_async_test(async {
-        let database = DebianServer::start();
-        database.psql("postgres", &code_block(PAGE, "CREATE DATABASE"));
-        let (port, password) = (database.port.as_str(), database.write("password", "password\n"));
-        let password = ("/etc/vesta/database-password", password.as_str());
-        let add_user = async |settings: String, name: &str| {
-            let server = SingleServer::start_with(&Options::with_overrides(&settings)).await;
-            server.endpoints.add_user(&format!("{name}@{DOMAIN}")).await;
-        };
-        let names = run_program("openssl", &["x509", "-in", CERTIFICATE, "-noout", "-ext", "subjectAltName"]).await;
-        let address = format!("{}:{port}/vesta?hostaddr=127.0.0.1&", names.rsplit("DNS:").next().unwrap().trim());
-        let actual = [("db.example.com:5432/vesta?", &*address), ("/etc/vesta/database-ca.pem", CERTIFICATE), password];
-        add_user(adapted_code_block(PAGE, "verify-full", &actual), "juliet").await;
+async fn manual_works_with_stock_postgresql_and_pgbouncer() {
+    let database = DebianServer::start();
+    database.psql("postgres", &code_block(PAGE, "CREATE DATABASE"));
+    let (port, password) = (database.port.as_str(), database.write("password", "password\n"));
+    let password = ("/etc/vesta/database-password", password.as_str());
+    let add_user = async |settings: String, name: &str| {
+        let server = SingleServer::start_with(&Options::with_overrides(&settings)).await;
+        server.endpoints.add_user(&format!("{name}@{DOMAIN}")).await;
+    };
+    let names = run_program("openssl", &["x509", "-in", CERTIFICATE, "-noout", "-ext", "subjectAltName"]).await;
+    let address = format!("{}:{port}/vesta?hostaddr=127.0.0.1&", names.rsplit("DNS:").next().unwrap().trim());
+    let actual = [("db.example.com:5432/vesta?", &*address), ("/etc/vesta/database-ca.pem", CERTIFICATE), password];
+    add_user(adapted_code_block(PAGE, "verify-full", &actual), "juliet").await;
 
-        database.psql("vesta", &code_block(PAGE, "vesta_app"));
-        let server = start_server_on_database(&format!("postgres://vesta_app:password@localhost:{port}/vesta")).await;
-        server.endpoints.add_user(&format!("romeo@{DOMAIN}")).await;
-        drop(server);
+    database.psql("vesta", &code_block(PAGE, "vesta_app"));
+    let server = start_server_on_database(&format!("postgres://vesta_app:password@localhost:{port}/vesta")).await;
+    server.endpoints.add_user(&format!("romeo@{DOMAIN}")).await;
+    drop(server);
 
-        let (directory, pooler_port) = (database.directory.path(), free_address(None).port().to_string());
-        let entry = adapted_code_block(PAGE, "[databases]", &[("db.example.com", "127.0.0.1"), ("5432", port)]);
-        let mut config = std::fs::read_to_string("/etc/pgbouncer/pgbouncer.ini").unwrap().replace("6432", &pooler_port);
-        for path in ["/var/log/postgresql", "/var/run/postgresql", "/etc/pgbouncer"] {
-            config = config.replace(path, directory.to_str().unwrap());
-        }
-        let config = database.write("pgbouncer.ini", &config.replace("\n[databases]\n", &format!("\n{entry}")));
-        database.write("userlist.txt", &code_block(PAGE, r#""vesta" "password""#));
-        let (program, log) = (system_program("pgbouncer"), directory.join("output"));
-        let mut pooler = Process::start_program(
-            "PgBouncer",
-            &program,
-            &["-u", "postgres", &config],
-            &log,
-            &ProcessOptions::default(),
-        );
-        pooler.wait_for_log("process up").await;
-        add_user(adapted_code_block(PAGE, ":6432", &[("6432", &pooler_port), password]), "nurse").await;
+    let (directory, pooler_port) = (database.directory.path(), free_address(None).port().to_string());
+    let entry = adapted_code_block(PAGE, "[databases]", &[("db.example.com", "127.0.0.1"), ("5432", port)]);
+    let mut config = std::fs::read_to_string("/etc/pgbouncer/pgbouncer.ini").unwrap().replace("6432", &pooler_port);
+    for path in ["/var/log/postgresql", "/var/run/postgresql", "/etc/pgbouncer"] {
+        config = config.replace(path, directory.to_str().unwrap());
+    }
+    let config = database.write("pgbouncer.ini", &config.replace("\n[databases]\n", &format!("\n{entry}")));
+    database.write("userlist.txt", &code_block(PAGE, r#""vesta" "password""#));
+    let (program, log) = (system_program("pgbouncer"), directory.join("output"));
+    let mut pooler =
+        Process::start_program("PgBouncer", &program, &["-u", "postgres", &config], &log, &ProcessOptions::default());
+    pooler.wait_for_log("process up").await;
+    add_user(adapted_code_block(PAGE, ":6432", &[("6432", &pooler_port), password]), "nurse").await;
 
-        let session_config = std::fs::read_to_string(&config).unwrap();
-        let transaction_entry =
-            adapted_code_block(PAGE, "pool_mode=transaction", &[("db.example.com", "127.0.0.1"), ("5432", port)]);
-        database.write("pgbouncer.ini", &session_config.replace(&entry, &transaction_entry));
-        pooler.signal("HUP").await;
-        pooler.wait_for_log("SIGHUP").await;
-        add_user(adapted_code_block(PAGE, "pool_mode = ", &[("6432", &pooler_port), password]), "tybalt").await;
-        for (password, name, cause) in
-            [("typo", "vesta", "authentication failed"), ("password", "typo", "no such database")]
-        {
-            let error = startup_error(&format!("postgres://vesta:{password}@localhost:{pooler_port}/{name}")).await;
-            assert!(error.contains(cause), "{error}");
-        }
-    });
+    let session_config = std::fs::read_to_string(&config).unwrap();
+    let transaction_entry =
+        adapted_code_block(PAGE, "pool_mode=transaction", &[("db.example.com", "127.0.0.1"), ("5432", port)]);
+    database.write("pgbouncer.ini", &session_config.replace(&entry, &transaction_entry));
+    pooler.signal("HUP").await;
+    pooler.wait_for_log("SIGHUP").await;
+    add_user(adapted_code_block(PAGE, "pool_mode = ", &[("6432", &pooler_port), password]), "tybalt").await;
+    for (password, name, cause) in
+        [("typo", "vesta", "authentication failed"), ("password", "typo", "no such database")]
+    {
+        let error = startup_error(&format!("postgres://vesta:{password}@localhost:{pooler_port}/{name}")).await;
+        assert!(error.contains(cause), "{error}");
+    }
 }

@@ -5,7 +5,6 @@ use tempfile::TempDir;
 use vesta_tests::kubernetes::{HelmRelease, start_postgres};
 use vesta_tests::process::run_program;
 use vesta_tests::prometheus::{Prometheus, monitoring_path};
-use vesta_tests::run_async_test;
 
 const NAMESPACE: &str = "alerts";
 const VALUES: &str = "postgresql.existingSecret=database,routers.shards=4,routers.minReadySeconds=0,config.threads=1,\
@@ -68,38 +67,33 @@ async fn render_rules(release: &HelmRelease) -> String {
     object.split_once("\nspec:\n").expect("a spec").1.to_owned()
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "runs in the Kubernetes lab; needs PostgreSQL, Prometheus: tests/run --full kubernetes"]
-fn alerts_are_silent_in_an_upgrade_and_fire_without_connection_managers() {
-    run_async_test(async {
-        let release = HelmRelease::create_namespace(NAMESPACE).await;
-        let mut database = url::Url::parse(&start_postgres().await).unwrap();
-        run_program(
-            "psql",
-            &[database.as_str(), "-c", "DROP DATABASE IF EXISTS alerts", "-c", "CREATE DATABASE alerts"],
-        )
+async fn alerts_are_silent_in_an_upgrade_and_fire_without_connection_managers() {
+    let release = HelmRelease::create_namespace(NAMESPACE).await;
+    let mut database = url::Url::parse(&start_postgres().await).unwrap();
+    run_program("psql", &[database.as_str(), "-c", "DROP DATABASE IF EXISTS alerts", "-c", "CREATE DATABASE alerts"])
         .await;
-        database.set_path("alerts");
-        release.kubectl(&format!("create secret generic database --from-literal 'uri={database}'")).await;
-        release.install(VALUES).await;
-        let monitor = Monitor::start(&release).await;
-        monitor.wait_until_healthy().await;
+    database.set_path("alerts");
+    release.kubectl(&format!("create secret generic database --from-literal 'uri={database}'")).await;
+    release.install(VALUES).await;
+    let monitor = Monitor::start(&release).await;
+    monitor.wait_until_healthy().await;
 
-        tokio::select! {
-            () = release.upgrade("image.tag=second") => {}
-            () = monitor.wait_for(OUTAGE_ALERTS) => panic!("{}", monitor.prometheus.call_api("alerts", "").await),
-        }
+    tokio::select! {
+        () = release.upgrade("image.tag=second") => {}
+        () = monitor.wait_for(OUTAGE_ALERTS) => panic!("{}", monitor.prometheus.call_api("alerts", "").await),
+    }
 
-        release.kubectl("scale deployment vesta-manager --replicas 0").await;
-        for alert in ["VestaNoConnectionManager", "VestaProbeFailing"] {
-            monitor.wait_for(&format!("{OUTAGE_ALERTS} and ALERTS{{alertname='{alert}'}}")).await;
-        }
-        monitor
-            .wait_for(&format!("count({OUTAGE_ALERTS}) == 2 and on () vesta_probe_failing{{step='connect'}} == 1"))
-            .await;
+    release.kubectl("scale deployment vesta-manager --replicas 0").await;
+    for alert in ["VestaNoConnectionManager", "VestaProbeFailing"] {
+        monitor.wait_for(&format!("{OUTAGE_ALERTS} and ALERTS{{alertname='{alert}'}}")).await;
+    }
+    monitor
+        .wait_for(&format!("count({OUTAGE_ALERTS}) == 2 and on () vesta_probe_failing{{step='connect'}} == 1"))
+        .await;
 
-        release.kubectl("scale deployment vesta-manager --replicas 2").await;
-        monitor.wait_until_healthy().await;
-        release.kubectl(&format!("delete namespace {NAMESPACE} --wait=false")).await;
-    });
+    release.kubectl("scale deployment vesta-manager --replicas 2").await;
+    monitor.wait_until_healthy().await;
+    release.kubectl(&format!("delete namespace {NAMESPACE} --wait=false")).await;
 }

@@ -5,9 +5,9 @@ use std::net::SocketAddr;
 use tempfile::TempDir;
 use tokio::process::Command;
 use vesta_tests::deployment::{Certificate, DOMAIN, Endpoints, PASSWORD};
+use vesta_tests::http;
 use vesta_tests::kubernetes::{HelmRelease, start_postgres};
 use vesta_tests::player::TestClient;
-use vesta_tests::{http, run_async_test};
 
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
 const FILES_PAGE: &str = "kubernetes-files.md";
@@ -127,63 +127,54 @@ impl Operator {
     }
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "runs in the Kubernetes lab; needs PostgreSQL: tests/run --full kubernetes"]
-fn files_move_through_kubectl_exec() {
-    run_async_test(async {
-        let operator = Operator::install_trial("backups-files").await;
-        operator.follow(FILES_PAGE, "Export").await;
-        operator.follow(FILES_PAGE, "Back up").await;
-        assert!(operator.run("cat report.csv").await.contains("is now juliet"));
-        assert!(operator.run("tar tf backup.tar").await.contains("vesta.db"));
-        let truncated = "! kubectl exec -i $POD -- vesta backup - --check < <(head -c 20480 backup.tar)";
-        assert!(operator.run(truncated).await.contains("truncated"));
-        operator.finish().await;
-    });
+async fn files_move_through_kubectl_exec() {
+    let operator = Operator::install_trial("backups-files").await;
+    operator.follow(FILES_PAGE, "Export").await;
+    operator.follow(FILES_PAGE, "Back up").await;
+    assert!(operator.run("cat report.csv").await.contains("is now juliet"));
+    assert!(operator.run("tar tf backup.tar").await.contains("vesta.db"));
+    let truncated = "! kubectl exec -i $POD -- vesta backup - --check < <(head -c 20480 backup.tar)";
+    assert!(operator.run(truncated).await.contains("truncated"));
+    operator.finish().await;
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "runs in the Kubernetes lab; needs PostgreSQL: tests/run --full kubernetes"]
-fn trial_is_restored_also_after_losing_its_volume() {
-    run_async_test(async {
-        let operator = Operator::install_trial("backups-trial").await;
-        operator.schedule_backups("vesta-trial-0").await;
-        operator.change_accounts("vesta-trial-0").await;
-        assert!(
-            operator
-                .run("! kubectl exec $POD -- vesta restore $BACKUP --overwrite")
-                .await
-                .contains("a server is running")
-        );
-        operator.follow(BACKUPS_PAGE, "Restore").await;
-        operator.check_restored("vesta-trial-0").await;
+async fn trial_is_restored_also_after_losing_its_volume() {
+    let operator = Operator::install_trial("backups-trial").await;
+    operator.schedule_backups("vesta-trial-0").await;
+    operator.change_accounts("vesta-trial-0").await;
+    assert!(
+        operator.run("! kubectl exec $POD -- vesta restore $BACKUP --overwrite").await.contains("a server is running")
+    );
+    operator.follow(BACKUPS_PAGE, "Restore").await;
+    operator.check_restored("vesta-trial-0").await;
 
-        operator.follow(BACKUPS_PAGE, "Replace the trial's volume").await;
-        assert!(operator.run("! kubectl exec $POD -- vesta export -").await.contains("there is no"));
-        operator.follow(BACKUPS_PAGE, "Restore").await;
-        operator.check_restored("vesta-trial-0").await;
-        operator.run("helm uninstall vesta --wait; kubectl get pvc vesta-backups").await;
-        operator.finish().await;
-    });
+    operator.follow(BACKUPS_PAGE, "Replace the trial's volume").await;
+    assert!(operator.run("! kubectl exec $POD -- vesta export -").await.contains("there is no"));
+    operator.follow(BACKUPS_PAGE, "Restore").await;
+    operator.check_restored("vesta-trial-0").await;
+    operator.run("helm uninstall vesta --wait; kubectl get pvc vesta-backups").await;
+    operator.finish().await;
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "runs in the Kubernetes lab; needs PostgreSQL: tests/run --full kubernetes"]
-fn trial_moves_to_a_cluster_that_is_backed_up_and_restored() {
-    run_async_test(async {
-        let operator = Operator::install_trial("backups-cluster").await;
-        let create_database = format!(
-            "server={}; psql $server -c \"CREATE DATABASE backups_$$\"
-             kubectl create secret generic vesta-postgresql --from-literal uri=${{server%/*}}/backups_$$",
-            start_postgres().await
-        );
-        operator.run(&create_database).await;
-        operator.follow(BACKUPS_PAGE, "Move the trial's data to a cluster").await;
-        operator.run("POD=deployment/vesta-tools").await;
-        operator.schedule_backups("vesta-router-0").await;
-        operator.change_accounts("vesta-router-0").await;
-        operator.follow(BACKUPS_PAGE, "Restore").await;
-        operator.check_restored("vesta-router-0").await;
-        operator.finish().await;
-    });
+async fn trial_moves_to_a_cluster_that_is_backed_up_and_restored() {
+    let operator = Operator::install_trial("backups-cluster").await;
+    let create_database = format!(
+        "server={}; psql $server -c \"CREATE DATABASE backups_$$\"
+         kubectl create secret generic vesta-postgresql --from-literal uri=${{server%/*}}/backups_$$",
+        start_postgres().await
+    );
+    operator.run(&create_database).await;
+    operator.follow(BACKUPS_PAGE, "Move the trial's data to a cluster").await;
+    operator.run("POD=deployment/vesta-tools").await;
+    operator.schedule_backups("vesta-router-0").await;
+    operator.change_accounts("vesta-router-0").await;
+    operator.follow(BACKUPS_PAGE, "Restore").await;
+    operator.check_restored("vesta-router-0").await;
+    operator.finish().await;
 }

@@ -5,7 +5,6 @@ use std::net::SocketAddr;
 use vesta_tests::deployment::DOMAIN;
 use vesta_tests::kubernetes::HelmRelease;
 use vesta_tests::raw::RawConnection;
-use vesta_tests::run_async_test;
 
 const CLUSTER_VALUES: &str = "postgresql.throwaway.enabled=true,postgresql.throwaway.image=localhost/postgres:lab,\
     postgresql.throwaway.resources.requests.cpu=10m,firstAdmin.existingSecret=admin,serviceAccount.existing=mine,\
@@ -29,60 +28,56 @@ async fn wait_for_console_login(release: &HelmRelease, password: &str) {
     release.wait_until("the administrator's login", logs_in).await;
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "runs in the Kubernetes lab; needs PostgreSQL: tests/run --full kubernetes"]
-fn trial_logs_no_token_and_trusts_the_ingress_only_for_the_web() {
-    run_async_test(async {
-        let release = HelmRelease::create_namespace("install-trial").await;
-        let terminal = r#"{"StatefulSet/vesta-trial":{"patch":[{"op":"add","path":"/spec/template/spec/containers/0/tty","value":true}]}}"#;
-        let values =
-            "web.trustedProxies[0]=0.0.0.0/0,serviceAccount.annotations.role=files,trial.resources.requests.cpu=10m";
-        release.install(&format!("{values} --set-json 'overrides={terminal}'")).await;
-        let log = async || release.kubectl("logs vesta-trial-0").await;
-        release.wait_until("the console's hint", async || log().await.contains("first administrator")).await;
-        assert!(!log().await.contains("token="));
-        assert_eq!(
-            release.kubectl("get serviceaccount vesta-trial -o jsonpath={.metadata.annotations.role}").await,
-            "files"
-        );
+async fn trial_logs_no_token_and_trusts_the_ingress_only_for_the_web() {
+    let release = HelmRelease::create_namespace("install-trial").await;
+    let terminal = r#"{"StatefulSet/vesta-trial":{"patch":[{"op":"add","path":"/spec/template/spec/containers/0/tty","value":true}]}}"#;
+    let values =
+        "web.trustedProxies[0]=0.0.0.0/0,serviceAccount.annotations.role=files,trial.resources.requests.cpu=10m";
+    release.install(&format!("{values} --set-json 'overrides={terminal}'")).await;
+    let log = async || release.kubectl("logs vesta-trial-0").await;
+    release.wait_until("the console's hint", async || log().await.contains("first administrator")).await;
+    assert!(!log().await.contains("token="));
+    assert_eq!(
+        release.kubectl("get serviceaccount vesta-trial -o jsonpath={.metadata.annotations.role}").await,
+        "files"
+    );
 
-        let header = "PROXY TCP4 192.0.2.1 192.0.2.2 1 2\r\n";
-        let stream = format!(
-            "<stream:stream xmlns='jabber:client' xmlns:stream='http://etherx.jabber.org/streams' to='{DOMAIN}' version='1.0'></stream:stream>"
-        );
-        assert!(exchange(&release, "vesta", 5222, &stream).await.contains("starttls"));
-        assert!(!exchange(&release, "vesta", 5222, &format!("{header}{stream}")).await.contains("starttls"));
-        let request = format!("{header}GET /.well-known/host-meta HTTP/1.0\r\nHost: {DOMAIN}\r\n\r\n");
-        assert!(exchange(&release, "vesta-web", 7070, &request).await.contains("200 OK"));
-        release.kubectl("delete namespace install-trial --wait=false").await;
-    });
+    let header = "PROXY TCP4 192.0.2.1 192.0.2.2 1 2\r\n";
+    let stream = format!(
+        "<stream:stream xmlns='jabber:client' xmlns:stream='http://etherx.jabber.org/streams' to='{DOMAIN}' version='1.0'></stream:stream>"
+    );
+    assert!(exchange(&release, "vesta", 5222, &stream).await.contains("starttls"));
+    assert!(!exchange(&release, "vesta", 5222, &format!("{header}{stream}")).await.contains("starttls"));
+    let request = format!("{header}GET /.well-known/host-meta HTTP/1.0\r\nHost: {DOMAIN}\r\n\r\n");
+    assert!(exchange(&release, "vesta-web", 7070, &request).await.contains("200 OK"));
+    release.kubectl("delete namespace install-trial --wait=false").await;
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "runs in the Kubernetes lab; needs PostgreSQL: tests/run --full kubernetes"]
-fn throwaway_cluster_keeps_its_data_and_first_administrator() {
-    run_async_test(async {
-        let release = HelmRelease::create_namespace("install-cluster").await;
-        release.kubectl("create secret generic admin --from-literal password=$'initial-password\\n'").await;
-        release.kubectl("create serviceaccount mine").await;
-        release.install(CLUSTER_VALUES).await;
-        assert!(release.helm("get notes vesta").await.contains("File uploads: set s3.bucket"));
-        wait_for_console_login(&release, "initial-password").await;
-        release
-            .kubectl(&format!("exec -i vesta-router-0 -- vesta ctl user passwd admin@{DOMAIN} <<<changed-password"))
-            .await;
+async fn throwaway_cluster_keeps_its_data_and_first_administrator() {
+    let release = HelmRelease::create_namespace("install-cluster").await;
+    release.kubectl("create secret generic admin --from-literal password=$'initial-password\\n'").await;
+    release.kubectl("create serviceaccount mine").await;
+    release.install(CLUSTER_VALUES).await;
+    assert!(release.helm("get notes vesta").await.contains("File uploads: set s3.bucket"));
+    wait_for_console_login(&release, "initial-password").await;
+    release
+        .kubectl(&format!("exec -i vesta-router-0 -- vesta ctl user passwd admin@{DOMAIN} <<<changed-password"))
+        .await;
 
-        release.kubectl("delete pod vesta-postgres-0").await;
-        release.upgrade("managers.replicas=2").await;
-        wait_for_console_login(&release, "changed-password").await;
-        let restarts = release.kubectl("get pods -o jsonpath={..restartCount}").await;
-        assert!(restarts.split(' ').all(|count| count == "0"), "{restarts}");
+    release.kubectl("delete pod vesta-postgres-0").await;
+    release.upgrade("managers.replicas=2").await;
+    wait_for_console_login(&release, "changed-password").await;
+    let restarts = release.kubectl("get pods -o jsonpath={..restartCount}").await;
+    assert!(restarts.split(' ').all(|count| count == "0"), "{restarts}");
 
-        release.helm("uninstall vesta --cascade foreground --wait").await;
-        release.kubectl("delete secret vesta-postgres --ignore-not-found").await;
-        release.install(CLUSTER_VALUES).await;
-        wait_for_console_login(&release, "changed-password").await;
-        release.helm("test vesta").await;
-        release.kubectl("delete namespace install-cluster --wait=false").await;
-    });
+    release.helm("uninstall vesta --cascade foreground --wait").await;
+    release.kubectl("delete secret vesta-postgres --ignore-not-found").await;
+    release.install(CLUSTER_VALUES).await;
+    wait_for_console_login(&release, "changed-password").await;
+    release.helm("test vesta").await;
+    release.kubectl("delete namespace install-cluster --wait=false").await;
 }

@@ -5,8 +5,8 @@ use std::path::PathBuf;
 
 use vesta_tests::deployment::{Certificate, DOMAIN, Endpoints, PASSWORD};
 use vesta_tests::kubernetes::HelmRelease;
+use vesta_tests::poll_until;
 use vesta_tests::prometheus::Prometheus;
-use vesta_tests::{poll_until, run_async_test};
 
 use crate::first_events::{assert_events_counted, cause_events, wait_for_failed_scrape};
 use crate::monitoring::dashboard_queries;
@@ -52,32 +52,30 @@ async fn assert_bridge_is_monitored(prometheus: &Prometheus) {
     }
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "runs in the Kubernetes lab; needs PostgreSQL, Prometheus: tests/run --full kubernetes"]
-fn first_events_of_each_pod_are_counted_and_bridges_are_monitored() {
-    run_async_test(async {
-        let directory = tempfile::tempdir().unwrap();
-        let certificate = Certificate::generate(directory.path());
-        let release = HelmRelease::create_namespace("metrics").await;
-        install(&release, &certificate).await;
-        // This Service keeps its address when the pod is replaced.
-        let expose = "expose service vesta --name scraped --type ClusterIP --port 5281 -o jsonpath={.spec.clusterIP}";
-        let trial = SocketAddr::new(release.kubectl(expose).await.parse().unwrap(), 5281);
+async fn first_events_of_each_pod_are_counted_and_bridges_are_monitored() {
+    let directory = tempfile::tempdir().unwrap();
+    let certificate = Certificate::generate(directory.path());
+    let release = HelmRelease::create_namespace("metrics").await;
+    install(&release, &certificate).await;
+    // This Service keeps its address when the pod is replaced.
+    let expose = "expose service vesta --name scraped --type ClusterIP --port 5281 -o jsonpath={.spec.clusterIP}";
+    let trial = SocketAddr::new(release.kubectl(expose).await.parse().unwrap(), 5281);
 
-        cause_events(&trial_endpoints(&release, &certificate).await).await;
-        let prometheus = Prometheus::start_scraping([trial, pod_address(&release, "bridge-irc", 5281).await]).await;
-        assert_events_counted(&prometheus, 1.0).await;
-        assert_bridge_is_monitored(&prometheus).await;
+    cause_events(&trial_endpoints(&release, &certificate).await).await;
+    let prometheus = Prometheus::start_scraping([trial, pod_address(&release, "bridge-irc", 5281).await]).await;
+    assert_events_counted(&prometheus, 1.0).await;
+    assert_bridge_is_monitored(&prometheus).await;
 
-        release.kubectl("scale statefulset vesta-trial --replicas 0").await;
-        release.wait_until("the pod to end", async || release.pods("trial").await.is_empty()).await;
-        wait_for_failed_scrape(&prometheus).await;
-        prometheus.process.signal("STOP").await;
-        release.kubectl("scale statefulset vesta-trial --replicas 1").await;
-        release.wait_for_rollout().await;
-        cause_events(&trial_endpoints(&release, &certificate).await).await;
-        prometheus.process.signal("CONT").await;
-        assert_events_counted(&prometheus, 2.0).await;
-        release.kubectl("delete namespace metrics --wait=false").await;
-    });
+    release.kubectl("scale statefulset vesta-trial --replicas 0").await;
+    release.wait_until("the pod to end", async || release.pods("trial").await.is_empty()).await;
+    wait_for_failed_scrape(&prometheus).await;
+    prometheus.process.signal("STOP").await;
+    release.kubectl("scale statefulset vesta-trial --replicas 1").await;
+    release.wait_for_rollout().await;
+    cause_events(&trial_endpoints(&release, &certificate).await).await;
+    prometheus.process.signal("CONT").await;
+    assert_events_counted(&prometheus, 2.0).await;
+    release.kubectl("delete namespace metrics --wait=false").await;
 }

@@ -6,33 +6,30 @@ use vesta_tests::deployment::Certificate;
 use vesta_tests::kubernetes::HelmRelease;
 use vesta_tests::ledger::check::ArchiveMode;
 use vesta_tests::ledger::clients::{Workload, WorkloadClients};
-use vesta_tests::run_async_test;
 
 use super::rebalance::VALUES;
 use crate::resharding::{assert_all_delivered, has_shards};
 
-#[test]
+#[tokio::test]
 #[ignore = "runs in the Kubernetes lab; needs PostgreSQL: tests/run --full kubernetes"]
-fn the_value_raises_and_lowers_the_number_of_shards() {
-    run_async_test(async {
-        let (release, directory) = (HelmRelease::create_namespace("reshard").await, tempfile::tempdir().unwrap());
-        let certificate = Certificate::generate(directory.path());
-        release.set_certificate(&certificate.certificate_path, &certificate.key_path).await;
-        release.install(VALUES).await;
-        release.wait_for_stable_placement(3, 1).await;
-        let access = release.endpoints(&certificate).await;
-        let plan = Workload { account_pairs: 5, offline_accounts: 2, message_interval: Duration::from_secs(1) };
-        let mut workload = WorkloadClients::start(plan, "reshard", &access, access.clone()).await;
-        workload.start_sending();
+async fn the_value_raises_and_lowers_the_number_of_shards() {
+    let (release, directory) = (HelmRelease::create_namespace("reshard").await, tempfile::tempdir().unwrap());
+    let certificate = Certificate::generate(directory.path());
+    release.set_certificate(&certificate.certificate_path, &certificate.key_path).await;
+    release.install(VALUES).await;
+    release.wait_for_stable_placement(3, 1).await;
+    let access = release.endpoints(&certificate).await;
+    let plan = Workload { account_pairs: 5, offline_accounts: 2, message_interval: Duration::from_secs(1) };
+    let mut workload = WorkloadClients::start(plan, "reshard", &access, access.clone()).await;
+    workload.start_sending();
 
-        for count in [7, 3] {
-            release.upgrade(&format!("routers.shards={count}")).await;
-            release.wait_until("the new number of shards", async || has_shards(&release.status().await, count)).await;
-            release.wait_for_stable_placement(3, 1).await;
-            workload.wait_for_progress(20).await;
-        }
-        assert!(workload.new_sessions() >= 2 * workload.online_count(), "every client has logged in after each change");
-        assert_all_delivered(workload, ArchiveMode::Enabled).await;
-        release.kubectl("delete namespace reshard --wait=false").await;
-    });
+    for count in [7, 3] {
+        release.upgrade(&format!("routers.shards={count}")).await;
+        release.wait_until("the new number of shards", async || has_shards(&release.status().await, count)).await;
+        release.wait_for_stable_placement(3, 1).await;
+        workload.wait_for_progress(20).await;
+    }
+    assert!(workload.new_sessions() >= 2 * workload.online_count(), "every client has logged in after each change");
+    assert_all_delivered(workload, ArchiveMode::Enabled).await;
+    release.kubectl("delete namespace reshard --wait=false").await;
 }

@@ -8,7 +8,6 @@ use vesta_tests::deployment::{Certificate, DOMAIN};
 use vesta_tests::kubernetes::{HelmRelease, start_postgres};
 use vesta_tests::ledger::check::{ArchiveMode, find_violations, summarize};
 use vesta_tests::ledger::clients::{Workload, WorkloadClients};
-use vesta_tests::run_async_test;
 
 const CHART: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../helm/vesta");
 const RELEASED_CHART: &str = "$VESTA_LAB/released/helm/vesta";
@@ -104,138 +103,130 @@ async fn replace_ca_with_an_interruption(release: &HelmRelease, before: &Secrets
     tokio::join!(run_cron_job(release, &["first", "second"]), observe);
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "runs in the Kubernetes lab; needs PostgreSQL: tests/run --full kubernetes"]
-fn applying_twice_and_replacing_the_ca_lose_no_message() {
-    run_async_test(async {
-        let release = HelmRelease::create_namespace("secrets-gitops").await;
-        let directory = tempfile::tempdir().unwrap();
-        let certificate = Certificate::generate(directory.path());
-        release.set_certificate(&certificate.certificate_path, &certificate.key_path).await;
-        create_database(&release).await;
-        apply(&release, 0).await;
-        release.wait_for_stable_placement(3, 2).await;
-        let before = secrets(&release).await;
-        let access = release.endpoints(&certificate).await;
-        let plan = Workload { account_pairs: 4, offline_accounts: 0, message_interval: Duration::from_secs(1) };
-        let mut workload = WorkloadClients::start(plan, "secrets", &access, access.clone()).await;
-        workload.start_sending();
+async fn applying_twice_and_replacing_the_ca_lose_no_message() {
+    let release = HelmRelease::create_namespace("secrets-gitops").await;
+    let directory = tempfile::tempdir().unwrap();
+    let certificate = Certificate::generate(directory.path());
+    release.set_certificate(&certificate.certificate_path, &certificate.key_path).await;
+    create_database(&release).await;
+    apply(&release, 0).await;
+    release.wait_for_stable_placement(3, 2).await;
+    let before = secrets(&release).await;
+    let access = release.endpoints(&certificate).await;
+    let plan = Workload { account_pairs: 4, offline_accounts: 0, message_interval: Duration::from_secs(1) };
+    let mut workload = WorkloadClients::start(plan, "secrets", &access, access.clone()).await;
+    workload.start_sending();
 
-        // Argo CD runs the Jobs anew at every sync.
-        release.kubectl("delete jobs --all").await;
-        apply(&release, 0).await;
-        apply(&release, 0).await;
-        run_cron_job(&release, &["idle"]).await;
-        assert_kept(&release, &before, "applying again").await;
-        assert_eq!(workload.disconnections(), 0);
+    // Argo CD runs the Jobs anew at every sync.
+    release.kubectl("delete jobs --all").await;
+    apply(&release, 0).await;
+    apply(&release, 0).await;
+    run_cron_job(&release, &["idle"]).await;
+    assert_kept(&release, &before, "applying again").await;
+    assert_eq!(workload.disconnections(), 0);
 
-        Box::pin(replace_ca_with_an_interruption(&release, &before)).await;
-        release.wait_for_stable_placement(3, 2).await;
-        replace_a_manager(&release).await;
-        release.wait_for_stable_placement(3, 2).await;
-        connect_routers(&release).await;
-        workload.wait_for_progress(20).await;
+    Box::pin(replace_ca_with_an_interruption(&release, &before)).await;
+    release.wait_for_stable_placement(3, 2).await;
+    replace_a_manager(&release).await;
+    release.wait_for_stable_placement(3, 2).await;
+    connect_routers(&release).await;
+    workload.wait_for_progress(20).await;
 
-        workload.stop_and_drain().await;
-        let history = workload.into_history(ArchiveMode::Enabled).await;
-        let stats = summarize(&history);
-        println!("{stats:#?}");
-        assert_eq!(find_violations(&history), []);
-        assert_eq!((stats.bounced_count, stats.new_sessions), (0, 0));
-        let logs = release.kubectl("logs --tail -1 -l 'app.kubernetes.io/component in (router,manager)'").await;
-        assert!(!logs.contains("invalid peer certificate"), "{logs}");
-        release.kubectl("delete namespace secrets-gitops --wait=false").await;
-    });
+    workload.stop_and_drain().await;
+    let history = workload.into_history(ArchiveMode::Enabled).await;
+    let stats = summarize(&history);
+    println!("{stats:#?}");
+    assert_eq!(find_violations(&history), []);
+    assert_eq!((stats.bounced_count, stats.new_sessions), (0, 0));
+    let logs = release.kubectl("logs --tail -1 -l 'app.kubernetes.io/component in (router,manager)'").await;
+    assert!(!logs.contains("invalid peer certificate"), "{logs}");
+    release.kubectl("delete namespace secrets-gitops --wait=false").await;
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "runs in the Kubernetes lab; needs PostgreSQL: tests/run --full kubernetes"]
-fn release_of_the_previous_chart_keeps_its_secrets() {
-    run_async_test(async {
-        let release = HelmRelease::create_namespace("secrets-released").await;
-        let values = format!("domain={DOMAIN},{SMALL_TRIAL},image.tag=9ea2409");
-        release.helm(&format!("install vesta {RELEASED_CHART} --wait --set {values}")).await;
-        let original = secrets(&release).await;
-        release.upgrade("image.tag=first").await;
-        assert_kept(&release, &original, "the upgrade").await;
+async fn release_of_the_previous_chart_keeps_its_secrets() {
+    let release = HelmRelease::create_namespace("secrets-released").await;
+    let values = format!("domain={DOMAIN},{SMALL_TRIAL},image.tag=9ea2409");
+    release.helm(&format!("install vesta {RELEASED_CHART} --wait --set {values}")).await;
+    let original = secrets(&release).await;
+    release.upgrade("image.tag=first").await;
+    assert_kept(&release, &original, "the upgrade").await;
 
-        release.upgrade("internalTls.rotation=1").await;
-        let rotated = secrets(&release).await;
-        assert!(rotated[CA] == original[CA] && rotated[ROUTER]["tls.crt"] != original[ROUTER]["tls.crt"]);
-        release.helm("test vesta").await;
+    release.upgrade("internalTls.rotation=1").await;
+    let rotated = secrets(&release).await;
+    assert!(rotated[CA] == original[CA] && rotated[ROUTER]["tls.crt"] != original[ROUTER]["tls.crt"]);
+    release.helm("test vesta").await;
 
-        release.helm("rollback vesta 1 --wait").await;
-        assert_kept(&release, &original, "the rollback").await;
-        release.upgrade("image.tag=first").await;
-        assert_kept(&release, &original, "the second upgrade").await;
+    release.helm("rollback vesta 1 --wait").await;
+    assert_kept(&release, &original, "the rollback").await;
+    release.upgrade("image.tag=first").await;
+    assert_kept(&release, &original, "the second upgrade").await;
 
-        let before = secrets(&release).await;
-        release.upgrade("internalTls.caGeneration=1").await;
-        let replaced = secrets(&release).await;
-        assert!(is_replaced(&before, &replaced));
-        release.helm("test vesta").await;
+    let before = secrets(&release).await;
+    release.upgrade("internalTls.caGeneration=1").await;
+    let replaced = secrets(&release).await;
+    assert!(is_replaced(&before, &replaced));
+    release.helm("test vesta").await;
 
-        let refusal = release.helm("rollback vesta 1 2>&1 || true").await;
-        assert!(refusal.contains("vesta-ca-replacement"), "{refusal}");
-        release.helm(&format!("upgrade vesta {RELEASED_CHART} --wait --set {values}")).await;
-        assert_kept(&release, &replaced, "the return to the previous chart").await;
+    let refusal = release.helm("rollback vesta 1 2>&1 || true").await;
+    assert!(refusal.contains("vesta-ca-replacement"), "{refusal}");
+    release.helm(&format!("upgrade vesta {RELEASED_CHART} --wait --set {values}")).await;
+    assert_kept(&release, &replaced, "the return to the previous chart").await;
 
-        release.helm("rollback vesta 1 --force-conflicts --wait").await;
-        assert_kept(&release, &original, "the forced rollback").await;
-        release.upgrade("image.tag=first,internalTls.caGeneration=1").await;
-        assert!(is_replaced(&before, &secrets(&release).await));
-        release.kubectl("delete namespace secrets-released --wait=false").await;
-    });
+    release.helm("rollback vesta 1 --force-conflicts --wait").await;
+    assert_kept(&release, &original, "the forced rollback").await;
+    release.upgrade("image.tag=first,internalTls.caGeneration=1").await;
+    assert!(is_replaced(&before, &secrets(&release).await));
+    release.kubectl("delete namespace secrets-released --wait=false").await;
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "runs in the Kubernetes lab; needs PostgreSQL: tests/run --full kubernetes"]
-fn secrets_of_the_previous_chart_survive_pruning() {
-    run_async_test(async {
-        let modes = [("secrets-selector", "-l app.kubernetes.io/instance=vesta"), ("secrets-set", "--applyset set")];
-        for (namespace, scope) in modes {
-            let release = HelmRelease::create_namespace(namespace).await;
-            let apply = async |chart: &str, tag: &str, options: &str| {
-                let values = format!("domain={DOMAIN},{SMALL_TRIAL},image.tag={tag}");
-                let kubectl = format!("KUBECTL_APPLYSET=true kubectl -n {namespace} apply -f - {options}");
-                release.helm(&format!("template vesta {chart} --skip-tests --set {values} | {kubectl}")).await;
-            };
-            let prune = format!("--prune {scope}");
-            // In later rounds, the previous chart has marked Secrets for pruning that were adopted before.
-            for first_apply in [&prune, &prune, "-l app.kubernetes.io/component=secrets"] {
-                apply(RELEASED_CHART, "9ea2409", &prune).await;
-                let mut original = secrets(&release).await;
-                // The previous chart's trial has no such Secret.
-                original.remove(MANAGER);
-                apply(CHART, "first", first_apply).await;
-                release
-                    .kubectl("wait job -l app.kubernetes.io/component=secrets --for condition=Complete --timeout 5m")
-                    .await;
-                apply(CHART, "first", &prune).await;
-                assert_kept(&release, &original, &prune).await;
-            }
-            release.kubectl(&format!("delete namespace {namespace} --wait=false")).await;
+async fn secrets_of_the_previous_chart_survive_pruning() {
+    let modes = [("secrets-selector", "-l app.kubernetes.io/instance=vesta"), ("secrets-set", "--applyset set")];
+    for (namespace, scope) in modes {
+        let release = HelmRelease::create_namespace(namespace).await;
+        let apply = async |chart: &str, tag: &str, options: &str| {
+            let values = format!("domain={DOMAIN},{SMALL_TRIAL},image.tag={tag}");
+            let kubectl = format!("KUBECTL_APPLYSET=true kubectl -n {namespace} apply -f - {options}");
+            release.helm(&format!("template vesta {chart} --skip-tests --set {values} | {kubectl}")).await;
+        };
+        let prune = format!("--prune {scope}");
+        // In later rounds, the previous chart has marked Secrets for pruning that were adopted before.
+        for first_apply in [&prune, &prune, "-l app.kubernetes.io/component=secrets"] {
+            apply(RELEASED_CHART, "9ea2409", &prune).await;
+            let mut original = secrets(&release).await;
+            // The previous chart's trial has no such Secret.
+            original.remove(MANAGER);
+            apply(CHART, "first", first_apply).await;
+            release
+                .kubectl("wait job -l app.kubernetes.io/component=secrets --for condition=Complete --timeout 5m")
+                .await;
+            apply(CHART, "first", &prune).await;
+            assert_kept(&release, &original, &prune).await;
         }
-    });
+        release.kubectl(&format!("delete namespace {namespace} --wait=false")).await;
+    }
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "runs in the Kubernetes lab; needs PostgreSQL: tests/run --full kubernetes"]
-fn lost_secrets_are_replaced_and_a_reinstall_keeps_the_others() {
-    run_async_test(async {
-        let release = HelmRelease::create_namespace("secrets-lost").await;
-        release.install("trial.resources.requests.cpu=10m").await;
-        let original = secrets(&release).await;
-        release.kubectl(&format!("delete secret {CA} {ADMINISTRATOR}")).await;
-        run_cron_job(&release, &["first", "second"]).await;
-        let replaced = secrets(&release).await;
-        assert!(is_replaced(&original, &replaced));
-        release.helm("test vesta").await;
+async fn lost_secrets_are_replaced_and_a_reinstall_keeps_the_others() {
+    let release = HelmRelease::create_namespace("secrets-lost").await;
+    release.install("trial.resources.requests.cpu=10m").await;
+    let original = secrets(&release).await;
+    release.kubectl(&format!("delete secret {CA} {ADMINISTRATOR}")).await;
+    run_cron_job(&release, &["first", "second"]).await;
+    let replaced = secrets(&release).await;
+    assert!(is_replaced(&original, &replaced));
+    release.helm("test vesta").await;
 
-        release.helm("uninstall vesta --wait").await;
-        release.install("trial.resources.requests.cpu=10m,'extraDomains[0].domain=second.example'").await;
-        assert_kept(&release, &replaced, "the reinstall").await;
-        assert_eq!(secrets(&release).await.len(), replaced.len() + 1);
-        release.kubectl("delete namespace secrets-lost --wait=false").await;
-    });
+    release.helm("uninstall vesta --wait").await;
+    release.install("trial.resources.requests.cpu=10m,'extraDomains[0].domain=second.example'").await;
+    assert_kept(&release, &replaced, "the reinstall").await;
+    assert_eq!(secrets(&release).await.len(), replaced.len() + 1);
+    release.kubectl("delete namespace secrets-lost --wait=false").await;
 }

@@ -8,7 +8,7 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinSet;
 use vesta_client::calls::CallEvent;
 use vesta_tests::process::{Process, ProcessOptions};
-use vesta_tests::{run_async_test, with_timeout};
+use vesta_tests::with_timeout;
 
 use super::programs::start_example;
 use super::server::Server;
@@ -32,51 +32,49 @@ try {
 }
 </script>"#;
 
-#[test]
+#[tokio::test]
 #[ignore = "needs Chromium: tests/run --ci"]
-fn call_example_echoes_audio_back_to_chromium() {
-    run_async_test(Box::pin(async {
-        let server = Server::start_vesta("").await;
-        let ((romeo, juliet), listener, mut tasks) =
-            (server.log_in_romeo_and_juliet().await, TcpListener::bind("127.0.0.1:0").await.unwrap(), JoinSet::new());
-        let (mut presence, mut callee) = (juliet.stanzas(|_| true), start_example(&server, "call", &["127.0.0.1"]));
-        super::next_item(&mut presence).await;
-        let ((sender, mut signals), url) = (mpsc::channel(1), format!("http://{}/", listener.local_addr().unwrap()));
-        let signal = move |text: String| async move {
-            let (reply, answer) = oneshot::channel::<String>();
-            sender.send((text, reply)).await.unwrap();
-            answer.await.unwrap_or_default()
-        };
-        tasks.spawn(
-            axum::serve(listener, Router::new().route("/", get(Html(CALL_PAGE_HTML))).route("/signal", post(signal)))
-                .into_future(),
-        );
-        let directory = server.vesta_server().directory();
-        let flags = format!(
-            "--headless --no-sandbox --disable-gpu --disable-background-networking --disable-component-update --proxy-server=127.0.0.1:9 \
-             --use-fake-device-for-media-stream --use-fake-ui-for-media-stream --allow-loopback-in-peer-connection --remote-debugging-port=0 \
-             --user-data-dir={} {url}",
-            directory.join("chromium").display()
-        );
-        let mut chromium = Process::start_program(
-            "chromium",
-            "chromium".as_ref(),
-            &Vec::from_iter(flags.split(' ')),
-            &directory.join("chromium.log"),
-            &ProcessOptions::default(),
-        );
+async fn call_example_echoes_audio_back_to_chromium() {
+    let server = Server::start_vesta("").await;
+    let ((romeo, juliet), listener, mut tasks) =
+        (server.log_in_romeo_and_juliet().await, TcpListener::bind("127.0.0.1:0").await.unwrap(), JoinSet::new());
+    let (mut presence, mut callee) = (juliet.stanzas(|_| true), start_example(&server, "call", &["127.0.0.1"]));
+    super::next_item(&mut presence).await;
+    let ((sender, mut signals), url) = (mpsc::channel(1), format!("http://{}/", listener.local_addr().unwrap()));
+    let signal = move |text: String| async move {
+        let (reply, answer) = oneshot::channel::<String>();
+        sender.send((text, reply)).await.unwrap();
+        answer.await.unwrap_or_default()
+    };
+    tasks.spawn(
+        axum::serve(listener, Router::new().route("/", get(Html(CALL_PAGE_HTML))).route("/signal", post(signal)))
+            .into_future(),
+    );
+    let directory = server.vesta_server().directory();
+    let flags = format!(
+        "--headless --no-sandbox --disable-gpu --disable-background-networking --disable-component-update --proxy-server=127.0.0.1:9 \
+         --use-fake-device-for-media-stream --use-fake-ui-for-media-stream --allow-loopback-in-peer-connection --remote-debugging-port=0 \
+         --user-data-dir={} {url}",
+        directory.join("chromium").display()
+    );
+    let mut chromium = Process::start_program(
+        "chromium",
+        "chromium".as_ref(),
+        &Vec::from_iter(flags.split(' ')),
+        &directory.join("chromium.log"),
+        &ProcessOptions::default(),
+    );
 
-        let (offer, reply) = with_timeout("the offer", signals.recv()).await.unwrap();
-        let mut call = with_timeout("the ringing", romeo.ring(&juliet.account, &offer)).await.expect(&offer).unwrap();
-        let event = with_timeout("the answer", call.next()).await.unwrap();
-        let CallEvent::Answered(answer) = event else { panic!("{event:?}") };
-        reply.send(answer).unwrap();
-        let candidate = with_timeout("a candidate", signals.recv()).await.unwrap().0;
-        assert!(candidate.starts_with("candidate:"), "{candidate}");
-        call.add_candidate("0", &candidate).await.unwrap();
-        assert_eq!(with_timeout("audio", signals.recv()).await.unwrap().0, "the audio has come back");
-        call.hang_up().await.unwrap();
-        callee.wait_for_log("the call has ended: success").await;
-        chromium.terminate().await;
-    }));
+    let (offer, reply) = with_timeout("the offer", signals.recv()).await.unwrap();
+    let mut call = with_timeout("the ringing", romeo.ring(&juliet.account, &offer)).await.expect(&offer).unwrap();
+    let event = with_timeout("the answer", call.next()).await.unwrap();
+    let CallEvent::Answered(answer) = event else { panic!("{event:?}") };
+    reply.send(answer).unwrap();
+    let candidate = with_timeout("a candidate", signals.recv()).await.unwrap().0;
+    assert!(candidate.starts_with("candidate:"), "{candidate}");
+    call.add_candidate("0", &candidate).await.unwrap();
+    assert_eq!(with_timeout("audio", signals.recv()).await.unwrap().0, "the audio has come back");
+    call.hang_up().await.unwrap();
+    callee.wait_for_log("the call has ended: success").await;
+    chromium.terminate().await;
 }

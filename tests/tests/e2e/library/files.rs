@@ -9,7 +9,7 @@ use tokio::io::AsyncWriteExt;
 use vesta_client::files::{Options, OutgoingFile, Protocol, TransferError};
 use vesta_client::xmpp::{Element, bytestreams};
 use vesta_tests::deployment::{self, Cluster, DOMAIN, SingleServer, free_address};
-use vesta_tests::{run_async_test, with_timeout};
+use vesta_tests::with_timeout;
 
 use super::next_item;
 use super::server::{RAISED_LIMIT_SETTINGS, User};
@@ -99,64 +99,59 @@ async fn check_transfer_failures(romeo: &User, juliet: &User, options: &Options)
     assert!(saved.is_err() && directory.path().read_dir().expect("a directory").next().is_none());
 }
 
-#[test]
-fn the_proxy_is_off_by_default_and_files_then_go_in_band() {
-    run_async_test(Box::pin(async {
-        let single = SingleServer::start().await;
-        single.endpoints.add_user(&format!("romeo@{DOMAIN}")).await;
-        let online = || User::new_online(single.endpoints.client_config(&format!("romeo@{DOMAIN}"), 0));
-        let (phone, laptop) = (online().await, online().await);
-        assert!(phone.find_services(bytestreams::NAMESPACE).await.unwrap().is_empty());
-        assert!(
-            transfer_file(&phone, &laptop, &generate_file_content(10_000), Options::default(), &Options::default())
-                .await
-        );
-    }));
+#[tokio::test]
+async fn the_proxy_is_off_by_default_and_files_then_go_in_band() {
+    let single = SingleServer::start().await;
+    single.endpoints.add_user(&format!("romeo@{DOMAIN}")).await;
+    let online = || User::new_online(single.endpoints.client_config(&format!("romeo@{DOMAIN}"), 0));
+    let (phone, laptop) = (online().await, online().await);
+    assert!(phone.find_services(bytestreams::NAMESPACE).await.unwrap().is_empty());
+    assert!(
+        transfer_file(&phone, &laptop, &generate_file_content(10_000), Options::default(), &Options::default()).await
+    );
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "slow; needs PostgreSQL, HAProxy: tests/run --full extended"]
-fn the_proxy_works_across_connection_managers() {
-    run_async_test(Box::pin(async {
-        let [public, first, second] = [(); 3].map(|()| free_address(None));
-        let mut settings = deployment::Options::with_overrides(&format!(
-            "{RAISED_LIMIT_SETTINGS}proxy = {{ enabled = true, public_host = '127.0.0.1', public_port = {} }}",
-            public.port()
-        ));
-        settings.node_overrides = [("manager-0", first), ("manager-1", second)]
-            .map(|(name, at)| (name.into(), format!("proxy.listen = ['{at}']")))
-            .into();
-        let cluster = Cluster::start_with(&settings).await;
-        // The sender and the recipient of a SOCKS5 bytestream connect one after the other, so round-robin sends them to different
-        // connection managers.
-        let balancer = format!(
-            "listen proxy\n bind {public}\n timeout client 1m\n timeout server 1m\n timeout connect 5s\n balance roundrobin\n server a {first}\n server b {second}\n"
+async fn the_proxy_works_across_connection_managers() {
+    let [public, first, second] = [(); 3].map(|()| free_address(None));
+    let mut settings = deployment::Options::with_overrides(&format!(
+        "{RAISED_LIMIT_SETTINGS}proxy = {{ enabled = true, public_host = '127.0.0.1', public_port = {} }}",
+        public.port()
+    ));
+    settings.node_overrides = [("manager-0", first), ("manager-1", second)]
+        .map(|(name, at)| (name.into(), format!("proxy.listen = ['{at}']")))
+        .into();
+    let cluster = Cluster::start_with(&settings).await;
+    // The sender and the recipient of a SOCKS5 bytestream connect one after the other, so round-robin sends them to different
+    // connection managers.
+    let balancer = format!(
+        "listen proxy\n bind {public}\n timeout client 1m\n timeout server 1m\n timeout connect 5s\n balance roundrobin\n server a {first}\n server b {second}\n"
+    );
+    let _haproxy = launch_system_program(
+        "haproxy",
+        &["-db", "-f", &write_file(cluster.directory(), "haproxy.cfg", &balancer)],
+        cluster.directory(),
+        public,
+    )
+    .await;
+    cluster.endpoints.add_user(&format!("romeo@{DOMAIN}")).await;
+    let online = |manager| User::new_online(cluster.endpoints.client_config(&format!("romeo@{DOMAIN}"), manager));
+    let (phone, laptop) = (online(0).await, online(1).await);
+    for protocol in [Protocol::Jingle, Protocol::StreamInitiation] {
+        assert!(
+            !transfer_file(
+                &phone,
+                &laptop,
+                &generate_file_content(5_000_000),
+                transfer_options(protocol, false),
+                &Options::default()
+            )
+            .await
         );
-        let _haproxy = launch_system_program(
-            "haproxy",
-            &["-db", "-f", &write_file(cluster.directory(), "haproxy.cfg", &balancer)],
-            cluster.directory(),
-            public,
-        )
-        .await;
-        cluster.endpoints.add_user(&format!("romeo@{DOMAIN}")).await;
-        let online = |manager| User::new_online(cluster.endpoints.client_config(&format!("romeo@{DOMAIN}"), manager));
-        let (phone, laptop) = (online(0).await, online(1).await);
-        for protocol in [Protocol::Jingle, Protocol::StreamInitiation] {
-            assert!(
-                !transfer_file(
-                    &phone,
-                    &laptop,
-                    &generate_file_content(5_000_000),
-                    transfer_options(protocol, false),
-                    &Options::default()
-                )
-                .await
-            );
-        }
-        let activate = Element::new(bytestreams::NAMESPACE, "activate").with_text(laptop.jid.as_str());
-        let query = Element::new(bytestreams::NAMESPACE, "query").with("sid", "unknown").with_child(activate);
-        let proxy = phone.find_services(bytestreams::NAMESPACE).await.unwrap().remove(0).0;
-        assert!(matches!(phone.set(Some(proxy), &query).await, Err(vesta_client::Error::Refused(_))));
-    }));
+    }
+    let activate = Element::new(bytestreams::NAMESPACE, "activate").with_text(laptop.jid.as_str());
+    let query = Element::new(bytestreams::NAMESPACE, "query").with("sid", "unknown").with_child(activate);
+    let proxy = phone.find_services(bytestreams::NAMESPACE).await.unwrap().remove(0).0;
+    assert!(matches!(phone.set(Some(proxy), &query).await, Err(vesta_client::Error::Refused(_))));
 }

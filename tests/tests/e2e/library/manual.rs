@@ -1,7 +1,7 @@
 //! Runs the code samples from the manual's page about the client library.
 
 use vesta_client::xmpp::payload::muc::join::Join;
-use vesta_tests::{run_async_test, with_timeout};
+use vesta_tests::with_timeout;
 
 use super::next_item;
 use super::server::Server;
@@ -16,53 +16,49 @@ mod react;
 #[path = "../../../../docs/developers/client/room.rs"]
 mod room;
 
-#[test]
-fn sample_bot_handles_more_offline_messages_than_its_subscription_buffers() {
-    run_async_test(Box::pin(async {
-        const OFFLINE_MESSAGE_COUNT: usize = 1_500;
-        let server = Server::start_vesta("modules.offline.messages_max = 2000").await;
-        let (romeo, juliet) = server.log_in_romeo_and_juliet().await;
-        juliet.close().await;
-        let mut reactions = romeo.stanzas(|it| it.payload.as_ref().is_some_and(|it| &*it.name == "reactions"));
-        for number in 0..OFFLINE_MESSAGE_COUNT {
-            romeo.chat(server.jid("juliet@"), &number.to_string()).await.unwrap();
+#[tokio::test]
+async fn sample_bot_handles_more_offline_messages_than_its_subscription_buffers() {
+    const OFFLINE_MESSAGE_COUNT: usize = 1_500;
+    let server = Server::start_vesta("modules.offline.messages_max = 2000").await;
+    let (romeo, juliet) = server.log_in_romeo_and_juliet().await;
+    juliet.close().await;
+    let mut reactions = romeo.stanzas(|it| it.payload.as_ref().is_some_and(|it| &*it.name == "reactions"));
+    for number in 0..OFFLINE_MESSAGE_COUNT {
+        romeo.chat(server.jid("juliet@"), &number.to_string()).await.unwrap();
+    }
+    romeo.ping(None).await.unwrap();
+    let (bot, events) = vesta_client::Client::connect(server.config("juliet")).await.unwrap();
+    let all_reactions = async {
+        for _ in 0..OFFLINE_MESSAGE_COUNT {
+            next_item(&mut reactions).await;
         }
-        romeo.ping(None).await.unwrap();
-        let (bot, events) = vesta_client::Client::connect(server.config("juliet")).await.unwrap();
-        let all_reactions = async {
-            for _ in 0..OFFLINE_MESSAGE_COUNT {
-                next_item(&mut reactions).await;
-            }
-        };
-        tokio::select! {
-            ended = react::react(&bot) => panic!("the bot has ended: {ended:?}"),
-            () = events.discard() => panic!("the client has ended"),
-            () = all_reactions => {}
-        }
-    }));
+    };
+    tokio::select! {
+        ended = react::react(&bot) => panic!("the bot has ended: {ended:?}"),
+        () = events.discard() => panic!("the client has ended"),
+        () = all_reactions => {}
+    }
 }
 
-#[test]
-fn manual_examples_for_files_rooms_and_archive_work() {
-    run_async_test(Box::pin(async {
-        let server = Server::start_vesta("").await;
-        let ((romeo, juliet), downloads) = (server.log_in_romeo_and_juliet().await, tempfile::tempdir().unwrap());
-        let (letter, mut messages) =
-            (write_file(server.vesta_server().directory(), "letter", "Dear Romeo"), romeo.messages());
-        Box::pin(files::share(&juliet, romeo.account.clone(), letter.as_ref())).await.unwrap();
-        let link = next_item(&mut messages).await.body.unwrap();
-        assert_eq!(archive::missed_texts(&romeo, None).await.unwrap(), [link]);
+#[tokio::test]
+async fn manual_examples_for_files_rooms_and_archive_work() {
+    let server = Server::start_vesta("").await;
+    let ((romeo, juliet), downloads) = (server.log_in_romeo_and_juliet().await, tempfile::tempdir().unwrap());
+    let (letter, mut messages) =
+        (write_file(server.vesta_server().directory(), "letter", "Dear Romeo"), romeo.messages());
+    Box::pin(files::share(&juliet, romeo.account.clone(), letter.as_ref())).await.unwrap();
+    let link = next_item(&mut messages).await.body.unwrap();
+    assert_eq!(archive::missed_texts(&romeo, None).await.unwrap(), [link]);
 
-        let sent = async {
-            romeo.send_presence().await;
-            files::send(&juliet, romeo.jid.clone(), letter.as_ref()).await.unwrap();
-        };
-        let both = Box::pin(async { tokio::join!(files::receive(&romeo, downloads.path()), sent) });
-        assert_eq!(std::fs::read(with_timeout("the transfer", both).await.0.unwrap()).unwrap(), b"Dear Romeo");
+    let sent = async {
+        romeo.send_presence().await;
+        files::send(&juliet, romeo.jid.clone(), letter.as_ref()).await.unwrap();
+    };
+    let both = Box::pin(async { tokio::join!(files::receive(&romeo, downloads.path()), sent) });
+    assert_eq!(std::fs::read(with_timeout("the transfer", both).await.0.unwrap()).unwrap(), b"Dear Romeo");
 
-        let address = server.jid("garden@rooms.").to_bare();
-        romeo.join(&address, "Romeo", Join::default()).await.unwrap().set_options(&[]).await.unwrap();
-        room::greet(&juliet, &address).await.unwrap();
-        while next_item(&mut messages).await.body.as_deref() != Some("Hello") {}
-    }));
+    let address = server.jid("garden@rooms.").to_bare();
+    romeo.join(&address, "Romeo", Join::default()).await.unwrap().set_options(&[]).await.unwrap();
+    room::greet(&juliet, &address).await.unwrap();
+    while next_item(&mut messages).await.body.as_deref() != Some("Hello") {}
 }

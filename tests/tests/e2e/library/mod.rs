@@ -10,7 +10,7 @@ mod server;
 mod transports;
 
 use vesta_client::extension::Subscription;
-use vesta_tests::{run_async_test, with_timeout};
+use vesta_tests::with_timeout;
 
 use self::server::Server;
 
@@ -25,19 +25,19 @@ async fn check_all_client_features(server: Server) {
     Box::pin(transports::check_transports(&server, &romeo)).await;
 }
 
-#[test]
-fn works_with_vesta() {
-    run_async_test(Box::pin(async { check_all_client_features(Server::start_vesta("").await).await }));
+#[tokio::test]
+async fn works_with_vesta() {
+    Box::pin(async { check_all_client_features(Server::start_vesta("").await).await }).await;
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "slow; needs Prosody, OpenSSL: tests/run --full extended"]
-fn works_with_prosody() {
-    run_async_test(Box::pin(async { check_all_client_features(Server::start_third_party("prosody").await).await }));
+async fn works_with_prosody() {
+    Box::pin(async { check_all_client_features(Server::start_third_party("prosody").await).await }).await;
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "needs OpenSSL, ejabberd: tests/run --full library"]
-fn works_with_ejabberd() {
-    run_async_test(Box::pin(async { check_all_client_features(Server::start_third_party("ejabberd").await).await }));
+async fn works_with_ejabberd() {
+    Box::pin(async { check_all_client_features(Server::start_third_party("ejabberd").await).await }).await;
 }

@@ -5,7 +5,7 @@ use std::path::Path;
 use vesta_client::files::{Options, Protocol};
 use vesta_tests::deployment::{DOMAIN, PASSWORD};
 use vesta_tests::process::{Process, ProcessOptions, run_program};
-use vesta_tests::{run_async_test, with_timeout};
+use vesta_tests::with_timeout;
 
 use super::files::{generate_file_content, outgoing_file, transfer_options};
 use super::next_item;
@@ -43,23 +43,19 @@ async fn check_file_round_trip(program: &Path, arguments: &[&str]) {
     }
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "needs slixmpp: tests/run --ci"]
-fn files_are_exchanged_with_slixmpp() {
-    run_async_test(Box::pin(async {
-        check_file_round_trip(
-            &crate::slixmpp::python_path().await,
-            &[concat!(env!("CARGO_MANIFEST_DIR"), "/slixmpp/files.py")],
-        )
-        .await
-    }));
+async fn files_are_exchanged_with_slixmpp() {
+    check_file_round_trip(
+        &crate::slixmpp::python_path().await,
+        &[concat!(env!("CARGO_MANIFEST_DIR"), "/slixmpp/files.py")],
+    )
+    .await
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "needs Java: tests/run --full library"]
-fn files_are_exchanged_with_smack() {
-    run_async_test(Box::pin(async {
-        let classpath = run_program(concat!(env!("CARGO_MANIFEST_DIR"), "/interop/classpath"), &[]).await;
-        check_file_round_trip("java".as_ref(), &["-classpath", classpath.trim(), "interop.FileEcho"]).await;
-    }));
+async fn files_are_exchanged_with_smack() {
+    let classpath = run_program(concat!(env!("CARGO_MANIFEST_DIR"), "/interop/classpath"), &[]).await;
+    check_file_round_trip("java".as_ref(), &["-classpath", classpath.trim(), "interop.FileEcho"]).await;
 }

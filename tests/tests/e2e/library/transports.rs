@@ -88,69 +88,65 @@ async fn forward_with_delayed_requests(client: TcpStream, server: TcpStream, del
     }
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "needs microsocks, Tinyproxy: tests/run --ci"]
-fn every_transport_goes_through_socks5_and_http_proxies() {
-    run_async_test(Box::pin(async {
-        let (server, socks, http) = (Server::start_vesta("").await, free_address(None), free_address(None));
-        let ((romeo, _), directory) = (server.log_in_romeo_and_juliet().await, server.vesta_server().directory());
-        let _socks = launch_system_program(
-            "microsocks",
-            &["-i", "127.0.0.1", "-p", &socks.port().to_string(), "-u", "nurse", "-P", "p@ss"],
-            directory,
-            socks,
-        )
-        .await;
-        let settings = write_file(
-            directory,
-            "tinyproxy.conf",
-            &format!("Listen 127.0.0.1\nPort {}\nBasicAuth nurse pass\n", http.port()),
-        );
-        let _http = launch_system_program("tinyproxy", &["-d", "-c", &settings], directory, http).await;
-        for proxy in [format!("socks5://nurse:p%40ss@{socks}"), format!("http://nurse:pass@{http}")] {
-            let config = server.config("juliet").with_proxy(&proxy).unwrap();
-            for config in [
-                config.clone(),
-                config.clone().with_url(&server.websocket_and_bosh_urls[0]),
-                config.with_url(&server.websocket_and_bosh_urls[1]),
-            ] {
-                exchange_messages(config, &romeo).await;
-            }
-            let refused =
-                Client::connect(server.config("juliet").with_proxy(&proxy.replace("nurse", "tybalt")).unwrap()).await;
-            assert!(refused.err().unwrap().to_string().contains("the proxy"));
+async fn every_transport_goes_through_socks5_and_http_proxies() {
+    let (server, socks, http) = (Server::start_vesta("").await, free_address(None), free_address(None));
+    let ((romeo, _), directory) = (server.log_in_romeo_and_juliet().await, server.vesta_server().directory());
+    let _socks = launch_system_program(
+        "microsocks",
+        &["-i", "127.0.0.1", "-p", &socks.port().to_string(), "-u", "nurse", "-P", "p@ss"],
+        directory,
+        socks,
+    )
+    .await;
+    let settings = write_file(
+        directory,
+        "tinyproxy.conf",
+        &format!("Listen 127.0.0.1\nPort {}\nBasicAuth nurse pass\n", http.port()),
+    );
+    let _http = launch_system_program("tinyproxy", &["-d", "-c", &settings], directory, http).await;
+    for proxy in [format!("socks5://nurse:p%40ss@{socks}"), format!("http://nurse:pass@{http}")] {
+        let config = server.config("juliet").with_proxy(&proxy).unwrap();
+        for config in [
+            config.clone(),
+            config.clone().with_url(&server.websocket_and_bosh_urls[0]),
+            config.with_url(&server.websocket_and_bosh_urls[1]),
+        ] {
+            exchange_messages(config, &romeo).await;
         }
-    }));
+        let refused =
+            Client::connect(server.config("juliet").with_proxy(&proxy.replace("nurse", "tybalt")).unwrap()).await;
+        assert!(refused.err().unwrap().to_string().contains("the proxy"));
+    }
 }
 
-#[test]
-fn client_discovers_a_secure_websocket_through_host_meta() {
-    run_async_test(Box::pin(async {
-        let (https, proxy, mut tasks) =
-            (free_address(None), TcpListener::bind("127.0.0.1:0").await.unwrap(), JoinSet::new());
-        let single = SingleServer::start_with(&Options::with_overrides(&format!(
-            "web.https = ['{https}']\nweb.public_url = 'https://chat.{DOMAIN}'"
-        )))
-        .await;
-        single.endpoints.add_user(&format!("romeo@{DOMAIN}")).await;
-        let config = single
-            .endpoints
-            .client_config(&format!("romeo@{DOMAIN}"), 0)
-            .with_proxy(&format!("http://{}", proxy.local_addr().unwrap()))
-            .unwrap();
-        // This HTTP proxy replaces DNS and port 443: it forwards each `CONNECT` to the server's HTTPS listener.
-        let forward = async {
-            for host in [DOMAIN.to_owned(), format!("chat.{DOMAIN}")] {
-                let (mut client, mut head) = (BufReader::new(proxy.accept().await.unwrap().0), String::new());
-                while client.read_line(&mut head).await.unwrap() > 2 {}
-                assert!(head.starts_with(&format!("CONNECT {host}:443 ")), "{head}");
-                client.write_all(b"HTTP/1.1 200 OK\r\n\r\n").await.unwrap();
-                tasks.spawn(async move {
-                    tokio::io::copy_bidirectional(&mut client, &mut TcpStream::connect(https).await?).await
-                });
-            }
-        };
-        let (romeo, ()) = tokio::join!(User::new_online(config.with_web_discovery()), forward);
-        romeo.ping(None).await.unwrap();
-    }));
+#[tokio::test]
+async fn client_discovers_a_secure_websocket_through_host_meta() {
+    let (https, proxy, mut tasks) =
+        (free_address(None), TcpListener::bind("127.0.0.1:0").await.unwrap(), JoinSet::new());
+    let single = SingleServer::start_with(&Options::with_overrides(&format!(
+        "web.https = ['{https}']\nweb.public_url = 'https://chat.{DOMAIN}'"
+    )))
+    .await;
+    single.endpoints.add_user(&format!("romeo@{DOMAIN}")).await;
+    let config = single
+        .endpoints
+        .client_config(&format!("romeo@{DOMAIN}"), 0)
+        .with_proxy(&format!("http://{}", proxy.local_addr().unwrap()))
+        .unwrap();
+    // This HTTP proxy replaces DNS and port 443: it forwards each `CONNECT` to the server's HTTPS listener.
+    let forward = async {
+        for host in [DOMAIN.to_owned(), format!("chat.{DOMAIN}")] {
+            let (mut client, mut head) = (BufReader::new(proxy.accept().await.unwrap().0), String::new());
+            while client.read_line(&mut head).await.unwrap() > 2 {}
+            assert!(head.starts_with(&format!("CONNECT {host}:443 ")), "{head}");
+            client.write_all(b"HTTP/1.1 200 OK\r\n\r\n").await.unwrap();
+            tasks.spawn(async move {
+                tokio::io::copy_bidirectional(&mut client, &mut TcpStream::connect(https).await?).await
+            });
+        }
+    };
+    let (romeo, ()) = tokio::join!(User::new_online(config.with_web_discovery()), forward);
+    romeo.ping(None).await.unwrap();
 }

@@ -20,7 +20,6 @@ use futures_util::FutureExt;
 use vesta_tests::deployment::{DOMAIN, Options, SingleServer, free_address};
 use vesta_tests::player::TestClient;
 use vesta_tests::process::run_vesta;
-use vesta_tests::run_async_test;
 
 const LIMITS_PAGE: &str = include_str!("../../../../docs/operators/limits.md");
 const MEMORY_BYTES_MAX: u64 = 160 << 20;
@@ -157,65 +156,57 @@ async fn exceed_limit(server: &SingleServer, listeners: [SocketAddr; 2], limit_n
     }
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "slow: tests/run --full extended"]
-fn each_exceeded_limit_returns_a_clear_error_while_other_clients_are_served() {
-    run_async_test(async {
-        let proxy = free_address(None);
-        let mut server = SingleServer::start_with(&server_options(proxy)).await;
-        let web = crate::web::listener_address(&mut server.process, "http").await;
-        let (mut bystander, current) = (new_user(&server, "bystander").await, Cell::new(""));
-        let round_trips = async {
-            loop {
-                bystander.ping().await;
-                assert!(
-                    server.process.anonymous_memory_bytes() < MEMORY_BYTES_MAX,
-                    "over the cap at {}",
-                    current.get()
-                );
-                tokio::time::sleep(Duration::from_millis(20)).await;
-            }
-        };
-        let probes = async {
-            let mut mismatches = Vec::new();
-            for (number, [name, _, outcome]) in documented_limits().into_iter().enumerate() {
-                if LIMITS_TESTED_ELSEWHERE.iter().any(|(row_name, _)| *row_name == name) {
-                    continue;
-                }
-                current.set(name);
-                // `exceed_limit` panics if it gets no answer. Catch the panic, so that the remaining limits are still tested.
-                let probe = AssertUnwindSafe(exceed_limit(&server, [web, proxy], name, format!("user{number}")));
-                let refusal = probe.catch_unwind().await.unwrap_or_else(|_| "the probe has panicked".into());
-                if !refusal.contains(outcome.split('`').nth(1).unwrap_or("closed")) {
-                    mismatches.push(format!(
-                        "{name}: {}",
-                        &refusal[refusal.floor_char_boundary(refusal.len().saturating_sub(400))..]
-                    ));
-                }
-            }
-            assert!(mismatches.is_empty(), "{mismatches:#?}");
-        };
-        tokio::select! {
-            () = round_trips => {}
-            () = Box::pin(probes) => {}
+async fn each_exceeded_limit_returns_a_clear_error_while_other_clients_are_served() {
+    let proxy = free_address(None);
+    let mut server = SingleServer::start_with(&server_options(proxy)).await;
+    let web = crate::web::listener_address(&mut server.process, "http").await;
+    let (mut bystander, current) = (new_user(&server, "bystander").await, Cell::new(""));
+    let round_trips = async {
+        loop {
+            bystander.ping().await;
+            assert!(server.process.anonymous_memory_bytes() < MEMORY_BYTES_MAX, "over the cap at {}", current.get());
+            tokio::time::sleep(Duration::from_millis(20)).await;
         }
-    });
+    };
+    let probes = async {
+        let mut mismatches = Vec::new();
+        for (number, [name, _, outcome]) in documented_limits().into_iter().enumerate() {
+            if LIMITS_TESTED_ELSEWHERE.iter().any(|(row_name, _)| *row_name == name) {
+                continue;
+            }
+            current.set(name);
+            // `exceed_limit` panics if it gets no answer. Catch the panic, so that the remaining limits are still tested.
+            let probe = AssertUnwindSafe(exceed_limit(&server, [web, proxy], name, format!("user{number}")));
+            let refusal = probe.catch_unwind().await.unwrap_or_else(|_| "the probe has panicked".into());
+            if !refusal.contains(outcome.split('`').nth(1).unwrap_or("closed")) {
+                mismatches.push(format!(
+                    "{name}: {}",
+                    &refusal[refusal.floor_char_boundary(refusal.len().saturating_sub(400))..]
+                ));
+            }
+        }
+        assert!(mismatches.is_empty(), "{mismatches:#?}");
+    };
+    tokio::select! {
+        () = round_trips => {}
+        () = Box::pin(probes) => {}
+    }
 }
 
-#[test]
-fn documented_limits_match_the_defaults_and_have_tests() {
-    run_async_test(async {
-        let defaults: toml::Value =
-            toml::from_str(&run_vesta(&["config", "print-default"], "").await.expect_success()).unwrap();
-        for [name, default, _] in documented_limits().into_iter().filter(|[name, ..]| name.starts_with('`')) {
-            let value = name.trim_matches('`').split('.').fold(&defaults, |table, key| &table[key]);
-            assert_eq!(value.to_string().trim_matches('"'), default, "{name}");
-        }
-        for &(name, test) in LIMITS_TESTED_ELSEWHERE {
-            assert!(documented_limits().iter().any(|[row_name, ..]| *row_name == name), "{name}");
-            let mut search = std::process::Command::new("git");
-            search.args(["grep", "--quiet", &format!("fn {test}"), ":/"]).current_dir(env!("CARGO_MANIFEST_DIR"));
-            assert!(search.status().unwrap().success(), "{test}");
-        }
-    });
+#[tokio::test]
+async fn documented_limits_match_the_defaults_and_have_tests() {
+    let defaults: toml::Value =
+        toml::from_str(&run_vesta(&["config", "print-default"], "").await.expect_success()).unwrap();
+    for [name, default, _] in documented_limits().into_iter().filter(|[name, ..]| name.starts_with('`')) {
+        let value = name.trim_matches('`').split('.').fold(&defaults, |table, key| &table[key]);
+        assert_eq!(value.to_string().trim_matches('"'), default, "{name}");
+    }
+    for &(name, test) in LIMITS_TESTED_ELSEWHERE {
+        assert!(documented_limits().iter().any(|[row_name, ..]| *row_name == name), "{name}");
+        let mut search = std::process::Command::new("git");
+        search.args(["grep", "--quiet", &format!("fn {test}"), ":/"]).current_dir(env!("CARGO_MANIFEST_DIR"));
+        assert!(search.status().unwrap().success(), "{test}");
+    }
 }

@@ -4,7 +4,7 @@ use serde_json::Value;
 use vesta_client::Stream;
 use vesta_tests::deployment::{Cluster, DOMAIN, Endpoints, Options, PASSWORD, SingleServer};
 use vesta_tests::pki::Ca;
-use vesta_tests::{poll_until, run_async_test};
+use vesta_tests::poll_until;
 
 use super::fast::{authenticate, authenticate_with_password};
 use super::ldap::{ldap_options, ldap_user_config};
@@ -81,48 +81,41 @@ async fn check_bound_and_lifecycle(access: &Endpoints, console: &str) {
     assert!(history(access, &renamed).await.is_empty());
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
-fn login_history_is_bounded_and_follows_its_account_in_a_cluster() {
-    run_async_test(async {
-        let cluster = Cluster::start_with(&Options::with_overrides("console.http = '127.0.0.1:0'")).await;
-        Box::pin(check_results(&cluster.endpoints)).await;
-        check_bound_and_lifecycle(&cluster.endpoints, &console_url(&cluster.routers[1].process)).await;
-    });
+async fn login_history_is_bounded_and_follows_its_account_in_a_cluster() {
+    let cluster = Cluster::start_with(&Options::with_overrides("console.http = '127.0.0.1:0'")).await;
+    Box::pin(check_results(&cluster.endpoints)).await;
+    check_bound_and_lifecycle(&cluster.endpoints, &console_url(&cluster.routers[1].process)).await;
 }
 
-#[test]
-fn login_history_is_bounded_and_follows_its_account_on_sqlite() {
-    run_async_test(async {
-        let server = SingleServer::start_with(&Options::with_overrides("console.http = '127.0.0.1:0'")).await;
-        Box::pin(check_results(&server.endpoints)).await;
-        check_bound_and_lifecycle(&server.endpoints, &console_url(&server.process)).await;
-    });
+#[tokio::test]
+async fn login_history_is_bounded_and_follows_its_account_on_sqlite() {
+    let server = SingleServer::start_with(&Options::with_overrides("console.http = '127.0.0.1:0'")).await;
+    Box::pin(check_results(&server.endpoints)).await;
+    check_bound_and_lifecycle(&server.endpoints, &console_url(&server.process)).await;
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "needs OpenLDAP: tests/run --ci"]
-fn directory_users_failures_are_diagnosed() {
-    run_async_test(async {
-        let directory = tempfile::tempdir().unwrap();
-        let ca = Ca::new(directory.path(), "ca");
-        let slapd = Slapd::start(&ca, &person_ldif("ann")).await;
-        let server =
-            SingleServer::start_with(&ldap_options(&ca, &[format!("ldap://{}", slapd.ldap_address)], "")).await;
-        let (access, mut streams) = (&server.endpoints, Vec::new());
-        while let Ok(stream) = Box::pin(Stream::connect(&ldap_user_config(access, "ann"))).await {
-            streams.push(stream);
-            assert!(streams.len() <= 64);
-        }
-        wait_for_result(access, "session-limit").await;
+async fn directory_users_failures_are_diagnosed() {
+    let directory = tempfile::tempdir().unwrap();
+    let ca = Ca::new(directory.path(), "ca");
+    let slapd = Slapd::start(&ca, &person_ldif("ann")).await;
+    let server = SingleServer::start_with(&ldap_options(&ca, &[format!("ldap://{}", slapd.ldap_address)], "")).await;
+    let (access, mut streams) = (&server.endpoints, Vec::new());
+    while let Ok(stream) = Box::pin(Stream::connect(&ldap_user_config(access, "ann"))).await {
+        streams.push(stream);
+        assert!(streams.len() <= 64);
+    }
+    wait_for_result(access, "session-limit").await;
 
-        login_outcome(&user_config(access, "ann", "wrong")).await;
-        wait_for_result(access, "wrong-password").await;
-        assert_eq!(main_cause(access).await, "wrong-provider-password");
+    login_outcome(&user_config(access, "ann", "wrong")).await;
+    wait_for_result(access, "wrong-password").await;
+    assert_eq!(main_cause(access).await, "wrong-provider-password");
 
-        drop(slapd);
-        login_outcome(&ldap_user_config(access, "ann")).await;
-        wait_for_result(access, "unavailable").await;
-        assert_eq!(main_cause(access).await, "directory-unreachable");
-    });
+    drop(slapd);
+    login_outcome(&ldap_user_config(access, "ann")).await;
+    wait_for_result(access, "unavailable").await;
+    assert_eq!(main_cause(access).await, "directory-unreachable");
 }

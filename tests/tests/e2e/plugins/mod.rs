@@ -8,7 +8,7 @@ use std::path::Path;
 
 use vesta_tests::deployment::{DOMAIN, Endpoints, Options, SingleServer};
 use vesta_tests::process::{Process, ProcessOptions, run_program, vesta_binary_path};
-use vesta_tests::{http, poll_until, run_async_test};
+use vesta_tests::{http, poll_until};
 
 use crate::federation::user::User;
 use crate::fixtures::account_jid;
@@ -46,61 +46,57 @@ pub async fn run_ctl(access: &Endpoints, command: &str) -> String {
     access.run_ctl_with_retry(&Vec::from_iter(command.split(' ')), "").await
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "needs Python: tests/run --ci"]
-fn extension_adds_configuration_commands_jobs_routes_export_and_metrics() {
-    run_async_test(async {
-        let web = vesta_tests::deployment::free_address(None);
-        let mut single = SingleServer::start_with(&Options::with_overrides(&format!("web.http = ['{web}']"))).await;
-        single.process.terminate().await;
-        let (program, config) =
-            (vesta_binary_path().with_file_name("vesta-example-extension"), single.directory().join("extended.toml"));
-        let original = std::fs::read_to_string(single.directory().join("vesta.toml")).unwrap();
-        std::fs::write(&config, original + "\n[extensions.brevity]\ncharacters_max = 5\n").unwrap();
-        let (config, data) = (config.to_str().unwrap(), single.endpoints.admin_data_directory.to_str().unwrap());
-        assert!(
-            vesta_tests::process::run_vesta(&["config", "check", config], "")
-                .await
-                .stderr
-                .contains("no extension \"brevity\"")
-        );
+async fn extension_adds_configuration_commands_jobs_routes_export_and_metrics() {
+    let web = vesta_tests::deployment::free_address(None);
+    let mut single = SingleServer::start_with(&Options::with_overrides(&format!("web.http = ['{web}']"))).await;
+    single.process.terminate().await;
+    let (program, config) =
+        (vesta_binary_path().with_file_name("vesta-example-extension"), single.directory().join("extended.toml"));
+    let original = std::fs::read_to_string(single.directory().join("vesta.toml")).unwrap();
+    std::fs::write(&config, original + "\n[extensions.brevity]\ncharacters_max = 5\n").unwrap();
+    let (config, data) = (config.to_str().unwrap(), single.endpoints.admin_data_directory.to_str().unwrap());
+    assert!(
+        vesta_tests::process::run_vesta(&["config", "check", config], "")
+            .await
+            .stderr
+            .contains("no extension \"brevity\"")
+    );
 
-        let log = single.directory().join("extended.log");
-        let _server = Process::start_program(
-            "example",
-            &program,
-            &["serve", "--data", data, "--config", config],
-            &log,
-            &ProcessOptions::default(),
-        );
-        poll_until("the server", async || http::get(single.http_address, "/readyz").await.filter(|it| it.0 == 200))
+    let log = single.directory().join("extended.log");
+    let _server = Process::start_program(
+        "example",
+        &program,
+        &["serve", "--data", data, "--config", config],
+        &log,
+        &ProcessOptions::default(),
+    );
+    poll_until("the server", async || http::get(single.http_address, "/readyz").await.filter(|it| it.0 == 200)).await;
+    let [mut romeo, mut juliet] = online_users(&single.endpoints, ["romeo", "juliet"]).await;
+    romeo.send_chat(&juliet.bare_jid, "wherefore");
+    romeo.send_chat(&juliet.bare_jid, "why");
+    romeo.expect_stanza(&["id='wherefore'", "at most 5 characters"]).await;
+    juliet.expect_stanza(&[">why<"]).await;
+    assert_eq!(run_program(&program, &["ctl", "--data", data, "brevity", "show", DOMAIN]).await.trim(), "5");
+    assert_eq!(http::fetch_metric(single.http_address, "brevity_refused_total").await, Some(1));
+
+    let page = http::get(web, &format!("/modules/{DOMAIN}/brevity")).await.unwrap();
+    assert!(page.0 == 200 && page.1.contains("At most 5 characters."), "{page:?}");
+    for path in [format!("/modules/{DOMAIN}/other"), "/modules/other.example/brevity".into(), "/modules/".into()] {
+        assert_eq!(http::get(web, &path).await.unwrap().0, 404, "{path}");
+    }
+
+    let has_draft = async |name: &str| {
+        let file = single.directory().join(name);
+        let file = file.to_str().unwrap();
+        run_program(&program, &["export", "--data", data, "--config", config, "--account", &romeo.bare_jid, file])
             .await;
-        let [mut romeo, mut juliet] = online_users(&single.endpoints, ["romeo", "juliet"]).await;
-        romeo.send_chat(&juliet.bare_jid, "wherefore");
-        romeo.send_chat(&juliet.bare_jid, "why");
-        romeo.expect_stanza(&["id='wherefore'", "at most 5 characters"]).await;
-        juliet.expect_stanza(&[">why<"]).await;
-        assert_eq!(run_program(&program, &["ctl", "--data", data, "brevity", "show", DOMAIN]).await.trim(), "5");
-        assert_eq!(http::fetch_metric(single.http_address, "brevity_refused_total").await, Some(1));
-
-        let page = http::get(web, &format!("/modules/{DOMAIN}/brevity")).await.unwrap();
-        assert!(page.0 == 200 && page.1.contains("At most 5 characters."), "{page:?}");
-        for path in [format!("/modules/{DOMAIN}/other"), "/modules/other.example/brevity".into(), "/modules/".into()] {
-            assert_eq!(http::get(web, &path).await.unwrap().0, 404, "{path}");
-        }
-
-        let has_draft = async |name: &str| {
-            let file = single.directory().join(name);
-            let file = file.to_str().unwrap();
-            run_program(&program, &["export", "--data", data, "--config", config, "--account", &romeo.bare_jid, file])
-                .await;
-            let unzip = "import sys, zipfile; print(zipfile.ZipFile(sys.argv[1]).read('elsewhere.xml'))";
-            run_program("python3", &["-c", unzip, file]).await.contains(">wherefore</draft>")
-        };
-        assert!(has_draft("before.zip").await);
-        let job = "vesta_module_events_total{module=\"brevity\",event=\"job_done\"}";
-        poll_until("the job", async || http::fetch_metric(single.http_address, job).await.filter(|runs| *runs > 0))
-            .await;
-        assert!(!has_draft("after.zip").await);
-    });
+        let unzip = "import sys, zipfile; print(zipfile.ZipFile(sys.argv[1]).read('elsewhere.xml'))";
+        run_program("python3", &["-c", unzip, file]).await.contains(">wherefore</draft>")
+    };
+    assert!(has_draft("before.zip").await);
+    let job = "vesta_module_events_total{module=\"brevity\",event=\"job_done\"}";
+    poll_until("the job", async || http::fetch_metric(single.http_address, job).await.filter(|runs| *runs > 0)).await;
+    assert!(!has_draft("after.zip").await);
 }

@@ -1,7 +1,7 @@
 //! Tests webhooks, and verifies their signatures with the Standard Webhooks library.
 
 use vesta_tests::deployment::{DOMAIN, Options, SingleServer, free_address};
-use vesta_tests::{poll_until, postgres, run_async_test};
+use vesta_tests::{poll_until, postgres};
 
 use super::{online_users, run_ctl, start_python};
 use crate::fixtures::account_jid;
@@ -56,30 +56,28 @@ async fn assert_events_survive_a_crash_and_are_signed(storage: &str) {
     run_ctl(&single.endpoints, "webhook remove crm").await;
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "needs grpcio: tests/run --ci"]
-fn events_survive_a_crash_in_sqlite() {
-    run_async_test(assert_events_survive_a_crash_and_are_signed("sqlite"));
+async fn events_survive_a_crash_in_sqlite() {
+    assert_events_survive_a_crash_and_are_signed("sqlite").await;
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "needs PostgreSQL, grpcio: tests/run --ci"]
-fn events_survive_a_crash_in_postgresql() {
-    run_async_test(async { assert_events_survive_a_crash_and_are_signed(&postgres::create_database().await).await });
+async fn events_survive_a_crash_in_postgresql() {
+    async { assert_events_survive_a_crash_and_are_signed(&postgres::create_database().await).await }.await;
 }
 
-#[test]
-fn private_addresses_are_refused_as_ip_literals_and_as_host_names() {
-    run_async_test(async {
-        let (single, listener) = (SingleServer::start().await, std::net::TcpListener::bind("127.0.0.1:0").unwrap());
-        let port = listener.local_addr().unwrap().port();
-        let refused =
-            single.endpoints.run_ctl(&["webhook", "add", "a", &format!("http://127.0.0.1:{port}")], "").await.stderr;
-        assert!(refused.contains("plugins.private_ranges"), "{refused}");
-        run_ctl(&single.endpoints, &format!("webhook add b http://localhost:{port}")).await;
-        let tested = single.endpoints.run_ctl(&["webhook", "test", "b"], "").await;
-        assert!(tested.stdout.contains("private address"), "{}", tested.stdout);
-        listener.set_nonblocking(true).unwrap();
-        assert!(listener.accept().is_err());
-    });
+#[tokio::test]
+async fn private_addresses_are_refused_as_ip_literals_and_as_host_names() {
+    let (single, listener) = (SingleServer::start().await, std::net::TcpListener::bind("127.0.0.1:0").unwrap());
+    let port = listener.local_addr().unwrap().port();
+    let refused =
+        single.endpoints.run_ctl(&["webhook", "add", "a", &format!("http://127.0.0.1:{port}")], "").await.stderr;
+    assert!(refused.contains("plugins.private_ranges"), "{refused}");
+    run_ctl(&single.endpoints, &format!("webhook add b http://localhost:{port}")).await;
+    let tested = single.endpoints.run_ctl(&["webhook", "test", "b"], "").await;
+    assert!(tested.stdout.contains("private address"), "{}", tested.stdout);
+    listener.set_nonblocking(true).unwrap();
+    assert!(listener.accept().is_err());
 }

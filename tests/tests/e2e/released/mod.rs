@@ -11,9 +11,9 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use vesta_tests::deployment::{Cluster, Endpoints, Options, SingleServer};
+use vesta_tests::postgres;
 use vesta_tests::process::{Process, run_vesta};
 use vesta_tests::transcript::{PlaceholderValues, Transcript, run_with_bindings};
-use vesta_tests::{postgres, run_async_test};
 
 /// A release: its commit and its SQL schema.
 #[derive(Clone, Copy)]
@@ -118,48 +118,40 @@ impl Release {
     }
 }
 
-#[test]
-fn server_reads_sqlite_data_backups_and_default_configurations_of_past_releases() {
-    run_async_test(async {
-        for release in RELEASES {
-            for data in ["sqlite.tar.gz"].into_iter().chain(release.has_administration().then_some("backup.tar.gz")) {
-                release.verify_sqlite_data(SingleServer::start_with(&release.server_options(Some(data))).await).await;
-            }
+#[tokio::test]
+async fn server_reads_sqlite_data_backups_and_default_configurations_of_past_releases() {
+    for release in RELEASES {
+        for data in ["sqlite.tar.gz"].into_iter().chain(release.has_administration().then_some("backup.tar.gz")) {
+            release.verify_sqlite_data(SingleServer::start_with(&release.server_options(Some(data))).await).await;
         }
-    });
+    }
 }
 
-#[test]
-fn backups_of_past_releases_are_restored() {
+#[tokio::test]
+async fn backups_of_past_releases_are_restored() {
     const RESTORE: &[&str] = &["restore", "--overwrite"];
-    run_async_test(async {
-        for release in RELEASES.into_iter().filter(|it| it.has_apps()) {
-            release.verify_sqlite_data(release.start_after(RESTORE, "backup.tar.gz").await).await;
-            let single = release.start_after(RESTORE, "cluster-backup.tar.gz").await;
-            release.verify_stored_data(&single.endpoints, &single.process, "postgres-ids.json").await;
-        }
-    });
+    for release in RELEASES.into_iter().filter(|it| it.has_apps()) {
+        release.verify_sqlite_data(release.start_after(RESTORE, "backup.tar.gz").await).await;
+        let single = release.start_after(RESTORE, "cluster-backup.tar.gz").await;
+        release.verify_stored_data(&single.endpoints, &single.process, "postgres-ids.json").await;
+    }
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "needs PostgreSQL: tests/run"]
-fn server_reads_postgres_and_raft_data_of_past_releases() {
-    run_async_test(async {
-        for release in RELEASES {
-            release.verify_postgres_data().await;
-        }
-    });
+async fn server_reads_postgres_and_raft_data_of_past_releases() {
+    for release in RELEASES {
+        release.verify_postgres_data().await;
+    }
 }
 
-#[test]
-fn an_export_of_the_release_is_imported() {
-    run_async_test(async {
-        for release in RELEASES.into_iter().filter(|it| it.has_administration()) {
-            let single = release.start_after(&["import", "xep0227"], "export.xml").await;
-            let ids = release.load_recorded_ids("sqlite-ids.json");
-            run_with_bindings(&release.transcript("read_features"), &single.endpoints, ids).await;
-        }
-    });
+#[tokio::test]
+async fn an_export_of_the_release_is_imported() {
+    for release in RELEASES.into_iter().filter(|it| it.has_administration()) {
+        let single = release.start_after(&["import", "xep0227"], "export.xml").await;
+        let ids = release.load_recorded_ids("sqlite-ids.json");
+        run_with_bindings(&release.transcript("read_features"), &single.endpoints, ids).await;
+    }
 }
 
 fn run_to_success(command: &mut Command) -> String {

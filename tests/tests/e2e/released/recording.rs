@@ -7,7 +7,7 @@ use vesta_tests::deployment::{Cluster, Endpoints, SingleServer};
 use vesta_tests::player::TestClient;
 use vesta_tests::process::run_vesta;
 use vesta_tests::transcript::{PlaceholderValues, run_transcript, run_with_bindings};
-use vesta_tests::{http, poll_until, postgres, run_async_test};
+use vesta_tests::{http, poll_until, postgres};
 
 use super::{RELEASES, Release, administration, apps, run_to_success};
 
@@ -30,19 +30,17 @@ async fn write_fixture_data(access: &Endpoints) -> PlaceholderValues {
     run_with_bindings(&RELEASE_TO_RECORD.transcript("write_features"), access, ids).await
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "records the files of the release in VESTA_TEST_BINARY; needs PostgreSQL: by hand"]
-fn record_release_fixtures() {
+async fn record_release_fixtures() {
     assert!(
         !RELEASE_TO_RECORD.file_path("raft.tar.gz").exists(),
         "release {} is already recorded",
         RELEASE_TO_RECORD.0
     );
-    run_async_test(async {
-        write_release_file("vesta.toml", run_vesta(&["config", "print-default"], "").await.expect_success());
-        record_single_server_fixtures().await;
-        record_cluster_fixtures().await;
-    });
+    write_release_file("vesta.toml", run_vesta(&["config", "print-default"], "").await.expect_success());
+    record_single_server_fixtures().await;
+    record_cluster_fixtures().await;
 }
 
 async fn record_single_server_fixtures() {

@@ -6,7 +6,6 @@ use std::net::SocketAddr;
 use reqwest::{Method, RequestBuilder, Response};
 use vesta_tests::deployment::{Cluster, DOMAIN, Endpoints, PASSWORD, SingleServer};
 use vesta_tests::player::TestClient;
-use vesta_tests::run_async_test;
 
 use super::{PUBLIC_URL, listener_address, server_options};
 
@@ -87,75 +86,70 @@ async fn assert_recovery_email_follows_only_administrators(access: &Endpoints, a
     }
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "needs PostgreSQL: tests/run"]
-fn every_manager_serves_an_account_from_invitation_to_deletion() {
-    run_async_test(async {
-        let settings = "console.enabled = false\nmodules.invitations.accounts = 'administrators'";
-        let (mut cluster, mut listeners) = (Cluster::start_with(&server_options(settings)).await, Vec::new());
-        for manager in &mut cluster.managers {
-            listeners.push(listener_address(&mut manager.process, "http").await);
-        }
-        let (mut browser, account) = (Browser::new(listeners), format!("ann@{DOMAIN}"));
-        let link = async |command: &[&str]| {
-            let output = cluster.endpoints.run_ctl_with_retry(command, "").await;
-            between(&output, &format!("{PUBLIC_URL}/account/"), '\n').to_owned()
-        };
+async fn every_manager_serves_an_account_from_invitation_to_deletion() {
+    let settings = "console.enabled = false\nmodules.invitations.accounts = 'administrators'";
+    let (mut cluster, mut listeners) = (Cluster::start_with(&server_options(settings)).await, Vec::new());
+    for manager in &mut cluster.managers {
+        listeners.push(listener_address(&mut manager.process, "http").await);
+    }
+    let (mut browser, account) = (Browser::new(listeners), format!("ann@{DOMAIN}"));
+    let link = async |command: &[&str]| {
+        let output = cluster.endpoints.run_ctl_with_retry(command, "").await;
+        between(&output, &format!("{PUBLIC_URL}/account/"), '\n').to_owned()
+    };
 
-        let invitation = link(&["invite", "create", "--web", DOMAIN]).await;
-        assert!(browser.text(&invitation).await.contains("?register;preauth="));
-        for (name, status) in [("Ann", 303), ("ben", 404)] {
-            let form = format!("user_name={name}&{}", new_password("the first password"));
-            assert_eq!(browser.post(&invitation, &form).await.status(), status);
-        }
-        assert_eq!(browser.submit("", "profile&name=Ann Adler&email=own@mail.example").await.status(), 303);
-        assert!(browser.text("").await.contains("Ann Adler"));
+    let invitation = link(&["invite", "create", "--web", DOMAIN]).await;
+    assert!(browser.text(&invitation).await.contains("?register;preauth="));
+    for (name, status) in [("Ann", 303), ("ben", 404)] {
+        let form = format!("user_name={name}&{}", new_password("the first password"));
+        assert_eq!(browser.post(&invitation, &form).await.status(), status);
+    }
+    assert_eq!(browser.submit("", "profile&name=Ann Adler&email=own@mail.example").await.status(), 303);
+    assert!(browser.text("").await.contains("Ann Adler"));
 
-        assert_recovery_email_follows_only_administrators(&cluster.endpoints, &account).await;
+    assert_recovery_email_follows_only_administrators(&cluster.endpoints, &account).await;
 
-        let reset = link(&["user", "reset-link", &account]).await;
-        let attempts = (0..4).map(|_| browser.request(Method::POST, &reset).body(new_password(PASSWORD)).send());
-        let responses = futures_util::future::join_all(attempts).await;
-        let mut statuses = Vec::from_iter(responses.into_iter().map(|it| it.unwrap().status().as_u16()));
-        statuses.sort_unstable();
-        assert_eq!(statuses, [303, 404, 404, 404]);
-        assert!(!browser.text("").await.contains("Ann Adler"), "the session has outlived the password");
-        let mut client =
-            TestClient::new_online("ann", cluster.endpoints.client_config(&format!("{account}/pc"), 1)).await;
+    let reset = link(&["user", "reset-link", &account]).await;
+    let attempts = (0..4).map(|_| browser.request(Method::POST, &reset).body(new_password(PASSWORD)).send());
+    let responses = futures_util::future::join_all(attempts).await;
+    let mut statuses = Vec::from_iter(responses.into_iter().map(|it| it.unwrap().status().as_u16()));
+    statuses.sort_unstable();
+    assert_eq!(statuses, [303, 404, 404, 404]);
+    assert!(!browser.text("").await.contains("Ann Adler"), "the session has outlived the password");
+    let mut client = TestClient::new_online("ann", cluster.endpoints.client_config(&format!("{account}/pc"), 1)).await;
 
-        assert_eq!(browser.post("login", &format!("account=ann&password={PASSWORD}")).await.status(), 303);
-        assert!(browser.text("devices").await.contains("name=\"session:ann@"));
-        let archive = browser.submit("data", "export").await.bytes().await.unwrap();
-        assert!(archive.starts_with(b"PK") && archive[archive.len() - 22..].starts_with(b"PK\x05\x06"));
-        assert_eq!(browser.submit("data", "delete&understood=on").await.status(), 303);
-        client.receive_until_closed().await;
-    });
+    assert_eq!(browser.post("login", &format!("account=ann&password={PASSWORD}")).await.status(), 303);
+    assert!(browser.text("devices").await.contains("name=\"session:ann@"));
+    let archive = browser.submit("data", "export").await.bytes().await.unwrap();
+    assert!(archive.starts_with(b"PK") && archive[archive.len() - 22..].starts_with(b"PK\x05\x06"));
+    assert_eq!(browser.submit("data", "delete&understood=on").await.status(), 303);
+    client.receive_until_closed().await;
 }
 
-#[test]
-fn account_pages_refuse_requests_past_their_limits() {
-    run_async_test(async {
-        let (server, mut browser) =
-            Browser::with_server("limits.exempt = []\nlimits.connections_per_second = 1000.0").await;
-        server.endpoints.add_user(&format!("ann@{DOMAIN}")).await;
-        assert_eq!(browser.get(&"a".repeat(17 << 10)).await.status(), 431);
-        assert_eq!(browser.post("login", &"a".repeat((256 << 10) + 1)).await.status(), 400);
-        for attempt in 0..=30 {
-            let page = if attempt % 2 == 0 { "reset?token=a" } else { "invite?token=a" };
-            assert_eq!(browser.get(page).await.status(), if attempt < 30 { 404 } else { 429 });
-        }
-        browser.post("login", &format!("account=ann&password={PASSWORD}")).await;
-        for attempt in 0..=5 {
-            let response = browser.submit("data", "export").await;
-            assert_eq!(response.status(), if attempt < 5 { 200 } else { 429 });
-            response.bytes().await.unwrap();
-        }
-        for attempt in 6..=60 {
-            assert_eq!(browser.submit("password", "profile").await.status(), if attempt < 60 { 303 } else { 429 });
-        }
-        for attempt in 0..=10 {
-            let status = browser.post("login", "account=ann&password=wrong").await.status();
-            assert_eq!(status, if attempt < 10 { 401 } else { 429 });
-        }
-    });
+#[tokio::test]
+async fn account_pages_refuse_requests_past_their_limits() {
+    let (server, mut browser) =
+        Browser::with_server("limits.exempt = []\nlimits.connections_per_second = 1000.0").await;
+    server.endpoints.add_user(&format!("ann@{DOMAIN}")).await;
+    assert_eq!(browser.get(&"a".repeat(17 << 10)).await.status(), 431);
+    assert_eq!(browser.post("login", &"a".repeat((256 << 10) + 1)).await.status(), 400);
+    for attempt in 0..=30 {
+        let page = if attempt % 2 == 0 { "reset?token=a" } else { "invite?token=a" };
+        assert_eq!(browser.get(page).await.status(), if attempt < 30 { 404 } else { 429 });
+    }
+    browser.post("login", &format!("account=ann&password={PASSWORD}")).await;
+    for attempt in 0..=5 {
+        let response = browser.submit("data", "export").await;
+        assert_eq!(response.status(), if attempt < 5 { 200 } else { 429 });
+        response.bytes().await.unwrap();
+    }
+    for attempt in 6..=60 {
+        assert_eq!(browser.submit("password", "profile").await.status(), if attempt < 60 { 303 } else { 429 });
+    }
+    for attempt in 0..=10 {
+        let status = browser.post("login", "account=ann&password=wrong").await.status();
+        assert_eq!(status, if attempt < 10 { 401 } else { 429 });
+    }
 }

@@ -3,7 +3,6 @@
 use std::net::SocketAddr;
 
 use vesta_tests::deployment::{Cluster, DOMAIN, SingleServer};
-use vesta_tests::run_async_test;
 use vesta_xmpp::{Element, ns};
 
 use super::{body_text, chat_xml, http_client, listener_address, online_client, plain_auth_xml, server_options};
@@ -52,151 +51,141 @@ impl Client {
     }
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "needs PostgreSQL: tests/run"]
-fn session_works_behind_a_round_robin_load_balancer() {
-    run_async_test(async {
-        let mut cluster = Cluster::start_with(&server_options("")).await;
-        let mut managers = Vec::new();
-        for manager in &mut cluster.managers {
-            managers.push(listener_address(&mut manager.process, "http").await);
-        }
-        let mut juliet = online_client(&cluster.endpoints, "juliet").await;
-        cluster.endpoints.add_user(&format!("romeo@{DOMAIN}")).await;
-        let mut romeo = Client::log_in(managers).await;
-        for text in ["0", "1", "2", "3"] {
-            let echo = async {
-                juliet.wait_for("romeo's message", |it| body_text(it) == text).await;
-                juliet.send(&chat_xml("romeo", text)).await;
-            };
-            let (response, ()) = tokio::join!(romeo.send("", &chat_xml("juliet", text)), echo);
-            assert_eq!(response.child(ns::CLIENT, "message").map(body_text).as_deref(), Some(text));
-            romeo.rid -= 1;
-            assert_eq!(romeo.send("", "").await, response, "a retransmitted request gets the same response");
-        }
-
-        // The second manager is holding this request when the manager that owns the session is killed.
-        romeo.managers.remove(0);
-        let kill = async {
-            juliet.wait_for("romeo's last message", |it| body_text(it) == "last").await;
-            cluster.managers[0].process.kill().await;
+async fn session_works_behind_a_round_robin_load_balancer() {
+    let mut cluster = Cluster::start_with(&server_options("")).await;
+    let mut managers = Vec::new();
+    for manager in &mut cluster.managers {
+        managers.push(listener_address(&mut manager.process, "http").await);
+    }
+    let mut juliet = online_client(&cluster.endpoints, "juliet").await;
+    cluster.endpoints.add_user(&format!("romeo@{DOMAIN}")).await;
+    let mut romeo = Client::log_in(managers).await;
+    for text in ["0", "1", "2", "3"] {
+        let echo = async {
+            juliet.wait_for("romeo's message", |it| body_text(it) == text).await;
+            juliet.send(&chat_xml("romeo", text)).await;
         };
-        let (response, ()) = tokio::join!(romeo.send("", &chat_xml("juliet", "last")), kill);
-        assert_eq!(response.attribute("condition"), Some("item-not-found"));
-    });
+        let (response, ()) = tokio::join!(romeo.send("", &chat_xml("juliet", text)), echo);
+        assert_eq!(response.child(ns::CLIENT, "message").map(body_text).as_deref(), Some(text));
+        romeo.rid -= 1;
+        assert_eq!(romeo.send("", "").await, response, "a retransmitted request gets the same response");
+    }
+
+    // The second manager is holding this request when the manager that owns the session is killed.
+    romeo.managers.remove(0);
+    let kill = async {
+        juliet.wait_for("romeo's last message", |it| body_text(it) == "last").await;
+        cluster.managers[0].process.kill().await;
+    };
+    let (response, ()) = tokio::join!(romeo.send("", &chat_xml("juliet", "last")), kill);
+    assert_eq!(response.attribute("condition"), Some("item-not-found"));
 }
 
 /// The client's requests alternate between the session's manager and the other one.
-#[test]
+#[tokio::test]
 #[ignore = "needs PostgreSQL: tests/run"]
-fn large_requests_are_accepted_by_every_manager_after_login() {
-    run_async_test(async {
-        let mut cluster = Cluster::start_with(&server_options("")).await;
-        let mut managers = Vec::new();
-        for manager in &mut cluster.managers {
-            managers.push(listener_address(&mut manager.process, "http").await);
-        }
-        cluster.endpoints.add_user(&format!("romeo@{DOMAIN}")).await;
-        let mut client = Client::log_in(managers).await;
-        let ping = format!(
-            "<iq xmlns='jabber:client' type='get' id='p'><ping xmlns='{}'>{}</ping></iq>",
-            ns::PING,
-            " ".repeat(200_000)
+async fn large_requests_are_accepted_by_every_manager_after_login() {
+    let mut cluster = Cluster::start_with(&server_options("")).await;
+    let mut managers = Vec::new();
+    for manager in &mut cluster.managers {
+        managers.push(listener_address(&mut manager.process, "http").await);
+    }
+    cluster.endpoints.add_user(&format!("romeo@{DOMAIN}")).await;
+    let mut client = Client::log_in(managers).await;
+    let ping = format!(
+        "<iq xmlns='jabber:client' type='get' id='p'><ping xmlns='{}'>{}</ping></iq>",
+        ns::PING,
+        " ".repeat(200_000)
+    );
+    for _ in 0..2 {
+        let response = client.send("", &ping).await;
+        assert_eq!(
+            response.child(ns::CLIENT, "iq").and_then(|it| it.attribute("type")),
+            Some("result"),
+            "{response:?}"
         );
-        for _ in 0..2 {
-            let response = client.send("", &ping).await;
-            assert_eq!(
-                response.child(ns::CLIENT, "iq").and_then(|it| it.attribute("type")),
-                Some("result"),
-                "{response:?}"
-            );
-        }
-    });
+    }
 }
 
-#[test]
-fn bad_requests_get_their_terminal_conditions() {
-    run_async_test(async {
-        let mut server = SingleServer::start_with(&server_options("")).await;
-        let http = listener_address(&mut server.process, "http").await;
-        let mut juliet = online_client(&server.endpoints, "juliet").await;
-        server.endpoints.add_user(&format!("romeo@{DOMAIN}")).await;
-        for (request, condition) in [
-            ("not XML".to_owned(), "bad-request"),
-            (bosh_body("to='vesta.example'", ""), "bad-request"),
-            (bosh_body("rid='1'", ""), "improper-addressing"),
-            (bosh_body("rid='1' to='other.example'", ""), "host-unknown"),
-            (bosh_body("rid='1' sid='unknown'", ""), "item-not-found"),
-            (bosh_body(&format!("rid='1' sid='{}'", "0".repeat(48)), ""), "item-not-found"),
-            (bosh_body("rid='1' to='vesta.example'", &" ".repeat(280_000)), "policy-violation"),
-        ] {
-            assert_eq!(post_bosh_request(http, request).await.attribute("condition"), Some(condition));
-        }
+#[tokio::test]
+async fn bad_requests_get_their_terminal_conditions() {
+    let mut server = SingleServer::start_with(&server_options("")).await;
+    let http = listener_address(&mut server.process, "http").await;
+    let mut juliet = online_client(&server.endpoints, "juliet").await;
+    server.endpoints.add_user(&format!("romeo@{DOMAIN}")).await;
+    for (request, condition) in [
+        ("not XML".to_owned(), "bad-request"),
+        (bosh_body("to='vesta.example'", ""), "bad-request"),
+        (bosh_body("rid='1'", ""), "improper-addressing"),
+        (bosh_body("rid='1' to='other.example'", ""), "host-unknown"),
+        (bosh_body("rid='1' sid='unknown'", ""), "item-not-found"),
+        (bosh_body(&format!("rid='1' sid='{}'", "0".repeat(48)), ""), "item-not-found"),
+        (bosh_body("rid='1' to='vesta.example'", &" ".repeat(280_000)), "policy-violation"),
+    ] {
+        assert_eq!(post_bosh_request(http, request).await.attribute("condition"), Some(condition));
+    }
 
-        let mut romeo = Client::log_in(vec![http]).await;
-        romeo.rid += 5;
-        assert_eq!(romeo.send("", "").await.attribute("condition"), Some("item-not-found"));
-        romeo.rid -= 6;
-        assert_eq!(romeo.send("", "").await.attribute("condition"), Some("item-not-found"), "the session has ended");
+    let mut romeo = Client::log_in(vec![http]).await;
+    romeo.rid += 5;
+    assert_eq!(romeo.send("", "").await.attribute("condition"), Some("item-not-found"));
+    romeo.rid -= 6;
+    assert_eq!(romeo.send("", "").await.attribute("condition"), Some("item-not-found"), "the session has ended");
 
-        let error = Client::log_in(vec![http]).await.send("", "<message>&unknown;</message>").await;
-        assert_eq!(error.attribute("condition"), Some("remote-stream-error"));
-        assert!(error.child(ns::STREAM, "error").is_some());
+    let error = Client::log_in(vec![http]).await.send("", "<message>&unknown;</message>").await;
+    assert_eq!(error.attribute("condition"), Some("remote-stream-error"));
+    assert!(error.child(ns::STREAM, "error").is_some());
 
-        let end = Client::log_in(vec![http]).await.send("type='terminate'", &chat_xml("juliet", "bye")).await;
-        assert_eq!((end.attribute("type"), end.attribute("condition")), (Some("terminate"), None));
-        juliet.wait_for("the last message", |it| body_text(it) == "bye").await;
-    });
+    let end = Client::log_in(vec![http]).await.send("type='terminate'", &chat_xml("juliet", "bye")).await;
+    assert_eq!((end.attribute("type"), end.attribute("condition")), (Some("terminate"), None));
+    juliet.wait_for("the last message", |it| body_text(it) == "bye").await;
 }
 
 /// The browser aborts a held request: in one round at the manager that owns the session, and in the next at the other manager.
-#[test]
+#[tokio::test]
 #[ignore = "needs PostgreSQL: tests/run"]
-fn message_sent_during_a_page_reload_is_delivered_afterwards() {
-    run_async_test(async {
-        let mut cluster = Cluster::start_with(&server_options("")).await;
-        let mut managers = Vec::new();
-        for manager in &mut cluster.managers {
-            managers.push(listener_address(&mut manager.process, "http").await);
+async fn message_sent_during_a_page_reload_is_delivered_afterwards() {
+    let mut cluster = Cluster::start_with(&server_options("")).await;
+    let mut managers = Vec::new();
+    for manager in &mut cluster.managers {
+        managers.push(listener_address(&mut manager.process, "http").await);
+    }
+    let mut juliet = online_client(&cluster.endpoints, "juliet").await;
+    cluster.endpoints.add_user(&format!("romeo@{DOMAIN}")).await;
+    let mut romeo = Client::log_in(managers).await;
+    for text in ["0", "1"] {
+        tokio::select! {
+            response = romeo.send("", &chat_xml("juliet", text)) => panic!("the request is not held: {response:?}"),
+            _ = juliet.wait_for("romeo's message", |it| body_text(it) == text) => {}
         }
-        let mut juliet = online_client(&cluster.endpoints, "juliet").await;
-        cluster.endpoints.add_user(&format!("romeo@{DOMAIN}")).await;
-        let mut romeo = Client::log_in(managers).await;
-        for text in ["0", "1"] {
-            tokio::select! {
-                response = romeo.send("", &chat_xml("juliet", text)) => panic!("the request is not held: {response:?}"),
-                _ = juliet.wait_for("romeo's message", |it| body_text(it) == text) => {}
-            }
-            juliet.ping().await;
-            juliet.send(&chat_xml("romeo", text)).await;
-            juliet.ping().await;
-            assert_eq!(romeo.send("", "").await.child(ns::CLIENT, "message").map(body_text).as_deref(), Some(text));
-            romeo.managers.reverse();
-        }
-    });
+        juliet.ping().await;
+        juliet.send(&chat_xml("romeo", text)).await;
+        juliet.ping().await;
+        assert_eq!(romeo.send("", "").await.child(ns::CLIENT, "message").map(body_text).as_deref(), Some(text));
+        romeo.managers.reverse();
+    }
 }
 
 /// Simulates a page that unloads: the server receives the request and the end of the connection together.
-#[test]
+#[tokio::test]
 #[ignore = "needs PostgreSQL: tests/run"]
-fn request_is_processed_although_its_connection_closes_immediately() {
+async fn request_is_processed_although_its_connection_closes_immediately() {
     use std::io::Write;
-    run_async_test(async {
-        let mut cluster = Cluster::start_with(&server_options("")).await;
-        let mut managers = Vec::new();
-        for manager in &mut cluster.managers {
-            managers.push(listener_address(&mut manager.process, "http").await);
-        }
-        let mut juliet = online_client(&cluster.endpoints, "juliet").await;
-        cluster.endpoints.add_user(&format!("romeo@{DOMAIN}")).await;
-        let Client { managers, sid, rid } = Client::log_in(managers).await;
-        for rid in rid + 1..rid + 21 {
-            let xml = bosh_body(&format!("sid='{sid}' rid='{rid}'"), &chat_xml("juliet", &rid.to_string()));
-            let request =
-                format!("POST /http-bind HTTP/1.1\r\nHost: {DOMAIN}\r\nContent-Length: {}\r\n\r\n{xml}", xml.len());
-            let connection = std::net::TcpStream::connect(managers[rid % managers.len()]);
-            connection.and_then(|mut it| it.write_all(request.as_bytes())).expect("the request is sent");
-            juliet.wait_for("romeo's message", |it| body_text(it) == rid.to_string()).await;
-        }
-    });
+    let mut cluster = Cluster::start_with(&server_options("")).await;
+    let mut managers = Vec::new();
+    for manager in &mut cluster.managers {
+        managers.push(listener_address(&mut manager.process, "http").await);
+    }
+    let mut juliet = online_client(&cluster.endpoints, "juliet").await;
+    cluster.endpoints.add_user(&format!("romeo@{DOMAIN}")).await;
+    let Client { managers, sid, rid } = Client::log_in(managers).await;
+    for rid in rid + 1..rid + 21 {
+        let xml = bosh_body(&format!("sid='{sid}' rid='{rid}'"), &chat_xml("juliet", &rid.to_string()));
+        let request =
+            format!("POST /http-bind HTTP/1.1\r\nHost: {DOMAIN}\r\nContent-Length: {}\r\n\r\n{xml}", xml.len());
+        let connection = std::net::TcpStream::connect(managers[rid % managers.len()]);
+        connection.and_then(|mut it| it.write_all(request.as_bytes())).expect("the request is sent");
+        juliet.wait_for("romeo's message", |it| body_text(it) == rid.to_string()).await;
+    }
 }

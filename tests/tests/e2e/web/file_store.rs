@@ -13,8 +13,8 @@ use tokio_util::task::{AbortOnDropHandle, TaskTracker};
 use vesta_tests::deployment::{DOMAIN, SingleServer, free_address};
 use vesta_tests::http::{self, fetch_metric};
 use vesta_tests::manual::{adapted_code_block, code_block};
+use vesta_tests::poll_until;
 use vesta_tests::process::{Output, Process, ProcessOptions, run_program, run_vesta};
-use vesta_tests::{poll_until, run_async_test};
 
 use super::files::{get_file, put_file, request_slot};
 use super::{listener_address, online_client, server_options};
@@ -102,123 +102,109 @@ async fn wait_for_problem(server: &SingleServer, cause: Option<&str>) {
     assert_eq!(status == 503, cause.is_some(), "{body}");
 }
 
-#[test]
-fn check_names_the_remedy() {
-    run_async_test(async {
-        let directory = tempfile::tempdir().unwrap();
-        let (bucket, settings, _mock) = start_mock(directory.path()).await;
-        let success = check(directory.path(), &settings).await.expect_success();
-        assert!(code_block(PAGE, "vesta check files").contains(&success) && bucket.lock().await.objects.is_empty());
-        for (request, status, code, remedy) in [
-            ("", 301, "PermanentRedirect", "eu-west-3. Set files.s3_region"),
-            ("", 400, "AuthorizationHeaderMalformed", "eu-west-3. Set files.s3_region"),
-            ("", 404, "NoSuchBucket", "files.s3_bucket"),
-            ("", 403, "InvalidAccessKeyId", "files.s3_access_key_id"),
-            ("", 403, "SignatureDoesNotMatch", "files.s3_secret_file"),
-            ("", 403, "RequestTimeTooSkewed", "clocks"),
-            ("", 403, "SecondLevelDomainForbidden", "files.s3_virtual_hosted"),
-            ("prefix=", 404, "NoSuchKey", "without the bucket's name"),
-            ("PUT", 403, "AccessDenied", "s3:PutObject"),
-            ("GET", 403, "AccessDenied", "s3:GetObject"),
-            ("prefix=", 403, "AccessDenied", "s3:ListBucket"),
-            ("DELETE", 403, "AccessDenied", "s3:DeleteObject"),
-        ] {
-            bucket.lock().await.refusal = Some((request, status, code));
-            expect_remedy(directory.path(), &settings, remedy).await;
-        }
-    });
+#[tokio::test]
+async fn check_names_the_remedy() {
+    let directory = tempfile::tempdir().unwrap();
+    let (bucket, settings, _mock) = start_mock(directory.path()).await;
+    let success = check(directory.path(), &settings).await.expect_success();
+    assert!(code_block(PAGE, "vesta check files").contains(&success) && bucket.lock().await.objects.is_empty());
+    for (request, status, code, remedy) in [
+        ("", 301, "PermanentRedirect", "eu-west-3. Set files.s3_region"),
+        ("", 400, "AuthorizationHeaderMalformed", "eu-west-3. Set files.s3_region"),
+        ("", 404, "NoSuchBucket", "files.s3_bucket"),
+        ("", 403, "InvalidAccessKeyId", "files.s3_access_key_id"),
+        ("", 403, "SignatureDoesNotMatch", "files.s3_secret_file"),
+        ("", 403, "RequestTimeTooSkewed", "clocks"),
+        ("", 403, "SecondLevelDomainForbidden", "files.s3_virtual_hosted"),
+        ("prefix=", 404, "NoSuchKey", "without the bucket's name"),
+        ("PUT", 403, "AccessDenied", "s3:PutObject"),
+        ("GET", 403, "AccessDenied", "s3:GetObject"),
+        ("prefix=", 403, "AccessDenied", "s3:ListBucket"),
+        ("DELETE", 403, "AccessDenied", "s3:DeleteObject"),
+    ] {
+        bucket.lock().await.refusal = Some((request, status, code));
+        expect_remedy(directory.path(), &settings, remedy).await;
+    }
 }
 
-#[test]
-fn failing_bucket_is_reported_until_it_recovers_and_one_bad_object_fails_alone() {
-    run_async_test(async {
-        let directory = tempfile::tempdir().unwrap();
-        let (bucket, settings, _mock) = start_mock(directory.path()).await;
-        bucket.lock().await.refusal = Some(("", 301, "PermanentRedirect"));
-        let mut server = SingleServer::start_with(&server_options(&format!("{settings}sweep_interval = '1s'"))).await;
-        server.process.wait_for_log("the file store is failing").await;
-        wait_for_problem(&server, Some("eu-west-3")).await;
-        server.process.wait_for_log("The store for uploads is failing: cannot write").await;
-        let web = listener_address(&mut server.process, "http").await;
-        let slot = request_slot(&mut online_client(&server.endpoints, "romeo").await, "a", 1, "a/b").await;
-        assert_eq!(put_file(web, &slot.put_path, b"1").await, 503);
+#[tokio::test]
+async fn failing_bucket_is_reported_until_it_recovers_and_one_bad_object_fails_alone() {
+    let directory = tempfile::tempdir().unwrap();
+    let (bucket, settings, _mock) = start_mock(directory.path()).await;
+    bucket.lock().await.refusal = Some(("", 301, "PermanentRedirect"));
+    let mut server = SingleServer::start_with(&server_options(&format!("{settings}sweep_interval = '1s'"))).await;
+    server.process.wait_for_log("the file store is failing").await;
+    wait_for_problem(&server, Some("eu-west-3")).await;
+    server.process.wait_for_log("The store for uploads is failing: cannot write").await;
+    let web = listener_address(&mut server.process, "http").await;
+    let slot = request_slot(&mut online_client(&server.endpoints, "romeo").await, "a", 1, "a/b").await;
+    assert_eq!(put_file(web, &slot.put_path, b"1").await, 503);
 
-        bucket.lock().await.refusal = Some(("locked", 403, "AccessDenied"));
-        assert_eq!(put_file(web, &slot.put_path, b"1").await, 201);
-        let live = bucket.lock().await.objects.keys().find(|key| key.starts_with(DOMAIN)).unwrap().clone();
-        let orphan = format!("{live}-orphan");
-        let keys = [format!("{DOMAIN}/-locked/a"), format!("{live}-locked"), orphan.clone()];
-        bucket.lock().await.objects.extend(keys.map(|key| (key, Bytes::new())));
-        poll_until("the sweep", async || (!bucket.lock().await.objects.contains_key(&orphan)).then_some(())).await;
-        wait_for_problem(&server, None).await;
-        assert!(bucket.lock().await.objects.remove(&live).is_some());
-        assert_eq!(get_file(web, &slot.get_path, None).await.status(), 404);
-    });
+    bucket.lock().await.refusal = Some(("locked", 403, "AccessDenied"));
+    assert_eq!(put_file(web, &slot.put_path, b"1").await, 201);
+    let live = bucket.lock().await.objects.keys().find(|key| key.starts_with(DOMAIN)).unwrap().clone();
+    let orphan = format!("{live}-orphan");
+    let keys = [format!("{DOMAIN}/-locked/a"), format!("{live}-locked"), orphan.clone()];
+    bucket.lock().await.objects.extend(keys.map(|key| (key, Bytes::new())));
+    poll_until("the sweep", async || (!bucket.lock().await.objects.contains_key(&orphan)).then_some(())).await;
+    wait_for_problem(&server, None).await;
+    assert!(bucket.lock().await.objects.remove(&live).is_some());
+    assert_eq!(get_file(web, &slot.get_path, None).await.status(), 404);
 }
 
-#[test]
-fn directory_that_fails_later_is_reported() {
-    run_async_test(async {
-        // The checklist looks the domain up.
-        let silent_dns = std::net::UdpSocket::bind("127.0.0.1:0").unwrap();
-        let settings = format!("administration.dns_servers = ['{}']", silent_dns.local_addr().unwrap());
-        let mut server = SingleServer::start_with(&server_options(&settings)).await;
-        let web = listener_address(&mut server.process, "http").await;
-        let slot = request_slot(&mut online_client(&server.endpoints, "romeo").await, "a", 1, "a/b").await;
-        let files = server.endpoints.admin_data_directory.join("files");
-        std::fs::rename(&files, files.with_extension("moved")).unwrap();
-        std::fs::write(&files, "not a directory").unwrap();
-        assert_eq!(put_file(web, &slot.put_path, b"1").await, 503);
-        wait_for_problem(&server, Some("files.directory")).await;
-        let checklist = server.endpoints.run_ctl_with_retry(&["checklist", "show"], "").await;
-        assert!(checklist.contains("upload\tattention"), "{checklist}");
-    });
+#[tokio::test]
+async fn directory_that_fails_later_is_reported() {
+    // The checklist looks the domain up.
+    let silent_dns = std::net::UdpSocket::bind("127.0.0.1:0").unwrap();
+    let settings = format!("administration.dns_servers = ['{}']", silent_dns.local_addr().unwrap());
+    let mut server = SingleServer::start_with(&server_options(&settings)).await;
+    let web = listener_address(&mut server.process, "http").await;
+    let slot = request_slot(&mut online_client(&server.endpoints, "romeo").await, "a", 1, "a/b").await;
+    let files = server.endpoints.admin_data_directory.join("files");
+    std::fs::rename(&files, files.with_extension("moved")).unwrap();
+    std::fs::write(&files, "not a directory").unwrap();
+    assert_eq!(put_file(web, &slot.put_path, b"1").await, 503);
+    wait_for_problem(&server, Some("files.directory")).await;
+    let checklist = server.endpoints.run_ctl_with_retry(&["checklist", "show"], "").await;
+    assert!(checklist.contains("upload\tattention"), "{checklist}");
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "needs MinIO: tests/run --full stores"]
-fn manual_works_with_minio_and_its_refusals_are_explained() {
-    run_async_test(async {
-        let (temporary, address) = (tempfile::tempdir().unwrap(), free_address(None));
-        let (directory, path) = (temporary.path(), temporary.path().display());
-        let identity = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
-        std::fs::write(directory.join("public.crt"), identity.cert.pem()).unwrap();
-        std::fs::write(directory.join("private.key"), identity.signing_key.serialize_pem()).unwrap();
-        std::fs::create_dir_all(directory.join("data/vesta-files")).unwrap();
-        let variables = [
-            ("ROOT_USER", "vesta"),
-            ("ROOT_PASSWORD", "long-secret"),
-            ("SITE_REGION", "eu-central-1"),
-            ("UPDATE", "off"),
-        ];
-        let environment = variables.map(|(name, value)| (format!("MINIO_{name}"), value.to_owned())).into();
-        let program = run_program(concat!(env!("CARGO_MANIFEST_DIR"), "/tool"), &["minio"]).await;
-        let line = format!("server --address {address} --console-address {} -S {path} {path}/data", free_address(None));
-        let (arguments, options) =
-            (Vec::from_iter(line.split(' ')), ProcessOptions { environment, ..Default::default() });
-        let mut minio =
-            Process::start_program("MinIO", program.trim().as_ref(), &arguments, &directory.join("log"), &options);
-        minio.wait_for_log("API: https").await;
+async fn manual_works_with_minio_and_its_refusals_are_explained() {
+    let (temporary, address) = (tempfile::tempdir().unwrap(), free_address(None));
+    let (directory, path) = (temporary.path(), temporary.path().display());
+    let identity = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
+    std::fs::write(directory.join("public.crt"), identity.cert.pem()).unwrap();
+    std::fs::write(directory.join("private.key"), identity.signing_key.serialize_pem()).unwrap();
+    std::fs::create_dir_all(directory.join("data/vesta-files")).unwrap();
+    let variables =
+        [("ROOT_USER", "vesta"), ("ROOT_PASSWORD", "long-secret"), ("SITE_REGION", "eu-central-1"), ("UPDATE", "off")];
+    let environment = variables.map(|(name, value)| (format!("MINIO_{name}"), value.to_owned())).into();
+    let program = run_program(concat!(env!("CARGO_MANIFEST_DIR"), "/tool"), &["minio"]).await;
+    let line = format!("server --address {address} --console-address {} -S {path} {path}/data", free_address(None));
+    let (arguments, options) = (Vec::from_iter(line.split(' ')), ProcessOptions { environment, ..Default::default() });
+    let mut minio =
+        Process::start_program("MinIO", program.trim().as_ref(), &arguments, &directory.join("log"), &options);
+    minio.wait_for_log("API: https").await;
 
-        let settings =
-            manual_settings(directory, &format!("https://{address}")) + &format!("s3_ca = '{path}/public.crt'");
-        check(directory, &settings).await.expect_success();
-        std::fs::write(directory.join("wrong"), "wrong").unwrap();
-        for (right, wrong, remedy) in [
-            ("s3_region", "#", "eu-central-1. Set files.s3_region"),
-            ("s3_ca", "#", "files.s3_ca"),
-            ("vesta-files", "wrong", "files.s3_bucket"),
-            ("\"vesta\"", "'wrong'", "files.s3_access_key_id"),
-            ("s3-secret", "wrong", "files.s3_secret_file"),
-            ("https:", "http:", "files.s3_endpoint"),
-            (&address.to_string(), &format!("{address}/vesta-files"), "without the bucket's name"),
-        ] {
-            expect_remedy(directory, &settings.replace(right, wrong), remedy).await;
-        }
-        let mut server = SingleServer::start_with(&server_options(&settings)).await;
-        let (web, bytes) = (listener_address(&mut server.process, "http").await, vec![7; 12_000_000]);
-        let slot = request_slot(&mut online_client(&server.endpoints, "romeo").await, "a", bytes.len(), "a/b").await;
-        assert_eq!(put_file(web, &slot.put_path, &bytes).await, 201);
-        assert!(get_file(web, &slot.get_path, None).await.bytes().await.unwrap() == bytes);
-    });
+    let settings = manual_settings(directory, &format!("https://{address}")) + &format!("s3_ca = '{path}/public.crt'");
+    check(directory, &settings).await.expect_success();
+    std::fs::write(directory.join("wrong"), "wrong").unwrap();
+    for (right, wrong, remedy) in [
+        ("s3_region", "#", "eu-central-1. Set files.s3_region"),
+        ("s3_ca", "#", "files.s3_ca"),
+        ("vesta-files", "wrong", "files.s3_bucket"),
+        ("\"vesta\"", "'wrong'", "files.s3_access_key_id"),
+        ("s3-secret", "wrong", "files.s3_secret_file"),
+        ("https:", "http:", "files.s3_endpoint"),
+        (&address.to_string(), &format!("{address}/vesta-files"), "without the bucket's name"),
+    ] {
+        expect_remedy(directory, &settings.replace(right, wrong), remedy).await;
+    }
+    let mut server = SingleServer::start_with(&server_options(&settings)).await;
+    let (web, bytes) = (listener_address(&mut server.process, "http").await, vec![7; 12_000_000]);
+    let slot = request_slot(&mut online_client(&server.endpoints, "romeo").await, "a", bytes.len(), "a/b").await;
+    assert_eq!(put_file(web, &slot.put_path, &bytes).await, 201);
+    assert!(get_file(web, &slot.get_path, None).await.bytes().await.unwrap() == bytes);
 }

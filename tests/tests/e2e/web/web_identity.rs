@@ -13,7 +13,6 @@ use tokio::task::JoinSet;
 use tokio_rustls::TlsAcceptor;
 use vesta_tests::pki::Ca;
 use vesta_tests::process::run_vesta_with_env;
-use vesta_tests::run_async_test;
 
 const GRANT: &str = "<AssumeRoleWithWebIdentityResponse><AssumeRoleWithWebIdentityResult><Credentials>\
     <AccessKeyId>temporary</AccessKeyId><SecretAccessKey>hush</SecretAccessKey><SessionToken>hush-session</SessionToken>\
@@ -55,39 +54,37 @@ async fn serve_s3(listener: TcpListener) -> std::io::Result<()> {
     axum::serve(listener, routes.layer(axum::middleware::map_request(require_session_token))).await
 }
 
-#[test]
-fn token_file_is_exchanged_for_bucket_credentials() {
-    run_async_test(async {
-        let directory = tempfile::tempdir().unwrap();
-        let ca = Ca::new(directory.path(), "ca");
-        ca.issue_for_loopback(directory.path());
-        let s3 = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let sts = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let s3_url = format!("http://{}", s3.local_addr().unwrap());
-        let sts_url = format!("https://{}", sts.local_addr().unwrap());
-        let mut mocks = JoinSet::new();
-        mocks.spawn(serve_s3(s3));
-        mocks.spawn(serve_sts(sts, tls_acceptor(directory.path())));
+#[tokio::test]
+async fn token_file_is_exchanged_for_bucket_credentials() {
+    let directory = tempfile::tempdir().unwrap();
+    let ca = Ca::new(directory.path(), "ca");
+    ca.issue_for_loopback(directory.path());
+    let s3 = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let sts = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let s3_url = format!("http://{}", s3.local_addr().unwrap());
+    let sts_url = format!("https://{}", sts.local_addr().unwrap());
+    let mut mocks = JoinSet::new();
+    mocks.spawn(serve_s3(s3));
+    mocks.spawn(serve_sts(sts, tls_acceptor(directory.path())));
 
-        let token_file = directory.path().join("token");
-        let variables = [
-            ("VESTA_FILES_S3_BUCKET", "vesta-files"),
-            ("VESTA_FILES_S3_ENDPOINT", &s3_url),
-            ("VESTA_FILES_S3_CA", ca.certificate_path.to_str().unwrap()),
-            ("AWS_ROLE_ARN", "arn:aws:iam::111122223333:role/vesta"),
-            ("AWS_WEB_IDENTITY_TOKEN_FILE", token_file.to_str().unwrap()),
-            ("AWS_ENDPOINT_URL_STS", &sts_url),
-            ("AWS_METADATA_ENDPOINT", &s3_url),
-            ("NO_PROXY", "127.0.0.1"),
-        ];
-        let check = async || run_vesta_with_env(&variables, &["check", "files"], "").await;
-        assert!(check().await.stderr.contains("Correct AWS_WEB_IDENTITY_TOKEN_FILE"));
-        for (token, remedy) in [("hush-foreign", "trust policy"), ("hush-misrouted", "STS is unavailable")] {
-            std::fs::write(&token_file, token).unwrap();
-            let output = check().await;
-            assert!(output.stderr.contains(remedy) && !output.stderr.contains("hush"), "{output:?}");
-        }
-        std::fs::write(&token_file, "hush-valid").unwrap();
-        check().await.expect_success();
-    });
+    let token_file = directory.path().join("token");
+    let variables = [
+        ("VESTA_FILES_S3_BUCKET", "vesta-files"),
+        ("VESTA_FILES_S3_ENDPOINT", &s3_url),
+        ("VESTA_FILES_S3_CA", ca.certificate_path.to_str().unwrap()),
+        ("AWS_ROLE_ARN", "arn:aws:iam::111122223333:role/vesta"),
+        ("AWS_WEB_IDENTITY_TOKEN_FILE", token_file.to_str().unwrap()),
+        ("AWS_ENDPOINT_URL_STS", &sts_url),
+        ("AWS_METADATA_ENDPOINT", &s3_url),
+        ("NO_PROXY", "127.0.0.1"),
+    ];
+    let check = async || run_vesta_with_env(&variables, &["check", "files"], "").await;
+    assert!(check().await.stderr.contains("Correct AWS_WEB_IDENTITY_TOKEN_FILE"));
+    for (token, remedy) in [("hush-foreign", "trust policy"), ("hush-misrouted", "STS is unavailable")] {
+        std::fs::write(&token_file, token).unwrap();
+        let output = check().await;
+        assert!(output.stderr.contains(remedy) && !output.stderr.contains("hush"), "{output:?}");
+    }
+    std::fs::write(&token_file, "hush-valid").unwrap();
+    check().await.expect_success();
 }
