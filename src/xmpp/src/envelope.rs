@@ -7,6 +7,7 @@
 use bytes::Bytes;
 
 use crate::element::{Element, ElementError};
+use crate::names::named_enum;
 use crate::stanza_error::StanzaError;
 use crate::{BareJid, Jid, escape_into, ns};
 
@@ -21,30 +22,7 @@ pub enum StanzaType {
     Iq(IqType),
 }
 
-macro_rules! stanza_types {
-    ($(#[$meta:meta])* $enum:ident { $($(#[$doc:meta])* $variant:ident = $name:literal,)* }) => {
-        $(#[$meta])*
-        #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-        pub enum $enum { $($(#[$doc])* $variant,)* }
-
-        impl $enum {
-            /// Every type.
-            pub const ALL: &[$enum] = &[$($enum::$variant,)*];
-
-            /// The value of the attribute `type`.
-            pub fn name(self) -> &'static str {
-                match self { $($enum::$variant => $name,)* }
-            }
-
-            /// The type with this attribute value.
-            pub fn from_name(name: &str) -> Option<Self> {
-                match name { $($name => Some($enum::$variant),)* _ => None }
-            }
-        }
-    };
-}
-
-stanza_types! {
+named_enum! {
     /// The `type` of a message (RFC 6121 §5.2.2). An unknown value counts as `normal`.
     MessageType {
         /// The default; written without attribute.
@@ -60,7 +38,7 @@ stanza_types! {
     }
 }
 
-stanza_types! {
+named_enum! {
     /// The `type` of a presence (RFC 6121 §4.7.1). No attribute means available.
     PresenceType {
         /// No attribute: the sender is available. `""` is never written.
@@ -82,7 +60,7 @@ stanza_types! {
     }
 }
 
-stanza_types! {
+named_enum! {
     /// The `type` of an IQ (RFC 6120 §8.2.3).
     IqType {
         /// A request for information.

@@ -52,6 +52,7 @@ pub mod framing;
 pub mod hash;
 pub mod jid;
 pub mod management;
+mod names;
 #[cfg(feature = "sasl")]
 pub mod negotiation;
 pub mod ns;

@@ -1,49 +1,25 @@
 //! RFC 6120 §8.3: stanza errors. Each answers one stanza, and the stream stays open.
 
-use crate::stream_error::conditions;
+use crate::names::named_enum;
 use crate::{Element, ns};
 
-/// The error type, which tells the sender of the failed stanza how to recover (RFC 6120 §8.3.2).
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum ErrorType {
-    /// Try again after authenticating or with other rights.
-    Auth,
-    /// Do not try again.
-    Cancel,
-    /// Proceed: the condition was only a warning.
-    Continue,
-    /// Try again with other data.
-    Modify,
-    /// Try again later.
-    Wait,
-}
-
-impl ErrorType {
-    /// The value of the attribute `type`.
-    pub fn name(self) -> &'static str {
-        match self {
-            ErrorType::Auth => "auth",
-            ErrorType::Cancel => "cancel",
-            ErrorType::Continue => "continue",
-            ErrorType::Modify => "modify",
-            ErrorType::Wait => "wait",
-        }
-    }
-
-    /// The type with this attribute value.
-    pub fn from_name(name: &str) -> Option<Self> {
-        Some(match name {
-            "auth" => ErrorType::Auth,
-            "cancel" => ErrorType::Cancel,
-            "continue" => ErrorType::Continue,
-            "modify" => ErrorType::Modify,
-            "wait" => ErrorType::Wait,
-            _ => return None,
-        })
+named_enum! {
+    /// The error type, which tells the sender of the failed stanza how to recover (RFC 6120 §8.3.2).
+    ErrorType {
+        /// Try again after authenticating or with other rights.
+        Auth = "auth",
+        /// Do not try again.
+        Cancel = "cancel",
+        /// Proceed: the condition was only a warning.
+        Continue = "continue",
+        /// Try again with other data.
+        Modify = "modify",
+        /// Try again later.
+        Wait = "wait",
     }
 }
 
-conditions! {
+named_enum! {
     /// The defined conditions of RFC 6120 §8.3.3.
     Condition {
         /// §8.3.3.1: the stanza does not conform to its payload's schema.

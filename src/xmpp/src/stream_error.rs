@@ -1,5 +1,6 @@
 //! RFC 6120 §4.9: stream errors. They end the stream.
 
+use crate::names::named_enum;
 use crate::{Element, ns};
 
 /// A stream error: its condition and an optional diagnostic text.
@@ -14,31 +15,7 @@ pub struct StreamError {
     pub detail: Option<Box<Element>>,
 }
 
-macro_rules! conditions {
-    ($(#[$meta:meta])* $enum:ident { $($(#[$doc:meta])* $variant:ident = $name:literal,)* }) => {
-        $(#[$meta])*
-        #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-        pub enum $enum { $($(#[$doc])* $variant,)* }
-
-        impl $enum {
-            /// Every condition, in the specification's order.
-            pub const ALL: &[$enum] = &[$($enum::$variant,)*];
-
-            /// The element's name.
-            pub fn name(self) -> &'static str {
-                match self { $($enum::$variant => $name,)* }
-            }
-
-            /// The condition with this element name.
-            pub fn from_name(name: &str) -> Option<Self> {
-                match name { $($name => Some($enum::$variant),)* _ => None }
-            }
-        }
-    };
-}
-pub(crate) use conditions;
-
-conditions! {
+named_enum! {
     /// The defined conditions of RFC 6120 §4.9.3.
     StreamCondition {
         /// §4.9.3.1: XML that cannot be processed.

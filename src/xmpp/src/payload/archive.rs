@@ -5,6 +5,7 @@ use super::data_form::{Field, FieldKind, Form, FormKind};
 use super::date_time::DateTime;
 use super::forwarded::Forwarded;
 use super::{PayloadError, boolean_attribute, expect_element, required_attribute, rsm};
+use crate::names::named_enum;
 use crate::{Element, Jid, ns};
 
 /// The `<query/>` of an IQ of type `set`: requests one page of an archive (§4.1).
@@ -85,15 +86,16 @@ pub struct Preferences {
     pub never: Vec<Jid>,
 }
 
-/// The attribute `default` of [`Preferences`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Policy {
-    /// Archive all messages.
-    Always,
-    /// Archive no messages.
-    Never,
-    /// Archive messages to and from contacts in the roster.
-    Roster,
+named_enum! {
+    /// The attribute `default` of [`Preferences`].
+    Policy {
+        /// Archive all messages.
+        Always = "always",
+        /// Archive no messages.
+        Never = "never",
+        /// Archive messages to and from contacts in the roster.
+        Roster = "roster",
+    }
 }
 
 impl Query {
@@ -304,22 +306,6 @@ impl Preferences {
             .with("default", self.default.name())
             .with_child(list("always", &self.always))
             .with_child(list("never", &self.never))
-    }
-}
-
-impl Policy {
-    /// The attribute's value.
-    pub fn name(self) -> &'static str {
-        match self {
-            Policy::Always => "always",
-            Policy::Never => "never",
-            Policy::Roster => "roster",
-        }
-    }
-
-    /// The policy with this attribute value.
-    pub fn from_name(name: &str) -> Option<Self> {
-        [Policy::Always, Policy::Never, Policy::Roster].into_iter().find(|policy| policy.name() == name)
     }
 }
 

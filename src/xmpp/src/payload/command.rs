@@ -2,6 +2,7 @@
 
 use super::data_form::Form;
 use super::{PayloadError, expect_element, required_attribute};
+use crate::names::named_enum;
 use crate::{Element, ns};
 
 /// A `<command/>`, as a request or a response.
@@ -19,30 +20,32 @@ pub struct Command {
     pub form: Option<Form>,
 }
 
-/// The action that a requester asks for.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Action {
-    /// Start the command, or continue with the default action.
-    Execute,
-    /// Cancel the command.
-    Cancel,
-    /// Return to the previous stage.
-    Previous,
-    /// Continue to the next stage.
-    Next,
-    /// Complete the command.
-    Complete,
+named_enum! {
+    /// The action that a requester asks for.
+    Action {
+        /// Start the command, or continue with the default action.
+        Execute = "execute",
+        /// Cancel the command.
+        Cancel = "cancel",
+        /// Return to the previous stage.
+        Previous = "prev",
+        /// Continue to the next stage.
+        Next = "next",
+        /// Complete the command.
+        Complete = "complete",
+    }
 }
 
-/// The status of a command's execution.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Status {
-    /// The responder waits for the form, whose submission completes the command.
-    Executing,
-    /// The command has completed.
-    Completed,
-    /// The command was canceled.
-    Canceled,
+named_enum! {
+    /// The status of a command's execution.
+    Status {
+        /// The responder waits for the form, whose submission completes the command.
+        Executing = "executing",
+        /// The command has completed.
+        Completed = "completed",
+        /// The command was canceled.
+        Canceled = "canceled",
+    }
 }
 
 impl Command {
@@ -85,40 +88,6 @@ impl Command {
     }
 }
 
-impl Action {
-    const ALL: [Action; 5] = [Action::Execute, Action::Cancel, Action::Previous, Action::Next, Action::Complete];
-
-    fn name(self) -> &'static str {
-        match self {
-            Action::Execute => "execute",
-            Action::Cancel => "cancel",
-            Action::Previous => "prev",
-            Action::Next => "next",
-            Action::Complete => "complete",
-        }
-    }
-
-    fn from_name(name: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|action| action.name() == name)
-    }
-}
-
-impl Status {
-    const ALL: [Status; 3] = [Status::Executing, Status::Completed, Status::Canceled];
-
-    fn name(self) -> &'static str {
-        match self {
-            Status::Executing => "executing",
-            Status::Completed => "completed",
-            Status::Canceled => "canceled",
-        }
-    }
-
-    fn from_name(name: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|status| status.name() == name)
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -126,7 +95,7 @@ mod tests {
 
     #[test]
     fn command_round_trips_through_xml() {
-        for (action, status) in Action::ALL.into_iter().zip(Status::ALL.into_iter().cycle()) {
+        for (&action, &status) in Action::ALL.iter().zip(Status::ALL.iter().cycle()) {
             let command = Command {
                 node: "config".into(),
                 session: Some("config:20020923T213616Z-700".into()),

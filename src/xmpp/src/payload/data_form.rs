@@ -1,6 +1,7 @@
 //! XEP-0004: Data Forms (version 2.13.2), with the `FORM_TYPE` of XEP-0068.
 
 use super::{PayloadError, child_text, expect_element, required_attribute};
+use crate::names::named_enum;
 use crate::{Element, ns};
 
 /// `<x xmlns='jabber:x:data'/>`.
@@ -20,42 +21,44 @@ pub struct Form {
     pub items: Vec<Vec<Field>>,
 }
 
-/// The attribute `type` of a form (§3.1).
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum FormKind {
-    /// A form to fill in.
-    Form,
-    /// A completed form.
-    Submit,
-    /// The submitter canceled the form.
-    Cancel,
-    /// Read-only result data.
-    Result,
+named_enum! {
+    /// The attribute `type` of a form (§3.1).
+    FormKind {
+        /// A form to fill in.
+        Form = "form",
+        /// A completed form.
+        Submit = "submit",
+        /// The submitter canceled the form.
+        Cancel = "cancel",
+        /// Read-only result data.
+        Result = "result",
+    }
 }
 
-/// The attribute `type` of a field (§3.3). A field of an unknown type is treated as a text field.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum FieldKind {
-    /// A boolean.
-    Boolean,
-    /// Read-only, human-readable text.
-    Fixed,
-    /// A value that is not shown to the user.
-    Hidden,
-    /// A list of JIDs.
-    JidMulti,
-    /// One JID.
-    JidSingle,
-    /// A list from which the user selects any number of options.
-    ListMulti,
-    /// A list from which the user selects one option.
-    ListSingle,
-    /// Lines of text.
-    TextMulti,
-    /// One line of text that must not be shown.
-    TextPrivate,
-    /// One line of text.
-    TextSingle,
+named_enum! {
+    /// The attribute `type` of a field (§3.3). A field of an unknown type is treated as a text field.
+    FieldKind {
+        /// A boolean.
+        Boolean = "boolean",
+        /// Read-only, human-readable text.
+        Fixed = "fixed",
+        /// A value that is not shown to the user.
+        Hidden = "hidden",
+        /// A list of JIDs.
+        JidMulti = "jid-multi",
+        /// One JID.
+        JidSingle = "jid-single",
+        /// A list from which the user selects any number of options.
+        ListMulti = "list-multi",
+        /// A list from which the user selects one option.
+        ListSingle = "list-single",
+        /// Lines of text.
+        TextMulti = "text-multi",
+        /// One line of text that must not be shown.
+        TextPrivate = "text-private",
+        /// One line of text.
+        TextSingle = "text-single",
+    }
 }
 
 /// A field, with its values.
@@ -209,57 +212,6 @@ impl FieldOption {
     }
 }
 
-impl FormKind {
-    fn name(self) -> &'static str {
-        match self {
-            FormKind::Form => "form",
-            FormKind::Submit => "submit",
-            FormKind::Cancel => "cancel",
-            FormKind::Result => "result",
-        }
-    }
-
-    fn from_name(name: &str) -> Option<Self> {
-        [FormKind::Form, FormKind::Submit, FormKind::Cancel, FormKind::Result]
-            .into_iter()
-            .find(|kind| kind.name() == name)
-    }
-}
-
-impl FieldKind {
-    const ALL: [FieldKind; 10] = [
-        FieldKind::Boolean,
-        FieldKind::Fixed,
-        FieldKind::Hidden,
-        FieldKind::JidMulti,
-        FieldKind::JidSingle,
-        FieldKind::ListMulti,
-        FieldKind::ListSingle,
-        FieldKind::TextMulti,
-        FieldKind::TextPrivate,
-        FieldKind::TextSingle,
-    ];
-
-    fn name(self) -> &'static str {
-        match self {
-            FieldKind::Boolean => "boolean",
-            FieldKind::Fixed => "fixed",
-            FieldKind::Hidden => "hidden",
-            FieldKind::JidMulti => "jid-multi",
-            FieldKind::JidSingle => "jid-single",
-            FieldKind::ListMulti => "list-multi",
-            FieldKind::ListSingle => "list-single",
-            FieldKind::TextMulti => "text-multi",
-            FieldKind::TextPrivate => "text-private",
-            FieldKind::TextSingle => "text-single",
-        }
-    }
-
-    fn from_name(name: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|kind| kind.name() == name)
-    }
-}
-
 /// XEP-0122 §3: the `<validate/>` element for a non-negative integer.
 fn non_negative_integer_validation() -> Element {
     let range = Element::new(ns::DATA_VALIDATION, "range").with("min", "0");
@@ -325,7 +277,7 @@ mod tests {
 
     #[test]
     fn every_field_type_round_trips_through_its_name() {
-        for kind in FieldKind::ALL {
+        for &kind in FieldKind::ALL {
             assert_eq!(FieldKind::from_name(kind.name()), Some(kind));
         }
     }

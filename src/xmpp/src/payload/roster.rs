@@ -5,6 +5,7 @@
 use std::collections::HashSet;
 
 use super::{PayloadError, boolean_attribute, expect_element, required_jid};
+use crate::names::named_enum;
 use crate::{Element, Jid, ns};
 
 /// The payload of a roster get, its result, a roster set and a roster push (RFC 6121 §2.1.1).
@@ -34,20 +35,22 @@ pub struct Item {
     pub approved: bool,
 }
 
-/// The attribute `subscription` (RFC 6121 §2.1.2.5).
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub enum Subscription {
-    /// There is no subscription in either direction. Also used if the attribute is absent or unknown.
-    #[default]
-    None,
-    /// The user is subscribed to the contact's presence.
-    To,
-    /// The contact is subscribed to the user's presence.
-    From,
-    /// The subscription is mutual.
-    Both,
-    /// The item is to be removed, or was.
-    Remove,
+named_enum! {
+    /// The attribute `subscription` (RFC 6121 §2.1.2.5).
+    #[derive(Default)]
+    Subscription {
+        /// There is no subscription in either direction. Also used if the attribute is absent or unknown.
+        #[default]
+        None = "none",
+        /// The user is subscribed to the contact's presence.
+        To = "to",
+        /// The contact is subscribed to the user's presence.
+        From = "from",
+        /// The subscription is mutual.
+        Both = "both",
+        /// The item is to be removed, or was.
+        Remove = "remove",
+    }
 }
 
 impl Roster {
@@ -115,31 +118,6 @@ impl Item {
             .with_optional("ask", self.ask.then_some("subscribe"))
             .with_optional("approved", self.approved.then_some("true"))
             .with_children(groups)
-    }
-}
-
-impl Subscription {
-    /// The attribute's value.
-    pub fn name(self) -> &'static str {
-        match self {
-            Subscription::None => "none",
-            Subscription::To => "to",
-            Subscription::From => "from",
-            Subscription::Both => "both",
-            Subscription::Remove => "remove",
-        }
-    }
-
-    /// The state with this attribute value.
-    pub fn from_name(name: &str) -> Option<Self> {
-        Some(match name {
-            "none" => Subscription::None,
-            "to" => Subscription::To,
-            "from" => Subscription::From,
-            "both" => Subscription::Both,
-            "remove" => Subscription::Remove,
-            _ => return None,
-        })
     }
 }
 

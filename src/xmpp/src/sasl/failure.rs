@@ -1,9 +1,9 @@
 //! RFC 6120 §6.5: SASL errors. The stream stays open, and the peer may try again.
 
-use crate::stream_error::conditions;
+use crate::names::named_enum;
 use crate::{Element, ns};
 
-conditions! {
+named_enum! {
     /// The defined conditions of RFC 6120 §6.5.
     SaslCondition {
         /// §6.5.1: the peer aborted the exchange.

@@ -16,6 +16,7 @@ pub mod server;
 #[cfg(test)]
 pub(crate) mod tests;
 
+use crate::names::named_enum;
 use crate::{BareJid, Secret};
 pub use failure::{SaslCondition, SaslFailure};
 pub use message::{PASSWORD_BYTES_MAX, decode_base64, encode_base64, prepare_password};
@@ -84,13 +85,14 @@ impl Mechanism {
     }
 }
 
-/// A type of channel binding.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum ChannelBindingType {
-    /// `tls-exporter` (RFC 9266), which requires TLS 1.3.
-    TlsExporter,
-    /// RFC 5929 §4: hash of the server's certificate.
-    TlsServerEndPoint,
+named_enum! {
+    /// A type of channel binding. The stronger one comes first.
+    ChannelBindingType {
+        /// `tls-exporter` (RFC 9266), which requires TLS 1.3.
+        TlsExporter = "tls-exporter",
+        /// RFC 5929 §4: hash of the server's certificate.
+        TlsServerEndPoint = "tls-server-end-point",
+    }
 }
 
 /// The channel binding data of one TLS connection. Empty without TLS.
@@ -100,24 +102,6 @@ pub struct ChannelBindings {
     pub tls_exporter: Option<Vec<u8>>,
     /// The hash of the server's certificate (RFC 5929 §4.1).
     pub tls_server_end_point: Option<Vec<u8>>,
-}
-
-impl ChannelBindingType {
-    /// Both types, the stronger first.
-    pub const ALL: &[ChannelBindingType] = &[ChannelBindingType::TlsExporter, ChannelBindingType::TlsServerEndPoint];
-
-    /// The registered name.
-    pub fn name(self) -> &'static str {
-        match self {
-            ChannelBindingType::TlsExporter => "tls-exporter",
-            ChannelBindingType::TlsServerEndPoint => "tls-server-end-point",
-        }
-    }
-
-    /// The type with this registered name.
-    pub fn from_name(name: &str) -> Option<Self> {
-        Self::ALL.iter().copied().find(|kind| kind.name() == name)
-    }
 }
 
 impl ChannelBindings {
