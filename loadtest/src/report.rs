@@ -27,6 +27,12 @@ impl Report {
         self
     }
 
+    /// Adds the tally's counters with these names.
+    #[must_use]
+    pub fn with_counts(self, names: &[&str], tally: &Tally) -> Self {
+        names.iter().fold(self, |report, name| report.with(name, tally.count(name)))
+    }
+
     /// Adds a number, rounded to an integer from 100 up and to three decimals below that.
     #[must_use]
     pub fn with_number(self, name: &str, value: f64) -> Self {

@@ -133,8 +133,7 @@ impl ChatScenario {
             .with_latencies(&run.tally.latencies)
             .with_named_latencies(ACK_LATENCY_NAME, &run.tally)
             .with_timeline(&run.tally);
-        let counts = ["lost", "doubled", "overtaken", "refused", "unsent", "unacknowledged"];
-        counts.into_iter().fold(report, |report, name| report.with(name, run.tally.count(name)))
+        report.with_counts(&["lost", "doubled", "overtaken", "refused", "unsent", "unacknowledged"], &run.tally)
     }
 
     /// Runs the scenario. `remote` has the receivers' server and accounts, if they are not the senders'.

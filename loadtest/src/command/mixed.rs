@@ -110,8 +110,10 @@ impl Scenario for MixedScenario {
             .with_number("server_cpu_percent", cost.server_usage.cpu_seconds() / cost.elapsed.as_secs_f64() * 100.0)
             .with_latencies(&run.tally.latencies)
             .with_timeline(&run.tally);
-        let counts = ["messages_sent", "messages_received", "presences_sent", "presences_received", "logins"];
-        Ok(counts.into_iter().fold(report, |report, name| report.with(name, run.tally.count(name))))
+        Ok(report.with_counts(
+            &["messages_sent", "messages_received", "presences_sent", "presences_received", "logins"],
+            &run.tally,
+        ))
     }
 }
 

@@ -122,8 +122,7 @@ impl Scenario for OfflineScenario {
             .with_latencies(&run.tally.latencies)
             .with_named_latencies(ACK_LATENCY_NAME, &run.tally)
             .with_timeline(&run.tally);
-        let counts = ["lost", "doubled", "overtaken", "refused"];
-        Ok(counts.into_iter().fold(report, |report, name| report.with(name, run.tally.count(name))))
+        Ok(report.with_counts(&["lost", "doubled", "overtaken", "refused"], &run.tally))
     }
 }
 

@@ -79,8 +79,7 @@ impl Scenario for PresenceScenario {
             .with_cost("deliveries", run.tally.event_count(), &run.cost())
             .with_latencies(&run.tally.latencies)
             .with_timeline(&run.tally);
-        let counts = ["lost", "doubled", "overtaken"];
-        Ok(counts.into_iter().fold(report, |report, name| report.with(name, run.tally.count(name))))
+        Ok(report.with_counts(&["lost", "doubled", "overtaken"], &run.tally))
     }
 }
 

@@ -120,8 +120,6 @@ impl Scenario for PubsubScenario {
             .with_cost("deliveries", run.tally.event_count(), &run.cost())
             .with_latencies(&run.tally.latencies)
             .with_timeline(&run.tally);
-        Ok(["lost", "doubled", "overtaken", "disordered"]
-            .into_iter()
-            .fold(report, |report, name| report.with(name, run.tally.count(name))))
+        Ok(report.with_counts(&["lost", "doubled", "overtaken", "disordered"], &run.tally))
     }
 }

@@ -126,8 +126,7 @@ impl Scenario for RoomsScenario {
             Some(_) => report.with("speakers", self.speaker_count()),
             None => report,
         };
-        let counts = ["lost", "doubled", "overtaken", "disordered"];
-        Ok(counts.into_iter().fold(report, |report, name| report.with(name, run.tally.count(name))))
+        Ok(report.with_counts(&["lost", "doubled", "overtaken", "disordered"], &run.tally))
     }
 }
 

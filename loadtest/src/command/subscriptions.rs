@@ -105,8 +105,7 @@ impl Scenario for SubscriptionsScenario {
             .with("bytes", self.bytes)
             .with_cost("messages", run.tally.event_count() / self.online.get() as u64, &run.cost())
             .with_latencies(&run.tally.latencies);
-        let counts = ["lost", "doubled", "overtaken", "disordered"];
-        Ok(counts.into_iter().fold(report, |report, name| report.with(name, run.tally.count(name))))
+        Ok(report.with_counts(&["lost", "doubled", "overtaken", "disordered"], &run.tally))
     }
 }
 

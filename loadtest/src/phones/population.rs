@@ -156,11 +156,8 @@ impl Population {
 /// Adds the messages' latencies, and the counts that show whether the server has done all the work.
 pub fn with_phone_figures(report: Report, run: &RunResults) -> Report {
     let report = report.with_named_latencies("interrupted_message", &run.tally);
-    ["sent", "presences", "notifications", "refused", "login_retries", "resumed", "not_resumed"]
-        .into_iter()
-        .fold(report.with_named_latencies("message", &run.tally), |report, name| {
-            report.with(name, run.tally.count(name))
-        })
+    let counts = ["sent", "presences", "notifications", "refused", "login_retries", "resumed", "not_resumed"];
+    report.with_named_latencies("message", &run.tally).with_counts(&counts, &run.tally)
 }
 
 #[cfg(test)]
