@@ -22,14 +22,9 @@ pub async fn create_database() -> String {
 
 async fn create_database_on(server: &str, name: &str) -> String {
     let (base, _) = server.rsplit_once('/').expect("a URL with a database");
-    let output = Command::new("psql")
-        // A server that outlives a run may still have this database from an earlier process with the same id.
-        .args(["--quiet", "--no-psqlrc", "-c", &format!("DROP DATABASE IF EXISTS {name}")])
-        .args(["-c", &format!("CREATE DATABASE {name}"), server])
-        .output()
-        .await
-        .expect("psql is installed (Debian: postgresql-client)");
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    // A server that outlives a run may still have this database from an earlier process with the same id.
+    execute_sql(server, &format!("DROP DATABASE IF EXISTS {name}")).await;
+    execute_sql(server, &format!("CREATE DATABASE {name}")).await;
     format!("{base}/{name}")
 }
 

@@ -50,12 +50,6 @@ impl Providers {
         std::fs::read_to_string(self.directory().join("push.toml")).expect("the script has written it")
     }
 
-    /// One more app, to append to [`Providers::config`].
-    pub fn app_config(&self, name: &str) -> String {
-        let config = self.config().replace("\"chat\"", &format!("{name:?}"));
-        config[config.find("[[push.apps]]").expect("an app")..].into()
-    }
-
     /// Creates a Web Push subscription.
     pub async fn subscribe(&self, name: &str) -> Subscription {
         let response = self.call("subscribe", json!({ "name": name })).await;

@@ -11,7 +11,9 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
 use tokio_util::sync::CancellationToken;
 use vesta_client::xmpp::{BareJid, Envelope, Jid, MessageType, PresenceType, StanzaType, ns};
-use vesta_client::{Backoff, Client, Config, Error, Event, Events, Keepalive, StreamManagementConfig, stanza};
+use vesta_client::{
+    Backoff, Client, Config, Error, Event, Events, Keepalive, Security, StreamManagementConfig, stanza,
+};
 
 use super::check::ArchiveMode;
 use super::history::{self, AccountHistory, ArchivedMessage, History};
@@ -121,17 +123,21 @@ impl EventRecorder {
 /// Configures a client that knows every server address and prefers the one chosen by `number`. Its timeouts are short, so that it notices
 /// faults quickly.
 pub(super) fn failover_config(access: &Endpoints, address: &str, number: usize) -> Config {
-    let mut config = access.client_config(address, number);
-    for other in 1..access.starttls_addresses.len() {
-        let server = access.starttls_addresses[(number + other) % access.starttls_addresses.len()];
-        config = config.with_server(server.ip().to_string(), server.port(), vesta_client::Security::StartTls);
-    }
+    let mut config = config_preferring_manager(access, address, number);
     config.keepalive = Keepalive::Ping(Duration::from_secs(2));
     config.timeouts.connect = Duration::from_secs(2);
     config.timeouts.negotiate = Duration::from_secs(8);
     config.reconnect =
         Some(Backoff { first: Duration::from_millis(100), longest: Duration::from_secs(1), attempts_max: None });
     config
+}
+
+/// A client configuration that tries the address at index `manager` first, then the others.
+pub(super) fn config_preferring_manager(access: &Endpoints, account: &str, manager: usize) -> Config {
+    let config = access.client_config(account, manager);
+    let others = (1..access.starttls_addresses.len())
+        .map(|other| access.starttls_addresses[(manager + other) % access.starttls_addresses.len()]);
+    others.fold(config, |config, other| config.with_server(other.ip().to_string(), other.port(), Security::StartTls))
 }
 
 pub(super) fn account_jid(number: u32) -> BareJid {

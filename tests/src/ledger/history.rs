@@ -91,3 +91,10 @@ pub enum Event {
     /// The client bound a new session.
     NewSession,
 }
+
+impl Event {
+    /// The message that the client received, if that is the event.
+    pub fn received(&self) -> Option<TestMessage> {
+        if let Event::Received(message) = self { Some(*message) } else { None }
+    }
+}

@@ -195,13 +195,10 @@ impl RoomWorkload {
         for (room, members) in self.occupants_by_room.iter().enumerate() {
             let archive = read_archive(&members[0].room, &self.run_id).await;
             let archived_messages: Vec<_> = archive.iter().filter_map(|row| row.test_message.clone().ok()).collect();
+            let check =
+                |received: &[_]| find_violations(&occupant_history(room_number(room), members, received, &archive));
             // One check covers all occupants that received exactly the archived messages.
-            violations.extend(find_violations(&occupant_history(
-                room_number(room),
-                members,
-                &archived_messages,
-                &archive,
-            )));
+            violations.extend(check(&archived_messages));
             for listener in members {
                 let received = received_messages(&listener.recorder);
                 if received != archived_messages {
@@ -210,12 +207,7 @@ impl RoomWorkload {
                         listener.account_number
                     );
                     violations.push(Violation { rule: Rule::InOrder, description });
-                    violations.extend(find_violations(&occupant_history(
-                        room_number(room),
-                        members,
-                        &received,
-                        &archive,
-                    )));
+                    violations.extend(check(&received));
                 }
                 let membership_changes =
                     listener.recorder.membership_changes.lock().expect("the mutex is not poisoned").clone();
@@ -314,11 +306,7 @@ async fn log_in_and_join(
 /// The messages that an occupant has received, in order.
 fn received_messages(record: &EventRecorder) -> Vec<TestMessage> {
     let events = record.events.lock().expect("the mutex is not poisoned");
-    let test_message = |event: &history::Event| match event {
-        history::Event::Received(test_message) => Some(*test_message),
-        _ => None,
-    };
-    events.iter().filter_map(test_message).collect()
+    events.iter().filter_map(history::Event::received).collect()
 }
 
 /// A room's history from one occupant's view.

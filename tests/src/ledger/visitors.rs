@@ -6,8 +6,9 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use vesta_client::xmpp::stream_error::StreamCondition;
-use vesta_client::{Client, Config, Error, Event, Security};
+use vesta_client::{Client, Config, Error, Event};
 
+use super::clients::config_preferring_manager;
 use crate::deployment::{DOMAIN, Endpoints};
 
 /// A set of accounts that each log in repeatedly.
@@ -69,14 +70,6 @@ impl LoginProbes {
         }
         sum
     }
-}
-
-/// A client configuration that tries the address at index `manager` first, then the others.
-fn config_preferring_manager(access: &Endpoints, account: &str, manager: usize) -> Config {
-    let config = access.client_config(account, manager);
-    let others = (1..access.starttls_addresses.len())
-        .map(|other| access.starttls_addresses[(manager + other) % access.starttls_addresses.len()]);
-    others.fold(config, |config, other| config.with_server(other.ip().to_string(), other.port(), Security::StartTls))
 }
 
 impl LoginStats {

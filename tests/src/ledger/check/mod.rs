@@ -123,18 +123,10 @@ impl<'a> HistoryIndex<'a> {
         };
         Self {
             history,
-            sent_messages: collect_messages(|event| {
-                if let Event::Sent(test_message) = event { Some(*test_message) } else { None }
-            }),
-            acked_messages: collect_messages(|event| {
-                if let Event::Acked(test_message) = event { Some(*test_message) } else { None }
-            }),
-            bounced_messages: collect_messages(|event| {
-                if let Event::Bounced(test_message) = event { Some(*test_message) } else { None }
-            }),
-            received_messages: collect_messages(|event| {
-                if let Event::Received(test_message) = event { Some(*test_message) } else { None }
-            }),
+            sent_messages: collect_messages(|event| if let Event::Sent(it) = event { Some(*it) } else { None }),
+            acked_messages: collect_messages(|event| if let Event::Acked(it) = event { Some(*it) } else { None }),
+            bounced_messages: collect_messages(|event| if let Event::Bounced(it) = event { Some(*it) } else { None }),
+            received_messages: collect_messages(Event::received),
         }
     }
 

@@ -13,15 +13,9 @@ pub(super) fn reordered_messages(index: &HistoryIndex<'_>) -> Vec<String> {
         for (test_message, newest) in find_out_of_order(index.archived_messages(owner, account)) {
             violations.push(format!("{test_message:?} follows {newest} in the archive of {owner}"));
         }
-        let received = account
-            .events
-            .iter()
-            .filter_map(|it| if let Event::Received(test_message) = it { Some(*test_message) } else { None });
-        violations.extend(
-            find_out_of_order(received)
-                .into_iter()
-                .map(|(test_message, newest)| format!("{test_message:?} was delivered after {newest}")),
-        );
+        for (test_message, newest) in find_out_of_order(account.events.iter().filter_map(Event::received)) {
+            violations.push(format!("{test_message:?} was delivered after {newest}"));
+        }
     }
     violations
 }
