@@ -1,19 +1,15 @@
 //! Tests logins of clients built on other libraries: go-sendxmpp (go-xmpp), libstrophe, and slixmpp with passwords that SASLprep changes.
 
-use std::path::{Path, PathBuf};
-
 use tokio::process::Command;
 use vesta_client::xmpp::ns;
 use vesta_tests::deployment::{DOMAIN, Endpoints, PASSWORD, SingleServer};
 use vesta_tests::player::TestClient;
 use vesta_tests::with_timeout;
 
+use crate::fixtures::test_source_path;
+
 /// SASLprep changes the micro sign, the ligature and the fraction.
 const SASLPREP_SENSITIVE_PASSWORD: &str = "5\u{b5}m-\u{fb01}ve \u{bd}";
-
-fn test_source_path(path: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join(path)
-}
 
 async fn run_to_success(command: &mut Command) {
     let output = with_timeout("the program to end", command.kill_on_drop(true).output())

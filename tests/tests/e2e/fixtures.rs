@@ -1,10 +1,16 @@
-//! The accounts and client actions that many end-to-end tests share.
+//! The set-up, commands and client actions that many end-to-end tests share.
 
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use vesta_tests::deployment::{Cluster, DOMAIN};
+use serde_json::Value;
+use tokio::net::{TcpSocket, TcpStream};
+use vesta_client::Config;
+use vesta_tests::deployment::{Cluster, DOMAIN, Endpoints, SingleServer};
 use vesta_tests::player::{TestClient, subscribe};
 use vesta_tests::{poll_until, with_timeout};
+use vesta_xmpp::Element;
 
 /// The indices of the two connection managers.
 pub const MANAGER_A: usize = 0;
@@ -72,4 +78,62 @@ pub async fn retry_login(cluster: &Cluster, name: &str, resource: &str, manager:
 pub fn start_timer(label: &str) -> impl FnOnce() + use<'_> {
     let started_at = Instant::now();
     move || println!("{label}: {} ms", started_at.elapsed().as_millis())
+}
+
+/// Creates an account and brings it online with the resource `pc`.
+pub async fn new_user(access: &Endpoints, name: &str, manager: usize) -> TestClient {
+    access.add_user(&format!("{name}@{DOMAIN}")).await;
+    TestClient::new_online(name, access.client_config(&format!("{name}@{DOMAIN}/pc"), manager)).await
+}
+
+pub fn to_xml(element: &Element) -> String {
+    String::from_utf8_lossy(&element.to_bytes("")).replace('"', "'")
+}
+
+pub async fn wait_for_text(player: &mut TestClient, words: &str) -> Element {
+    player.wait_for(words, |it| to_xml(it).contains(words)).await
+}
+
+/// Runs `vesta ctl` with `command`, split at spaces, and returns its output.
+pub async fn run_ctl(access: &Endpoints, command: &str) -> String {
+    access.run_ctl_with_retry(&Vec::from_iter(command.split(' ')), "").await
+}
+
+pub async fn ctl_json(access: &Endpoints, command: &str) -> Value {
+    serde_json::from_str(&run_ctl(access, &format!("--json {command}")).await).expect("JSON")
+}
+
+/// Opens a stream over TLS without authenticating. Returns the client and the stream features.
+pub async fn open_tls_stream(config: Config) -> (TestClient, Element) {
+    let mut player = TestClient::new("client", config);
+    player.connect().await;
+    player.start_tls().await;
+    player.open_stream().await;
+    let features = player.receive_element().await;
+    (player, features)
+}
+
+pub async fn restart(server: &mut SingleServer) {
+    server.process.terminate().await;
+    server.restart().await;
+}
+
+pub fn write_file(directory: &Path, name: &str, text: &str) -> String {
+    std::fs::write(directory.join(name), text).expect("a writable directory");
+    directory.join(name).display().to_string()
+}
+
+pub fn test_source_path(path: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join(path)
+}
+
+/// Connects from 127.0.0.`source`.
+pub async fn connect_from(source: u8, to: SocketAddr) -> TcpStream {
+    let socket = TcpSocket::new_v4().expect("a socket");
+    socket.bind(([127, 0, 0, source], 0).into()).expect("a loopback address");
+    socket.connect(to).await.expect("the listener is open")
+}
+
+pub async fn provider_of(access: &Endpoints, name: &str) -> Value {
+    ctl_json(access, &format!("user show {}", account_jid(name))).await["provider"].take()
 }

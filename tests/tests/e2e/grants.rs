@@ -3,9 +3,7 @@
 use vesta_tests::deployment::{Cluster, Endpoints, SingleServer};
 use vesta_tests::player::TestClient;
 
-use crate::fixtures::account_jid;
-use crate::login::to_xml;
-use crate::plugins::run_ctl;
+use crate::fixtures::{account_jid, run_ctl, to_xml};
 
 const PUBSUB_NS: &str = "http://jabber.org/protocol/pubsub";
 /// PEP nodes, each named after its access model. The last one is open, but bans the user under test.

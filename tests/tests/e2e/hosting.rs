@@ -9,6 +9,8 @@ use vesta_tests::deployment::{DOMAIN, Options, SingleServer, free_address};
 use vesta_tests::process::{Process, ProcessOptions, system_program, vesta_binary_path};
 use vesta_tests::{http, poll_until, with_timeout};
 
+use crate::fixtures::connect_from;
+
 /// Opens a stream from the loopback address `127.0.0.HOST`. `None` if the connection is closed without a stream header.
 async fn open_stream(server: SocketAddr, host: u8, prefix: &str) -> Option<TcpStream> {
     let socket = TcpSocket::new_v4().expect("a socket");
@@ -119,9 +121,7 @@ async fn sighup_reloads_the_log_level_and_survives_an_invalid_file() {
 
 /// Whether a listener gives its usual answer to a greeting that follows a PROXY protocol header from `127.0.0.HOST`.
 async fn accepts_proxy_header(listener: SocketAddr, host: u8, greeting: &str, usual_answer: &str) -> bool {
-    let socket = TcpSocket::new_v4().expect("a socket");
-    socket.bind((Ipv4Addr::new(127, 0, 0, host), 0).into()).expect("a loopback address");
-    let mut stream = socket.connect(listener).await.expect("a connection");
+    let mut stream = connect_from(host, listener).await;
     let request = format!("PROXY TCP4 192.0.2.1 127.0.0.1 1 2\r\n{greeting}");
     stream.write_all(request.as_bytes()).await.expect("an open connection");
     let mut answer = Vec::new();

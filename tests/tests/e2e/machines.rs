@@ -20,7 +20,9 @@ use vesta_tests::player::TestClient;
 use vesta_tests::{http, poll_until, postgres, sandbox, with_timeout};
 
 use crate::disks::{FAULTY_ROUTER, log_in_until_router_exits, run_shell, start_cluster_with_users};
-use crate::fixtures::{MANAGER_A, MANAGER_B, account_jid, add_test_accounts, online_client, send_until_delivered};
+use crate::fixtures::{
+    MANAGER_A, MANAGER_B, account_jid, add_test_accounts, online_client, send_until_delivered, test_source_path,
+};
 use crate::ledger::{MESSAGES_BETWEEN_FAULTS, SEND_INTERVAL, run_with_faults, start_testbed};
 
 /// Restarts a node with a clock that the returned file can skew: see `wrong_clock.c`.
@@ -75,10 +77,6 @@ async fn f10_clock_jumps_and_drift_cause_no_disconnects_or_elections() {
     };
     let skews = [(3600, 0), (0, 0), (-3600, 0), (0, 10)];
     run_with_faults(start_testbed(cluster, database, url, SEND_INTERVAL).await, &skews, skew_clocks).await;
-}
-
-fn test_source_path(name: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join(name)
 }
 
 /// Limits a process to 10% of the time with SIGSTOP and SIGCONT, until the result is dropped.

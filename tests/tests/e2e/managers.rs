@@ -6,9 +6,7 @@ use vesta_tests::process::run_vesta;
 use vesta_tests::redis::Redis;
 use vesta_tests::{http, poll_until};
 
-fn account_jid(name: &str) -> String {
-    format!("{name}@{DOMAIN}")
-}
+use crate::fixtures::account_jid;
 
 /// Waits until a connection manager's metrics report that its limits are shared through Redis, or not shared, as `is_shared` says.
 async fn wait_for_shared_limits_state(node: &Node, is_shared: bool) {

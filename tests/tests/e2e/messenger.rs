@@ -9,19 +9,12 @@ use vesta_tests::player::TestClient;
 use vesta_tests::process::{Process, ProcessOptions, system_program};
 use vesta_tests::{poll_until, postgres};
 
+use crate::fixtures::{new_user, to_xml};
+
 const PUBSUB_SERVICE: &str = "pubsub.vesta.example";
 
 async fn log_in(access: &Endpoints, name: &str, manager: usize) -> TestClient {
     TestClient::new_online(name, access.client_config(&format!("{name}@{DOMAIN}/pc"), manager)).await
-}
-
-async fn new_user(access: &Endpoints, name: &str, manager: usize) -> TestClient {
-    access.add_user(&format!("{name}@{DOMAIN}")).await;
-    log_in(access, name, manager).await
-}
-
-fn to_xml(element: &Element) -> String {
-    String::from_utf8_lossy(&element.to_bytes("")).replace('"', "'")
 }
 
 /// Waits for a stanza that contains all of these words.

@@ -9,9 +9,7 @@ use vesta_tests::process::{Output, run_vesta};
 use vesta_tests::{http, poll_until};
 use vesta_xmpp::ns;
 
-fn account_jid(name: &str) -> String {
-    format!("{name}@{DOMAIN}")
-}
+use crate::fixtures::account_jid;
 
 #[tokio::test]
 #[ignore = "needs PostgreSQL: tests/run"]

@@ -8,7 +8,7 @@ use vesta_tests::ledger::clients::{Workload, WorkloadClients};
 use vesta_tests::prometheus::Prometheus;
 use vesta_tests::{http, poll_until, postgres};
 
-use crate::login::ctl_json;
+use crate::fixtures::ctl_json;
 
 const DETECTION_TIME: Duration = Duration::from_secs(120);
 /// As on a full volume, new messages fail while reads and small updates work.

@@ -7,7 +7,7 @@ use vesta_tests::http::fetch_metric;
 use vesta_tests::player::TestClient;
 use vesta_tests::poll_until;
 
-use crate::login::{open_tls_stream, to_xml};
+use crate::fixtures::{open_tls_stream, to_xml};
 
 const ROOM: &str = "garden@rooms.vesta.example";
 

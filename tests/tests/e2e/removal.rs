@@ -5,20 +5,13 @@ use vesta_tests::deployment::{Cluster, DOMAIN, Endpoints, Options};
 use vesta_tests::player::TestClient;
 use vesta_tests::{poll_until, postgres};
 
+use crate::fixtures::{account_jid, new_user};
+
 /// Enough rooms that every router leads the shard of at least one.
 const ROOM_COUNT: usize = 12;
 
-fn account_jid(name: &str) -> String {
-    format!("{name}@{DOMAIN}")
-}
-
 fn room_jid(owner: &str, number: usize) -> String {
     format!("{owner}{number}@rooms.{DOMAIN}")
-}
-
-async fn new_user(access: &Endpoints, name: &str) -> TestClient {
-    access.add_user(&account_jid(name)).await;
-    TestClient::new_online(name, access.client_config(&format!("{}/pc", account_jid(name)), 0)).await
 }
 
 /// Sends a join presence, and returns the room's answer.
@@ -29,7 +22,7 @@ async fn join(player: &mut TestClient, room: &str) -> Element {
 }
 
 async fn create_owner_of_members_only_rooms(access: &Endpoints, name: &str) -> TestClient {
-    let mut owner = new_user(access, name).await;
+    let mut owner = new_user(access, name, 0).await;
     let fields = ["persistentroom", "membersonly"]
         .map(|it| format!("<field var='muc#roomconfig_{it}'><value>1</value></field>"));
     let form = format!(
@@ -45,7 +38,7 @@ async fn create_owner_of_members_only_rooms(access: &Endpoints, name: &str) -> T
 }
 
 async fn assert_recreated_account_cannot_join(access: &Endpoints, name: &str) {
-    let mut newcomer = new_user(access, name).await;
+    let mut newcomer = new_user(access, name, 0).await;
     for room in (0..ROOM_COUNT).map(|number| room_jid(name, number)) {
         let answer = join(&mut newcomer, &room).await;
         assert!(format!("{answer:?}").contains("registration-required"), "{answer:?}");
@@ -59,7 +52,7 @@ async fn removal_revokes_affiliations_and_stores_no_unacked_message() {
     let mut juliet = create_owner_of_members_only_rooms(&cluster.endpoints, "juliet").await;
     juliet.send(&format!("<enable xmlns='{}'/>", ns::STREAM_MANAGEMENT)).await;
     juliet.wait_for("<enabled/>", |it| it.name() == "enabled").await;
-    let mut romeo = new_user(&cluster.endpoints, "romeo").await;
+    let mut romeo = new_user(&cluster.endpoints, "romeo", 0).await;
     let message = |id| format!("<message type='chat' id='{id}' to='{}'><body>Hi</body></message>", juliet.address());
     romeo.send(&(1..=1_000).map(message).collect::<String>()).await;
     juliet.wait_for("the last message", |it| it.attribute("id") == Some("1000")).await;

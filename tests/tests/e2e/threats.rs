@@ -10,13 +10,11 @@ use vesta_tests::player::{Incoming, TestClient, stream_header};
 use vesta_tests::raw::{RawConnection, TlsOffer, connect_direct_tls};
 use vesta_tests::with_timeout;
 
+use crate::fixtures::{account_jid, open_tls_stream};
+
 /// The memory growth that these tests allow in a process that no longer holds any of their data: buffers, caches and the allocator's
 /// reserve. Without limits, the data sent would take many times as much.
 const MEMORY_GROWTH_BYTES_MAX: u64 = 96 * 1024 * 1024;
-
-fn account_jid(name: &str) -> String {
-    format!("{name}@{DOMAIN}")
-}
 
 async fn log_in(single: &SingleServer, name: &str, resource: &str) -> TestClient {
     TestClient::new_logged_in(name, single.endpoints.client_config(&format!("{}/{resource}", account_jid(name)), 0))
@@ -240,11 +238,7 @@ async fn failed_login_replies(single: &SingleServer, mechanism: &str, user: &str
     let mut config = single.endpoints.client_config(&account_jid(user), 0);
     config.password = "wrong".into();
     config.mechanisms.clear();
-    let mut player = TestClient::new(user, config);
-    player.connect().await;
-    player.start_tls().await;
-    player.open_stream().await;
-    player.receive_element().await;
+    let (mut player, _) = open_tls_stream(config).await;
     let first = if mechanism == "PLAIN" { format!("\0{user}\0wrong") } else { format!("n,,n={user},r=client") };
     player.send(&sasl_auth_xml(mechanism, &first)).await;
     let mut replies = Vec::new();
@@ -265,11 +259,7 @@ async fn failed_login_replies(single: &SingleServer, mechanism: &str, user: &str
 }
 
 async fn fetch_scram_salt(single: &SingleServer, user: &str) -> String {
-    let mut player = TestClient::new(user, single.endpoints.client_config(&account_jid(user), 0));
-    player.connect().await;
-    player.start_tls().await;
-    player.open_stream().await;
-    player.receive_element().await;
+    let (mut player, _) = open_tls_stream(single.endpoints.client_config(&account_jid(user), 0)).await;
     player.send(&sasl_auth_xml("SCRAM-SHA-1", &format!("n,,n={user},r=client"))).await;
     let challenge = decode_base64(&player.receive_element().await.text());
     challenge.split(',').find(|part| part.starts_with("s=")).expect("a salt").to_owned()
@@ -370,11 +360,7 @@ async fn t22_a_restarted_stream_can_not_go_to_another_virtual_host() {
     let other = format!("other.{DOMAIN}");
     let single = SingleServer::start_with(&Options::with_hosts([other.clone()])).await;
     single.endpoints.add_user(&account_jid("romeo")).await;
-    let mut romeo = TestClient::new("romeo", single.endpoints.client_config(&account_jid("romeo"), 0));
-    romeo.connect().await;
-    romeo.start_tls().await;
-    romeo.open_stream().await;
-    romeo.receive_element().await;
+    let (mut romeo, _) = open_tls_stream(single.endpoints.client_config(&account_jid("romeo"), 0)).await;
     romeo.send(&sasl_auth_xml("PLAIN", &format!("\0romeo\0{}", vesta_tests::deployment::PASSWORD))).await;
     assert_eq!(romeo.receive_element().await.name(), "success");
     romeo.stream().restart();

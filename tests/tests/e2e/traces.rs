@@ -9,6 +9,8 @@ use vesta_tests::player::TestClient;
 use vesta_tests::process::{Process, ProcessOptions};
 use vesta_tests::{poll_until, postgres};
 
+use crate::fixtures::new_user;
+
 const BODY: &str = "wherefore art thou";
 
 async fn start_traced_cluster(receiver: &Receiver, ratio: f64, slow_after: &str) -> Cluster {
@@ -29,11 +31,6 @@ async fn start_traced_cluster(receiver: &Receiver, ratio: f64, slow_after: &str)
         |_| process_options.clone(),
     )
     .await
-}
-
-async fn new_user(cluster: &Cluster, name: &str, manager: usize) -> TestClient {
-    cluster.endpoints.add_user(&format!("{name}@{DOMAIN}")).await;
-    TestClient::new_online(name, cluster.endpoints.client_config(&format!("{name}@{DOMAIN}/pc"), manager)).await
 }
 
 async fn deliver_message(sender: &mut TestClient, to: &str, kind: &str, recipient: &mut TestClient) {
@@ -71,7 +68,8 @@ const MESSAGE_SPANS: [&str; 4] = ["sender's shard", "database write", "recipient
 async fn message_login_and_room_message_each_form_one_trace_across_processes() {
     let receiver = Receiver::start().await;
     let cluster = start_traced_cluster(&receiver, 1.0, "1 h").await;
-    let (mut romeo, mut juliet) = (new_user(&cluster, "romeo", 0).await, new_user(&cluster, "juliet", 1).await);
+    let (mut romeo, mut juliet) =
+        (new_user(&cluster.endpoints, "romeo", 0).await, new_user(&cluster.endpoints, "juliet", 1).await);
     assert_eq!(node_names(&wait_for_trace(&receiver, "login", "ratio", &["authenticate", "bind"]).await).len(), 2);
 
     deliver_message(&mut romeo, &format!("juliet@{DOMAIN}"), "chat", &mut juliet).await;
@@ -101,7 +99,8 @@ async fn message_login_and_room_message_each_form_one_trace_across_processes() {
 async fn without_sampling_only_failed_and_requested_traces_are_exported() {
     let receiver = Receiver::start().await;
     let cluster = start_traced_cluster(&receiver, 0.0, "1 h").await;
-    let (mut romeo, mut juliet) = (new_user(&cluster, "romeo", 0).await, new_user(&cluster, "juliet", 1).await);
+    let (mut romeo, mut juliet) =
+        (new_user(&cluster.endpoints, "romeo", 0).await, new_user(&cluster.endpoints, "juliet", 1).await);
     let address = format!("juliet@{DOMAIN}");
     deliver_message(&mut romeo, &address, "chat", &mut juliet).await;
 
@@ -123,7 +122,8 @@ async fn slow_message_is_traced_without_being_sampled() {
     let receiver = Receiver::start().await;
     // With a threshold of zero, every message counts as slow.
     let cluster = start_traced_cluster(&receiver, 0.0, "0 s").await;
-    let (mut romeo, mut juliet) = (new_user(&cluster, "romeo", 0).await, new_user(&cluster, "juliet", 1).await);
+    let (mut romeo, mut juliet) =
+        (new_user(&cluster.endpoints, "romeo", 0).await, new_user(&cluster.endpoints, "juliet", 1).await);
     deliver_message(&mut romeo, &format!("juliet@{DOMAIN}"), "chat", &mut juliet).await;
     wait_for_trace(&receiver, "message", "slow", &MESSAGE_SPANS).await;
 }

@@ -4,7 +4,8 @@ use serde_json::json;
 use vesta_tests::deployment::{Cluster, DOMAIN, SingleServer};
 use vesta_tests::process::run_vesta;
 
-use super::{ApiClient, new_user, server_options, wait_for_text};
+use super::{ApiClient, server_options};
+use crate::fixtures::{new_user, wait_for_text};
 
 #[tokio::test]
 #[ignore = "slow; needs PostgreSQL: tests/run --full extended"]

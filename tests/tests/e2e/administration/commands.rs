@@ -5,7 +5,8 @@ use vesta_tests::deployment::{Cluster, DOMAIN, Endpoints, PASSWORD, SingleServer
 use vesta_tests::player::TestClient;
 use vesta_tests::poll_until;
 
-use super::{ApiClient, new_user, server_options, to_xml, wait_for_text};
+use super::{ApiClient, server_options};
+use crate::fixtures::{new_user, to_xml, wait_for_text};
 
 const ROMEO: &str = "romeo@vesta.example";
 const JULIET: &str = "juliet@vesta.example";

@@ -7,6 +7,7 @@ use vesta_tests::deployment::{Cluster, PASSWORD, SingleServer};
 use vesta_tests::process::{Process, ProcessOptions, run_vesta, system_program, vesta_binary_path};
 
 use super::{ApiClient, console_url, http_client, server_options};
+use crate::fixtures::restart;
 
 const ADMIN: &str = "admin@vesta.example";
 
@@ -27,11 +28,6 @@ async fn accepts_form(process: &Process, path: &str, fields: &[(&str, &str)]) ->
 
 async fn logs_in(process: &Process, password: &str) -> bool {
     accepts_form(process, "/login", &[("account", ADMIN), ("password", password)]).await
-}
-
-async fn restart(server: &mut SingleServer) {
-    server.process.terminate().await;
-    server.restart().await;
 }
 
 #[tokio::test]

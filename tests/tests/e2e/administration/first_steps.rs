@@ -4,8 +4,7 @@ use serde_json::Value;
 use vesta_tests::deployment::{DOMAIN, Endpoints, PASSWORD, SingleServer};
 use vesta_tests::process::{Process, ProcessOptions, run_vesta};
 
-use crate::login::ctl_json;
-use crate::plugins::run_ctl;
+use crate::fixtures::{ctl_json, new_user, run_ctl};
 
 async fn assert_refused(access: &Endpoints, command: &str, code: i32, cause: &str) {
     let output = access.run_ctl(&Vec::from_iter(command.split(' ')), PASSWORD).await;
@@ -52,7 +51,7 @@ async fn ctl_supplies_the_domain_only_while_there_is_just_one() {
 #[tokio::test]
 async fn ctl_status_summarizes_the_server() {
     let server = SingleServer::start().await;
-    let _romeo = super::new_user(&server.endpoints, "romeo", 0).await;
+    let _romeo = new_user(&server.endpoints, "romeo", 0).await;
     let status = run_ctl(&server.endpoints, "status").await;
     assert!(["healthy", DOMAIN, "1 (users: 1)", "problems"].iter().all(|it| status.contains(it)), "{status}");
     assert_eq!(ctl_json(&server.endpoints, "status").await["sessions"]["users"], 1);

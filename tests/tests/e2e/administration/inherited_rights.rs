@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 use vesta_tests::deployment::{DOMAIN, PASSWORD, SingleServer};
 
 use super::{ApiClient, server_options};
-use crate::plugins::run_ctl;
+use crate::fixtures::run_ctl;
 
 const ANN: &str = "ann@vesta.example";
 

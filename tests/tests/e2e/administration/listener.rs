@@ -6,12 +6,13 @@ use std::path::Path;
 use reqwest::StatusCode;
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::{TcpSocket, TcpStream};
+use tokio::net::TcpStream;
 use vesta_tests::deployment::{Certificate, Cluster, DOMAIN, Options, PASSWORD, SingleServer, free_address};
 use vesta_tests::process::{Process, run_vesta};
 use vesta_tests::{poll_until, with_timeout};
 
 use super::{ApiClient, console_url, http_client, server_options};
+use crate::fixtures::connect_from;
 
 const ANN_JID: &str = "ann@vesta.example";
 const TRUSTED_PROXY_SETTING: &str = "clients.trusted_proxies = ['127.0.0.1']\n";
@@ -30,13 +31,6 @@ fn encode_form(fields: &[(&str, &str)]) -> String {
 async fn try_wrong_password(http: &reqwest::Client, url: &str, client: &str, account: &str) -> StatusCode {
     let request = http.post(format!("{url}/login")).body(encode_form(&[("account", account), ("password", "wrong")]));
     request.header("x-forwarded-for", client).send().await.expect("a response").status()
-}
-
-/// Connects from 127.0.0.`source`.
-async fn connect_from(source: u8, to: SocketAddr) -> TcpStream {
-    let socket = TcpSocket::new_v4().expect("a socket");
-    socket.bind(([127, 0, 0, source], 0).into()).expect("a loopback address");
-    socket.connect(to).await.expect("the listener is open")
 }
 
 /// Sends a request and returns the response's status, or `None` if the server has closed the connection.

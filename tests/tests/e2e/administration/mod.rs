@@ -24,10 +24,10 @@ mod xmpp;
 
 use reqwest::{Method, StatusCode};
 use serde_json::Value;
-use vesta_client::xmpp::Element;
-use vesta_tests::deployment::{DOMAIN, Endpoints, Options};
-use vesta_tests::player::TestClient;
+use vesta_tests::deployment::{Endpoints, Options};
 use vesta_tests::process::Process;
+
+use crate::fixtures::ctl_json;
 
 const OTHER_DOMAIN: &str = "other.example";
 
@@ -58,8 +58,7 @@ pub struct ApiClient {
 impl ApiClient {
     /// Creates a token and an API client that uses it. `grant` is the role, followed by any options of `vesta ctl token create`.
     pub async fn new(process: &Process, access: &Endpoints, grant: &str) -> Self {
-        let arguments: Vec<_> = ["--json", "token", "create", "test"].into_iter().chain(grant.split(' ')).collect();
-        let issued: Value = serde_json::from_str(&access.run_ctl_with_retry(&arguments, "").await).expect("JSON");
+        let issued = ctl_json(access, &format!("token create test {grant}")).await;
         Self {
             url: console_url(process),
             token: issued["token"].as_str().expect("a token").into(),
@@ -105,17 +104,4 @@ impl ApiClient {
         let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
         page["items"].as_array().expect("a list").iter().map(|item| text(&item[name])).collect()
     }
-}
-
-async fn new_user(access: &Endpoints, name: &str, manager: usize) -> TestClient {
-    access.add_user(&format!("{name}@{DOMAIN}")).await;
-    TestClient::new_online(name, access.client_config(&format!("{name}@{DOMAIN}/pc"), manager)).await
-}
-
-fn to_xml(element: &Element) -> String {
-    String::from_utf8_lossy(&element.to_bytes("")).replace('"', "'")
-}
-
-async fn wait_for_text(player: &mut TestClient, words: &str) -> Element {
-    player.wait_for(words, |it| to_xml(it).contains(words)).await
 }

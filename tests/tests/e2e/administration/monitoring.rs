@@ -4,7 +4,8 @@ use serde_json::Value;
 use vesta_tests::deployment::{Cluster, DOMAIN, PASSWORD};
 use vesta_tests::poll_until;
 
-use super::{ApiClient, http_client, new_user, server_options};
+use super::{ApiClient, http_client, server_options};
+use crate::fixtures::new_user;
 
 struct Console {
     url: String,

@@ -6,9 +6,8 @@ use vesta_tests::deployment::{Cluster, DOMAIN, Endpoints, SingleServer};
 use vesta_tests::player::{TestClient, subscribe};
 use vesta_tests::{poll_until, postgres};
 
-use super::{ApiClient, new_user, server_options, to_xml, wait_for_text};
-use crate::fixtures::account_jid;
-use crate::plugins::run_ctl;
+use super::{ApiClient, server_options};
+use crate::fixtures::{account_jid, new_user, run_ctl, to_xml, wait_for_text};
 
 const OLD: &str = "ann@vesta.example";
 const NEW: &str = "anna@vesta.example";

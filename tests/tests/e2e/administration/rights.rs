@@ -7,7 +7,7 @@ use vesta_tests::deployment::{Cluster, DOMAIN, Options, PASSWORD, SingleServer};
 use vesta_tests::process::run_vesta;
 
 use super::{ApiClient, OTHER_DOMAIN, console_url, http_client, server_options};
-use crate::plugins::run_ctl;
+use crate::fixtures::run_ctl;
 
 const ANN_JID: &str = "ann@vesta.example";
 

@@ -6,7 +6,8 @@ use vesta_tests::deployment::{Cluster, DOMAIN, PASSWORD, SingleServer};
 use vesta_tests::player::TestClient;
 use vesta_tests::poll_until;
 
-use super::{ApiClient, new_user, server_options, wait_for_text};
+use super::{ApiClient, server_options};
+use crate::fixtures::{new_user, wait_for_text};
 
 #[tokio::test]
 #[ignore = "needs PostgreSQL: tests/run"]

@@ -9,7 +9,8 @@ use vesta_tests::poll_until;
 use vesta_tests::postgres::{create_database, execute_sql};
 use vesta_tests::process::{run_program, run_vesta};
 
-use super::{ApiClient, new_user, server_options};
+use super::{ApiClient, server_options};
+use crate::fixtures::{new_user, restart};
 use crate::login::fast::{TOKEN_REQUEST, authenticate_with_password, authenticate_with_token, issued_token};
 
 const SECRET: &str = "hush-hush-hush-hush-hush-hush-hush";
@@ -67,11 +68,6 @@ async fn start() -> (SingleServer, ApiClient) {
     let server = SingleServer::start_with(&options).await;
     let api = ApiClient::new(&server.process, &server.endpoints, "administrator").await;
     (server, api)
-}
-
-async fn restart(server: &mut SingleServer) {
-    server.process.terminate().await;
-    server.restart().await;
 }
 
 #[tokio::test]

@@ -4,7 +4,8 @@ use serde_json::{Value, json};
 use vesta_tests::deployment::{Cluster, DOMAIN, Endpoints, SingleServer};
 use vesta_tests::{poll_until, postgres};
 
-use super::{ApiClient, new_user, server_options};
+use super::{ApiClient, server_options};
+use crate::fixtures::new_user;
 
 /// The listed user names, separated by spaces.
 async fn find(api: &ApiClient, query: &str) -> String {

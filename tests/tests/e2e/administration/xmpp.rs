@@ -3,7 +3,8 @@
 use vesta_tests::deployment::{DOMAIN, SingleServer};
 use vesta_tests::player::TestClient;
 
-use super::{new_user, server_options, to_xml, wait_for_text};
+use super::server_options;
+use crate::fixtures::{new_user, to_xml, wait_for_text};
 
 const COMMANDS_NS: &str = "http://jabber.org/protocol/commands";
 

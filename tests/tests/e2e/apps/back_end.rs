@@ -13,9 +13,8 @@ use vesta_tests::{http, poll_until, postgres, with_timeout};
 
 use crate::administration::console_url;
 use crate::federation::user::{User, to_xml};
-use crate::fixtures::account_jid;
-use crate::login::ctl_json;
-use crate::plugins::{online_users, run_ctl};
+use crate::fixtures::{account_jid, ctl_json, run_ctl};
+use crate::plugins::online_users;
 
 fn options(overrides: &str) -> Options {
     let common =

@@ -9,8 +9,7 @@ use vesta_tests::player::TestClient;
 use vesta_tests::process::Process;
 
 use crate::administration::ApiClient;
-use crate::login::to_xml;
-use crate::plugins::run_ctl;
+use crate::fixtures::{run_ctl, to_xml, wait_for_text};
 
 const SETTINGS: &str = "console.http = '127.0.0.1:0'\nmodules.inbox.enabled = true\nmodules.mucsub.enabled = true";
 const NAMESPACE: &str = "urn:xmpp:inbox:1";
@@ -31,10 +30,6 @@ async fn send_texts(sender: &mut TestClient, to: &str, numbers: RangeInclusive<u
     for number in numbers {
         send(sender, to, number, &format!("<body>text-{number}</body>")).await;
     }
-}
-
-async fn wait_for_text(client: &mut TestClient, text: &str) {
-    client.wait_for(text, |it| to_xml(it).contains(text)).await;
 }
 
 /// Each entry as its localpart, unread count and last text.

@@ -8,9 +8,8 @@ use vesta_tests::player::TestClient;
 use vesta_tests::poll_until;
 use vesta_tests::push::Providers;
 
-use crate::fixtures::account_jid;
-use crate::login::{ctl_json, to_xml, user_agent, user_config};
-use crate::plugins::run_ctl;
+use crate::fixtures::{account_jid, ctl_json, run_ctl, to_xml};
+use crate::login::{user_agent, user_config};
 
 const JULIET: &str = "juliet@vesta.example";
 const ROOM: &str = "garden@rooms.vesta.example";

@@ -4,9 +4,7 @@ use vesta_tests::deployment::{Endpoints, Options, SingleServer};
 use vesta_tests::player::TestClient;
 use vesta_tests::process::{run_program, run_vesta};
 
-use crate::fixtures::account_jid;
-use crate::login::to_xml;
-use crate::plugins::run_ctl;
+use crate::fixtures::{account_jid, run_ctl, to_xml};
 
 const ROOM: &str = "garden@rooms.vesta.example";
 

@@ -16,11 +16,10 @@ use vesta_tests::player::TestClient;
 use vesta_tests::poll_until;
 use vesta_tests::process::{Process, ProcessOptions, start_node_script};
 
+use crate::fixtures::{ctl_json, open_tls_stream, provider_of, to_xml};
 use crate::login::oidc::{bearer_token_config, start_oidc_provider};
 use crate::login::slapd::{BASE_DN, SERVICE_PASSWORD, Slapd, person_ldif};
-use crate::login::{
-    assert_closed_with, ctl_json, login_outcome, offered_mechanisms, open_tls_stream, to_xml, user_agent, user_config,
-};
+use crate::login::{assert_closed_with, login_outcome, offered_mechanisms, user_agent, user_config};
 
 const KEY: &str = "the first key, of at least 32 bytes";
 const NEXT_KEY: &str = "the second key, of at least 32 bytes";
@@ -79,10 +78,6 @@ async fn assert_refused(access: &Endpoints, name: &str, token: &str, cause: &str
     assert_eq!(try_plain(access, name, token).await, "not-authorized", "{cause}");
     let steps = access.run_ctl(&["jwt", "test", DOMAIN, "--token"], token).await;
     assert!(steps.stdout.contains(cause), "{steps:?}");
-}
-
-async fn provider_of(access: &Endpoints, name: &str) -> Value {
-    ctl_json(access, &format!("user show {name}@{DOMAIN}")).await["provider"].take()
 }
 
 #[tokio::test]

@@ -12,10 +12,11 @@ use vesta_tests::{http, poll_until};
 
 use super::{
     ROOM, groupchat_xml, launch_system_program, start_bridge, start_server_with_bridge_config, wait_for_bridge_status,
-    wait_until_connected, world_writable_directory, write_file,
+    wait_until_connected, world_writable_directory,
 };
 use crate::federation::user::{User, to_xml};
-use crate::plugins::{online_users, run_ctl};
+use crate::fixtures::{run_ctl, write_file};
+use crate::plugins::online_users;
 
 /// Debian's configuration of ngIRCd, with another address and PID file. It asks no DNS or ident server about its clients.
 pub(super) fn stock_ngircd_config(directory: &Path, address: SocketAddr) -> String {

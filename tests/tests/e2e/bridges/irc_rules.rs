@@ -8,9 +8,10 @@ use vesta_tests::{http, with_timeout};
 use super::irc::{connect_irc_user, stock_ngircd_config};
 use super::{
     ROOM, groupchat_text, launch_system_program, start_bridge, start_server_as_in_manual,
-    start_server_with_bridge_config, wait_for_row, wait_until_connected, world_writable_directory, write_file,
+    start_server_with_bridge_config, wait_for_row, wait_until_connected, world_writable_directory,
 };
 use crate::federation::user::to_xml;
+use crate::fixtures::write_file;
 use crate::plugins::online_users;
 
 #[tokio::test]

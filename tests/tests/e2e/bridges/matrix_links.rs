@@ -6,10 +6,11 @@ use vesta_tests::deployment::{DOMAIN, free_address};
 use super::synapse::{BRIDGE_USER, Synapse, registration};
 use super::{
     ROOM, groupchat_text, start_bridge, start_server_as_in_manual, start_server_with_bridge_config, wait_for_row,
-    wait_until_connected, world_writable_directory, write_file,
+    wait_until_connected, world_writable_directory,
 };
 use crate::federation::user::to_xml;
-use crate::plugins::{online_users, run_ctl};
+use crate::fixtures::{run_ctl, write_file};
+use crate::plugins::online_users;
 
 #[tokio::test]
 #[ignore = "needs Synapse: tests/run --full bridges"]

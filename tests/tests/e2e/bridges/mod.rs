@@ -17,15 +17,9 @@ use vesta_tests::deployment::{DOMAIN, Endpoints, Options, SingleServer, free_add
 use vesta_tests::process::{Process, ProcessOptions, system_program};
 use vesta_tests::{manual, poll_until};
 
-use crate::login::ctl_json;
-use crate::plugins::run_ctl;
+use crate::fixtures::{ctl_json, run_ctl, write_file};
 
 const ROOM: &str = "garden@rooms.vesta.example";
-
-pub fn write_file(directory: &Path, name: &str, text: &str) -> String {
-    std::fs::write(directory.join(name), text).expect("a writable directory");
-    directory.join(name).display().to_string()
-}
 
 /// Creates a directory that servers can still use after they drop root privileges.
 fn world_writable_directory() -> tempfile::TempDir {

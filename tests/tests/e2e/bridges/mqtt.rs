@@ -10,11 +10,11 @@ use vesta_tests::process::{Process, ProcessOptions, run_program, system_program}
 
 use super::{
     ROOM, groupchat_xml, launch_system_program, start_bridge, start_server_with_bridge_config, wait_for_bridge_status,
-    wait_until_connected, world_writable_directory, write_file,
+    wait_until_connected, world_writable_directory,
 };
 use crate::federation::user::{User, to_xml};
-use crate::fixtures::account_jid;
-use crate::plugins::{online_users, run_ctl};
+use crate::fixtures::{account_jid, run_ctl, write_file};
+use crate::plugins::online_users;
 
 pub(super) const PUBSUB_SERVICE: &str = "pubsub.vesta.example";
 

@@ -9,9 +9,10 @@ use vesta_tests::{manual, with_timeout};
 use super::mqtt::{Broker, PUBSUB_SERVICE, create_node};
 use super::{
     ROOM, groupchat_text, start_bridge, start_server_as_in_manual, start_server_with_bridge_config, wait_for_row,
-    wait_until_connected, world_writable_directory, write_file,
+    wait_until_connected, world_writable_directory,
 };
 use crate::federation::user::{User, to_xml};
+use crate::fixtures::write_file;
 use crate::plugins::online_users;
 
 /// Starts a server and a bridge, with Romeo in the room. `ROOM` and `ROMEO` in `keys` stand for their addresses.

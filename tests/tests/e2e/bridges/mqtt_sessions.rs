@@ -10,10 +10,10 @@ use vesta_tests::process::Process;
 use super::mqtt::{Broker, PUBSUB_SERVICE, create_node};
 use super::{
     ROOM, start_bridge, start_server_as_in_manual, start_server_with_bridge_config, wait_for_row, wait_until_connected,
-    write_file,
 };
 use crate::federation::user::User;
-use crate::plugins::{online_users, run_ctl};
+use crate::fixtures::{run_ctl, write_file};
+use crate::plugins::online_users;
 
 struct Setup {
     broker: Broker,

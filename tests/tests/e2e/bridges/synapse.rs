@@ -9,7 +9,8 @@ use tempfile::TempDir;
 use vesta_tests::poll_until;
 use vesta_tests::process::{Process, run_program, run_vesta};
 
-use super::{launch, world_writable_directory, write_file};
+use super::{launch, world_writable_directory};
+use crate::fixtures::write_file;
 
 pub(super) const BRIDGE_USER: &str = "@_xmpp_bridge:matrix.test";
 

@@ -15,7 +15,7 @@ use vesta_tests::{poll_until, sandbox};
 use super::components::{COMPONENT_DOMAIN, server_options};
 use super::user::{User, exercise_features};
 use super::{FederatedDomain, TestCa, peer_status};
-use crate::fixtures::account_jid;
+use crate::fixtures::{account_jid, write_file};
 
 /// The remote server's ports for clients and servers. The remote server and Vesta find each other through SRV records.
 const C2S_PORT: u16 = 6222;
@@ -34,11 +34,6 @@ fn launch(program: &str, arguments: &[&str], directory: &Path, environment: &[(&
         &directory.join(format!("{program}.log")),
         &process_options,
     )
-}
-
-fn write_file(directory: &Path, name: &str, text: &str) -> String {
-    std::fs::write(directory.join(name), text).expect("a writable directory");
-    directory.join(name).display().to_string()
 }
 
 async fn wait_for_port(port: u16) {

@@ -17,6 +17,8 @@ use serde_json::Value;
 use tempfile::TempDir;
 use vesta_tests::deployment::{Certificate, Endpoints, Options, SingleServer, free_address};
 
+use crate::fixtures::ctl_json;
+
 /// A CA that issues certificates with only the serverAuth usage, as public CAs do.
 struct TestCa {
     issuer: CertifiedIssuer<'static, KeyPair>,
@@ -107,8 +109,7 @@ impl FederatedDomain {
 /// Returns the last row of `vesta ctl federation list` for the peer `domain`. That row belongs to the local virtual host, not to its MUC
 /// service.
 async fn peer_status(access: &Endpoints, domain: &str) -> Value {
-    let list: Value =
-        serde_json::from_str(&access.run_ctl_with_retry(&["--json", "federation", "list"], "").await).expect("JSON");
+    let list = ctl_json(access, "federation list").await;
     list["items"]
         .as_array()
         .and_then(|items| items.iter().rfind(|it| it["peer"] == domain))

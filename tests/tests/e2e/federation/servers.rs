@@ -8,6 +8,7 @@ use vesta_xmpp::ns;
 
 use super::user::{User, exercise_features, to_xml};
 use super::{FederatedDomain, TestCa, peer_status};
+use crate::fixtures::run_ctl;
 
 const ROMEO: &str = "romeo@verona.test";
 const JULIET: &str = "juliet@mantua.test";
@@ -40,7 +41,7 @@ async fn back_end_message_reaches_another_server_once() {
     let ca = TestCa::new("CA");
     let settings = "[modules.back_end]\nenabled = true\n[plugins]\nprivate_ranges = ['127.0.0.1']";
     let [verona, mantua] = start_server_pair(&ca, settings).await;
-    let ctl = async |command: &str| crate::plugins::run_ctl(&verona.endpoints, command).await;
+    let ctl = async |command: &str| run_ctl(&verona.endpoints, command).await;
     ctl(&format!("webhook add app http://{} --events message.direct", free_address(None))).await;
     let mut juliet = User::new_online(mantua.endpoints.client_config(JULIET, 0)).await;
     let send = async |text: &str| {

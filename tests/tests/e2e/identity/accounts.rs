@@ -6,7 +6,7 @@ use vesta_tests::deployment::{DOMAIN, PASSWORD};
 use vesta_tests::process::run_vesta;
 
 use super::site::{ROOM, Site, assert_shows};
-use crate::login::{open_tls_stream, to_xml};
+use crate::fixtures::{open_tls_stream, to_xml};
 
 #[tokio::test]
 async fn next_owner_of_a_name_cannot_export_retract_or_erase_its_messages() {

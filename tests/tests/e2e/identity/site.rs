@@ -9,8 +9,7 @@ use vesta_tests::deployment::{DOMAIN, Options, PASSWORD, SingleServer};
 use vesta_tests::player::TestClient;
 
 use crate::administration::ApiClient;
-use crate::login::{open_tls_stream, to_xml};
-use crate::plugins::run_ctl;
+use crate::fixtures::{open_tls_stream, run_ctl, to_xml};
 
 pub const ROOM: &str = "board@rooms.vesta.example";
 pub const UNARCHIVED_ROOM: &str = "porch@rooms.vesta.example";

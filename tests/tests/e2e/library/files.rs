@@ -13,7 +13,8 @@ use vesta_tests::with_timeout;
 
 use super::next_item;
 use super::server::{RAISED_LIMIT_SETTINGS, User};
-use crate::bridges::{launch_system_program, write_file};
+use crate::bridges::launch_system_program;
+use crate::fixtures::write_file;
 
 pub fn generate_file_content(size: usize) -> Vec<u8> {
     (0..size).map(|at| (at % 251) as u8).collect()

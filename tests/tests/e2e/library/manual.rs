@@ -5,7 +5,7 @@ use vesta_tests::with_timeout;
 
 use super::next_item;
 use super::server::Server;
-use crate::bridges::write_file;
+use crate::fixtures::write_file;
 
 #[path = "../../../../docs/developers/client/archive.rs"]
 mod archive;

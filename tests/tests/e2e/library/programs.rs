@@ -13,7 +13,7 @@ use vesta_tests::process::{Process, ProcessOptions, run_program, run_vesta_with_
 use super::apis::next_chat;
 use super::next_item;
 use super::server::{Server, User};
-use crate::bridges::write_file;
+use crate::fixtures::write_file;
 
 fn certificate_path(server: &Server) -> String {
     server.vesta_server().endpoints.certificate.certificate_path.display().to_string()

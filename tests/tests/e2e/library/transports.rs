@@ -12,7 +12,8 @@ use vesta_tests::run_async_test;
 
 use super::apis::next_chat;
 use super::server::{Server, User};
-use crate::bridges::{launch_system_program, write_file};
+use crate::bridges::launch_system_program;
+use crate::fixtures::write_file;
 
 /// Checks that messages arrive intact and in order, in both directions.
 async fn exchange_messages(config: Config, romeo: &User) {

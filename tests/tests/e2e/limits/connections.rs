@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 
-use tokio::net::{TcpSocket, TcpStream};
+use tokio::net::TcpStream;
 use vesta_tests::deployment::{DOMAIN, SingleServer};
 use vesta_tests::player::{TestClient, stream_header};
 use vesta_tests::raw::RawConnection;
@@ -12,9 +12,7 @@ use super::new_user;
 
 /// A connection from 127.0.0.`host`.
 async fn connect_from(host: u8, to: SocketAddr) -> RawConnection<TcpStream> {
-    let socket = TcpSocket::new_v4().expect("a socket");
-    socket.bind(([127, 0, 0, host], 0).into()).expect("a loopback address");
-    RawConnection(socket.connect(to).await.expect("the listener is open"))
+    RawConnection(crate::fixtures::connect_from(host, to).await)
 }
 
 async fn connect_and_send(host: u8, to: SocketAddr, bytes: &str) -> RawConnection<TcpStream> {

@@ -140,8 +140,7 @@ fn documented_limits() -> Vec<[&'static str; 3]> {
 
 /// Creates an account and brings it online.
 async fn new_user(server: &SingleServer, name: &str) -> TestClient {
-    server.endpoints.add_user(&format!("{name}@{DOMAIN}")).await;
-    TestClient::new_online(name, server.endpoints.client_config(&format!("{name}@{DOMAIN}/pc"), 0)).await
+    crate::fixtures::new_user(&server.endpoints, name, 0).await
 }
 
 /// Slightly exceeds the limit `limit_name`, and returns the server's refusal.

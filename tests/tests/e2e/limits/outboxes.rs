@@ -5,7 +5,7 @@ use vesta_tests::player::TestClient;
 use vesta_xmpp::ns;
 
 use super::new_user;
-use crate::login::to_xml;
+use crate::fixtures::to_xml;
 
 /// Logs in and enables stream management. The client sends no acks automatically.
 async fn stream_management_session(server: &SingleServer, address: &str) -> TestClient {

@@ -5,7 +5,7 @@ use vesta_tests::player::TestClient;
 use vesta_xmpp::{Element, ns};
 
 use super::new_user;
-use crate::login::to_xml;
+use crate::fixtures::to_xml;
 
 /// Sends a stanza after replacing `ID` with a fresh id. Returns the answer: a response, a room's echo or a stream error.
 async fn send_and_get_answer(player: &mut TestClient, stanza: &str) -> Element {

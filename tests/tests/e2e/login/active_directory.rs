@@ -10,7 +10,8 @@ use vesta_tests::process::{Process, ProcessOptions, run_program, system_program}
 use vesta_tests::{poll_until, sandbox};
 
 use super::ldap::{listed_names, synchronize};
-use super::{assert_closed_with, ctl_json, login_outcome, user_agent, user_config};
+use super::{assert_closed_with, login_outcome, user_agent, user_config};
+use crate::fixtures::ctl_json;
 
 const PASSWORD: &str = "Passw0rd of Verona";
 /// Denies authenticated users the property set User-Account-Restrictions.

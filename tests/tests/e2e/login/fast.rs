@@ -12,7 +12,8 @@ use vesta_tests::player::TestClient;
 use vesta_tests::process::{ProcessOptions, start_node_script};
 use vesta_tests::{postgres, with_timeout};
 
-use super::{assert_closed_with, ctl_json, login_outcome, open_tls_stream, to_xml, user_agent, user_config};
+use super::{assert_closed_with, login_outcome, user_agent, user_config};
+use crate::fixtures::{ctl_json, open_tls_stream, to_xml};
 
 const ANN_JID: &str = "ann@vesta.example";
 pub(crate) const TOKEN_REQUEST: &str = "<request-token xmlns='urn:xmpp:fast:0' mechanism='HT-SHA-256-NONE'/>";

@@ -9,8 +9,9 @@ use vesta_tests::poll_until;
 use super::fast::{authenticate, authenticate_with_password};
 use super::ldap::{ldap_options, ldap_user_config};
 use super::slapd::{Slapd, person_ldif};
-use super::{ctl_json, login_outcome, user_config};
+use super::{login_outcome, user_config};
 use crate::administration::console_url;
+use crate::fixtures::ctl_json;
 
 const ANN_JID: &str = "ann@vesta.example";
 

@@ -13,7 +13,8 @@ use super::kdc::{KERBEROS_PASSWORD, Kdc, PAGE, TESTS_DIRECTORY};
 use super::ldap::ldap_options;
 use super::ownership::register;
 use super::slapd::{Slapd, person_ldif};
-use super::{ctl_json, login_outcome, open_tls_stream, to_xml, user_config};
+use super::{login_outcome, user_config};
+use crate::fixtures::{ctl_json, open_tls_stream, to_xml};
 
 #[tokio::test]
 #[ignore = "needs Kerberos: tests/run --ci"]

@@ -10,9 +10,8 @@ use vesta_tests::process::ProcessOptions;
 use vesta_tests::{poll_until, postgres};
 
 use super::slapd::{BASE_DN, SERVICE_PASSWORD, Slapd, group_ldif, person_ldif};
-use super::{
-    assert_closed_with, ctl_json, login_outcome, offered_mechanisms, open_tls_stream, to_xml, user_agent, user_config,
-};
+use super::{assert_closed_with, login_outcome, offered_mechanisms, user_agent, user_config};
+use crate::fixtures::{ctl_json, open_tls_stream, to_xml};
 
 pub(super) fn ldap_options(ca: &Ca, urls: &[String], extra_settings: &str) -> Options {
     Options::with_overrides(&format!(

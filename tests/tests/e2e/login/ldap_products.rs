@@ -16,7 +16,8 @@ use vesta_tests::poll_until;
 
 use super::ldap::{ldap_options, ldap_user_config, listed_names, plain_login, start_synchronized, synchronize};
 use super::slapd::{BASE_DN, Slapd, group_ldif, person_ldif};
-use super::{assert_closed_with, ctl_json, login_outcome, user_config};
+use super::{assert_closed_with, login_outcome, user_config};
+use crate::fixtures::ctl_json;
 
 /// Forwards LDAP, and replaces the result "invalid credentials" by `code`.
 async fn replace_bind_results(listener: TcpListener, server: SocketAddr, code: Arc<AtomicU8>) {

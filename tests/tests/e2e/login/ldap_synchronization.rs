@@ -10,7 +10,8 @@ use vesta_tests::poll_until;
 
 use super::ldap::{ldap_options, ldap_user_config, listed_names, start_synchronized, synchronize};
 use super::slapd::{BASE_DN, SERVICE_PASSWORD, Slapd, group_ldif, person_ldif};
-use super::{assert_closed_with, ctl_json, login_outcome};
+use super::{assert_closed_with, login_outcome};
+use crate::fixtures::ctl_json;
 
 const PAGE: &str = "operators/ldap.md";
 

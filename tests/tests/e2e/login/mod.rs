@@ -16,7 +16,6 @@ mod probe;
 mod revocation;
 pub mod slapd;
 
-use serde_json::Value;
 use vesta_client::login::UserAgent;
 use vesta_client::xmpp::negotiation::initiating::Failure;
 use vesta_client::xmpp::sasl::Mechanism;
@@ -25,9 +24,7 @@ use vesta_client::{Config, Error, Stream};
 use vesta_tests::deployment::{DOMAIN, Endpoints};
 use vesta_tests::player::TestClient;
 
-pub fn to_xml(element: &Element) -> String {
-    String::from_utf8_lossy(&element.to_bytes("")).replace('"', "'")
-}
+use crate::fixtures::to_xml;
 
 /// A client configuration that allows every SASL mechanism, including PLAIN.
 pub fn user_config(access: &Endpoints, name: &str, password: &str) -> Config {
@@ -51,23 +48,8 @@ pub async fn login_outcome(config: &Config) -> String {
     }
 }
 
-/// Opens a stream over TLS without authenticating. Returns the client and the stream features.
-pub async fn open_tls_stream(config: Config) -> (TestClient, Element) {
-    let mut player = TestClient::new("client", config);
-    player.connect().await;
-    player.start_tls().await;
-    player.open_stream().await;
-    let features = player.receive_element().await;
-    (player, features)
-}
-
 pub fn offered_mechanisms(features: &Element) -> Vec<String> {
     features.child(ns::SASL, "mechanisms").into_iter().flat_map(Element::children).map(Element::text).collect()
-}
-
-pub async fn ctl_json(access: &Endpoints, command: &str) -> Value {
-    let arguments: Vec<_> = ["--json"].into_iter().chain(command.split(' ')).collect();
-    serde_json::from_str(&access.run_ctl_with_retry(&arguments, "").await).expect("JSON")
 }
 
 pub async fn assert_closed_with(player: &mut TestClient, reason: &str) {

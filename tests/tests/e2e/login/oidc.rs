@@ -9,7 +9,8 @@ use vesta_client::xmpp::sasl::{decode_base64, encode_base64};
 use vesta_tests::deployment::{Cluster, DOMAIN, Endpoints, Options, free_address};
 use vesta_tests::process::{Process, ProcessOptions, start_node_script};
 
-use super::{ctl_json, login_outcome, open_tls_stream, to_xml, user_agent, user_config};
+use super::{login_outcome, user_agent, user_config};
+use crate::fixtures::{ctl_json, open_tls_stream, to_xml};
 
 pub(super) const CLIENT_SECRET: &str = "a secret: with & and %";
 

@@ -9,13 +9,8 @@ use super::ldap::ldap_user_config;
 use super::oidc::{CLIENT_SECRET, bearer_token_config};
 use super::policy::user_with_certificate;
 use super::slapd::{BASE_DN, SERVICE_PASSWORD, Slapd, group_ldif, person_ldif};
-use super::{assert_closed_with, ctl_json, ldap, login_outcome, oidc, open_tls_stream, to_xml, user_config};
-use crate::fixtures::account_jid;
-use crate::plugins::run_ctl;
-
-async fn provider_of(access: &Endpoints, name: &str) -> serde_json::Value {
-    ctl_json(access, &format!("user show {}", account_jid(name))).await["provider"].take()
-}
+use super::{assert_closed_with, ldap, login_outcome, oidc, user_config};
+use crate::fixtures::{account_jid, ctl_json, open_tls_stream, provider_of, run_ctl, to_xml};
 
 async fn set_providers(access: &Endpoints, providers: &str) {
     run_ctl(access, &format!("setting set authentication.providers {providers}")).await;

@@ -13,7 +13,8 @@ use vesta_tests::pki::Ca;
 use vesta_tests::player::TestClient;
 use vesta_tests::poll_until;
 
-use super::{ctl_json, login_outcome, offered_mechanisms, open_tls_stream, to_xml, user_agent, user_config};
+use super::{login_outcome, offered_mechanisms, user_agent, user_config};
+use crate::fixtures::{ctl_json, open_tls_stream, to_xml};
 
 fn client_tls_config(
     access: &Endpoints,

@@ -14,7 +14,8 @@ use vesta_tests::{http, poll_until};
 use super::ldap::ldap_options;
 use super::oidc::{CLIENT_SECRET, start_oidc_provider};
 use super::slapd::{Slapd, person_ldif};
-use super::{ctl_json, to_xml, user_config};
+use super::user_config;
+use crate::fixtures::{ctl_json, to_xml};
 
 fn command_line(server: &SingleServer, password_file: &Path, options: &str) -> String {
     let address = server.endpoints.starttls_addresses[0];

@@ -7,9 +7,8 @@ use vesta_tests::deployment::{Cluster, DOMAIN, Endpoints, Options, PASSWORD, Sin
 use vesta_tests::player::TestClient;
 
 use super::fast::authenticate_with_password;
-use super::{assert_closed_with, ctl_json, open_tls_stream, to_xml, user_agent, user_config};
-use crate::fixtures::account_jid;
-use crate::plugins::run_ctl;
+use super::{assert_closed_with, user_agent, user_config};
+use crate::fixtures::{account_jid, ctl_json, open_tls_stream, run_ctl, to_xml};
 
 const ANN_JID: &str = "ann@vesta.example";
 const BIND_REQUEST: &str = "<iq type='set' id='bind'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'/></iq>";

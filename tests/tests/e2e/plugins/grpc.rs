@@ -4,10 +4,10 @@ use vesta_tests::deployment::{Cluster, DOMAIN, Options, PASSWORD, SingleServer, 
 use vesta_tests::player::TestClient;
 use vesta_tests::poll_until;
 
-use super::{online_users, run_ctl, start_python};
+use super::{online_users, start_python};
 use crate::federation::user::{User, to_xml};
-use crate::fixtures::account_jid;
-use crate::login::{ctl_json, login_outcome, user_config};
+use crate::fixtures::{account_jid, ctl_json, run_ctl};
+use crate::login::{login_outcome, user_config};
 
 /// Sends `word` repeatedly until the recipient receives it as `expected`.
 async fn send_until_received_as(from: &User, to: &mut User, word: &str, expected: &str) {

@@ -41,11 +41,6 @@ pub async fn online_users<const N: usize>(access: &Endpoints, names: [&str; N]) 
     users.try_into().ok().expect("one for each name")
 }
 
-/// Runs `vesta ctl` with `command`, split at spaces, and returns its output.
-pub async fn run_ctl(access: &Endpoints, command: &str) -> String {
-    access.run_ctl_with_retry(&Vec::from_iter(command.split(' ')), "").await
-}
-
 #[tokio::test]
 #[ignore = "needs Python: tests/run --ci"]
 async fn extension_adds_configuration_commands_jobs_routes_export_and_metrics() {

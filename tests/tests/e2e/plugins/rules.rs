@@ -6,9 +6,10 @@ use vesta_tests::deployment::{DOMAIN, SingleServer, free_address};
 use vesta_tests::poll_until;
 use vesta_xmpp::Jid;
 
-use super::{online_users, run_ctl};
+use super::online_users;
 use crate::federation::components::{COMPONENT_DOMAIN, server_options};
 use crate::federation::user::to_xml;
+use crate::fixtures::run_ctl;
 
 #[tokio::test]
 async fn rule_actions_reject_mask_report_and_accept_are_applied() {

@@ -3,9 +3,8 @@
 use vesta_tests::deployment::{DOMAIN, Options, SingleServer, free_address};
 use vesta_tests::{poll_until, postgres};
 
-use super::{online_users, run_ctl, start_python};
-use crate::fixtures::account_jid;
-use crate::login::ctl_json;
+use super::{online_users, start_python};
+use crate::fixtures::{account_jid, ctl_json, run_ctl};
 
 async fn assert_events_survive_a_crash_and_are_signed(storage: &str) {
     let mut single = SingleServer::start_with(&Options::with_overrides(&format!(

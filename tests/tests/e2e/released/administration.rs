@@ -8,8 +8,8 @@ use vesta_tests::process::Process;
 use vesta_tests::transcript::PlaceholderValues;
 
 use crate::administration::console_url;
-use crate::login::{ctl_json, login_outcome};
-use crate::plugins::run_ctl;
+use crate::fixtures::{ctl_json, run_ctl};
+use crate::login::login_outcome;
 
 const PUBLIC_URL: &str = "https://chat.vesta.example";
 /// Settings that open the listeners on free ports, and disable the expiry of uploaded files.

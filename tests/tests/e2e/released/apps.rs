@@ -5,8 +5,7 @@ use vesta_tests::deployment::Endpoints;
 use vesta_tests::player::TestClient;
 use vesta_tests::poll_until;
 
-use crate::login::to_xml;
-use crate::plugins::run_ctl;
+use crate::fixtures::{run_ctl, to_xml};
 
 pub const SETTINGS: &str = "modules.inbox.enabled = true\nmodules.mucsub.enabled = true\nstorage.search_index = true";
 

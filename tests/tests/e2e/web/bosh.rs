@@ -5,7 +5,8 @@ use std::net::SocketAddr;
 use vesta_tests::deployment::{Cluster, DOMAIN, SingleServer};
 use vesta_xmpp::{Element, ns};
 
-use super::{body_text, chat_xml, http_client, listener_address, online_client, plain_auth_xml, server_options};
+use super::{body_text, chat_xml, http_client, listener_address, plain_auth_xml, server_options};
+use crate::fixtures::new_user;
 
 /// A client behind a round-robin load balancer.
 struct Client {
@@ -59,7 +60,7 @@ async fn session_works_behind_a_round_robin_load_balancer() {
     for manager in &mut cluster.managers {
         managers.push(listener_address(&mut manager.process, "http").await);
     }
-    let mut juliet = online_client(&cluster.endpoints, "juliet").await;
+    let mut juliet = new_user(&cluster.endpoints, "juliet", 1).await;
     cluster.endpoints.add_user(&format!("romeo@{DOMAIN}")).await;
     let mut romeo = Client::log_in(managers).await;
     for text in ["0", "1", "2", "3"] {
@@ -113,7 +114,7 @@ async fn large_requests_are_accepted_by_every_manager_after_login() {
 async fn bad_requests_get_their_terminal_conditions() {
     let mut server = SingleServer::start_with(&server_options("")).await;
     let http = listener_address(&mut server.process, "http").await;
-    let mut juliet = online_client(&server.endpoints, "juliet").await;
+    let mut juliet = new_user(&server.endpoints, "juliet", 1).await;
     server.endpoints.add_user(&format!("romeo@{DOMAIN}")).await;
     for (request, condition) in [
         ("not XML".to_owned(), "bad-request"),
@@ -151,7 +152,7 @@ async fn message_sent_during_a_page_reload_is_delivered_afterwards() {
     for manager in &mut cluster.managers {
         managers.push(listener_address(&mut manager.process, "http").await);
     }
-    let mut juliet = online_client(&cluster.endpoints, "juliet").await;
+    let mut juliet = new_user(&cluster.endpoints, "juliet", 1).await;
     cluster.endpoints.add_user(&format!("romeo@{DOMAIN}")).await;
     let mut romeo = Client::log_in(managers).await;
     for text in ["0", "1"] {
@@ -177,7 +178,7 @@ async fn request_is_processed_although_its_connection_closes_immediately() {
     for manager in &mut cluster.managers {
         managers.push(listener_address(&mut manager.process, "http").await);
     }
-    let mut juliet = online_client(&cluster.endpoints, "juliet").await;
+    let mut juliet = new_user(&cluster.endpoints, "juliet", 1).await;
     cluster.endpoints.add_user(&format!("romeo@{DOMAIN}")).await;
     let Client { managers, sid, rid } = Client::log_in(managers).await;
     for rid in rid + 1..rid + 21 {

@@ -17,7 +17,8 @@ use vesta_tests::poll_until;
 use vesta_tests::process::{Output, Process, ProcessOptions, run_program, run_vesta};
 
 use super::files::{get_file, put_file, request_slot};
-use super::{listener_address, online_client, server_options};
+use super::{listener_address, server_options};
+use crate::fixtures::new_user;
 
 const PAGE: &str = "operators/files.md";
 
@@ -137,7 +138,7 @@ async fn failing_bucket_is_reported_until_it_recovers_and_one_bad_object_fails_a
     wait_for_problem(&server, Some("eu-west-3")).await;
     server.process.wait_for_log("The store for uploads is failing: cannot write").await;
     let web = listener_address(&mut server.process, "http").await;
-    let slot = request_slot(&mut online_client(&server.endpoints, "romeo").await, "a", 1, "a/b").await;
+    let slot = request_slot(&mut new_user(&server.endpoints, "romeo", 1).await, "a", 1, "a/b").await;
     assert_eq!(put_file(web, &slot.put_path, b"1").await, 503);
 
     bucket.lock().await.refusal = Some(("locked", 403, "AccessDenied"));
@@ -159,7 +160,7 @@ async fn directory_that_fails_later_is_reported() {
     let settings = format!("administration.dns_servers = ['{}']", silent_dns.local_addr().unwrap());
     let mut server = SingleServer::start_with(&server_options(&settings)).await;
     let web = listener_address(&mut server.process, "http").await;
-    let slot = request_slot(&mut online_client(&server.endpoints, "romeo").await, "a", 1, "a/b").await;
+    let slot = request_slot(&mut new_user(&server.endpoints, "romeo", 1).await, "a", 1, "a/b").await;
     let files = server.endpoints.admin_data_directory.join("files");
     std::fs::rename(&files, files.with_extension("moved")).unwrap();
     std::fs::write(&files, "not a directory").unwrap();
@@ -204,7 +205,7 @@ async fn manual_works_with_minio_and_its_refusals_are_explained() {
     }
     let mut server = SingleServer::start_with(&server_options(&settings)).await;
     let (web, bytes) = (listener_address(&mut server.process, "http").await, vec![7; 12_000_000]);
-    let slot = request_slot(&mut online_client(&server.endpoints, "romeo").await, "a", bytes.len(), "a/b").await;
+    let slot = request_slot(&mut new_user(&server.endpoints, "romeo", 1).await, "a", bytes.len(), "a/b").await;
     assert_eq!(put_file(web, &slot.put_path, &bytes).await, 201);
     assert!(get_file(web, &slot.get_path, None).await.bytes().await.unwrap() == bytes);
 }

@@ -12,7 +12,8 @@ use vesta_tests::process::{Process, ProcessOptions};
 use vesta_tests::raw::RawConnection;
 use vesta_xmpp::ns;
 
-use super::{PUBLIC_URL, http_client, listener_address, online_client, server_options};
+use super::{PUBLIC_URL, http_client, listener_address, server_options};
+use crate::fixtures::{new_user, run_ctl};
 
 /// The PUT and GET paths of an upload slot.
 pub(super) struct Slot {
@@ -56,7 +57,7 @@ fn count_files(directory: &Path) -> usize {
 async fn upload_must_match_its_slot_and_active_content_is_served_as_an_attachment() {
     let mut server = SingleServer::start_with(&server_options("")).await;
     let web = listener_address(&mut server.process, "http").await;
-    let mut romeo = online_client(&server.endpoints, "romeo").await;
+    let mut romeo = new_user(&server.endpoints, "romeo", 1).await;
     let Slot { put_path: path, get_path: link } = request_slot(&mut romeo, "ä &quot;1?.png", 10, "image/png").await;
     assert_eq!(get_file(web, &link, None).await.status(), 404);
     for altered in [link.clone(), format!("{link}?{}", "0".repeat(32)), path.replace(".png", ".html")] {
@@ -99,10 +100,9 @@ async fn upload_must_match_its_slot_and_active_content_is_served_as_an_attachmen
 async fn files_follow_renames_and_keep_their_urls() {
     let mut server = SingleServer::start_with(&server_options("")).await;
     let web = listener_address(&mut server.process, "http").await;
-    let ctl =
-        async |line: &str| crate::plugins::run_ctl(&server.endpoints, &line.replace('@', &format!("@{DOMAIN}"))).await;
+    let ctl = async |line: &str| run_ctl(&server.endpoints, &line.replace('@', &format!("@{DOMAIN}"))).await;
     let upload_as_new_romeo = async |name: &str| {
-        let slot = request_slot(&mut online_client(&server.endpoints, "romeo").await, name, 1, "image/png").await;
+        let slot = request_slot(&mut new_user(&server.endpoints, "romeo", 1).await, name, 1, "image/png").await;
         assert_eq!(put_file(web, &slot.put_path, b"x").await, 201);
         slot.get_path
     };
@@ -125,7 +125,7 @@ async fn slots_and_files_expire() {
     let settings = "modules.upload = { slot_seconds = 5, keep_seconds = 5 }\nfiles.sweep_interval = '1s'";
     let mut server = SingleServer::start_with(&server_options(settings)).await;
     let web = listener_address(&mut server.process, "http").await;
-    let mut romeo = online_client(&server.endpoints, "romeo").await;
+    let mut romeo = new_user(&server.endpoints, "romeo", 1).await;
     let (unused, used) = (request_slot(&mut romeo, "a", 1, "a/b").await, request_slot(&mut romeo, "b", 1, "a/b").await);
     assert_eq!(put_file(web, &used.put_path, b"1").await, 201);
     server.process.wait_for_log("deleted expired files").await;
@@ -140,7 +140,7 @@ async fn queued_uploads_do_not_block_others_on_the_same_connection() {
     const FILE_BYTES: usize = 1 << 20;
     let mut server = SingleServer::start_with(&server_options("limits.memory = '160 MiB'")).await;
     let (https, mut romeo) =
-        (listener_address(&mut server.process, "https").await, online_client(&server.endpoints, "romeo").await);
+        (listener_address(&mut server.process, "https").await, new_user(&server.endpoints, "romeo", 1).await);
     let root = reqwest::Certificate::from_der(&server.endpoints.certificate.der).unwrap();
     let client = reqwest::Client::builder().no_proxy().resolve(DOMAIN, https).tls_certs_only([root]);
     let client = client.timeout(vesta_tests::WAIT_TIMEOUT).build().unwrap();
@@ -165,7 +165,7 @@ async fn memory_does_not_grow_with_the_size_of_a_file() {
     const FILE_BYTES: usize = 100 << 20;
     let mut server = SingleServer::start_with(&server_options("")).await;
     let web = listener_address(&mut server.process, "http").await;
-    let slot = request_slot(&mut online_client(&server.endpoints, "romeo").await, "large", FILE_BYTES, "a/b").await;
+    let slot = request_slot(&mut new_user(&server.endpoints, "romeo", 1).await, "large", FILE_BYTES, "a/b").await;
     let (before, mut peak) = (server.process.anonymous_memory_bytes(), 0);
     let mut upload = RawConnection::connect(web).await;
     upload.send(format!("PUT {} HTTP/1.1\r\nHost: a\r\nContent-Length: {FILE_BYTES}\r\n\r\n", slot.put_path)).await;
@@ -237,7 +237,7 @@ async fn file_in_s3_is_served_by_any_manager_and_deleted_with_its_account() {
     let first = listener_address(&mut cluster.managers[0].process, "http").await;
     let second = listener_address(&mut cluster.managers[1].process, "http").await;
     let (mut romeo, mut juliet) =
-        (online_client(&cluster.endpoints, "romeo").await, online_client(&cluster.endpoints, "juliet").await);
+        (new_user(&cluster.endpoints, "romeo", 1).await, new_user(&cluster.endpoints, "juliet", 1).await);
     let bytes: Vec<u8> = (0..12_000_000u32).map(|number| (number % 251) as u8).collect();
     let (large, small) =
         (request_slot(&mut romeo, "a", bytes.len(), "a/b").await, request_slot(&mut juliet, "b", 1, "a/b").await);

@@ -13,8 +13,7 @@ use std::net::SocketAddr;
 
 use tokio::net::TcpStream;
 use vesta_client::{Config, Stream};
-use vesta_tests::deployment::{DOMAIN, Endpoints, Options};
-use vesta_tests::player::TestClient;
+use vesta_tests::deployment::{DOMAIN, Options};
 use vesta_tests::process::Process;
 use vesta_tests::with_timeout;
 use vesta_xmpp::Element;
@@ -39,12 +38,6 @@ pub async fn listener_address(process: &mut Process, scheme: &str) -> SocketAddr
 
 fn http_client() -> reqwest::Client {
     reqwest::Client::builder().no_proxy().timeout(vesta_tests::WAIT_TIMEOUT).build().expect("a client")
-}
-
-/// Creates the account, and brings it online over TCP.
-async fn online_client(access: &Endpoints, name: &str) -> TestClient {
-    access.add_user(&format!("{name}@{DOMAIN}")).await;
-    TestClient::new_online(name, access.client_config(&format!("{name}@{DOMAIN}/pc"), 1)).await
 }
 
 /// Connects a WebSocket, without opening an XMPP stream on it.

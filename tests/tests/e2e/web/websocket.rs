@@ -13,10 +13,8 @@ use vesta_tests::player::stream_header;
 use vesta_tests::with_timeout;
 use vesta_xmpp::Element;
 
-use super::{
-    body_text, chat_xml, connect_websocket, listener_address, next_element, online_client, plain_auth_xml,
-    server_options,
-};
+use super::{body_text, chat_xml, connect_websocket, listener_address, next_element, plain_auth_xml, server_options};
+use crate::fixtures::new_user;
 
 const OPEN_FRAME: &str = "<open xmlns='urn:ietf:params:xml:ns:xmpp-framing' to='vesta.example' version='1.0'/>";
 
@@ -40,7 +38,7 @@ async fn connect(
 async fn bad_input_ends_only_its_own_connection() {
     let mut server = SingleServer::start_with(&server_options("web.origins = ['https://App.example.net/']")).await;
     let (http, own) = (listener_address(&mut server.process, "http").await, "https://vesta.example");
-    let mut juliet = online_client(&server.endpoints, "juliet").await;
+    let mut juliet = new_user(&server.endpoints, "juliet", 1).await;
     assert_eq!(connect(http, "/ws", "chat", own).await.err(), Some(400));
     for origin in ["https://other.example", "null"] {
         assert_eq!(connect(http, "/ws", "xmpp", origin).await.err(), Some(403));
@@ -92,7 +90,7 @@ async fn session_resumes_at_another_manager_and_over_tcp() {
     let mut cluster = Cluster::start_with(&server_options("")).await;
     let first = listener_address(&mut cluster.managers[0].process, "https").await;
     let second = listener_address(&mut cluster.managers[1].process, "http").await;
-    let mut juliet = online_client(&cluster.endpoints, "juliet").await;
+    let mut juliet = new_user(&cluster.endpoints, "juliet", 1).await;
     cluster.endpoints.add_user(&format!("romeo@{DOMAIN}")).await;
     let config = cluster.endpoints.client_config(&format!("romeo@{DOMAIN}/pc"), 1);
     let mut romeo = connect_websocket(first, &config, true).await;
