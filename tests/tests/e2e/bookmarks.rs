@@ -3,7 +3,8 @@
 use vesta_client::xmpp::{Element, ns};
 use vesta_tests::deployment::{Cluster, DOMAIN};
 use vesta_tests::player::TestClient;
-use vesta_tests::poll_until;
+
+use crate::fixtures::wait_until;
 
 const NODE: &str = "urn:xmpp:bookmarks:1";
 
@@ -48,7 +49,7 @@ async fn shared_bookmark_follows_changes_on_all_routers_and_after_a_failover() {
     expect_bookmark(&mut clients, Some("Desk")).await;
 
     cluster.routers[1].process.kill().await;
-    poll_until("a failover", async || cluster.others_lead_all_shards(1).await.then_some(())).await;
+    wait_until("a failover", async || cluster.others_lead_all_shards(1).await).await;
     for client in &mut clients {
         client.ping().await;
     }

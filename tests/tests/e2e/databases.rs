@@ -5,9 +5,10 @@ mod libpq;
 
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
 use vesta_tests::deployment::{DOMAIN, Options, SingleServer};
-use vesta_tests::poll_until;
 use vesta_tests::postgres::{self, execute_sql};
 use vesta_tests::process::{Output, run_vesta_with_env};
+
+use crate::fixtures::wait_until;
 
 async fn migrate(url: &str, variables: &[(&str, &str)]) -> Output {
     run_vesta_with_env(&[&[("VESTA_STORAGE_URL", url)], variables].concat(), &["migrate"], "").await
@@ -53,7 +54,7 @@ async fn sslmode_and_sslrootcert_work_as_in_libpq() {
     write_server_file(&url, "server.key", &key.serialize_pem()).await;
     execute_sql(&url, "ALTER SYSTEM SET ssl = on").await;
     execute_sql(&url, "SELECT pg_reload_conf()").await;
-    poll_until("TLS to be on", async || (execute_sql(&url, "SHOW ssl").await == "on").then_some(())).await;
+    wait_until("TLS to be on", async || execute_sql(&url, "SHOW ssl").await == "on").await;
     let [right, wrong] = [("right", ca.pem()), ("wrong", new_ca("wrong").pem())].map(|(name, pem)| {
         let file = directory.path().join(name);
         std::fs::write(&file, pem).unwrap();
@@ -115,10 +116,7 @@ async fn restricted_role_runs_on_a_migrated_schema_and_its_password_file_is_relo
 
     write_server_file(&owner, "pg_hba.conf", "host all app samenet scram-sha-256\nhost all vesta samenet trust").await;
     execute_sql(&owner, "SELECT pg_reload_conf()").await;
-    poll_until("a password to be required", async || {
-        migrate(&url, &[]).await.stderr.contains("password").then_some(())
-    })
-    .await;
+    wait_until("a password to be required", async || migrate(&url, &[]).await.stderr.contains("password")).await;
     let password = directory.path().join("password");
     std::fs::write(&password, "first/@ 1\n").unwrap();
     let settings = format!("storage.url = '{url}'\nstorage.password_file = '{}'", password.display());

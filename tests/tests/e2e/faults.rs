@@ -16,7 +16,8 @@ use vesta_tests::player::{Incoming, TestClient, subscribe};
 use vesta_tests::{http, poll_until, postgres, sandbox};
 
 use crate::fixtures::{
-    MANAGER_A, MANAGER_B, account_jid, add_test_accounts, online_client, retry_login, send_until_delivered, start_timer,
+    MANAGER_A, MANAGER_B, account_jid, add_test_accounts, online_client, retry_login, send_until_delivered,
+    start_timer, wait_until,
 };
 use crate::recovery::report_durations;
 
@@ -128,17 +129,17 @@ pub async fn partition_minority(times: usize) {
             ping_tasks.spawn(ping_in_loop(pinger, answers.clone()));
         }
         let answered = || answers.load(Relaxed);
-        poll_until("answers", async || (answered() > 10 * PINGING_CLIENTS).then_some(())).await;
+        wait_until("answers", async || answered() > 10 * PINGING_CLIENTS).await;
 
         let hosts = [&cluster.routers[0], &cluster.managers[MANAGER_B]]
             .map(|node| node.process_options.host.clone().expect("the node has its own network host"));
         network.isolate(&hosts.each_ref());
         let (partitioned_at, mut last_answer_at, mut answer_count) = (Instant::now(), Instant::now(), answered());
-        poll_until("the majority to lead every shard", async || {
+        wait_until("the majority to lead every shard", async || {
             if answered() > answer_count {
                 (last_answer_at, answer_count) = (Instant::now(), answered());
             }
-            cluster.others_lead_all_shards(0).await.then_some(())
+            cluster.others_lead_all_shards(0).await
         })
         .await;
         println!("the majority led after {:?}", partitioned_at.elapsed());
@@ -207,10 +208,10 @@ async fn f11_cluster_returns_errors_during_a_database_outage_and_recovers() {
     }
 
     database.restart().await;
-    poll_until("an answer from the database", async || {
+    wait_until("an answer from the database", async || {
         let answer =
             romeo.send_iq("type='get'", "<query xmlns='jabber:iq:private'><a xmlns='urn:vesta:a'/></query>").await;
-        (answer.attribute("type") == Some("result")).then_some(())
+        answer.attribute("type") == Some("result")
     })
     .await;
     let mut tybalt = retry_login(&cluster, "tybalt", "street", MANAGER_B).await;
@@ -271,8 +272,7 @@ async fn message_flood_to_one_account_does_not_block_other_accounts() {
         flood_tasks.spawn(send_in_loop(client, account_jid("tybalt")));
         flood_tasks.spawn(count_acks(events, handled.clone()));
     }
-    let wait_for_count =
-        async |count| poll_until("the flood", async || (handled.load(Relaxed) >= count).then_some(())).await;
+    let wait_for_count = async |count| wait_until("the flood", async || handled.load(Relaxed) >= count).await;
     wait_for_count(FLOOD_SENDERS * UNACKED_PER_SENDER_MAX).await;
     let mut not_blocked = 0;
     for _ in 0..20 {

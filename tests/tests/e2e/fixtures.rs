@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
-use tokio::net::{TcpSocket, TcpStream};
+use tokio::net::{TcpSocket, TcpStream, ToSocketAddrs};
 use vesta_client::Config;
 use vesta_tests::deployment::{Cluster, DOMAIN, Endpoints, SingleServer};
 use vesta_tests::player::{TestClient, subscribe};
@@ -136,4 +136,14 @@ pub async fn connect_from(source: u8, to: SocketAddr) -> TcpStream {
 
 pub async fn provider_of(access: &Endpoints, name: &str) -> Value {
     ctl_json(access, &format!("user show {}", account_jid(name))).await["provider"].take()
+}
+
+/// Like [`poll_until`], for a condition without a value.
+pub async fn wait_until(description: &str, mut condition: impl AsyncFnMut() -> bool) {
+    poll_until(description, async || condition().await.then_some(())).await;
+}
+
+/// Waits until `program` accepts TCP connections.
+pub async fn wait_for_listener(program: &str, address: impl ToSocketAddrs) {
+    poll_until(&format!("{program} to listen"), async || TcpStream::connect(&address).await.ok()).await;
 }

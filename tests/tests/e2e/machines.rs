@@ -17,11 +17,12 @@ use vesta_tests::deployment::{Cluster, DOMAIN, Node, Options};
 use vesta_tests::ledger::nemesis::{ElectionMonitor, Testbed};
 use vesta_tests::ledger::{number_from_env, wait_for_required_event};
 use vesta_tests::player::TestClient;
-use vesta_tests::{http, poll_until, postgres, sandbox, with_timeout};
+use vesta_tests::{http, postgres, sandbox, with_timeout};
 
 use crate::disks::{FAULTY_ROUTER, log_in_until_router_exits, run_shell, start_cluster_with_users};
 use crate::fixtures::{
     MANAGER_A, MANAGER_B, account_jid, add_test_accounts, online_client, send_until_delivered, test_source_path,
+    wait_until,
 };
 use crate::ledger::{MESSAGES_BETWEEN_FAULTS, SEND_INTERVAL, run_with_faults, start_testbed};
 
@@ -147,7 +148,7 @@ fn f21_login_storm_is_admitted_without_blocking_existing_sessions() {
                 }
                 send_until_delivered(&mut romeo, &mut juliet).await;
                 messages += 1;
-                poll_until("another client to log in", async || (logged_in.load(Relaxed) > before).then_some(())).await;
+                wait_until("another client to log in", async || logged_in.load(Relaxed) > before).await;
             }
         };
         let (peak, messages) = tokio::join!(login_queue_peak, existing_traffic);

@@ -6,7 +6,7 @@ use vesta_tests::process::run_vesta;
 use vesta_tests::redis::Redis;
 use vesta_tests::{http, poll_until};
 
-use crate::fixtures::account_jid;
+use crate::fixtures::{account_jid, wait_until};
 
 /// Waits until a connection manager's metrics report that its limits are shared through Redis, or not shared, as `is_shared` says.
 async fn wait_for_shared_limits_state(node: &Node, is_shared: bool) {
@@ -70,7 +70,7 @@ async fn f24_limits_are_shared_through_redis_and_managers_tolerate_its_outage() 
         newcomer.try_send(&vesta_tests::player::stream_header(DOMAIN)).await;
         newcomer.receive().await != Incoming::ConnectionEnd
     };
-    poll_until("the ban to apply at the other connection manager", async || (!is_admitted().await).then_some(())).await;
+    wait_until("the ban to apply at the other connection manager", async || !is_admitted().await).await;
     romeo.ping().await;
     let config = cluster.managers[0].data_directory().with_file_name("vesta.toml");
     let ban = async |arguments: &[&str]| {
@@ -79,9 +79,9 @@ async fn f24_limits_are_shared_through_redis_and_managers_tolerate_its_outage() 
     };
     assert!(ban(&["list"]).await.starts_with("127.0.0.1\t"));
     ban(&["lift", "127.0.0.1"]).await;
-    poll_until("a ban that was lifted to end", async || is_admitted().await.then_some(())).await;
+    wait_until("a ban that was lifted to end", async || is_admitted().await).await;
     ban(&["add", "127.0.0.1", "--for", "2 h"]).await;
-    poll_until("an operator's ban to apply", async || (!is_admitted().await).then_some(())).await;
+    wait_until("an operator's ban to apply", async || !is_admitted().await).await;
 }
 
 #[tokio::test]

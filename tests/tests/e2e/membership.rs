@@ -6,6 +6,8 @@ use vesta_tests::player::TestClient;
 use vesta_tests::process::run_vesta;
 use vesta_tests::{http, poll_until, postgres};
 
+use crate::fixtures::wait_until;
+
 async fn query_cluster_status(cluster: &Cluster) -> Value {
     serde_json::from_str(&cluster.endpoints.run_ctl_with_retry(&["cluster", "status", "--json"], "").await)
         .expect("JSON")
@@ -152,9 +154,9 @@ async fn auto_recover_takes_over_a_database_only_after_its_cluster_is_gone() {
     cluster.routers[1].restart();
     let heartbeat = "SELECT value FROM deployment_secrets WHERE name = 'cluster-heartbeat'";
     let mut seen = std::collections::HashSet::new();
-    poll_until("more heartbeats than a takeover waits for", async || {
+    wait_until("more heartbeats than a takeover waits for", async || {
         seen.insert(postgres::execute_sql(&url, heartbeat).await);
-        (seen.len() > 7).then_some(())
+        seen.len() > 7
     })
     .await;
     wait_until_not_ready(&cluster.routers[1], "waiting to join").await;

@@ -6,10 +6,10 @@ use tokio::process::Command;
 use vesta_client::xmpp::{Element, ns};
 use vesta_tests::deployment::{Cluster, DOMAIN, Endpoints, Options, PASSWORD, SingleServer, free_address};
 use vesta_tests::player::TestClient;
+use vesta_tests::postgres;
 use vesta_tests::process::{Process, ProcessOptions, system_program};
-use vesta_tests::{poll_until, postgres};
 
-use crate::fixtures::{new_user, to_xml};
+use crate::fixtures::{new_user, to_xml, wait_for_listener, wait_until};
 
 const PUBSUB_SERVICE: &str = "pubsub.vesta.example";
 
@@ -158,7 +158,7 @@ async fn coturn_accepts_the_credentials_and_refuses_others() {
         &directory.path().join("log"),
         &ProcessOptions::default(),
     );
-    poll_until("coturn to listen", async || tokio::net::TcpStream::connect(turn).await.ok()).await;
+    wait_for_listener("coturn", turn).await;
     let config =
         format!("modules.external_services = {{ services = ['turn:{turn}'], secret_file = '{}' }}", path("secret"));
     let single = SingleServer::start_with(&Options::with_overrides(&config)).await;
@@ -241,7 +241,7 @@ async fn public_group_and_its_room_follow_changes_on_all_routers_and_after_a_fai
             expect_stanza(viewer, "'set' juliet@ 'to'").await;
         }
         cluster.routers[router].process.kill().await;
-        poll_until("a failover", async || cluster.others_lead_all_shards(router).await.then_some(())).await;
+        wait_until("a failover", async || cluster.others_lead_all_shards(router).await).await;
         juliet.send(&format!("<presence><status>round{router}</status></presence>")).await;
         for viewer in &mut viewers {
             expect_stanza(viewer, &format!("from='juliet@ round{router}")).await;

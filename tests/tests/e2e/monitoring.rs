@@ -17,6 +17,7 @@ use vesta_tests::prometheus::{Prometheus, monitoring_path};
 use vesta_tests::{http, poll_until, postgres};
 
 use crate::first_events::extension_settings;
+use crate::fixtures::wait_until;
 
 /// Series that must be positive under this load. The other checks would miss a metric that is registered but never updated.
 const EXPECTED_NONZERO_SERIES: [&str; 17] = [
@@ -199,8 +200,6 @@ async fn metrics_keep_their_names_through_the_collector() {
         all.into_iter().filter(|name| !name.starts_with("ALERTS") && name != "target_info").collect()
     };
     assert_eq!(names(&exported).await, names(&direct).await);
-    poll_until("a forwarded span", async || {
-        receiver.received_telemetry().spans.iter().any(|it| it.name == "deliver").then_some(())
-    })
-    .await;
+    wait_until("a forwarded span", async || receiver.received_telemetry().spans.iter().any(|it| it.name == "deliver"))
+        .await;
 }

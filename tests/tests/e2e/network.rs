@@ -6,6 +6,8 @@ use vesta_tests::ledger::wait_for_required_event;
 use vesta_tests::network::{Host, Network, PacketLoss};
 use vesta_tests::{poll_until, sandbox};
 
+use crate::fixtures::wait_until;
+
 /// An echo server process on a host.
 struct EchoServer(std::process::Child);
 
@@ -49,7 +51,7 @@ fn hosts_reach_each_other_unless_partitioned() {
         let [one, two, three] = &hosts;
         let _echoes = hosts.each_ref().map(EchoServer::start_on);
         for host in &hosts {
-            poll_until("every echo server to listen", async || can_connect(one, host).then_some(())).await;
+            wait_until("every echo server to listen", async || can_connect(one, host)).await;
         }
         assert_eq!(network.dropped_packets(), 0);
 

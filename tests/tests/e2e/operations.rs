@@ -4,12 +4,12 @@ use std::path::Path;
 
 use tokio::net::unix::pipe;
 use vesta_tests::deployment::{Cluster, DOMAIN, Options, SingleServer};
+use vesta_tests::http;
 use vesta_tests::player::TestClient;
 use vesta_tests::process::{Output, run_vesta};
-use vesta_tests::{http, poll_until};
 use vesta_xmpp::ns;
 
-use crate::fixtures::account_jid;
+use crate::fixtures::{account_jid, wait_until};
 
 #[tokio::test]
 #[ignore = "needs PostgreSQL: tests/run"]
@@ -167,9 +167,9 @@ async fn t58_a_cluster_is_administered_over_mutual_tls_by_administrators_alone()
         assert!(status.contains(name), "no {name} in {status}");
     }
     remote_ctl(&cluster, "operator", 1, &["cluster", "size", "3"]).await.expect_success();
-    poll_until("another router to know how large the cluster may be", async || {
+    wait_until("another router to know how large the cluster may be", async || {
         let status = remote_ctl(&cluster, "operator", 2, &["cluster", "status"]).await.expect_success();
-        status.contains("3 routers of at most 3").then_some(())
+        status.contains("3 routers of at most 3")
     })
     .await;
     for (size, code) in [("0", 1), ("many", 64)] {

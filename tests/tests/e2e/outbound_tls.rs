@@ -11,8 +11,9 @@ use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 use tokio_rustls::TlsAcceptor;
 use vesta_tests::deployment::{DOMAIN, Options, SingleServer};
-use vesta_tests::poll_until;
 use vesta_tests::process::run_program;
+
+use crate::fixtures::wait_until;
 
 async fn version_1_acceptor(directory: &Path) -> TlsAcceptor {
     // Newer versions of OpenSSL create version 1 only on request.
@@ -56,6 +57,6 @@ async fn version_1_certificate_gets_its_remedy() {
     }
     for source in ["vesta_bridges", "vesta_connection_manager"] {
         let has_remedy = |line: &str| line.contains(source) && line.contains("Reissue it");
-        poll_until(source, async || server.process.read_log().lines().any(has_remedy).then_some(())).await;
+        wait_until(source, async || server.process.read_log().lines().any(has_remedy)).await;
     }
 }

@@ -10,6 +10,8 @@ use vesta_tests::player::TestClient;
 use vesta_tests::process::{Process, ProcessOptions, run_program};
 use vesta_tests::{http, poll_until};
 
+use crate::fixtures::wait_until;
+
 /// A cluster whose balancer leads only to manager 0.
 struct Scenario {
     cluster: Cluster,
@@ -89,9 +91,9 @@ async fn resumable_sessions_move_to_a_new_manager_without_losing_a_message() {
     scenario.scale_up().await;
     scenario.balancer.set_targets(&scenario.cluster.endpoints.starttls_addresses[1..]);
     wait_for_metric(&scenario.cluster.managers[0], "vesta_rebalance_sessions_total{outcome=\"moved\"}", 2).await;
-    poll_until("the status to show both managers as balanced", async || {
+    wait_until("the status to show both managers as balanced", async || {
         let status = scenario.cluster.endpoints.run_ctl_with_retry(&["cluster", "status"], "").await;
-        (status.matches("rebalancing: balanced").count() == 2).then_some(())
+        status.matches("rebalancing: balanced").count() == 2
     })
     .await;
     for mut client in [unresumable, hasty, phone] {

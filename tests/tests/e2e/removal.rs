@@ -3,9 +3,9 @@
 use vesta_client::xmpp::{Element, ns};
 use vesta_tests::deployment::{Cluster, DOMAIN, Endpoints, Options};
 use vesta_tests::player::TestClient;
-use vesta_tests::{poll_until, postgres};
+use vesta_tests::postgres;
 
-use crate::fixtures::{account_jid, new_user};
+use crate::fixtures::{account_jid, new_user, wait_until};
 
 /// Enough rooms that every router leads the shard of at least one.
 const ROOM_COUNT: usize = 12;
@@ -81,9 +81,7 @@ async fn an_interrupted_removal_is_finished_by_another_router() {
     cluster.routers[1].process.kill().await;
 
     let affiliations = format!("SELECT count(*) FROM account_data WHERE key LIKE '%:{account}'");
-    poll_until("the affiliations to be revoked", async || {
-        (postgres::execute_sql(&database, &affiliations).await == "0").then_some(())
-    })
-    .await;
+    wait_until("the affiliations to be revoked", async || postgres::execute_sql(&database, &affiliations).await == "0")
+        .await;
     assert_recreated_account_cannot_join(&cluster.endpoints, "juliet").await;
 }

@@ -15,7 +15,7 @@ use vesta_xmpp::{Envelope, Jid, MessageType, PresenceType, StanzaType, ns};
 
 use crate::federation::components::{COMPONENT_DOMAIN, new_component, server_options, start_component};
 use crate::federation::user::User;
-use crate::fixtures::account_jid;
+use crate::fixtures::{account_jid, wait_until};
 
 const ROOM: &str = "garden@rooms.vesta.example";
 
@@ -33,7 +33,7 @@ async fn assert_refused(router: &Node, count: u32, reason: &str) {
 /// Repeats the command while an election makes the cluster refuse it.
 async fn begin(router: &Node, count: usize) {
     let command = format!("cluster reshard {count}");
-    poll_until("resharding to begin", async || (ctl(router, &command).await.code == Some(0)).then_some(())).await;
+    wait_until("resharding to begin", async || ctl(router, &command).await.code == Some(0)).await;
 }
 
 async fn wait_for_status(router: &Node, description: &str, condition: impl Fn(&Value) -> bool) -> Value {
@@ -167,7 +167,7 @@ async fn reshard_with_fault(cluster: &mut Cluster, workload: &WorkloadClients, c
     begin(&cluster.routers[survivor], count).await;
     match fault {
         Fault::KilledWhileSessionsEnd => {
-            poll_until("a session to end", async || (workload.disconnections() > disconnections).then_some(())).await
+            wait_until("a session to end", async || workload.disconnections() > disconnections).await
         }
         Fault::KilledWhileShardsStart => {
             let has_switched =
@@ -287,7 +287,7 @@ async fn reshard_with_failing_database(has_new_leaders: bool) {
         let log = router.process.read_log();
         log.contains("resharding waits for the database") || log.contains("completed a phase of resharding")
     };
-    poll_until("an attempt to store the messages", async || cluster.routers.iter().any(has_tried).then_some(())).await;
+    wait_until("an attempt to store the messages", async || cluster.routers.iter().any(has_tried)).await;
     // Time for a sweep, which restores the previous leader's copy of the session.
     tokio::time::sleep(Duration::from_secs(2)).await;
     postgres::execute_sql(&url, "DROP FUNCTION refuse CASCADE").await;

@@ -9,7 +9,7 @@ use vesta_tests::player::TestClient;
 use vesta_tests::process::{Process, ProcessOptions};
 use vesta_tests::{poll_until, postgres};
 
-use crate::fixtures::new_user;
+use crate::fixtures::{new_user, wait_until};
 
 const BODY: &str = "wherefore art thou";
 
@@ -86,7 +86,7 @@ async fn message_login_and_room_message_each_form_one_trace_across_processes() {
     deliver_message(&mut romeo, &room, "groupchat", &mut juliet).await;
     let room_nodes =
         async || node_names(&wait_for_trace(&receiver, "room message", "ratio", &MESSAGE_SPANS).await).len();
-    poll_until("both occupants' managers to export", async || (room_nodes().await >= 3).then_some(())).await;
+    wait_until("both occupants' managers to export", async || room_nodes().await >= 3).await;
 
     let spans = receiver.received_telemetry().spans.clone();
     assert!(spans.iter().any(|span| span.name == "take over a shard"));

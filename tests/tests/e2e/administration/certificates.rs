@@ -6,9 +6,9 @@ use std::sync::Arc;
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair, date_time_ymd};
 use serde_json::{Value, json};
 use vesta_tests::deployment::{Cluster, DOMAIN, Options, SingleServer};
-use vesta_tests::poll_until;
 
 use super::{ApiClient, console_url, server_options};
+use crate::fixtures::wait_until;
 
 const HOST: &str = "new.example";
 const UPLOAD: &str = "PUT /certificates/new.example";
@@ -49,7 +49,7 @@ impl Ca {
     }
 
     async fn wait_until_verifies(&self, address: SocketAddr, expected: bool) {
-        poll_until("the certificate", async || (self.verifies(address, HOST).await == expected).then_some(())).await;
+        wait_until("the certificate", async || self.verifies(address, HOST).await == expected).await;
     }
 }
 
@@ -106,10 +106,7 @@ async fn unusable_or_oversized_certificate_is_refused_and_the_upload_survives_a_
     for (api, status) in [(&own, 403), (&first, 403), (&api, 409)] {
         assert_eq!(api.request(&format!("PUT /certificates/{DOMAIN}"), ca.issue(DOMAIN, 2020..2200)).await.0, status);
     }
-    poll_until("the report", async || {
-        (own.get_field_values("/certificates", "issuer").await == ["Verona CA"]).then_some(())
-    })
-    .await;
+    wait_until("the report", async || own.get_field_values("/certificates", "issuer").await == ["Verona CA"]).await;
     for path in ["/audit", "/certificates", "/settings?domain=new.example&limit=1000"] {
         assert!(!api.get(path).await.to_string().contains(secret), "{path}");
     }

@@ -3,10 +3,9 @@
 use serde_json::{Value, json};
 use vesta_tests::deployment::{Cluster, DOMAIN, Endpoints, PASSWORD, SingleServer};
 use vesta_tests::player::TestClient;
-use vesta_tests::poll_until;
 
 use super::{ApiClient, server_options};
-use crate::fixtures::{new_user, to_xml, wait_for_text};
+use crate::fixtures::{new_user, to_xml, wait_for_text, wait_until};
 
 const ROMEO: &str = "romeo@vesta.example";
 const JULIET: &str = "juliet@vesta.example";
@@ -117,7 +116,7 @@ async fn check_archive_commands(api: &ApiClient, romeo: &mut TestClient, juliet:
     let search =
         async |query: &str| api.get_field_values(&format!("/archive?reason=a+complaint&{query}"), "body").await;
     // Neither delivery nor a ping waits for the sender's copy.
-    poll_until("both copies", async || (search("text=arise").await.len() == 2).then_some(())).await;
+    wait_until("both copies", async || search("text=arise").await.len() == 2).await;
     assert_eq!(
         search(&format!("account={ROMEO}&with={JULIET}&text=sun")).await,
         ["Arise, fair SUN: light", "and Juliet is the sun"]
@@ -139,10 +138,10 @@ async fn check_statistics_commands(api: &ApiClient) {
         let days = api.get_field_values(&format!("/domains/{DOMAIN}/analytics/daily?days=2"), name).await;
         days.iter().map(|value| value.parse::<u64>().expect("a number")).sum::<u64>()
     };
-    poll_until("the roll-ups", async || (sum("messages").await == 4 && sum("storage").await > 0).then_some(())).await;
+    wait_until("the roll-ups", async || sum("messages").await == 4 && sum("storage").await > 0).await;
     assert!(sum("daily_active").await >= 2 && sum("logins").await >= 2 && sum("new_accounts").await == 4);
     assert_eq!(api.get_field_values(&format!("/domains/{DOMAIN}/analytics/rooms"), "room").await, [ROOM]);
-    poll_until("the managers' reports", async || (api.get("/cluster/load").await["sessions"] == 2).then_some(())).await;
+    wait_until("the managers' reports", async || api.get("/cluster/load").await["sessions"] == 2).await;
     assert!(api.get_field_values("/cluster/certificates", "name").await.contains(&DOMAIN.into()));
     assert_eq!(api.get("/cluster").await["shards_without_leader"], 0);
 }

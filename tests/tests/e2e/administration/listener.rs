@@ -12,7 +12,7 @@ use vesta_tests::process::{Process, run_vesta};
 use vesta_tests::{poll_until, with_timeout};
 
 use super::{ApiClient, console_url, http_client, server_options};
-use crate::fixtures::connect_from;
+use crate::fixtures::{connect_from, wait_until};
 
 const ANN_JID: &str = "ann@vesta.example";
 const TRUSTED_PROXY_SETTING: &str = "clients.trusted_proxies = ['127.0.0.1']\n";
@@ -141,8 +141,8 @@ async fn connections_over_the_rate_limit_are_closed() {
     let server = SingleServer::start_with(&server_options("limits.connections_per_second = 0.1")).await;
     let address = console_address(&server.process);
     assert_eq!(response_status(&mut connect_from(2, address).await, LIVENESS_REQUEST).await, Some(200));
-    poll_until("a refusal", async || {
-        response_status(&mut connect_from(2, address).await, LIVENESS_REQUEST).await.is_none().then_some(())
+    wait_until("a refusal", async || {
+        response_status(&mut connect_from(2, address).await, LIVENESS_REQUEST).await.is_none()
     })
     .await;
     assert_eq!(response_status(&mut connect_from(3, address).await, LIVENESS_REQUEST).await, Some(200));

@@ -5,7 +5,7 @@ use vesta_tests::deployment::{Cluster, DOMAIN, PASSWORD};
 use vesta_tests::poll_until;
 
 use super::{ApiClient, http_client, server_options};
-use crate::fixtures::new_user;
+use crate::fixtures::{new_user, wait_until};
 
 struct Console {
     url: String,
@@ -22,10 +22,10 @@ impl Console {
     }
 
     async fn wait_for(&self, path: &str, texts: &[&str]) {
-        poll_until(&format!("{texts:?} at {path}"), async || {
+        wait_until(&format!("{texts:?} at {path}"), async || {
             let request = http_client().get(format!("{}{path}", self.url)).header("cookie", &self.cookie);
             let page = request.send().await.expect("a response").text().await.expect("a page");
-            texts.iter().all(|text| page.contains(text)).then_some(())
+            texts.iter().all(|text| page.contains(text))
         })
         .await;
     }

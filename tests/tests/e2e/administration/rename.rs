@@ -4,10 +4,10 @@ use serde_json::json;
 use vesta_client::xmpp::ns;
 use vesta_tests::deployment::{Cluster, DOMAIN, Endpoints, SingleServer};
 use vesta_tests::player::{TestClient, subscribe};
-use vesta_tests::{poll_until, postgres};
+use vesta_tests::postgres;
 
 use super::{ApiClient, server_options};
-use crate::fixtures::{account_jid, new_user, run_ctl, to_xml, wait_for_text};
+use crate::fixtures::{account_jid, new_user, run_ctl, to_xml, wait_for_text, wait_until};
 
 const OLD: &str = "ann@vesta.example";
 const NEW: &str = "anna@vesta.example";
@@ -330,10 +330,7 @@ async fn interrupted_rename_blocks_both_names_and_completes_by_itself() {
 
     cluster.routers[1].process.kill().await;
     sql("ALTER TABLE account_data DROP CONSTRAINT fault").await;
-    poll_until("the rename to complete", async || {
-        (sql("SELECT count(*) FROM pending_removals").await == "0").then_some(())
-    })
-    .await;
+    wait_until("the rename to complete", async || sql("SELECT count(*) FROM pending_removals").await == "0").await;
     Box::pin(assert_rights_and_bans_have_moved(access)).await;
 
     sql(&format!("INSERT INTO account_data VALUES ('{BEN}', 'identity:ldap', '<identity/>')")).await;

@@ -7,7 +7,7 @@ use vesta_tests::player::TestClient;
 use vesta_tests::poll_until;
 
 use super::{ApiClient, server_options};
-use crate::fixtures::{new_user, wait_for_text};
+use crate::fixtures::{new_user, wait_for_text, wait_until};
 
 #[tokio::test]
 #[ignore = "needs PostgreSQL: tests/run"]
@@ -23,8 +23,8 @@ async fn a_domain_and_a_setting_from_one_router_reach_all_nodes() {
     assert_eq!(api.request("PUT /settings/modules.announcements.welcome", json!({ "value": "Hi" })).await.0, 409);
     for router in &cluster.routers {
         let api = ApiClient::new(&router.process, &cluster.endpoints, "viewer").await;
-        poll_until("the domain at each router", async || {
-            api.get_field_values("/domains", "name").await.contains(&"new.example".into()).then_some(())
+        wait_until("the domain at each router", async || {
+            api.get_field_values("/domains", "name").await.contains(&"new.example".into())
         })
         .await;
     }
@@ -54,16 +54,16 @@ async fn bans_work_without_redis_and_settings_survive_a_restart_command() {
     let connects =
         async || Client::connect(server.endpoints.client_config(&format!("romeo@{DOMAIN}"), 0)).await.is_ok();
     server.endpoints.run_ctl_with_retry(&["ban", "add", "127.0.0.1"], "").await;
-    poll_until("the ban", async || (!connects().await).then_some(())).await;
+    wait_until("the ban", async || !connects().await).await;
     assert_eq!(api.get_field_values("/bans", "source").await, ["administrator"]);
     api.request_ok("DELETE /bans/127.0.0.1", Value::Null).await;
-    poll_until("its end", async || connects().await.then_some(())).await;
+    wait_until("its end", async || connects().await).await;
 
     api.request_ok("POST /domains", json!({ "name": "new.example" })).await;
     api.request_ok("POST /cluster/restart", Value::Null).await;
     romeo.receive_until_closed().await;
-    poll_until("the restart", async || {
-        (server.process.read_log().matches("clients can connect").count() >= 2 && connects().await).then_some(())
+    wait_until("the restart", async || {
+        server.process.read_log().matches("clients can connect").count() >= 2 && connects().await
     })
     .await;
     assert!(server.endpoints.run_ctl_with_retry(&["domain", "list"], "").await.contains("new.example\tdatabase"));

@@ -5,12 +5,11 @@ use std::path::PathBuf;
 
 use serde_json::json;
 use vesta_tests::deployment::{Cluster, DOMAIN, Endpoints, Options, SingleServer, free_address};
-use vesta_tests::poll_until;
 use vesta_tests::postgres::{create_database, execute_sql};
 use vesta_tests::process::{run_program, run_vesta};
 
 use super::{ApiClient, server_options};
-use crate::fixtures::{new_user, restart};
+use crate::fixtures::{new_user, restart, wait_until};
 use crate::login::fast::{TOKEN_REQUEST, authenticate_with_password, authenticate_with_token, issued_token};
 
 const SECRET: &str = "hush-hush-hush-hush-hush-hush-hush";
@@ -173,8 +172,8 @@ async fn backup_restores_into_installations_with_other_keys() {
 async fn routers_of_a_new_cluster_share_one_key() {
     let database = create_database().await;
     let cluster = Cluster::start_on_database(&server_options(""), &database).await;
-    poll_until("encryption to be on", async || {
-        execute_sql(&database, "SELECT name FROM deployment_secrets").await.contains("data-key").then_some(())
+    wait_until("encryption to be on", async || {
+        execute_sql(&database, "SELECT name FROM deployment_secrets").await.contains("data-key")
     })
     .await;
     for router in &cluster.routers {

@@ -13,7 +13,7 @@ use vesta_tests::{http, poll_until, postgres, with_timeout};
 
 use crate::administration::console_url;
 use crate::federation::user::{User, to_xml};
-use crate::fixtures::{account_jid, ctl_json, run_ctl};
+use crate::fixtures::{account_jid, ctl_json, run_ctl, wait_until};
 use crate::plugins::online_users;
 
 fn options(overrides: &str) -> Options {
@@ -373,10 +373,8 @@ async fn slow_receiver_of_messages_delays_neither_chat_nor_other_events() {
         while ids.len() < MESSAGES {
             ids.insert(app.next().await["data"]["id"].to_string());
         }
-        poll_until("an empty queue", async || {
-            (ctl_json(&server.endpoints, "webhook get app").await["pending"] == 0).then_some(())
-        })
-        .await;
+        wait_until("an empty queue", async || ctl_json(&server.endpoints, "webhook get app").await["pending"] == 0)
+            .await;
     }
 }
 

@@ -11,7 +11,7 @@ use vesta_tests::poll_until;
 use vesta_tests::process::run_vesta_with_env;
 use vesta_tests::push::{Providers, Subscription};
 
-use crate::fixtures::account_jid;
+use crate::fixtures::{account_jid, wait_until};
 
 const IPHONE: &str = "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef";
 const VOIP: &str = "fedcba9876543210fedcba9876543210fedcba9876543210fedcba9876543210";
@@ -91,13 +91,12 @@ impl Fixture {
 
     async fn wait_for_outcome(&self, provider: &str, outcome: &str) {
         let label = format!(",outcome=\"{outcome}\"");
-        poll_until(outcome, async || (self.metric("notifications_total", provider, &label).await > 0).then_some(()))
-            .await;
+        wait_until(outcome, async || self.metric("notifications_total", provider, &label).await > 0).await;
     }
 
     async fn wait_for_retry(&self, provider: &str) {
         let label = ",reason=\"unavailable\"";
-        poll_until("a retry", async || (self.metric("retries_total", provider, label).await > 0).then_some(())).await;
+        wait_until("a retry", async || self.metric("retries_total", provider, label).await > 0).await;
     }
 
     async fn registered_providers(&self) -> Vec<&str> {
@@ -151,7 +150,7 @@ async fn token_that_dies_after_a_retry_is_removed_and_a_redirect_is_not_followed
     test.send("ben", "confidential").await;
     test.wait_for_outcome("webpush", "rejected").await;
     test.wait_for_outcome("fcm", "dead_token").await;
-    poll_until("the removals", async || (test.registered_providers().await == ["webpush"]).then_some(())).await;
+    wait_until("the removals", async || test.registered_providers().await == ["webpush"]).await;
     for token in [IPHONE, ANDROID] {
         let requests = test.providers.requests(token).await;
         assert!(requests[1]["at"].as_u64().unwrap() - requests[0]["at"].as_u64().unwrap() >= 2000);
@@ -244,7 +243,7 @@ async fn slow_shutdown_flushes_the_queue() {
     test.providers.script(IPHONE, Value::from(vec![json!({ "status": 500 }); 4])).await;
     test.send("ben", "hello").await;
     let retries = async || test.metric("retries_total", "apns", ",reason=\"unavailable\"").await;
-    poll_until("a long back-off", async || (retries().await == 4).then_some(())).await;
+    wait_until("a long back-off", async || retries().await == 4).await;
     assert!(test.server.process.terminate().await.success());
     assert_eq!(test.providers.delivered(IPHONE).await.len(), 1);
 }

@@ -13,10 +13,9 @@ use vesta_tests::deployment::{Certificate, Cluster, DOMAIN, Endpoints, Options, 
 use vesta_tests::manual::adapted_code_block;
 use vesta_tests::pki::Ca;
 use vesta_tests::player::TestClient;
-use vesta_tests::poll_until;
 use vesta_tests::process::{Process, ProcessOptions, start_node_script};
 
-use crate::fixtures::{ctl_json, open_tls_stream, provider_of, to_xml};
+use crate::fixtures::{ctl_json, open_tls_stream, provider_of, to_xml, wait_until};
 use crate::login::oidc::{bearer_token_config, start_oidc_provider};
 use crate::login::slapd::{BASE_DN, SERVICE_PASSWORD, Slapd, person_ldif};
 use crate::login::{assert_closed_with, login_outcome, offered_mechanisms, user_agent, user_config};
@@ -117,8 +116,8 @@ async fn long_token_logs_in_on_every_transport_and_keys_rotate() {
         assert_eq!(try_plain(access, "42", &next).await, "PLAIN");
         assert_eq!(try_plain(access, "42", &token).await, old_outcome);
     }
-    poll_until("the login history", async || {
-        ctl_json(access, "user logins 42@vesta.example").await.to_string().contains("token-rejected").then_some(())
+    wait_until("the login history", async || {
+        ctl_json(access, "user logins 42@vesta.example").await.to_string().contains("token-rejected")
     })
     .await;
 }
@@ -132,7 +131,7 @@ async fn tokens_follow_the_ownership_rules() {
     assert!(access.run_ctl(&configure, "short").await.stderr.contains("at least 32 bytes"));
     access.run_ctl_with_retry(&configure, KEY).await;
     let token = app.token("Cleo").await;
-    poll_until("the new provider", async || (try_plain(access, "cleo", &token).await == "PLAIN").then_some(())).await;
+    wait_until("the new provider", async || try_plain(access, "cleo", &token).await == "PLAIN").await;
     assert_refused(access, "cleo", &app.token("cleo").await, "letter case").await;
 
     access.add_user("boss@vesta.example").await;
@@ -285,5 +284,5 @@ async fn slow_tokens_share_a_host_with_ldap_and_single_sign_on() {
     ctl_json(access, "role grant ann@vesta.example administrator").await;
     assert_refused(access, "ann", &app.token("ann").await, "has a role").await;
     assert_eq!(try_plain(access, "ann", "a wrong password").await, "not-authorized");
-    poll_until("the directory to get the password", async || has_bound_as_ann().then_some(())).await;
+    wait_until("the directory to get the password", async || has_bound_as_ann()).await;
 }

@@ -5,17 +5,17 @@ use std::path::Path;
 
 use tokio::net::TcpStream;
 use vesta_tests::deployment::{DOMAIN, Options, SingleServer, free_address};
+use vesta_tests::http;
 use vesta_tests::pki::Ca;
 use vesta_tests::process::{Process, ProcessOptions, system_program};
 use vesta_tests::raw::RawConnection;
-use vesta_tests::{http, poll_until};
 
 use super::{
     ROOM, groupchat_xml, launch_system_program, start_bridge, start_server_with_bridge_config, wait_for_bridge_status,
     wait_until_connected, world_writable_directory,
 };
 use crate::federation::user::{User, to_xml};
-use crate::fixtures::{run_ctl, write_file};
+use crate::fixtures::{run_ctl, wait_until, write_file};
 use crate::plugins::online_users;
 
 /// Debian's configuration of ngIRCd, with another address and PID file. It asks no DNS or ident server about its clients.
@@ -192,9 +192,9 @@ async fn the_bridge_logs_in_with_sasl() {
         &ProcessOptions::default(),
     );
     let mut owner = connect_irc_user(clients, "relay").await;
-    Box::pin(poll_until("the services", async || {
+    Box::pin(wait_until("the services", async || {
         owner.send("ISON NickServ\r\nPING :asked\r\n").await;
-        owner.read_until(":asked").await.contains(":NickServ").then_some(())
+        owner.read_until(":asked").await.contains(":NickServ")
     }))
     .await;
     owner.send("PRIVMSG NickServ :REGISTER sesame-1234 a@example.com\r\n").await;

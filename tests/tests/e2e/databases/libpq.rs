@@ -5,11 +5,11 @@ use std::path::Path;
 use tempfile::TempDir;
 use vesta_tests::deployment::DOMAIN;
 use vesta_tests::manual::adapted_code_block;
-use vesta_tests::poll_until;
 use vesta_tests::postgres::{self, execute_sql};
 use vesta_tests::process::run_program;
 
 use super::{migrate, start_server_on_database, write_server_file};
+use crate::fixtures::wait_until;
 
 /// A server that requires TLS over TCP. The test administers it through its Unix socket.
 struct TlsServer {
@@ -76,7 +76,7 @@ impl TlsServer {
         let loaded_at = async || execute_sql(&self.socket_url, "SELECT pg_conf_load_time()").await;
         let before = loaded_at().await;
         execute_sql(&self.socket_url, "SELECT pg_reload_conf()").await;
-        poll_until("the reload", async || (loaded_at().await != before).then_some(())).await;
+        wait_until("the reload", async || loaded_at().await != before).await;
     }
 
     /// Connects with `query`, in which `$` is the directory of the files.

@@ -10,13 +10,13 @@ use vesta_client::component::{Component, Link};
 use vesta_client::{Backoff, Error, stanza};
 use vesta_tests::deployment::{Cluster, DOMAIN, Options, SingleServer, free_address};
 use vesta_tests::process::{Process, ProcessOptions};
-use vesta_tests::{poll_until, with_timeout};
+use vesta_tests::with_timeout;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Envelope, IqType, Jid, ns};
 
 use super::peer_status;
 use super::user::{User, to_xml};
-use crate::fixtures::account_jid;
+use crate::fixtures::{account_jid, wait_until};
 
 pub const COMPONENT_DOMAIN: &str = "gate.vesta.example";
 const PRIVILEGE_NS: &str = "urn:xmpp:privilege:2";
@@ -91,8 +91,8 @@ async fn a_component_serves_its_own_domain_and_reconnects() {
 
     single.process.terminate().await;
     single.restart().await;
-    poll_until("the component to return", async || {
-        (peer_status(&single.endpoints, COMPONENT_DOMAIN).await["status"] == "connected").then_some(())
+    wait_until("the component to return", async || {
+        peer_status(&single.endpoints, COMPONENT_DOMAIN).await["status"] == "connected"
     })
     .await;
     drop(task);
@@ -227,8 +227,8 @@ async fn component_gets_only_granted_privileges_and_delegations() {
         );
     }
     drop(task);
-    poll_until("the component to leave", async || {
-        (peer_status(&single.endpoints, COMPONENT_DOMAIN).await["status"] == "failing").then_some(())
+    wait_until("the component to leave", async || {
+        peer_status(&single.endpoints, COMPONENT_DOMAIN).await["status"] == "failing"
     })
     .await;
     assert!(
@@ -251,8 +251,8 @@ async fn a_slixmpp_component_echoes_and_uses_its_privileges() {
         &log,
         &ProcessOptions::default(),
     );
-    poll_until("slixmpp to connect", async || {
-        (peer_status(&single.endpoints, COMPONENT_DOMAIN).await["status"] == "connected").then_some(())
+    wait_until("slixmpp to connect", async || {
+        peer_status(&single.endpoints, COMPONENT_DOMAIN).await["status"] == "connected"
     })
     .await;
     let mut romeo = User::new_online(single.endpoints.client_config(&account_jid("romeo"), 0)).await;

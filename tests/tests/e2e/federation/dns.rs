@@ -2,14 +2,15 @@
 
 use futures_util::future::join_all;
 use serde_json::Value;
-use tokio::net::{TcpStream, UdpSocket};
+use tokio::net::UdpSocket;
 use vesta_client::{Config, Stream};
 use vesta_tests::deployment::{Certificate, Options, SingleServer};
 use vesta_tests::process::{Process, ProcessOptions, run_program, system_program};
-use vesta_tests::{poll_until, sandbox};
+use vesta_tests::sandbox;
 
 use super::user::User;
 use super::{FederatedDomain, TestCa};
+use crate::fixtures::wait_for_listener;
 
 /// A subdomain of `mantua.test`, whether its server is found, and the status in the DNS check.
 const CASES: [(&str, bool, &str); 10] = [
@@ -76,7 +77,7 @@ async fn check_lookups(name_servers: &str) {
     let arguments = Vec::from_iter(arguments.split_whitespace());
     let _dnsmasq =
         Process::start_program("dnsmasq", &system_program("dnsmasq"), &arguments, &log, &ProcessOptions::default());
-    poll_until("dnsmasq to listen", async || TcpStream::connect("127.0.0.1:5353").await.ok()).await;
+    wait_for_listener("dnsmasq", "127.0.0.1:5353").await;
     let mut servers = tokio::task::JoinSet::new();
     for (address, refuses_all) in [("127.0.0.1:53", false), ("127.0.0.2:53", true)] {
         servers.spawn(serve_dns(UdpSocket::bind(address).await.expect("a free port"), refuses_all));

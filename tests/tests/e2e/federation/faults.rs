@@ -4,10 +4,11 @@ use std::cell::Cell;
 use std::time::Duration;
 
 use vesta_tests::deployment::{Cluster, Options, free_address};
-use vesta_tests::{http, poll_until, postgres};
+use vesta_tests::{http, postgres};
 
 use super::user::{User, exercise_features};
 use super::{FederatedDomain, TestCa, peer_status};
+use crate::fixtures::wait_until;
 
 const OUTAGE_DURATION: Duration = Duration::from_secs(60);
 
@@ -56,7 +57,7 @@ async fn no_message_between_two_clusters_is_lost_duplicated_or_reordered() {
     };
     let more_traffic = async || {
         let goal = sent.get() + 100;
-        poll_until("more messages", async || (sent.get() > goal).then_some(())).await;
+        wait_until("more messages", async || sent.get() > goal).await;
     };
     let faults = async {
         more_traffic().await;
@@ -94,10 +95,8 @@ async fn no_message_between_two_clusters_is_lost_duplicated_or_reordered() {
         () = faults => {}
     }
     verona.endpoints.run_ctl_with_retry(&["federation", "test", "mantua.test"], "").await;
-    poll_until("the queue to be empty", async || {
-        (peer_status(&verona.endpoints, "mantua.test").await["queued"] == 0).then_some(())
-    })
-    .await;
+    wait_until("the queue to be empty", async || peer_status(&verona.endpoints, "mantua.test").await["queued"] == 0)
+        .await;
     sender.send_chat("romeo@mantua.test", "end");
     let mut recipient = User::new_online(mantua.endpoints.client_config("romeo@mantua.test", 0)).await;
     sender.send_iq("type='get'", "<ping xmlns='urn:xmpp:ping'/>").await;

@@ -10,12 +10,12 @@ use vesta_tests::deployment::{Certificate, PASSWORD, SingleServer, free_address}
 use vesta_tests::player::TestClient;
 use vesta_tests::process::{Process, ProcessOptions, run_vesta, system_program};
 use vesta_tests::raw::RawConnection;
-use vesta_tests::{poll_until, sandbox};
+use vesta_tests::sandbox;
 
 use super::components::{COMPONENT_DOMAIN, server_options};
 use super::user::{User, exercise_features};
 use super::{FederatedDomain, TestCa, peer_status};
-use crate::fixtures::{account_jid, write_file};
+use crate::fixtures::{account_jid, wait_for_listener, wait_until, write_file};
 
 /// The remote server's ports for clients and servers. The remote server and Vesta find each other through SRV records.
 const C2S_PORT: u16 = 6222;
@@ -37,10 +37,7 @@ fn launch(program: &str, arguments: &[&str], directory: &Path, environment: &[(&
 }
 
 async fn wait_for_port(port: u16) {
-    poll_until(&format!("port {port} to open"), async || {
-        tokio::net::TcpStream::connect(("127.0.0.1", port)).await.ok()
-    })
-    .await;
+    wait_for_listener(&format!("the server on port {port}"), ("127.0.0.1", port)).await;
 }
 
 /// Starts dnsmasq with an SRV record for each (service, domain, port), and the same for the domain's `rooms.` subdomain. The target has an
@@ -241,8 +238,8 @@ fn biboumi_bridges_a_room_to_irc() {
             directory.display()
         );
         let _biboumi = launch("biboumi", &[&write_file(directory, "biboumi.cfg", &config)], directory, &[]);
-        poll_until("biboumi to connect", async || {
-            (peer_status(&single.endpoints, COMPONENT_DOMAIN).await["status"] == "connected").then_some(())
+        wait_until("biboumi to connect", async || {
+            peer_status(&single.endpoints, COMPONENT_DOMAIN).await["status"] == "connected"
         })
         .await;
         wait_for_port(6667).await;

@@ -2,13 +2,12 @@
 
 use vesta_client::{Security, Stream};
 use vesta_tests::deployment::{SingleServer, free_address};
-use vesta_tests::poll_until;
 use vesta_tests::raw::RawConnection;
 use vesta_xmpp::ns;
 
 use super::user::{User, exercise_features, to_xml};
 use super::{FederatedDomain, TestCa, peer_status};
-use crate::fixtures::run_ctl;
+use crate::fixtures::{run_ctl, wait_until};
 
 const ROMEO: &str = "romeo@verona.test";
 const JULIET: &str = "juliet@mantua.test";
@@ -53,7 +52,7 @@ async fn back_end_message_reaches_another_server_once() {
     juliet.expect_stanza(&[">second<"]).await;
     assert_eq!(juliet.unmatched_stanzas.iter().filter(|it| to_xml(it).contains(id.trim())).count(), 1);
     juliet.send_chat(ROMEO, "third");
-    poll_until("three events", async || (ctl("webhook deliveries app").await.lines().count() == 3).then_some(())).await;
+    wait_until("three events", async || ctl("webhook deliveries app").await.lines().count() == 3).await;
 }
 
 #[tokio::test]
@@ -88,9 +87,8 @@ async fn users_chat_across_servers_with_certificates() {
         .send_iq("type='set'", &format!("<enable xmlns='urn:xmpp:push:0' jid='{}' node='device'/>", romeo.full_jid))
         .await;
     push_user.send("</stream:stream>");
-    poll_until("the session to end", async || {
-        (!mantua.endpoints.run_ctl_with_retry(&["session", "list"], "").await.contains(&push_user.full_jid))
-            .then_some(())
+    wait_until("the session to end", async || {
+        !mantua.endpoints.run_ctl_with_retry(&["session", "list"], "").await.contains(&push_user.full_jid)
     })
     .await;
     juliet.send_chat(&push_user.bare_jid, "wake");
@@ -116,8 +114,8 @@ async fn dialback_works_only_where_it_is_allowed() {
 
     verona.endpoints.run_ctl_with_retry(&["setting", "set", "federation.dialback_domains", "mantua.test"], "").await;
     for (access, other) in [(&verona.endpoints, "mantua.test"), (&mantua.endpoints, "verona.test")] {
-        poll_until("the setting to apply", async || {
-            (access.run_ctl(&["federation", "test", other], "").await.code == Some(0)).then_some(())
+        wait_until("the setting to apply", async || {
+            access.run_ctl(&["federation", "test", other], "").await.code == Some(0)
         })
         .await;
     }
@@ -132,10 +130,7 @@ async fn queued_messages_survive_a_crash_and_the_peers_outage_in_order() {
     mantua.process.terminate().await;
     let mut romeo = User::new_online(verona.endpoints.client_config(ROMEO, 0)).await;
     (0..300).for_each(|number| romeo.send_chat(JULIET, &number.to_string()));
-    poll_until("all to be queued", async || {
-        (peer_status(&verona.endpoints, "mantua.test").await["queued"] == 300).then_some(())
-    })
-    .await;
+    wait_until("all to be queued", async || peer_status(&verona.endpoints, "mantua.test").await["queued"] == 300).await;
     // This write commits after those of the outgoing federation queue, so its response shows that the queue is on disk.
     romeo.send_iq("type='set'", "<query xmlns='jabber:iq:private'><a xmlns='urn:example'/></query>").await;
     verona.process.kill().await;
@@ -145,10 +140,8 @@ async fn queued_messages_survive_a_crash_and_the_peers_outage_in_order() {
     for number in 0..300 {
         assert_eq!(juliet.expect_stanza(&["<body"]).await.attribute("id"), Some(number.to_string().as_str()));
     }
-    poll_until("the queue to be empty", async || {
-        (peer_status(&verona.endpoints, "mantua.test").await["queued"] == 0).then_some(())
-    })
-    .await;
+    wait_until("the queue to be empty", async || peer_status(&verona.endpoints, "mantua.test").await["queued"] == 0)
+        .await;
 }
 
 #[tokio::test]

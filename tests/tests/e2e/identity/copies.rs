@@ -5,9 +5,10 @@ use std::path::Path;
 use serde_json::{Value, json};
 use tokio::task::JoinSet;
 use vesta_tests::deployment::{Options, free_address};
-use vesta_tests::{poll_until, with_timeout};
+use vesta_tests::with_timeout;
 
 use super::site::{ROOM, Site, UNARCHIVED_ROOM, assert_shows};
+use crate::fixtures::wait_until;
 
 #[tokio::test]
 async fn sleeping_phone_gets_no_erased_or_retracted_message() {
@@ -113,8 +114,8 @@ async fn waiting_webhook_event_loses_the_content_of_a_retracted_message() {
         ann.write(to, "retracted").await;
         ann.retract(to, "retracted").await;
     }
-    poll_until("failed attempts", async || {
-        (site.ctl("--json webhook deliveries app").await.matches("refused").count() == 6).then_some(())
+    wait_until("failed attempts", async || {
+        site.ctl("--json webhook deliveries app").await.matches("refused").count() == 6
     })
     .await;
     let (sender, mut events) = tokio::sync::mpsc::channel(6);

@@ -7,11 +7,11 @@ use vesta_tests::manual::adapted_code_block;
 use vesta_tests::pki::Ca;
 use vesta_tests::player::TestClient;
 use vesta_tests::process::{Process, ProcessOptions, run_program, system_program};
-use vesta_tests::{poll_until, sandbox};
+use vesta_tests::sandbox;
 
 use super::ldap::{listed_names, synchronize};
 use super::{assert_closed_with, login_outcome, user_agent, user_config};
-use crate::fixtures::ctl_json;
+use crate::fixtures::{ctl_json, wait_for_listener, wait_until};
 
 const PASSWORD: &str = "Passw0rd of Verona";
 /// Denies authenticated users the property set User-Account-Restrictions.
@@ -74,7 +74,7 @@ fn users_nested_groups_and_disabled_accounts_work() {
             &directory.path().join("log"),
             &ProcessOptions::default(),
         );
-        poll_until("Samba to listen", async || tokio::net::TcpStream::connect("127.0.0.1:636").await.ok()).await;
+        wait_for_listener("Samba", "127.0.0.1:636").await;
 
         let password_file = format!("{path}/password");
         std::fs::write(&password_file, PASSWORD).unwrap();
@@ -101,8 +101,8 @@ fn users_nested_groups_and_disabled_accounts_work() {
         let server = SingleServer::start_with(&options("ldaps://localhost", groups)).await;
         let access = &server.endpoints;
         assert_eq!(login_outcome(&user_config(access, "ann", "wrong")).await, "not-authorized");
-        poll_until("the synchronization", async || {
-            (ctl_json(access, &format!("ldap status {DOMAIN}")).await["groups"] == 1).then_some(())
+        wait_until("the synchronization", async || {
+            ctl_json(access, &format!("ldap status {DOMAIN}")).await["groups"] == 1
         })
         .await;
         assert_eq!(ctl_json(access, "user roster ann@vesta.example").await["items"][0]["contact"], "ben@vesta.example");

@@ -6,8 +6,9 @@ use std::path::PathBuf;
 use tempfile::TempDir;
 use vesta_tests::deployment::{DOMAIN, Endpoints, Options, free_address};
 use vesta_tests::manual::{adapted_code_block, code_block};
-use vesta_tests::poll_until;
 use vesta_tests::process::{Process, ProcessOptions, run_program};
+
+use crate::fixtures::wait_for_listener;
 
 pub const PAGE: &str = "operators/kerberos.md";
 pub const KERBEROS_PASSWORD: &str = "Passw0rd-of-Verona";
@@ -61,7 +62,7 @@ impl Kdc {
         let (script, options) = (self.script(&format!("exec {command}")), ProcessOptions::default());
         self.process =
             Some(Process::start_program("kdc", "sh".as_ref(), &["-ec", &script], &self.path("log"), &options));
-        poll_until("the KDC to listen", async || tokio::net::TcpStream::connect(self.address).await.ok()).await;
+        wait_for_listener("the KDC", self.address).await;
     }
 
     pub fn path(&self, name: &str) -> PathBuf {

@@ -7,14 +7,14 @@ use vesta_tests::http::fetch_metric;
 use vesta_tests::manual::code_block;
 use vesta_tests::pki::Ca;
 use vesta_tests::process::{run_program, run_vesta};
-use vesta_tests::{poll_until, sandbox};
+use vesta_tests::sandbox;
 
 use super::kdc::{KERBEROS_PASSWORD, Kdc, PAGE, TESTS_DIRECTORY};
 use super::ldap::ldap_options;
 use super::ownership::register;
 use super::slapd::{Slapd, person_ldif};
 use super::{login_outcome, user_config};
-use crate::fixtures::{ctl_json, open_tls_stream, to_xml};
+use crate::fixtures::{ctl_json, open_tls_stream, to_xml, wait_until};
 
 #[tokio::test]
 #[ignore = "needs Kerberos: tests/run --ci"]
@@ -42,9 +42,9 @@ async fn ticket_opens_only_its_users_account() {
 
     ctl_json(access, "user lock ann@vesta.example").await;
     assert_eq!(kdc.log_in(access, "ann", "").await, "account-disabled");
-    poll_until("the login history", async || {
+    wait_until("the login history", async || {
         let history = ctl_json(access, "user logins ann@vesta.example").await.to_string();
-        ["GSSAPI", "success", "locked"].iter().all(|text| history.contains(text)).then_some(())
+        ["GSSAPI", "success", "locked"].iter().all(|text| history.contains(text))
     })
     .await;
 
@@ -56,10 +56,7 @@ async fn ticket_opens_only_its_users_account() {
     }
 
     ctl_json(access, "setting set authentication.kerberos.realms OTHER.EXAMPLE").await;
-    poll_until("the realm to be foreign", async || {
-        (kdc.log_in(access, "Ann Lee", "").await == "not-authorized").then_some(())
-    })
-    .await;
+    wait_until("the realm to be foreign", async || kdc.log_in(access, "Ann Lee", "").await == "not-authorized").await;
 }
 
 #[tokio::test]
@@ -99,9 +96,9 @@ async fn kerberos_user_cannot_set_a_first_password() {
     assert!(outcome.contains("uses Kerberos"), "{outcome}");
     assert_eq!(login_outcome(&user_config(access, "ann", KERBEROS_PASSWORD)).await, "not-authorized");
     assert_eq!(ctl_json(access, "user show ann@vesta.example").await["provider"], "kerberos");
-    poll_until("the diagnosis", async || {
+    wait_until("the diagnosis", async || {
         let findings = ctl_json(access, "user diagnose ann@vesta.example").await.to_string();
-        findings.contains("needs-single-sign-on").then_some(())
+        findings.contains("needs-single-sign-on")
     })
     .await;
 }

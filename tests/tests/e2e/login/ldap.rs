@@ -11,7 +11,7 @@ use vesta_tests::{poll_until, postgres};
 
 use super::slapd::{BASE_DN, SERVICE_PASSWORD, Slapd, group_ldif, person_ldif};
 use super::{assert_closed_with, login_outcome, offered_mechanisms, user_agent, user_config};
-use crate::fixtures::{ctl_json, open_tls_stream, to_xml};
+use crate::fixtures::{ctl_json, open_tls_stream, to_xml, wait_until};
 
 pub(super) fn ldap_options(ca: &Ca, urls: &[String], extra_settings: &str) -> Options {
     Options::with_overrides(&format!(
@@ -130,10 +130,8 @@ async fn logins_fail_over_between_ldap_servers_and_fail_temporarily_when_all_are
     );
     ann.ping().await;
     first.restart().await;
-    poll_until("the directory to be back", async || {
-        (login_outcome(&ldap_user_config(access, "ben")).await == "PLAIN").then_some(())
-    })
-    .await;
+    wait_until("the directory to be back", async || login_outcome(&ldap_user_config(access, "ben")).await == "PLAIN")
+        .await;
 }
 
 #[tokio::test]
@@ -169,8 +167,8 @@ async fn groups_roles_rooms_and_removals_follow_the_directory() {
         .run_ctl_with_retry(&["room", "create", "sales@rooms.vesta.example", "--owner", "ann@vesta.example"], "")
         .await;
     let wait_for_list = async |command: &str, expected: &[&str]| {
-        poll_until(&format!("{command} to list {expected:?}"), async || {
-            (listed_names(access, command).await == expected).then_some(())
+        wait_until(&format!("{command} to list {expected:?}"), async || {
+            listed_names(access, command).await == expected
         })
         .await;
     };
@@ -184,8 +182,8 @@ async fn groups_roles_rooms_and_removals_follow_the_directory() {
     slapd.modify_entry("uid=cleo", "changetype: modify\nreplace: cn\ncn: Cleopatra").await;
     let search = "<query xmlns='jabber:iq:search'><email>cleo@mail.example</email></query>";
     assert!(to_xml(&ann.send_iq("type='set' to='search.vesta.example'", search).await).contains("cleo@vesta.example"));
-    poll_until("the new name", async || {
-        (ctl_json(access, "user profile cleo@vesta.example").await["name"] == "Cleopatra").then_some(())
+    wait_until("the new name", async || {
+        ctl_json(access, "user profile cleo@vesta.example").await["name"] == "Cleopatra"
     })
     .await;
 
@@ -228,10 +226,7 @@ async fn ldap_is_configured_at_run_time_without_revealing_its_password() {
         "--bind-password",
     ];
     access.run_ctl_with_retry(&[&["ldap", "configure", DOMAIN], &fields[..]].concat(), SERVICE_PASSWORD).await;
-    poll_until("the new provider", async || {
-        (login_outcome(&ldap_user_config(access, "ann")).await == "PLAIN").then_some(())
-    })
-    .await;
+    wait_until("the new provider", async || login_outcome(&ldap_user_config(access, "ann")).await == "PLAIN").await;
     for command in [format!("ldap show {DOMAIN}"), format!("setting list --domain {DOMAIN}"), "audit list".into()] {
         let shown = ctl_json(access, &command).await.to_string();
         assert!(shown.contains(&service) && !shown.contains(SERVICE_PASSWORD), "{shown}");
@@ -299,10 +294,10 @@ async fn room_membership_survives_a_rolling_upgrade() {
     let mut cluster = Cluster::start_with_process_options(3, &options, &postgres::create_database().await, older).await;
     let access = &cluster.endpoints.clone();
     let synchronize_until = async |expected: [bool; 2]| {
-        poll_until("the personal affiliations", async || {
+        wait_until("the personal affiliations", async || {
             ctl_json(access, &format!("ldap sync {DOMAIN}")).await;
             let listed = ctl_json(access, &format!("room affiliations {ROOM}")).await.to_string();
-            (["ben@", "cleo@"].map(|name| listed.contains(name)) == expected).then_some(())
+            ["ben@", "cleo@"].map(|name| listed.contains(name)) == expected
         })
         .await;
     };

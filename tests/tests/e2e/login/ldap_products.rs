@@ -12,12 +12,11 @@ use vesta_tests::deployment::{DOMAIN, SingleServer};
 use vesta_tests::manual::code_block;
 use vesta_tests::pki::Ca;
 use vesta_tests::player::TestClient;
-use vesta_tests::poll_until;
 
 use super::ldap::{ldap_options, ldap_user_config, listed_names, plain_login, start_synchronized, synchronize};
 use super::slapd::{BASE_DN, Slapd, group_ldif, person_ldif};
 use super::{assert_closed_with, login_outcome, user_config};
-use crate::fixtures::ctl_json;
+use crate::fixtures::{ctl_json, wait_until};
 
 /// Forwards LDAP, and replaces the result "invalid credentials" by `code`.
 async fn replace_bind_results(listener: TcpListener, server: SocketAddr, code: Arc<AtomicU8>) {
@@ -152,9 +151,9 @@ async fn explicit_key_overrides_the_preset_even_with_its_default_value() {
         ("setting set authentication.ldap.user_filter (objectClass=person)", person, "uid"),
     ] {
         ctl_json(&server.endpoints, command).await;
-        poll_until(command, async || {
+        wait_until(command, async || {
             let shown = ctl_json(&server.endpoints, "ldap show vesta.example").await;
-            (shown["user_filter"] == filter && shown["username_attribute"] == attribute).then_some(())
+            shown["user_filter"] == filter && shown["username_attribute"] == attribute
         })
         .await;
     }

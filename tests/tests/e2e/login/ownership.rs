@@ -3,14 +3,13 @@
 use vesta_tests::deployment::{Cluster, DOMAIN, Endpoints, Options, PASSWORD, SingleServer, free_address};
 use vesta_tests::pki::Ca;
 use vesta_tests::player::TestClient;
-use vesta_tests::poll_until;
 
 use super::ldap::ldap_user_config;
 use super::oidc::{CLIENT_SECRET, bearer_token_config};
 use super::policy::user_with_certificate;
 use super::slapd::{BASE_DN, SERVICE_PASSWORD, Slapd, group_ldif, person_ldif};
 use super::{assert_closed_with, ldap, login_outcome, oidc, user_config};
-use crate::fixtures::{account_jid, ctl_json, open_tls_stream, provider_of, run_ctl, to_xml};
+use crate::fixtures::{account_jid, ctl_json, open_tls_stream, provider_of, run_ctl, to_xml, wait_until};
 
 async fn set_providers(access: &Endpoints, providers: &str) {
     run_ctl(access, &format!("setting set authentication.providers {providers}")).await;
@@ -35,8 +34,8 @@ async fn stored_password_stops_working_when_ldap_takes_over_the_account() {
     run_ctl(access, &format!("role grant {} administrator", account_jid("boss"))).await;
     let mut ben = TestClient::new_online("ben", user_config(access, "ben", PASSWORD)).await;
     set_providers(access, "ldap,internal").await;
-    poll_until("the directory to take ann's account over", async || {
-        (login_outcome(&ldap_user_config(access, "ann")).await == "PLAIN").then_some(())
+    wait_until("the directory to take ann's account over", async || {
+        login_outcome(&ldap_user_config(access, "ann")).await == "PLAIN"
     })
     .await;
     assert_eq!(login_outcome(&user_config(access, "bot", PASSWORD)).await, "PLAIN");
@@ -66,8 +65,8 @@ async fn stored_password_stops_working_when_ldap_takes_over_the_account() {
     slapd.process.kill().await;
     assert_eq!(login_outcome(&user_config(access, "ann", PASSWORD)).await, "temporary-auth-failure");
     set_providers(access, "internal").await;
-    poll_until("the host to forget the directory", async || {
-        (login_outcome(&user_config(access, "ann", PASSWORD)).await == "not-authorized").then_some(())
+    wait_until("the host to forget the directory", async || {
+        login_outcome(&user_config(access, "ann", PASSWORD)).await == "not-authorized"
     })
     .await;
     let refused = access.run_ctl(&["user", "passwd", &account_jid("ann")], "a new one\n").await;
@@ -163,7 +162,7 @@ async fn ldap_roles_are_revoked_when_the_provider_is_removed() {
     let server = SingleServer::start_with(&Options::with_overrides(&settings)).await;
     let access = &server.endpoints;
     set_providers(access, "ldap,internal").await;
-    poll_until("ann's role", async || run_ctl(access, "role list").await.contains("ann@").then_some(())).await;
+    wait_until("ann's role", async || run_ctl(access, "role list").await.contains("ann@")).await;
     assert!(!access.run_ctl(&["console", "setup"], "").await.stderr.is_empty());
 
     set_providers(access, "internal").await;

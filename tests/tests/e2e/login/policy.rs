@@ -11,10 +11,9 @@ use vesta_client::{Config, Trust};
 use vesta_tests::deployment::{DOMAIN, Endpoints, Options, PASSWORD, SingleServer};
 use vesta_tests::pki::Ca;
 use vesta_tests::player::TestClient;
-use vesta_tests::poll_until;
 
 use super::{login_outcome, offered_mechanisms, user_agent, user_config};
-use crate::fixtures::{ctl_json, open_tls_stream, to_xml};
+use crate::fixtures::{ctl_json, open_tls_stream, to_xml, wait_until};
 
 fn client_tls_config(
     access: &Endpoints,
@@ -75,8 +74,8 @@ async fn guests_chat_only_locally_and_their_accounts_are_removed_at_logout() {
         .run_ctl_with_retry(&["setting", "set", "authentication.providers", "anonymous", "--domain", guests], "")
         .await;
     let config = access.client_config(guests, 0).anonymous();
-    poll_until("the new provider", async || {
-        (offered_mechanisms(&open_tls_stream(config.clone()).await.1) == ["ANONYMOUS"]).then_some(())
+    wait_until("the new provider", async || {
+        offered_mechanisms(&open_tls_stream(config.clone()).await.1) == ["ANONYMOUS"]
     })
     .await;
     assert!(login_outcome(&user_config(access, "ann", "").anonymous()).await.contains("offers no mechanism"));
@@ -94,8 +93,8 @@ async fn guests_chat_only_locally_and_their_accounts_are_removed_at_logout() {
         assert_guest_cannot_relay_to_remote_servers(&mut guest, guests).await;
         assert_eq!(ctl_json(access, &format!("user count {guests}")).await["users"], 1);
         guest.close_stream().await;
-        poll_until("the account's removal", async || {
-            (ctl_json(access, &format!("user count {guests}")).await["users"] == 0).then_some(())
+        wait_until("the account's removal", async || {
+            ctl_json(access, &format!("user count {guests}")).await["users"] == 0
         })
         .await;
     }

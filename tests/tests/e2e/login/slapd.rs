@@ -7,6 +7,8 @@ use vesta_tests::deployment::free_address;
 use vesta_tests::pki::Ca;
 use vesta_tests::process::{Process, ProcessOptions, run_program, system_program};
 
+use crate::fixtures::wait_for_listener;
+
 pub const BASE_DN: &str = "dc=verona,dc=example";
 pub const SERVICE_PASSWORD: &str = "service secret";
 
@@ -100,6 +102,6 @@ async fn launch(directory: &TempDir, ldap: SocketAddr, ldaps: SocketAddr) -> Pro
     let mut process =
         Process::start_program("slapd", &system_program("slapd"), &arguments, &log, &ProcessOptions::default());
     process.wait_for_log("slapd starting").await;
-    vesta_tests::poll_until("slapd to listen", async || tokio::net::TcpStream::connect(ldaps).await.ok()).await;
+    wait_for_listener("slapd", ldaps).await;
     process
 }

@@ -2,18 +2,17 @@
 
 use vesta_tests::deployment::{Cluster, DOMAIN, Options, PASSWORD, SingleServer, free_address};
 use vesta_tests::player::TestClient;
-use vesta_tests::poll_until;
 
 use super::{online_users, start_python};
 use crate::federation::user::{User, to_xml};
-use crate::fixtures::{account_jid, ctl_json, run_ctl};
+use crate::fixtures::{account_jid, ctl_json, run_ctl, wait_until};
 use crate::login::{login_outcome, user_config};
 
 /// Sends `word` repeatedly until the recipient receives it as `expected`.
 async fn send_until_received_as(from: &User, to: &mut User, word: &str, expected: &str) {
-    poll_until(expected, async || {
+    wait_until(expected, async || {
         from.send(format!("<message to='{}' type='chat' id='probe'><body>{word}</body></message>", to.full_jid));
-        to_xml(&to.expect_stanza(&["id='probe'"]).await).contains(&format!("<body>{expected}</body>")).then_some(())
+        to_xml(&to.expect_stanza(&["id='probe'"]).await).contains(&format!("<body>{expected}</body>"))
     })
     .await;
 }

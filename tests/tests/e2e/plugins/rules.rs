@@ -3,13 +3,12 @@
 use vesta_client::component::Component;
 use vesta_client::stanza;
 use vesta_tests::deployment::{DOMAIN, SingleServer, free_address};
-use vesta_tests::poll_until;
 use vesta_xmpp::Jid;
 
 use super::online_users;
 use crate::federation::components::{COMPONENT_DOMAIN, server_options};
 use crate::federation::user::to_xml;
-use crate::fixtures::run_ctl;
+use crate::fixtures::{run_ctl, wait_until};
 
 #[tokio::test]
 async fn rule_actions_reject_mask_report_and_accept_are_applied() {
@@ -52,10 +51,10 @@ async fn rule_actions_reject_mask_report_and_accept_are_applied() {
     juliet.send("<presence><status>plague</status></presence>");
     juliet.expect_stanza(&["<status>***<"]).await;
 
-    poll_until("the group to be read", async || {
+    wait_until("the group to be read", async || {
         tybalt.send_chat(&romeo.bare_jid, "villain");
         tybalt.send_iq(&format!("type='get' to='{}'", romeo.bare_jid), "<ping xmlns='urn:xmpp:ping'/>").await;
-        tybalt.unmatched_stanzas.iter().any(|it| to_xml(it).contains("Peace!")).then_some(())
+        tybalt.unmatched_stanzas.iter().any(|it| to_xml(it).contains("Peace!"))
     })
     .await;
     tybalt.send_chat(&juliet.bare_jid, "cousin");

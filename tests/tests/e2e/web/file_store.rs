@@ -13,12 +13,11 @@ use tokio_util::task::{AbortOnDropHandle, TaskTracker};
 use vesta_tests::deployment::{DOMAIN, SingleServer, free_address};
 use vesta_tests::http::{self, fetch_metric};
 use vesta_tests::manual::{adapted_code_block, code_block};
-use vesta_tests::poll_until;
 use vesta_tests::process::{Output, Process, ProcessOptions, run_program, run_vesta};
 
 use super::files::{get_file, put_file, request_slot};
 use super::{listener_address, server_options};
-use crate::fixtures::new_user;
+use crate::fixtures::{new_user, wait_until};
 
 const PAGE: &str = "operators/files.md";
 
@@ -89,11 +88,11 @@ async fn expect_remedy(directory: &Path, settings: &str, remedy: &str) {
 }
 
 async fn wait_for_problem(server: &SingleServer, cause: Option<&str>) {
-    poll_until("the list of problems", async || {
+    wait_until("the list of problems", async || {
         let problems = server.endpoints.run_ctl_with_retry(&["cluster", "problems"], "").await;
         assert!(!problems.contains("the file store is failing"), "the log line repeats the problem: {problems}");
         let problem = problems.lines().find(|line| line.starts_with("file-store"));
-        cause.map_or(problem.is_none(), |cause| problem.is_some_and(|it| it.contains(cause))).then_some(())
+        cause.map_or(problem.is_none(), |cause| problem.is_some_and(|it| it.contains(cause)))
     })
     .await;
     assert_eq!(fetch_metric(server.http_address, "vesta_web_file_store_failing").await, Some(cause.is_some().into()));
@@ -147,7 +146,7 @@ async fn failing_bucket_is_reported_until_it_recovers_and_one_bad_object_fails_a
     let orphan = format!("{live}-orphan");
     let keys = [format!("{DOMAIN}/-locked/a"), format!("{live}-locked"), orphan.clone()];
     bucket.lock().await.objects.extend(keys.map(|key| (key, Bytes::new())));
-    poll_until("the sweep", async || (!bucket.lock().await.objects.contains_key(&orphan)).then_some(())).await;
+    wait_until("the sweep", async || !bucket.lock().await.objects.contains_key(&orphan)).await;
     wait_for_problem(&server, None).await;
     assert!(bucket.lock().await.objects.remove(&live).is_some());
     assert_eq!(get_file(web, &slot.get_path, None).await.status(), 404);

@@ -13,7 +13,7 @@ use vesta_tests::raw::RawConnection;
 use vesta_xmpp::ns;
 
 use super::{PUBLIC_URL, http_client, listener_address, server_options};
-use crate::fixtures::{new_user, run_ctl};
+use crate::fixtures::{new_user, run_ctl, wait_until};
 
 /// The PUT and GET paths of an upload slot.
 pub(super) struct Slot {
@@ -70,8 +70,7 @@ async fn upload_must_match_its_slot_and_active_content_is_served_as_an_attachmen
     broken.send("01234").await;
     assert_eq!(put_file(web, &path, b"9876543210").await, 409);
     drop(broken);
-    poll_until("the slot to be released", async || (put_file(web, &path, b"0123456789").await == 201).then_some(()))
-        .await;
+    wait_until("the slot to be released", async || put_file(web, &path, b"0123456789").await == 201).await;
     assert_eq!(put_file(web, &path, b"9876543210").await, 409);
 
     let file = get_file(web, &link, None).await;
@@ -256,6 +255,6 @@ async fn file_in_s3_is_served_by_any_manager_and_deleted_with_its_account() {
     assert_eq!(objects().await, 2);
     cluster.endpoints.run_ctl_with_retry(&["user", "remove", &format!("romeo@{DOMAIN}")], "").await;
     assert_eq!(get_file(second, &large.get_path, None).await.status(), 404);
-    poll_until("the object to be deleted", async || (objects().await == 1).then_some(())).await;
+    wait_until("the object to be deleted", async || objects().await == 1).await;
     assert_eq!(get_file(first, &small.get_path, None).await.text().await.unwrap(), "1");
 }

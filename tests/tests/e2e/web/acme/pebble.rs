@@ -9,6 +9,8 @@ use vesta_tests::deployment::{Certificate, free_address};
 use vesta_tests::poll_until;
 use vesta_tests::process::{Process, ProcessOptions, system_program};
 
+use crate::fixtures::wait_for_listener;
+
 pub const BINDING_KEY: &str = "dGhlIGtleSB0aGF0IGJpbmRzIHRoZSB0ZXN0J3MgYWNjb3VudD8_Pw";
 
 pub struct Pebble {
@@ -29,7 +31,7 @@ fn launch(program: &str, arguments: &str, directory: &Path) -> Process {
 
 async fn launch_pebble(directory: &Path, address: SocketAddr, dns: SocketAddr) -> Process {
     let process = launch("pebble", &format!("-config {}/pebble.json -dnsserver {dns}", directory.display()), directory);
-    poll_until("Pebble to listen", async || tokio::net::TcpStream::connect(address).await.ok()).await;
+    wait_for_listener("Pebble", address).await;
     process
 }
 
