@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use tokio::process::Command;
 use vesta_tests::deployment::{Cluster, Options};
-use vesta_tests::ledger::check::{ArchiveMode, find_violations, summarize};
-use vesta_tests::ledger::clients::{Workload, WorkloadClients};
+use vesta_tests::ledger::clients::Workload;
 use vesta_tests::ledger::nemesis::{Fault, Testbed};
 use vesta_tests::postgres::{self, execute_sql};
 use vesta_tests::process::run_vesta_with_env;
 
+use crate::fixtures::{start_workload, stop_and_verify};
 use crate::ledger::{SEND_INTERVAL, run_with_faults, start_testbed};
 
 const SETTINGS: &str = "storage.search_index = true\nmodules.offline.messages_max = 100_000";
@@ -79,19 +79,14 @@ async fn assert_nothing_is_lost(changes: &[Change]) {
     let cluster = Cluster::start_on_database(&Options::with_overrides(SETTINGS), &url).await;
     execute_sql(&url, FILL_ARCHIVE).await;
     let plan = Workload { account_pairs: 4, offline_accounts: 2, message_interval: Duration::from_millis(400) };
-    let mut clients = WorkloadClients::start(plan, "citus", &cluster.endpoints, cluster.endpoints.clone()).await;
-    clients.start_sending();
+    let clients = start_workload(plan, "citus", &cluster.endpoints).await;
     clients.wait_for_progress(MESSAGES_BETWEEN_CHANGES).await;
     for change in changes {
         apply(*change, &url, &worker).await;
         clients.wait_for_progress(MESSAGES_BETWEEN_CHANGES).await;
         println!("{change:?}: the slowest message took {:?}", clients.take_latencies().iter().max());
     }
-    clients.stop_and_drain().await;
-    let history = clients.into_history(ArchiveMode::Enabled).await;
-    assert_eq!(find_violations(&history), []);
-    let summary = summarize(&history);
-    println!("{summary:#?}");
+    let summary = stop_and_verify(clients).await;
     assert_eq!((summary.bounced_count, summary.new_sessions), (0, 0));
 }
 

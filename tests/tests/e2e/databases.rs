@@ -4,11 +4,11 @@ mod debian;
 mod libpq;
 
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
-use vesta_tests::deployment::{DOMAIN, Options, SingleServer};
+use vesta_tests::deployment::{DOMAIN, SingleServer};
 use vesta_tests::postgres::{self, execute_sql};
 use vesta_tests::process::{Output, run_vesta_with_env};
 
-use crate::fixtures::wait_until;
+use crate::fixtures::{start_server, wait_until};
 
 async fn migrate(url: &str, variables: &[(&str, &str)]) -> Output {
     run_vesta_with_env(&[&[("VESTA_STORAGE_URL", url)], variables].concat(), &["migrate"], "").await
@@ -25,7 +25,7 @@ pub async fn startup_error(url: &str) -> String {
 }
 
 async fn start_server_on_database(url: &str) -> SingleServer {
-    SingleServer::start_with(&Options::with_overrides(&format!("storage.url = '{url}'"))).await
+    start_server(&format!("storage.url = '{url}'")).await
 }
 
 /// Writes a file into the server's data directory, as the user that PostgreSQL runs as.
@@ -88,7 +88,7 @@ async fn sslmode_and_sslrootcert_work_as_in_libpq() {
 async fn sslpassword_is_never_logged() {
     let url = postgres::create_database().await;
     let settings = format!("storage.url = '{url}?sslpassword=s3cret'\ntelemetry.log = 'debug'");
-    let log = SingleServer::start_with(&Options::with_overrides(&settings)).await.process.read_log();
+    let log = start_server(&settings).await.process.read_log();
     assert!(log.contains("sslpassword") && !log.contains("s3cret"), "{log}");
 }
 
@@ -120,7 +120,7 @@ async fn restricted_role_runs_on_a_migrated_schema_and_its_password_file_is_relo
     let password = directory.path().join("password");
     std::fs::write(&password, "first/@ 1\n").unwrap();
     let settings = format!("storage.url = '{url}'\nstorage.password_file = '{}'", password.display());
-    let mut server = SingleServer::start_with(&Options::with_overrides(&settings)).await;
+    let mut server = start_server(&settings).await;
     server.endpoints.add_user(&format!("juliet@{DOMAIN}")).await;
 
     execute_sql(&owner, "ALTER ROLE app PASSWORD 'second'").await;

@@ -14,7 +14,8 @@ use vesta_tests::process::ProcessOptions;
 use vesta_tests::{postgres, sandbox};
 
 use crate::fixtures::{
-    MANAGER_A, MANAGER_B, account_jid, add_test_accounts, online_client, retry_login, send_until_delivered,
+    MANAGER_A, MANAGER_B, account_jid, add_test_accounts, assert_stops_cleanly, online_client, retry_login,
+    romeo_and_juliet, send_until_delivered,
 };
 
 /// The router whose disk fails.
@@ -24,9 +25,7 @@ pub const FAULTY_ROUTER: usize = 1;
 pub async fn start_cluster_with_users() -> (postgres::Server, Cluster, TestClient, TestClient) {
     let (database, url) = postgres::Server::start().await;
     let cluster = Cluster::start_on_database(&Options::default(), &url).await;
-    add_test_accounts(&cluster).await;
-    let romeo = online_client(&cluster, "romeo", "orchard", MANAGER_A).await;
-    let juliet = online_client(&cluster, "juliet", "balcony", MANAGER_B).await;
+    let (romeo, juliet) = romeo_and_juliet(&cluster).await;
     (database, cluster, romeo, juliet)
 }
 
@@ -87,9 +86,7 @@ async fn f13_slow_disks_delay_only_operations_that_write_to_them() {
         }
     };
     let mut cluster = Cluster::start_with_process_options(3, &Options::default(), &url, process_options).await;
-    add_test_accounts(&cluster).await;
-    let mut romeo = online_client(&cluster, "romeo", "orchard", MANAGER_A).await;
-    let mut juliet = online_client(&cluster, "juliet", "balcony", MANAGER_B).await;
+    let (mut romeo, mut juliet) = romeo_and_juliet(&cluster).await;
     let mut tybalt = online_client(&cluster, "tybalt", "street", MANAGER_A).await;
 
     database_disk.set_mode("3000");
@@ -129,7 +126,7 @@ async fn f13_slow_disks_delay_only_operations_that_write_to_them() {
 /// Stops a router, moves its Raft log to a small dedicated disk, and restarts it. Returns the log's path.
 async fn move_to_small_disk(cluster: &mut Cluster) -> PathBuf {
     let router = &mut cluster.routers[FAULTY_ROUTER];
-    assert_eq!(router.process.terminate().await.code(), Some(0), "{}", router.process.read_log());
+    assert_stops_cleanly(&mut router.process).await;
     let log = router.data_directory().join("raft");
     let line = "mv \"$1\" \"$1.old\"; mkdir \"$1\"; mount -t tmpfs -o size=16m none \"$1\"; cp -a --sparse=always \"$1.old/.\" \"$1\"";
     run_shell(line, &[&log]).await;

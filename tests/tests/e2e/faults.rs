@@ -16,8 +16,8 @@ use vesta_tests::player::{Incoming, TestClient, subscribe};
 use vesta_tests::{http, poll_until, postgres, sandbox};
 
 use crate::fixtures::{
-    MANAGER_A, MANAGER_B, account_jid, add_test_accounts, online_client, retry_login, send_until_delivered,
-    start_timer, wait_until,
+    MANAGER_A, MANAGER_B, account_jid, add_test_accounts, add_users, assert_stops_cleanly, online_client, retry_login,
+    romeo_and_juliet, send_until_delivered, start_timer, wait_until,
 };
 use crate::recovery::report_durations;
 
@@ -28,9 +28,7 @@ const MANAGER_LOST_LOG_MESSAGE: &str = "connection manager lost";
 #[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
 async fn f1_a_killed_connection_manager_ends_its_sessions_and_no_others() {
     let mut cluster = Cluster::start().await;
-    add_test_accounts(&cluster).await;
-    let mut romeo = online_client(&cluster, "romeo", "orchard", MANAGER_A).await;
-    let juliet = online_client(&cluster, "juliet", "balcony", MANAGER_B).await;
+    let (mut romeo, juliet) = romeo_and_juliet(&cluster).await;
     let mut tybalt = online_client(&cluster, "tybalt", "street", MANAGER_A).await;
     let from_juliet = juliet.address().to_owned();
     romeo.wait_for("Juliet's presence", |it| it.attribute("from") == Some(&from_juliet)).await;
@@ -67,9 +65,7 @@ async fn f1_a_killed_connection_manager_ends_its_sessions_and_no_others() {
 #[ignore = "needs PostgreSQL: tests/run"]
 async fn f3_sessions_survive_killing_and_restarting_each_router() {
     let mut cluster = Cluster::start().await;
-    add_test_accounts(&cluster).await;
-    let mut romeo = online_client(&cluster, "romeo", "orchard", MANAGER_A).await;
-    let mut juliet = online_client(&cluster, "juliet", "balcony", MANAGER_B).await;
+    let (mut romeo, mut juliet) = romeo_and_juliet(&cluster).await;
     for number in 0..cluster.routers.len() {
         cluster.routers[number].process.kill().await;
         let label = format!("until a message passes after {} was killed", cluster.routers[number].name);
@@ -163,9 +159,7 @@ pub async fn partition_minority(times: usize) {
 #[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
 async fn f9_cluster_tolerates_a_router_that_pauses_and_resumes() {
     let mut cluster = Cluster::start().await;
-    add_test_accounts(&cluster).await;
-    let mut romeo = online_client(&cluster, "romeo", "orchard", MANAGER_A).await;
-    let mut juliet = online_client(&cluster, "juliet", "balcony", MANAGER_B).await;
+    let (mut romeo, mut juliet) = romeo_and_juliet(&cluster).await;
     cluster.routers[1].process.signal("STOP").await;
     send_until_delivered(&mut romeo, &mut juliet).await;
     send_until_delivered(&mut juliet, &mut romeo).await;
@@ -181,9 +175,7 @@ async fn f9_cluster_tolerates_a_router_that_pauses_and_resumes() {
 async fn f11_cluster_returns_errors_during_a_database_outage_and_recovers() {
     let (database, url) = postgres::Server::start().await;
     let mut cluster = Cluster::start_on_database(&Options::with_overrides("storage.patience = '1 s'"), &url).await;
-    add_test_accounts(&cluster).await;
-    let mut romeo = online_client(&cluster, "romeo", "orchard", MANAGER_A).await;
-    let mut juliet = online_client(&cluster, "juliet", "balcony", MANAGER_B).await;
+    let (mut romeo, mut juliet) = romeo_and_juliet(&cluster).await;
     database.crash().await;
 
     // A request that needs the database gets a temporary error.
@@ -257,11 +249,7 @@ async fn message_flood_to_one_account_does_not_block_other_accounts() {
     const UNACKED_PER_SENDER_MAX: usize = 256;
     let large_quota = Options::with_overrides("modules.offline.messages_max = 1_000_000");
     let cluster = Cluster::start_with(&large_quota).await;
-    add_test_accounts(&cluster).await;
-    let (mut romeo, mut juliet) = (
-        online_client(&cluster, "romeo", "orchard", MANAGER_A).await,
-        online_client(&cluster, "juliet", "balcony", MANAGER_B).await,
-    );
+    let (mut romeo, mut juliet) = romeo_and_juliet(&cluster).await;
     let (handled, mut flood_tasks) = (Arc::new(AtomicUsize::new(0)), JoinSet::new());
     for number in 0..FLOOD_SENDERS {
         let name = account_jid(&format!("writer-{number}"));
@@ -308,12 +296,9 @@ async fn count_acks(mut events: Events, counted: Arc<AtomicUsize>) {
 #[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
 async fn every_role_shuts_down_gracefully_on_sigterm() {
     let mut cluster = Cluster::start().await;
-    add_test_accounts(&cluster).await;
-    let mut romeo = online_client(&cluster, "romeo", "orchard", MANAGER_A).await;
-    let mut juliet = online_client(&cluster, "juliet", "balcony", MANAGER_B).await;
+    let (mut romeo, mut juliet) = romeo_and_juliet(&cluster).await;
 
-    let status = cluster.managers[MANAGER_B].process.terminate().await;
-    assert_eq!(status.code(), Some(0), "{}", cluster.managers[MANAGER_B].process.read_log());
+    assert_stops_cleanly(&mut cluster.managers[MANAGER_B].process).await;
     let last = juliet.receive_until_closed().await;
     let got_shutdown_error = last.iter().any(|it| it.children().any(|child| child.name() == "system-shutdown"));
     assert!(got_shutdown_error, "Juliet received {last:?}");
@@ -328,25 +313,20 @@ async fn every_role_shuts_down_gracefully_on_sigterm() {
         assert!(!router.process.read_log().contains(MANAGER_LOST_LOG_MESSAGE), "{}", router.process.read_log());
     }
 
-    let status = cluster.routers[0].process.terminate().await;
-    assert_eq!(status.code(), Some(0), "{}", cluster.routers[0].process.read_log());
+    assert_stops_cleanly(&mut cluster.routers[0].process).await;
     let mut tybalt = retry_login(&cluster, "tybalt", "street", MANAGER_A).await;
     send_until_delivered(&mut romeo, &mut tybalt).await;
 
-    let status = cluster.managers[MANAGER_A].process.terminate().await;
-    assert_eq!(status.code(), Some(0), "{}", cluster.managers[MANAGER_A].process.read_log());
+    assert_stops_cleanly(&mut cluster.managers[MANAGER_A].process).await;
     for number in [1, 2] {
-        let status = cluster.routers[number].process.terminate().await;
-        assert_eq!(status.code(), Some(0), "{}", cluster.routers[number].process.read_log());
+        assert_stops_cleanly(&mut cluster.routers[number].process).await;
     }
 }
 
 #[tokio::test]
 async fn single_process_keeps_data_after_a_kill_and_shuts_down_gracefully() {
     let mut single = SingleServer::start().await;
-    for name in ["romeo", "juliet"] {
-        single.endpoints.add_user(&account_jid(name)).await;
-    }
+    add_users(&single.endpoints, &["romeo", "juliet"]).await;
     let (romeo, juliet) = (
         single.endpoints.client_config(&account_jid("romeo"), MANAGER_A),
         single.endpoints.client_config(&account_jid("juliet"), MANAGER_A),
@@ -358,5 +338,5 @@ async fn single_process_keeps_data_after_a_kill_and_shuts_down_gracefully() {
     let roster = player.send_iq("type='get'", "<query xmlns='jabber:iq:roster'/>").await;
     let item = roster.children().next().and_then(|query| query.children().next()).expect("a contact");
     assert_eq!(item.attribute("subscription"), Some("both"), "{roster:?}");
-    assert_eq!(single.process.terminate().await.code(), Some(0), "{}", single.process.read_log());
+    assert_stops_cleanly(&mut single.process).await;
 }

@@ -3,11 +3,13 @@
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
 
-use vesta_tests::deployment::{DOMAIN, Endpoints, Options, SingleServer, free_address};
+use vesta_tests::deployment::{DOMAIN, Endpoints, SingleServer, free_address};
 use vesta_tests::otlp::Receiver;
 use vesta_tests::player::TestClient;
 use vesta_tests::prometheus::Prometheus;
 use vesta_tests::{http, poll_until};
+
+use crate::fixtures::start_server;
 
 /// The series that [`cause_events`] raises by 1.
 const RAISED_SERIES: [&str; 4] = [
@@ -69,7 +71,7 @@ async fn no_series_first_appears_above_zero() {
         receiver.http_address,
         extension_settings()
     );
-    let mut server = SingleServer::start_with(&Options::with_overrides(&settings)).await;
+    let mut server = start_server(&settings).await;
     server.process.wait_for_log("a plug-in is failing").await;
     let at_start = cumulative_series(server.http_address).await;
 

@@ -7,8 +7,11 @@ use std::time::{Duration, Instant};
 use serde_json::Value;
 use tokio::net::{TcpSocket, TcpStream, ToSocketAddrs};
 use vesta_client::Config;
-use vesta_tests::deployment::{Cluster, DOMAIN, Endpoints, SingleServer};
+use vesta_tests::deployment::{Cluster, DOMAIN, Endpoints, Options, SingleServer};
+use vesta_tests::ledger::check::{ArchiveMode, Summary, find_violations, summarize};
+use vesta_tests::ledger::clients::{Workload, WorkloadClients};
 use vesta_tests::player::{TestClient, subscribe};
+use vesta_tests::process::{Process, ProcessOptions};
 use vesta_tests::{poll_until, with_timeout};
 use vesta_xmpp::Element;
 
@@ -18,9 +21,7 @@ pub const MANAGER_B: usize = 1;
 
 /// Adds the test accounts to a cluster, and makes Romeo and Juliet contacts.
 pub async fn add_test_accounts(cluster: &Cluster) {
-    for name in ["romeo", "juliet", "tybalt"] {
-        cluster.endpoints.add_user(&account_jid(name)).await;
-    }
+    add_users(&cluster.endpoints, &["romeo", "juliet", "tybalt"]).await;
     let (romeo, juliet) = (
         cluster.endpoints.client_config(&account_jid("romeo"), MANAGER_A),
         cluster.endpoints.client_config(&account_jid("juliet"), MANAGER_B),
@@ -146,4 +147,49 @@ pub async fn wait_until(description: &str, mut condition: impl AsyncFnMut() -> b
 /// Waits until `program` accepts TCP connections.
 pub async fn wait_for_listener(program: &str, address: impl ToSocketAddrs) {
     poll_until(&format!("{program} to listen"), async || TcpStream::connect(&address).await.ok()).await;
+}
+
+/// Starts a single process with these settings on top of the harness's.
+pub async fn start_server(overrides: &str) -> SingleServer {
+    SingleServer::start_with(&Options::with_overrides(overrides)).await
+}
+
+/// Starts another program than Vesta, with the default options.
+pub fn start_program(name: &str, program: &Path, arguments: &[&str], log: &Path) -> Process {
+    Process::start_program(name, program, arguments, log, &ProcessOptions::default())
+}
+
+pub async fn add_users(access: &Endpoints, names: &[&str]) {
+    for name in names {
+        access.add_user(&account_jid(name)).await;
+    }
+}
+
+/// Adds the test accounts, and brings Romeo and Juliet online at different connection managers.
+pub async fn romeo_and_juliet(cluster: &Cluster) -> (TestClient, TestClient) {
+    add_test_accounts(cluster).await;
+    let romeo = online_client(cluster, "romeo", "orchard", MANAGER_A).await;
+    (romeo, online_client(cluster, "juliet", "balcony", MANAGER_B).await)
+}
+
+/// Logs the workload's clients in and starts their traffic.
+pub async fn start_workload(plan: Workload, run_id: &str, access: &Endpoints) -> WorkloadClients {
+    let mut workload = WorkloadClients::start(plan, run_id, access, access.clone()).await;
+    workload.start_sending();
+    workload
+}
+
+/// Stops the traffic, and asserts that the history and the archives break no delivery rule.
+pub async fn stop_and_verify(mut workload: WorkloadClients) -> Summary {
+    workload.stop_and_drain().await;
+    let history = workload.into_history(ArchiveMode::Enabled).await;
+    let summary = summarize(&history);
+    println!("{summary:#?}");
+    assert_eq!(find_violations(&history), []);
+    summary
+}
+
+/// Sends SIGTERM, and asserts that the process exits with code 0.
+pub async fn assert_stops_cleanly(process: &mut Process) {
+    assert_eq!(process.terminate().await.code(), Some(0), "{}", process.read_log());
 }

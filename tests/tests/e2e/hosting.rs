@@ -5,11 +5,11 @@ use std::path::Path;
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpSocket, TcpStream};
-use vesta_tests::deployment::{DOMAIN, Options, SingleServer, free_address};
-use vesta_tests::process::{Process, ProcessOptions, system_program, vesta_binary_path};
+use vesta_tests::deployment::{DOMAIN, SingleServer, free_address};
+use vesta_tests::process::{system_program, vesta_binary_path};
 use vesta_tests::{http, poll_until, with_timeout};
 
-use crate::fixtures::connect_from;
+use crate::fixtures::{assert_stops_cleanly, connect_from, start_program, start_server};
 
 /// Opens a stream from the loopback address `127.0.0.HOST`. `None` if the connection is closed without a stream header.
 async fn open_stream(server: SocketAddr, host: u8, prefix: &str) -> Option<TcpStream> {
@@ -31,7 +31,7 @@ async fn open_stream(server: SocketAddr, host: u8, prefix: &str) -> Option<TcpSt
 #[ignore = "needs HAProxy: tests/run --ci"]
 async fn limits_apply_to_the_client_behind_haproxy() {
     let settings = "clients.trusted_proxies = ['127.0.0.1']\nlimits.connections_per_address = 2\nlimits.exempt = ['127.0.0.64/26']";
-    let server = SingleServer::start_with(&Options::with_overrides(settings)).await;
+    let server = start_server(settings).await;
     let (direct, v1, v2) = (server.endpoints.starttls_addresses[0], free_address(None), free_address(None));
     let config = server.directory().join("haproxy.cfg");
     let listen =
@@ -41,8 +41,7 @@ async fn limits_apply_to_the_client_behind_haproxy() {
     std::fs::write(&config, [text, &listen("v1", v1, "send-proxy"), &listen("v2", v2, "send-proxy-v2")].concat())
         .unwrap();
     let (arguments, log) = (["-db", "-f", config.to_str().unwrap()], server.directory().join("haproxy.log"));
-    let _haproxy =
-        Process::start_program("HAProxy", &system_program("haproxy"), &arguments, &log, &ProcessOptions::default());
+    let _haproxy = start_program("HAProxy", &system_program("haproxy"), &arguments, &log);
     poll_until("HAProxy to forward", async || open_stream(v2, 2, "").await).await;
 
     let mut open = Vec::new();
@@ -81,8 +80,7 @@ async fn low_limit_on_open_files_is_raised_and_health_checks_keep_a_reserve() {
         vesta_binary_path().display()
     );
     let log = server.directory().join("limited.log");
-    let mut limited =
-        Process::start_program("vesta", Path::new("sh"), &["-c", &script], &log, &ProcessOptions::default());
+    let mut limited = start_program("vesta", Path::new("sh"), &["-c", &script], &log);
     limited.wait_for_log("clients can connect").await;
     let mut open = Vec::new();
     for _ in 0..600 {
@@ -105,7 +103,7 @@ async fn sigterm_at_the_end_of_start_up_stops_the_server() {
 
 #[tokio::test]
 async fn sighup_reloads_the_log_level_and_survives_an_invalid_file() {
-    let mut server = SingleServer::start_with(&Options::with_overrides("telemetry.log = 'warn'")).await;
+    let mut server = start_server("telemetry.log = 'warn'").await;
     let file = server.directory().join("vesta.toml");
     let original = std::fs::read_to_string(&file).unwrap();
     std::fs::write(&file, "not TOML").unwrap();
@@ -116,7 +114,7 @@ async fn sighup_reloads_the_log_level_and_survives_an_invalid_file() {
     server.process.signal("HUP").await;
     server.process.wait_for_log("reloaded the log level").await;
     server.process.wait_for_log("only after a restart keys=\"limits.connections_per_address\"").await;
-    assert_eq!(server.process.terminate().await.code(), Some(0));
+    assert_stops_cleanly(&mut server.process).await;
 }
 
 /// Whether a listener gives its usual answer to a greeting that follows a PROXY protocol header from `127.0.0.HOST`.
@@ -147,7 +145,7 @@ async fn each_listener_trusts_only_its_own_proxies() {
          trusted_proxies = ['127.0.0.15']
          external = [{{ domain = 'bot.{DOMAIN}', secret = 'a shared secret' }}]"
     );
-    let server = SingleServer::start_with(&Options::with_overrides(&settings)).await;
+    let server = start_server(&settings).await;
     let header = |namespace: &str, to: &str| {
         format!(
             "<stream:stream xmlns='jabber:{namespace}' xmlns:stream='http://etherx.jabber.org/streams' to='{to}' version='1.0'>"

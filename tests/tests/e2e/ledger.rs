@@ -20,6 +20,8 @@ use vesta_tests::process::ProcessOptions;
 use vesta_tests::redis::Redis;
 use vesta_tests::{http, poll_until, postgres, sandbox};
 
+use crate::fixtures::{assert_stops_cleanly, start_workload};
+
 /// The minimum average rate of acked messages per second for a run to be valid.
 const MESSAGES_PER_SECOND_MIN: f64 = 50.0;
 /// The number of messages that must be delivered between two faults.
@@ -328,15 +330,13 @@ async fn every_session_survives_a_rolling_drain_of_connection_managers() {
     let options = Options::with_overrides("clients.drain = '12 s'\nclients.settle = '1 s'");
     let mut cluster = Cluster::start_with(&options).await;
     let plan = Workload { account_pairs: 16, offline_accounts: 4, message_interval: Duration::from_millis(125) };
-    let mut workload = WorkloadClients::start(plan, "d", &cluster.endpoints, cluster.endpoints.clone()).await;
-    workload.start_sending();
+    let mut workload = start_workload(plan, "d", &cluster.endpoints).await;
     workload.wait_for_progress(MESSAGES_BETWEEN_FAULTS).await;
     let mut timer = PhaseTimer(Instant::now());
     let traffic = ThroughputMeter::start(&workload);
     for number in 0..cluster.managers.len() {
         let before = workload.disconnections();
-        let status = cluster.managers[number].process.terminate().await;
-        assert_eq!(status.code(), Some(0), "{}", cluster.managers[number].process.read_log());
+        assert_stops_cleanly(&mut cluster.managers[number].process).await;
         timer.print_phase(&format!(
             "connection manager {number} has left, {} clients moved",
             workload.disconnections() - before

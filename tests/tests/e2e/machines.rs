@@ -21,8 +21,8 @@ use vesta_tests::{http, postgres, sandbox, with_timeout};
 
 use crate::disks::{FAULTY_ROUTER, log_in_until_router_exits, run_shell, start_cluster_with_users};
 use crate::fixtures::{
-    MANAGER_A, MANAGER_B, account_jid, add_test_accounts, online_client, send_until_delivered, test_source_path,
-    wait_until,
+    MANAGER_A, MANAGER_B, account_jid, add_test_accounts, online_client, romeo_and_juliet, send_until_delivered,
+    test_source_path, wait_until,
 };
 use crate::ledger::{MESSAGES_BETWEEN_FAULTS, SEND_INTERVAL, run_with_faults, start_testbed};
 
@@ -123,9 +123,7 @@ fn f21_login_storm_is_admitted_without_blocking_existing_sessions() {
         run_shell("prlimit --pid \"$PPID\" --nofile=\"$(ulimit -Hn)\":", &[]).await;
         let database = postgres::create_database().await;
         let cluster = Cluster::start_on_database(&Options::default(), &database).await;
-        add_test_accounts(&cluster).await;
-        let mut romeo = online_client(&cluster, "romeo", "orchard", MANAGER_A).await;
-        let mut juliet = online_client(&cluster, "juliet", "balcony", MANAGER_B).await;
+        let (mut romeo, mut juliet) = romeo_and_juliet(&cluster).await;
         cluster.endpoints.add_user(&account_jid("guest-0")).await;
         postgres::create_account_copies(&database, "guest", DOMAIN, client_count).await;
 

@@ -7,9 +7,9 @@ use vesta_client::xmpp::{Element, ns};
 use vesta_tests::deployment::{Cluster, DOMAIN, Endpoints, Options, PASSWORD, SingleServer, free_address};
 use vesta_tests::player::TestClient;
 use vesta_tests::postgres;
-use vesta_tests::process::{Process, ProcessOptions, system_program};
+use vesta_tests::process::system_program;
 
-use crate::fixtures::{new_user, to_xml, wait_for_listener, wait_until};
+use crate::fixtures::{new_user, start_program, start_server, to_xml, wait_for_listener, wait_until};
 
 const PUBSUB_SERVICE: &str = "pubsub.vesta.example";
 
@@ -151,17 +151,16 @@ async fn coturn_accepts_the_credentials_and_refuses_others() {
         "-b",
         &path("db"),
     ];
-    let _coturn = Process::start_program(
+    let _coturn = start_program(
         "coturn",
         &system_program("turnserver"),
         &[&arguments[..], &listen_arguments].concat(),
         &directory.path().join("log"),
-        &ProcessOptions::default(),
     );
     wait_for_listener("coturn", turn).await;
     let config =
         format!("modules.external_services = {{ services = ['turn:{turn}'], secret_file = '{}' }}", path("secret"));
-    let single = SingleServer::start_with(&Options::with_overrides(&config)).await;
+    let single = start_server(&config).await;
     let answer = new_user(&single.endpoints, "juliet", 0)
         .await
         .send_iq(&format!("type='get' to='{DOMAIN}'"), "<services xmlns='urn:xmpp:extdisco:2'/>")

@@ -12,12 +12,12 @@ use vesta_tests::deployment::{Cluster, DOMAIN, Options, free_address};
 use vesta_tests::ledger::clients::{Workload, WorkloadClients};
 use vesta_tests::ledger::rooms::RoomWorkload;
 use vesta_tests::otlp::Receiver;
-use vesta_tests::process::{Process, ProcessOptions};
+use vesta_tests::process::ProcessOptions;
 use vesta_tests::prometheus::{Prometheus, monitoring_path};
 use vesta_tests::{http, poll_until, postgres};
 
 use crate::first_events::extension_settings;
-use crate::fixtures::wait_until;
+use crate::fixtures::{start_program, wait_until};
 
 /// Series that must be positive under this load. The other checks would miss a metric that is registered but never updated.
 const EXPECTED_NONZERO_SERIES: [&str; 17] = [
@@ -163,8 +163,7 @@ async fn metrics_keep_their_names_through_the_collector() {
         "--set=service.telemetry.metrics.level=none",
     ];
     let (program, log) = (std::env::var("VESTA_TEST_COLLECTOR").unwrap(), directory.path().join("log"));
-    let mut collector =
-        Process::start_program("otelcol", Path::new(&program), &arguments, &log, &ProcessOptions::default());
+    let mut collector = start_program("otelcol", Path::new(&program), &arguments, &log);
     collector.wait_for_log("Everything is ready").await;
 
     // Routers export over gRPC, and connection managers over HTTP.

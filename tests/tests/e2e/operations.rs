@@ -3,13 +3,13 @@
 use std::path::Path;
 
 use tokio::net::unix::pipe;
-use vesta_tests::deployment::{Cluster, DOMAIN, Options, SingleServer};
+use vesta_tests::deployment::{Cluster, DOMAIN, SingleServer};
 use vesta_tests::http;
 use vesta_tests::player::TestClient;
 use vesta_tests::process::{Output, run_vesta};
 use vesta_xmpp::ns;
 
-use crate::fixtures::{account_jid, wait_until};
+use crate::fixtures::{account_jid, assert_stops_cleanly, start_server, wait_until};
 
 #[tokio::test]
 #[ignore = "needs PostgreSQL: tests/run"]
@@ -33,7 +33,7 @@ async fn every_role_serves_health_and_metrics_endpoints() {
 /// A hung log collector or a stalled log disk must not block the server.
 #[tokio::test]
 async fn blocked_log_output_does_not_stall_the_server() {
-    let mut single = SingleServer::start_with(&Options::with_overrides("telemetry.log = 'debug'")).await;
+    let mut single = start_server("telemetry.log = 'debug'").await;
     single.process.kill().await;
     let log = single.directory().join("log");
     std::fs::remove_file(&log).expect("the item exists");
@@ -49,7 +49,7 @@ async fn blocked_log_output_does_not_stall_the_server() {
     let mut romeo = TestClient::new_online("romeo", single.endpoints.client_config(&account_jid("romeo"), 0)).await;
     romeo.ping().await;
     romeo.close_stream().await;
-    assert_eq!(single.process.terminate().await.code(), Some(0));
+    assert_stops_cleanly(&mut single.process).await;
 }
 
 #[tokio::test]

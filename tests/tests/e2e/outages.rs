@@ -8,7 +8,7 @@ use vesta_tests::ledger::clients::{Workload, WorkloadClients};
 use vesta_tests::prometheus::Prometheus;
 use vesta_tests::{http, poll_until, postgres};
 
-use crate::fixtures::ctl_json;
+use crate::fixtures::{ctl_json, start_workload};
 
 const DETECTION_TIME: Duration = Duration::from_secs(120);
 /// As on a full volume, new messages fail while reads and small updates work.
@@ -28,8 +28,7 @@ impl Monitored {
         let cluster = Cluster::start_on_database(&Options::default(), url).await;
         let prometheus = Prometheus::start_scraping(cluster.nodes().map(|node| node.http_address)).await;
         let plan = Workload { account_pairs: 4, offline_accounts: 0, message_interval: Duration::from_millis(500) };
-        let mut workload = WorkloadClients::start(plan, "outages", &cluster.endpoints, cluster.endpoints.clone()).await;
-        workload.start_sending();
+        let workload = start_workload(plan, "outages", &cluster.endpoints).await;
         let has_traffic = "sum(increase(xmpp_server_ack_duration_seconds_count[5m])) > 200";
         poll_until("traffic", async || prometheus.query_values(has_traffic).await.pop()).await;
         Self { _workload: workload, cluster, prometheus }

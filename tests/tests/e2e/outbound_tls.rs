@@ -10,10 +10,10 @@ use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 use tokio_rustls::TlsAcceptor;
-use vesta_tests::deployment::{DOMAIN, Options, SingleServer};
+use vesta_tests::deployment::DOMAIN;
 use vesta_tests::process::run_program;
 
-use crate::fixtures::wait_until;
+use crate::fixtures::{start_server, wait_until};
 
 async fn version_1_acceptor(directory: &Path) -> TlsAcceptor {
     // Newer versions of OpenSSL create version 1 only on request.
@@ -50,7 +50,7 @@ async fn version_1_certificate_gets_its_remedy() {
         url = 'mqtts://127.0.0.1:{port}'
         routes = [{{ subscribe = 'a', chat = ['romeo@{DOMAIN}'] }}]"
     );
-    let server = SingleServer::start_with(&Options::with_overrides(&settings)).await;
+    let server = start_server(&settings).await;
     for command in [["ldap", "test", DOMAIN], ["oidc", "test", DOMAIN], ["mail", "test", "a@example.com"]] {
         let output = format!("{:?}", server.endpoints.run_ctl(&command, "").await);
         assert!(output.contains("Reissue it"), "{command:?}: {output}");

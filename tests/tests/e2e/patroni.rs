@@ -6,6 +6,7 @@ use vesta_tests::ledger::clients::{Workload, WorkloadClients};
 use vesta_tests::patroni::Patroni;
 use vesta_tests::{http, poll_until};
 
+use crate::fixtures::start_workload;
 use crate::ledger::{MESSAGES_BETWEEN_FAULTS, SEND_INTERVAL, assert_no_violations};
 
 async fn assert_recovered(cluster: &Cluster, clients: &mut WorkloadClients, primary_changes: usize) {
@@ -32,8 +33,7 @@ async fn switchover_and_failover_lose_no_message_and_no_session() {
     let settings = format!("storage.retry_timeout = '60 s'\nstorage.replica_url = '{}'", patroni.url());
     let cluster = Cluster::start_on_database(&Options::with_overrides(&settings), &patroni.url()).await;
     let workload = Workload { account_pairs: 8, offline_accounts: 4, message_interval: SEND_INTERVAL };
-    let mut clients = WorkloadClients::start(workload, "p", &cluster.endpoints, cluster.endpoints.clone()).await;
-    clients.start_sending();
+    let mut clients = start_workload(workload, "p", &cluster.endpoints).await;
     assert_recovered(&cluster, &mut clients, 0).await;
     patroni.switch_over().await;
     assert_recovered(&cluster, &mut clients, 1).await;

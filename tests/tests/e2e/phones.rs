@@ -2,12 +2,12 @@
 
 use vesta_client::xmpp::sasl::encode_base64;
 use vesta_client::xmpp::{Element, ns};
-use vesta_tests::deployment::{Cluster, DOMAIN, Endpoints, Options, PASSWORD, SingleServer};
+use vesta_tests::deployment::{Cluster, DOMAIN, Endpoints, Options, PASSWORD};
 use vesta_tests::http::fetch_metric;
 use vesta_tests::player::TestClient;
 use vesta_tests::poll_until;
 
-use crate::fixtures::{open_tls_stream, to_xml};
+use crate::fixtures::{add_users, open_tls_stream, restart, start_server, to_xml};
 
 const ROOM: &str = "garden@rooms.vesta.example";
 
@@ -22,9 +22,7 @@ fn has_body(body: &str) -> impl Fn(&Element) -> bool {
 /// Joins Romeo and Juliet's phone to a room, enables push and resumption on the phone, and drops its connection. Returns Romeo's client,
 /// which also acts as the push app server, and the phone's resumption id.
 async fn set_up_sleeping_phone(access: &Endpoints, manager: usize) -> (TestClient, String) {
-    for name in ["romeo", "juliet"] {
-        access.add_user(&format!("{name}@{DOMAIN}")).await;
-    }
+    add_users(access, &["romeo", "juliet"]).await;
     let (mut romeo, mut phone) =
         (online_client(access, "romeo@/pc", manager).await, online_client(access, "juliet@/phone", 0).await);
     phone.send_iq("type='set'", &format!("<enable xmlns='urn:xmpp:push:0' jid='{}' node='n'/>", romeo.address())).await;
@@ -82,11 +80,10 @@ async fn sleeping_phone_stays_in_its_room_while_every_node_restarts() {
 
 #[tokio::test]
 async fn messages_for_a_sleeping_phone_become_offline_messages_when_the_single_process_stops() {
-    let mut server = SingleServer::start_with(&Options::with_overrides("modules.archive.enabled = false")).await;
+    let mut server = start_server("modules.archive.enabled = false").await;
     let (mut romeo, _) = set_up_sleeping_phone(&server.endpoints, 0).await;
     send_and_expect_push(&mut romeo, &format!("juliet@{DOMAIN}"), "chat", "Good night").await;
-    server.process.terminate().await;
-    server.restart().await;
+    restart(&mut server).await;
     let mut phone =
         TestClient::new_logged_in("juliet", server.endpoints.client_config(&format!("juliet@{DOMAIN}"), 0)).await;
     phone.send("<presence/>").await;

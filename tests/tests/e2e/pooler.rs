@@ -9,14 +9,15 @@ use vesta_tests::postgres::{self, execute_sql};
 use vesta_tests::process::run_vesta_with_env;
 
 use crate::databases::startup_error;
+use crate::fixtures::start_server;
 use crate::ledger::{SEND_INTERVAL, run_with_faults, start_testbed};
 
 const SELECT_SETTINGS: &str = "SELECT concat_ws(' ', current_setting('statement_timeout'), current_setting('lock_timeout'), \
     current_setting('idle_in_transaction_session_timeout'), current_setting('enable_seqscan'))";
 
-async fn start_server(pooler: &PgBouncer, pool_mode: &str) -> SingleServer {
+async fn start_pooled_server(pooler: &PgBouncer, pool_mode: &str) -> SingleServer {
     let settings = format!("storage.url = '{}'\nstorage.pool_mode = '{pool_mode}'", pooler.url);
-    SingleServer::start_with(&Options::with_overrides(&settings)).await
+    start_server(&settings).await
 }
 
 #[tokio::test]
@@ -46,7 +47,7 @@ async fn settings_apply_in_both_pool_modes_and_reach_no_other_client() {
     execute_sql(&url, &record_settings).await;
     for (mode, pool_size) in [("transaction", 1), ("session", 20)] {
         let pooler = PgBouncer::start(&url, mode, pool_size).await;
-        let server = start_server(&pooler, mode).await;
+        let server = start_pooled_server(&pooler, mode).await;
         server.endpoints.add_user(&format!("{mode}@{DOMAIN}")).await;
         assert_eq!(execute_sql(&url, "SELECT DISTINCT settings FROM seen").await, "10s 5s 4s off");
         assert_eq!(execute_sql(&pooler.url, SELECT_SETTINGS).await, "0 0 0 on");
@@ -59,7 +60,7 @@ async fn settings_apply_in_both_pool_modes_and_reach_no_other_client() {
 async fn read_only_backend_is_noticed_although_the_connection_stays_open() {
     let (_database, url) = postgres::Server::start().await;
     let pooler = PgBouncer::start(&url, "transaction", 2).await;
-    let mut server = start_server(&pooler, "transaction").await;
+    let mut server = start_pooled_server(&pooler, "transaction").await;
     let set_read_only = async |value: &str| {
         execute_sql(&url, &format!("ALTER SYSTEM SET default_transaction_read_only = {value}")).await;
         execute_sql(&url, "SELECT pg_reload_conf()").await;

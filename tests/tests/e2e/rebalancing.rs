@@ -4,13 +4,12 @@ use std::time::Duration;
 
 use vesta_tests::deployment::{Cluster, DOMAIN, Endpoints, Node, Options, PASSWORD};
 use vesta_tests::ledger::balancer::Balancer;
-use vesta_tests::ledger::check::{ArchiveMode, find_violations, summarize};
 use vesta_tests::ledger::clients::{Workload, WorkloadClients};
 use vesta_tests::player::TestClient;
-use vesta_tests::process::{Process, ProcessOptions, run_program};
+use vesta_tests::process::run_program;
 use vesta_tests::{http, poll_until};
 
-use crate::fixtures::wait_until;
+use crate::fixtures::{start_program, stop_and_verify, wait_until};
 
 /// A cluster whose balancer leads only to manager 0.
 struct Scenario {
@@ -68,13 +67,9 @@ async fn wait_for_metric(node: &Node, name: &str, at_least: i64) {
 }
 
 /// Checks that every client has kept its session, and that no message was lost, doubled or reordered.
-pub async fn assert_nothing_lost(mut workload: WorkloadClients) {
+pub async fn assert_nothing_lost(workload: WorkloadClients) {
     workload.wait_for_progress(10).await;
-    workload.stop_and_drain().await;
-    let history = workload.into_history(ArchiveMode::Enabled).await;
-    let stats = summarize(&history);
-    println!("{stats:#?}");
-    assert_eq!(find_violations(&history), []);
+    let stats = stop_and_verify(workload).await;
     assert!(stats.resumptions > 0 && (stats.bounced_count, stats.new_sessions) == (0, 0));
 }
 
@@ -145,7 +140,7 @@ async fn smack_resumes_after_a_move_and_reconnects_after_a_drain() {
     let mut scenario = Scenario::start().await;
     let (port, log) = (scenario.balancer.address.port().to_string(), scenario.cluster.directory().join("smack.log"));
     let arguments = ["-cp", classpath.trim(), "interop.Reconnector", &port, DOMAIN, "romeo", PASSWORD];
-    let mut smack = Process::start_program("Smack", "java".as_ref(), &arguments, &log, &ProcessOptions::default());
+    let mut smack = start_program("Smack", "java".as_ref(), &arguments, &log);
     smack.wait_for_log("login 1: new session").await;
     let _unresumable = [scenario.log_in("a", "").await, scenario.log_in("b", "").await, scenario.log_in("c", "").await];
 

@@ -15,7 +15,7 @@ use vesta_xmpp::{Envelope, Jid, MessageType, PresenceType, StanzaType, ns};
 
 use crate::federation::components::{COMPONENT_DOMAIN, new_component, server_options, start_component};
 use crate::federation::user::User;
-use crate::fixtures::{account_jid, wait_until};
+use crate::fixtures::{account_jid, start_workload, wait_until};
 
 const ROOM: &str = "garden@rooms.vesta.example";
 
@@ -199,8 +199,7 @@ async fn run_ledger(archives: ArchiveMode, changes: &[(usize, Fault)]) {
     let overrides = format!("modules.archive.enabled = {}", archives == ArchiveMode::Enabled);
     let mut cluster = Cluster::start_with(&Options::with_overrides(&overrides)).await;
     let plan = Workload { account_pairs: 6, offline_accounts: 4, message_interval: Duration::from_millis(600) };
-    let mut workload = WorkloadClients::start(plan, "reshard", &cluster.endpoints, cluster.endpoints.clone()).await;
-    workload.start_sending();
+    let workload = start_workload(plan, "reshard", &cluster.endpoints).await;
     workload.wait_for_progress(30).await;
     for (count, fault) in changes {
         reshard_with_fault(&mut cluster, &workload, *count, *fault).await;

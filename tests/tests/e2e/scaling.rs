@@ -14,6 +14,8 @@ use vesta_tests::player::TestClient;
 use vesta_tests::process::{ProcessOptions, run_vesta};
 use vesta_tests::{poll_until, postgres, sandbox};
 
+use crate::fixtures::{assert_stops_cleanly, start_workload, stop_and_verify};
+
 /// The number of messages that must be delivered after each change.
 const MESSAGES_BETWEEN_CHANGES: usize = 100;
 
@@ -45,7 +47,7 @@ async fn routers_and_connection_managers_scale_without_losing_a_session() {
     }
     // Restart the routers one by one, as in a rolling upgrade.
     for router in 0..cluster.routers.len() {
-        assert_eq!(cluster.routers[router].process.terminate().await.code(), Some(0));
+        assert_stops_cleanly(&mut cluster.routers[router].process).await;
         cluster.routers[router].restart();
         cluster.routers[router].wait_until_ready().await;
         workload.wait_for_progress(MESSAGES_BETWEEN_CHANGES).await;
@@ -54,8 +56,7 @@ async fn routers_and_connection_managers_scale_without_losing_a_session() {
     // far.
     cluster.endpoints.admin_data_directory = cluster.routers[1].data_directory();
     for leaving in 0..4 {
-        let status = cluster.managers[leaving].process.terminate().await;
-        assert_eq!(status.code(), Some(0), "{}", cluster.managers[leaving].process.read_log());
+        assert_stops_cleanly(&mut cluster.managers[leaving].process).await;
         workload.wait_for_progress(MESSAGES_BETWEEN_CHANGES).await;
     }
     for leaving in [0, 3] {
@@ -95,8 +96,7 @@ async fn routers_and_connection_managers_scale_without_losing_a_session() {
 async fn short_run_scales_up_and_decommissions_without_losing_a_session() {
     let mut cluster = Cluster::start_with_routers(1, &Options::default(), &postgres::create_database().await).await;
     let plan = Workload { account_pairs: 8, offline_accounts: 0, message_interval: Duration::from_millis(200) };
-    let mut workload = WorkloadClients::start(plan, "short", &cluster.endpoints, cluster.endpoints.clone()).await;
-    workload.start_sending();
+    let workload = start_workload(plan, "short", &cluster.endpoints).await;
     cluster.add_router().await;
     cluster.add_router().await;
     cluster.wait_until_ready().await;
@@ -106,10 +106,7 @@ async fn short_run_scales_up_and_decommissions_without_losing_a_session() {
     cluster.endpoints.run_ctl_with_retry(&["cluster", "decommission", &cluster.routers[0].name], "").await;
     assert_eq!(cluster.routers[0].process.wait_for_exit().await.code(), Some(0));
     workload.wait_for_progress(MESSAGES_BETWEEN_CHANGES).await;
-    workload.stop_and_drain().await;
-    let history = workload.into_history(ArchiveMode::Enabled).await;
-    assert_eq!(find_violations(&history), []);
-    let stats = summarize(&history);
+    let stats = stop_and_verify(workload).await;
     assert_eq!((stats.bounced_count, stats.new_sessions), (0, 0));
 }
 
@@ -118,8 +115,7 @@ async fn short_run_scales_up_and_decommissions_without_losing_a_session() {
 async fn a_router_that_lost_its_disk_rejoins_the_cluster() {
     let mut cluster = Cluster::start().await;
     let plan = Workload { account_pairs: 4, offline_accounts: 0, message_interval: Duration::from_millis(200) };
-    let mut workload = WorkloadClients::start(plan, "disk", &cluster.endpoints, cluster.endpoints.clone()).await;
-    workload.start_sending();
+    let workload = start_workload(plan, "disk", &cluster.endpoints).await;
     workload.wait_for_progress(MESSAGES_BETWEEN_CHANGES).await;
     cluster.routers[0].process.kill().await;
     std::fs::remove_dir_all(cluster.routers[0].data_directory().join("raft")).expect("the Raft log exists");
@@ -130,8 +126,7 @@ async fn a_router_that_lost_its_disk_rejoins_the_cluster() {
     // The restarted router has caught up, so the cluster can lose another one.
     cluster.routers[1].process.kill().await;
     workload.wait_for_progress(MESSAGES_BETWEEN_CHANGES).await;
-    workload.stop_and_drain().await;
-    assert_eq!(find_violations(&workload.into_history(ArchiveMode::Enabled).await), []);
+    stop_and_verify(workload).await;
 }
 
 /// The other routers must use the address that a router announced at its latest start. Each shard's Raft membership still has the address
@@ -141,10 +136,9 @@ async fn a_router_that_lost_its_disk_rejoins_the_cluster() {
 async fn routers_survive_a_rolling_change_of_addresses() {
     let mut cluster = Cluster::start().await;
     let plan = Workload { account_pairs: 4, offline_accounts: 0, message_interval: Duration::from_millis(200) };
-    let mut workload = WorkloadClients::start(plan, "moving", &cluster.endpoints, cluster.endpoints.clone()).await;
-    workload.start_sending();
+    let workload = start_workload(plan, "moving", &cluster.endpoints).await;
     for router in 0..cluster.routers.len() {
-        assert_eq!(cluster.routers[router].process.terminate().await.code(), Some(0));
+        assert_stops_cleanly(&mut cluster.routers[router].process).await;
         cluster.restart_at_new_address(router);
         cluster.wait_until_ready().await;
         cluster.wait_for_stable_placement().await;
@@ -153,8 +147,7 @@ async fn routers_survive_a_rolling_change_of_addresses() {
     // After this kill, the quorum consists of two routers that have both moved.
     cluster.routers[0].process.kill().await;
     workload.wait_for_progress(MESSAGES_BETWEEN_CHANGES).await;
-    workload.stop_and_drain().await;
-    assert_eq!(find_violations(&workload.into_history(ArchiveMode::Enabled).await), []);
+    stop_and_verify(workload).await;
 }
 
 /// The metadata Raft group, `meta`, keeps its quorum, but some shards have only one voter left. Quorum recovery rebuilds those shards from
@@ -165,8 +158,7 @@ async fn two_of_five_routers_fail_permanently_and_sessions_survive() {
     let options = Options::with_overrides("cluster.reopen_after = '15 s'");
     let mut cluster = Cluster::start_with_routers(5, &options, &postgres::create_database().await).await;
     let plan = Workload { account_pairs: 16, offline_accounts: 0, message_interval: Duration::from_millis(200) };
-    let mut workload = WorkloadClients::start(plan, "five", &cluster.endpoints, cluster.endpoints.clone()).await;
-    workload.start_sending();
+    let mut workload = start_workload(plan, "five", &cluster.endpoints).await;
     workload.wait_for_progress(MESSAGES_BETWEEN_CHANGES).await;
     let lost: Vec<_> = cluster.routers[3..].iter().map(|router| router.name.clone()).collect();
     let status = cluster.status().await;
@@ -200,8 +192,7 @@ async fn cluster_recovery_after_quorum_loss_keeps_all_stored_data() {
     let options = Options::with_overrides("cluster.rejoin = true");
     let mut cluster = Cluster::start_with_routers(3, &options, &postgres::create_database().await).await;
     let plan = Workload { account_pairs: 8, offline_accounts: 4, message_interval: Duration::from_millis(200) };
-    let mut workload = WorkloadClients::start(plan, "recovery", &cluster.endpoints, cluster.endpoints.clone()).await;
-    workload.start_sending();
+    let workload = start_workload(plan, "recovery", &cluster.endpoints).await;
     workload.wait_for_progress(MESSAGES_BETWEEN_CHANGES).await;
     let recover = async |router: &Node, confirmation: &str| {
         let (data, config) = (router.data_directory(), router.data_directory().with_file_name("vesta.toml"));
@@ -242,11 +233,7 @@ async fn cluster_recovery_after_quorum_loss_keeps_all_stored_data() {
     cluster.wait_until_ready().await;
     cluster.wait_for_stable_placement().await;
     workload.wait_for_progress(MESSAGES_BETWEEN_CHANGES).await;
-    workload.stop_and_drain().await;
-    let history = workload.into_history(ArchiveMode::Enabled).await;
-    let stats = summarize(&history);
-    println!("{stats:#?}");
-    assert_eq!(find_violations(&history), []);
+    let stats = stop_and_verify(workload).await;
     assert!(stats.new_sessions >= 2 * plan.account_pairs as usize, "the run is invalid: a client kept its session");
 }
 
@@ -292,8 +279,7 @@ async fn sixteen_routers_hold_64_shards_and_are_restarted_one_after_the_other() 
     let options = Options::with_overrides("cluster.shards = 64");
     let mut cluster = Cluster::start_with_routers(1, &options, &postgres::create_database().await).await;
     let plan = Workload { account_pairs: 16, offline_accounts: 0, message_interval: Duration::from_millis(200) };
-    let mut workload = WorkloadClients::start(plan, "sixteen", &cluster.endpoints, cluster.endpoints.clone()).await;
-    workload.start_sending();
+    let workload = start_workload(plan, "sixteen", &cluster.endpoints).await;
     let mut step_start = Instant::now();
     let mut print_step = |workload: &WorkloadClients, step: &str| {
         let slowest = workload.take_latencies().into_iter().max();
@@ -317,7 +303,7 @@ async fn sixteen_routers_hold_64_shards_and_are_restarted_one_after_the_other() 
         print_step(&workload, &format!("{routers} routers have settled"));
     }
     for router in 0..cluster.routers.len() {
-        assert_eq!(cluster.routers[router].process.terminate().await.code(), Some(0));
+        assert_stops_cleanly(&mut cluster.routers[router].process).await;
         cluster.routers[router].restart();
         cluster.routers[router].wait_until_ready().await;
         workload.wait_for_progress(MESSAGES_BETWEEN_CHANGES).await;
@@ -333,10 +319,7 @@ async fn sixteen_routers_hold_64_shards_and_are_restarted_one_after_the_other() 
     cluster.wait_for_stable_placement().await;
     print_step(&workload, "3 are left");
     workload.wait_for_progress(MESSAGES_BETWEEN_CHANGES).await;
-    workload.stop_and_drain().await;
-    let history = workload.into_history(ArchiveMode::Enabled).await;
-    println!("{:#?}", summarize(&history));
-    assert_eq!(find_violations(&history), []);
+    stop_and_verify(workload).await;
 }
 
 /// Fault F18 and guarantee P7: upgrades each node to the next release, routers first, while clients send messages. The first router and the
@@ -350,8 +333,7 @@ async fn cluster_survives_a_rolling_upgrade_with_rollback() {
     let options = Options::with_overrides("clients.drain = '12 s'\nclients.settle = '1 s'");
     let mut cluster = Cluster::start_with_process_options(3, &options, &postgres::create_database().await, older).await;
     let plan = Workload { account_pairs: 16, offline_accounts: 4, message_interval: Duration::from_millis(100) };
-    let mut workload = WorkloadClients::start(plan, "upgrade", &cluster.endpoints, cluster.endpoints.clone()).await;
-    workload.start_sending();
+    let workload = start_workload(plan, "upgrade", &cluster.endpoints).await;
     workload.wait_for_progress(MESSAGES_BETWEEN_CHANGES).await;
     let Cluster { routers, managers, .. } = &mut cluster;
     for (number, node) in routers.iter_mut().enumerate().chain(managers.iter_mut().enumerate()) {
@@ -359,7 +341,7 @@ async fn cluster_survives_a_rolling_upgrade_with_rollback() {
         let builds = if number == 0 { vec![new.clone(), old, new] } else { vec![new] };
         for program in builds {
             let step = if program.is_some() { "went back" } else { "is upgraded" };
-            assert_eq!(node.process.terminate().await.code(), Some(0), "{}", node.process.read_log());
+            assert_stops_cleanly(&mut node.process).await;
             node.process_options.program = program;
             node.restart();
             node.wait_until_ready().await;
@@ -374,8 +356,5 @@ async fn cluster_survives_a_rolling_upgrade_with_rollback() {
     cluster.wait_for_stable_placement().await;
     println!("{}", cluster.endpoints.run_ctl_with_retry(&["cluster", "status"], "").await);
     workload.wait_for_progress(MESSAGES_BETWEEN_CHANGES).await;
-    workload.stop_and_drain().await;
-    let history = workload.into_history(ArchiveMode::Enabled).await;
-    println!("{:#?}", summarize(&history));
-    assert_eq!(find_violations(&history), []);
+    stop_and_verify(workload).await;
 }

@@ -8,6 +8,8 @@ use tokio::process::Command;
 use vesta_tests::deployment::{Cluster, DOMAIN, Endpoints, Options, PASSWORD, SingleServer};
 use vesta_tests::with_timeout;
 
+use crate::fixtures::{add_users, assert_stops_cleanly};
+
 /// The Python interpreter that has slixmpp. `tests/slixmpp/install` installs it if necessary.
 pub async fn python_path() -> PathBuf {
     let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("slixmpp");
@@ -18,9 +20,7 @@ pub async fn python_path() -> PathBuf {
 
 /// Runs a slixmpp script. Calls `drop_connection` when the script asks for Juliet's connection to be dropped.
 async fn run_script(script: &str, access: &Endpoints, mut drop_connection: impl AsyncFnMut()) {
-    for name in ["romeo", "juliet"] {
-        access.add_user(&format!("{name}@{DOMAIN}")).await;
-    }
+    add_users(access, &["romeo", "juliet"]).await;
     let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("slixmpp").join(script);
     let (first, last) = (access.starttls_addresses[0], access.starttls_addresses[access.starttls_addresses.len() - 1]);
     let mut child = Command::new(python_path().await)
@@ -42,39 +42,37 @@ async fn run_script(script: &str, access: &Endpoints, mut drop_connection: impl 
     assert!(status.success(), "the slixmpp script failed: {status}");
 }
 
+async fn run_on_both_deployments(script: &str, options: &Options) {
+    let no_drop = async || panic!("no connection is to be lost");
+    run_script(script, &SingleServer::start_with(options).await.endpoints, no_drop).await;
+    run_script(script, &Cluster::start_with(options).await.endpoints, no_drop).await;
+}
+
 #[tokio::test]
 #[ignore = "needs PostgreSQL, slixmpp: tests/run --ci"]
 async fn slixmpp_xep_conformance_checks_pass() {
-    let no_drop = async || panic!("no connection is to be lost");
-    run_script("conform.py", &SingleServer::start().await.endpoints, no_drop).await;
-    run_script("conform.py", &Cluster::start().await.endpoints, no_drop).await;
+    run_on_both_deployments("conform.py", &Options::default()).await;
 }
 
 #[tokio::test]
 #[ignore = "needs PostgreSQL, slixmpp: tests/run --ci"]
 async fn slixmpp_muc_conformance_checks_pass() {
-    let no_drop = async || panic!("no connection is to be lost");
-    run_script("rooms.py", &SingleServer::start().await.endpoints, no_drop).await;
-    run_script("rooms.py", &Cluster::start().await.endpoints, no_drop).await;
+    run_on_both_deployments("rooms.py", &Options::default()).await;
 }
 
 /// Runs each use case of XEP-0045.
 #[tokio::test]
 #[ignore = "slow; needs PostgreSQL, slixmpp: tests/run --full extended"]
 async fn slixmpp_completes_every_muc_use_case() {
-    let no_drop = async || panic!("no connection is to be lost");
-    run_script("muc.py", &SingleServer::start().await.endpoints, no_drop).await;
-    run_script("muc.py", &Cluster::start().await.endpoints, no_drop).await;
+    run_on_both_deployments("muc.py", &Options::default()).await;
 }
 
 /// XEP-0050: ad-hoc commands on the MUC service.
 #[tokio::test]
 #[ignore = "slow; needs PostgreSQL, slixmpp: tests/run --full extended"]
 async fn slixmpp_administers_rooms_with_ad_hoc_commands() {
-    let no_drop = async || panic!("no connection is to be lost");
     let options = Options::with_overrides(&format!("modules.muc.administrators = ['juliet@{DOMAIN}']"));
-    run_script("administer.py", &SingleServer::start_with(&options).await.endpoints, no_drop).await;
-    run_script("administer.py", &Cluster::start_with(&options).await.endpoints, no_drop).await;
+    run_on_both_deployments("administer.py", &options).await;
 }
 
 #[tokio::test]
@@ -104,8 +102,7 @@ async fn slixmpp_resumes_after_its_connection_manager_drains() {
     let mut cluster = Cluster::start().await;
     let access = cluster.endpoints.clone();
     let drain = async || {
-        let status = cluster.managers[1].process.terminate().await;
-        assert_eq!(status.code(), Some(0), "{}", cluster.managers[1].process.read_log());
+        assert_stops_cleanly(&mut cluster.managers[1].process).await;
     };
     run_script("resume.py", &access, drain).await;
 }
@@ -122,7 +119,5 @@ async fn slixmpp_resumes_after_its_connection_manager_is_killed() {
 #[tokio::test]
 #[ignore = "needs PostgreSQL, slixmpp: tests/run --ci"]
 async fn exchanges_omemo_messages_and_uses_pep_pubsub_and_push() {
-    let no_drop = async || panic!("no connection is to be lost");
-    run_script("messenger.py", &SingleServer::start().await.endpoints, no_drop).await;
-    run_script("messenger.py", &Cluster::start().await.endpoints, no_drop).await;
+    run_on_both_deployments("messenger.py", &Options::default()).await;
 }

@@ -10,7 +10,7 @@ use vesta_tests::player::{Incoming, TestClient, stream_header};
 use vesta_tests::raw::{RawConnection, TlsOffer, connect_direct_tls};
 use vesta_tests::with_timeout;
 
-use crate::fixtures::{account_jid, open_tls_stream};
+use crate::fixtures::{account_jid, add_users, open_tls_stream, start_server};
 
 /// The memory growth that these tests allow in a process that no longer holds any of their data: buffers, caches and the allocator's
 /// reserve. Without limits, the data sent would take many times as much.
@@ -24,9 +24,7 @@ async fn log_in(single: &SingleServer, name: &str, resource: &str) -> TestClient
 /// Starts a server with Juliet online, as a client who must stay unaffected.
 async fn start_with_bystander() -> (SingleServer, TestClient) {
     let single = SingleServer::start().await;
-    for name in ["juliet", "romeo", "tybalt"] {
-        single.endpoints.add_user(&account_jid(name)).await;
-    }
+    add_users(&single.endpoints, &["juliet", "romeo", "tybalt"]).await;
     let mut juliet = log_in(&single, "juliet", "balcony").await;
     juliet.become_available().await;
     (single, juliet)
@@ -162,8 +160,7 @@ async fn churn_connections(single: &SingleServer, count: usize) {
 
 #[tokio::test]
 async fn t10_slowloris_client_is_disconnected_and_others_are_served() {
-    let options = Options::with_overrides("limits.login_time = \"2 s\"");
-    let single = SingleServer::start_with(&options).await;
+    let single = start_server("limits.login_time = \"2 s\"").await;
     single.endpoints.add_user(&account_jid("romeo")).await;
     let mut raw = RawConnection::connect(single.endpoints.starttls_addresses[0]).await;
     raw.send(stream_header(DOMAIN)).await;
@@ -320,9 +317,7 @@ async fn t17_t60_no_log_of_any_process_shows_a_password() {
 #[ignore = "needs PostgreSQL: tests/run"]
 async fn t20_password_change_or_account_deletion_closes_sessions_on_every_node() {
     let cluster = Cluster::start().await;
-    for name in ["romeo", "juliet"] {
-        cluster.endpoints.add_user(&account_jid(name)).await;
-    }
+    add_users(&cluster.endpoints, &["romeo", "juliet"]).await;
     let mut here = TestClient::new_logged_in("here", cluster.endpoints.client_config(&account_jid("romeo"), 0)).await;
     let mut there = TestClient::new_logged_in("there", cluster.endpoints.client_config(&account_jid("romeo"), 1)).await;
     let mut juliet =
@@ -395,11 +390,8 @@ async fn t9_direct_tls_supports_tls_1_2_and_1_3_with_xep0368_alpn() {
 #[tokio::test]
 #[ignore = "slow: tests/run --full extended"]
 async fn t61_a_client_that_does_not_read_is_bounded_and_others_are_served() {
-    let options = Options::with_overrides("limits.outgoing = \"256 KiB\"");
-    let mut single = SingleServer::start_with(&options).await;
-    for name in ["romeo", "juliet", "tybalt"] {
-        single.endpoints.add_user(&account_jid(name)).await;
-    }
+    let mut single = start_server("limits.outgoing = \"256 KiB\"").await;
+    add_users(&single.endpoints, &["romeo", "juliet", "tybalt"]).await;
     let mut non_reader = log_in(&single, "juliet", "deaf").await;
     let mut romeo = log_in(&single, "romeo", "orchard").await;
     let before = single.process.resident_bytes();

@@ -1,10 +1,10 @@
 //! Tests the search for conversations without an index, and the audit log's filters, on PostgreSQL.
 
 use serde_json::json;
-use vesta_tests::deployment::{Cluster, DOMAIN, SingleServer};
+use vesta_tests::deployment::{Cluster, DOMAIN};
 use vesta_tests::process::run_vesta;
 
-use super::{ApiClient, server_options};
+use super::{ApiClient, server_options, start_with_api};
 use crate::fixtures::{new_user, wait_for_text};
 
 #[tokio::test]
@@ -45,8 +45,7 @@ fn exported_user(second: u32) -> String {
 
 #[tokio::test]
 async fn search_past_the_scan_limit_can_be_continued() {
-    let server = SingleServer::start_with(&server_options("")).await;
-    let api = ApiClient::new(&server.process, &server.endpoints, "administrator").await;
+    let (server, api) = start_with_api("").await;
     let paths = [
         server.directory().join("export.xml"),
         server.endpoints.admin_data_directory.clone(),

@@ -3,7 +3,7 @@
 use reqwest::{RequestBuilder, Response};
 use vesta_tests::deployment::{Cluster, DOMAIN, PASSWORD, SingleServer};
 
-use super::{console_url, http_client, server_options};
+use super::{console_url, http_client, server_options, start_with_api};
 
 const ANN_JID: &str = "ann@vesta.example";
 
@@ -101,8 +101,7 @@ async fn console_sessions_and_login_throttle_are_shared_by_all_routers() {
 
 #[tokio::test]
 async fn global_search_and_bulk_actions_are_bounded() {
-    let server = SingleServer::start_with(&server_options("")).await;
-    let api = super::ApiClient::new(&server.process, &server.endpoints, "administrator").await;
+    let (server, api) = start_with_api("").await;
     server.endpoints.add_user(ANN_JID).await;
     server.endpoints.run_ctl_with_retry(&["role", "grant", ANN_JID, "administrator"], "").await;
     for number in 0..10 {

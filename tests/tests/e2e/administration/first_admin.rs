@@ -4,10 +4,10 @@ use std::path::Path;
 
 use tempfile::NamedTempFile;
 use vesta_tests::deployment::{Cluster, PASSWORD, SingleServer};
-use vesta_tests::process::{Process, ProcessOptions, run_vesta, system_program, vesta_binary_path};
+use vesta_tests::process::{Process, run_vesta, system_program, vesta_binary_path};
 
 use super::{ApiClient, console_url, http_client, server_options};
-use crate::fixtures::restart;
+use crate::fixtures::{restart, start_program};
 
 const ADMIN: &str = "admin@vesta.example";
 
@@ -53,8 +53,7 @@ async fn terminal_shows_the_setup_link() {
         directory.path()
     );
     let (script, log) = (system_program("script"), directory.path().join("screen"));
-    let mut terminal =
-        Process::start_program("script", &script, &["-qc", &serve, "/dev/null"], &log, &ProcessOptions::default());
+    let mut terminal = start_program("script", &script, &["-qc", &serve, "/dev/null"], &log);
     terminal.wait_for_log("/setup?token=").await;
     let screen = terminal.read_log();
     assert!(screen.split_once(" serves localhost").is_some_and(|(before, _)| !before.contains("INFO")), "{screen}");

@@ -12,7 +12,7 @@ use vesta_tests::process::{Process, run_vesta};
 use vesta_tests::{poll_until, with_timeout};
 
 use super::{ApiClient, console_url, http_client, server_options};
-use crate::fixtures::{connect_from, wait_until};
+use crate::fixtures::{connect_from, start_server, wait_until};
 
 const ANN_JID: &str = "ann@vesta.example";
 const TRUSTED_PROXY_SETTING: &str = "clients.trusted_proxies = ['127.0.0.1']\n";
@@ -238,7 +238,7 @@ async fn dedicated_https_certificate_gives_https_setup_link_and_secure_cookies()
          [console]\nhttp = '{plain}'\nhttps = '127.0.0.1:0'\ncertificate = {:?}\nkey = {:?}",
         own.certificate_path, own.key_path
     );
-    let server = SingleServer::start_with(&Options::with_overrides(&settings)).await;
+    let server = start_server(&settings).await;
     let mut silent = connect_from(1, console_address(&server.process)).await;
     let (https, url) = (client_trusting(&own.certificate_path, "localhost").unwrap(), console_url(&server.process));
     let link = server.endpoints.run_ctl_with_retry(&["console", "setup"], "").await;

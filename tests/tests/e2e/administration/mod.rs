@@ -24,7 +24,7 @@ mod xmpp;
 
 use reqwest::{Method, StatusCode};
 use serde_json::Value;
-use vesta_tests::deployment::{Endpoints, Options};
+use vesta_tests::deployment::{Endpoints, Options, SingleServer};
 use vesta_tests::process::Process;
 
 use crate::fixtures::ctl_json;
@@ -36,6 +36,13 @@ fn server_options(overrides: &str) -> Options {
         hosts: vec![OTHER_DOMAIN.into()],
         ..Options::with_overrides(&format!("console.http = '127.0.0.1:0'\n{overrides}"))
     }
+}
+
+/// Starts a single process, and a client of its API with an administrator's token.
+async fn start_with_api(overrides: &str) -> (SingleServer, ApiClient) {
+    let server = SingleServer::start_with(&server_options(overrides)).await;
+    let api = ApiClient::new(&server.process, &server.endpoints, "administrator").await;
+    (server, api)
 }
 
 pub fn console_url(process: &Process) -> String {

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use vesta_tests::deployment::{Cluster, DOMAIN, SingleServer};
 use vesta_tests::process::run_vesta;
 
-use super::{ApiClient, server_options};
+use super::{ApiClient, server_options, start_with_api};
 
 /// Returns `object` with only the keys that `fields` also has.
 fn select_fields(object: &Value, fields: &Value) -> Value {
@@ -14,8 +14,7 @@ fn select_fields(object: &Value, fields: &Value) -> Value {
 
 #[tokio::test]
 async fn objects_round_trip_and_patch_changes_only_the_given_fields() {
-    let single = SingleServer::start_with(&server_options("")).await;
-    let api = ApiClient::new(&single.process, &single.endpoints, "administrator").await;
+    let (_single, api) = start_with_api("").await;
     let (romeo, room) = (format!("romeo@{DOMAIN}"), format!("garden@rooms.{DOMAIN}"));
     let (groups, nodes) = (format!("/domains/{DOMAIN}/groups"), format!("/domains/{DOMAIN}/nodes"));
     let new_room = json!({
@@ -189,8 +188,7 @@ async fn ctl_runs_the_same_command_with_and_without_json() {
 
 #[tokio::test]
 async fn a_refused_request_changes_no_room_and_reveals_no_password() {
-    let single = SingleServer::start_with(&server_options("")).await;
-    let api = ApiClient::new(&single.process, &single.endpoints, "administrator").await;
+    let (single, api) = start_with_api("").await;
     let (room, owner, long) = (format!("garden@rooms.{DOMAIN}"), [format!("romeo@{DOMAIN}")], "x".repeat(20_000));
     let is_refused = async |route: &str, body| api.request(route, body).await.0.is_client_error();
     for (name, value) in [("subject", json!(long)), ("persistent", json!(false))] {

@@ -1,10 +1,10 @@
 //! The parts of Openfire's REST API that differ in a cluster, and the limits of stored properties and room services.
 
 use serde_json::{Value, json};
-use vesta_tests::deployment::{Cluster, DOMAIN, SingleServer};
+use vesta_tests::deployment::{Cluster, DOMAIN};
 use vesta_tests::player::TestClient;
 
-use super::{ApiClient, server_options};
+use super::{ApiClient, server_options, start_with_api};
 
 /// Sends a POST if there is a body, and otherwise a GET. The request must succeed.
 async fn send(api: &ApiClient, path: &str, body: Option<Value>) -> Value {
@@ -39,8 +39,7 @@ async fn routers_agree_on_nodes_sessions_and_a_new_room_service() {
 
 #[tokio::test]
 async fn oversized_property_is_refused() {
-    let server = SingleServer::start_with(&server_options("")).await;
-    let api = ApiClient::new(&server.process, &server.endpoints, "administrator").await;
+    let (_server, api) = start_with_api("").await;
     for (key_size, value_size, status) in [(255, 4096, 200), (256, 1, 400), (1, 4097, 400)] {
         let route = format!("PUT /domains/{DOMAIN}/properties/{}", "k".repeat(key_size));
         assert_eq!(api.request(&route, json!({ "value": "v".repeat(value_size) })).await.0, status);
@@ -49,8 +48,7 @@ async fn oversized_property_is_refused() {
 
 #[tokio::test]
 async fn room_service_past_the_limit_is_refused() {
-    let server = SingleServer::start_with(&server_options("")).await;
-    let api = ApiClient::new(&server.process, &server.endpoints, "administrator").await;
+    let (_server, api) = start_with_api("").await;
     for (count, status) in [(100, 200), (101, 400)] {
         let names = Vec::from_iter((0..count).map(|number| format!("service{number}")));
         let input = json!({ "domain": DOMAIN, "value": names.join(",") });

@@ -2,11 +2,11 @@
 
 use serde_json::{Value, json};
 use vesta_client::{Client, Trust};
-use vesta_tests::deployment::{Cluster, DOMAIN, PASSWORD, SingleServer};
+use vesta_tests::deployment::{Cluster, DOMAIN, PASSWORD};
 use vesta_tests::player::TestClient;
 use vesta_tests::poll_until;
 
-use super::{ApiClient, server_options};
+use super::{ApiClient, server_options, start_with_api};
 use crate::fixtures::{new_user, wait_for_text, wait_until};
 
 #[tokio::test]
@@ -48,8 +48,7 @@ async fn a_domain_and_a_setting_from_one_router_reach_all_nodes() {
 
 #[tokio::test]
 async fn bans_work_without_redis_and_settings_survive_a_restart_command() {
-    let server = SingleServer::start_with(&server_options("")).await;
-    let api = ApiClient::new(&server.process, &server.endpoints, "administrator").await;
+    let (server, api) = start_with_api("").await;
     let mut romeo = new_user(&server.endpoints, "romeo", 0).await;
     let connects =
         async || Client::connect(server.endpoints.client_config(&format!("romeo@{DOMAIN}"), 0)).await.is_ok();

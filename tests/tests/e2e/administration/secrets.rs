@@ -4,12 +4,12 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
 
 use serde_json::json;
-use vesta_tests::deployment::{Cluster, DOMAIN, Endpoints, Options, SingleServer, free_address};
+use vesta_tests::deployment::{Cluster, DOMAIN, Endpoints, SingleServer, free_address};
 use vesta_tests::postgres::{create_database, execute_sql};
 use vesta_tests::process::{run_program, run_vesta};
 
 use super::{ApiClient, server_options};
-use crate::fixtures::{new_user, restart, wait_until};
+use crate::fixtures::{new_user, restart, start_server, wait_until};
 use crate::login::fast::{TOKEN_REQUEST, authenticate_with_password, authenticate_with_token, issued_token};
 
 const SECRET: &str = "hush-hush-hush-hush-hush-hush-hush";
@@ -63,8 +63,7 @@ async fn store_secrets(api: &ApiClient, access: &Endpoints) -> String {
 
 async fn start() -> (SingleServer, ApiClient) {
     // A fixed port, so that the client survives restarts.
-    let options = Options::with_overrides(&format!("console.http = '{}'", free_address(None)));
-    let server = SingleServer::start_with(&options).await;
+    let server = start_server(&format!("console.http = '{}'", free_address(None))).await;
     let api = ApiClient::new(&server.process, &server.endpoints, "administrator").await;
     (server, api)
 }

@@ -1,9 +1,9 @@
 //! Tests the description of all configuration keys, and changes of several settings at once.
 
 use serde_json::{Value, json};
-use vesta_tests::deployment::{Cluster, DOMAIN, SingleServer};
+use vesta_tests::deployment::{Cluster, DOMAIN};
 
-use super::{ApiClient, OTHER_DOMAIN, server_options};
+use super::{ApiClient, OTHER_DOMAIN, server_options, start_with_api};
 
 async fn detail(api: &ApiClient, query: &str, key: &str) -> Value {
     let page = api.get(&format!("/configuration{query}")).await;
@@ -39,8 +39,7 @@ async fn several_settings_are_stored_together_or_not_at_all() {
 
 #[tokio::test]
 async fn configuration_reveals_no_secret_and_no_other_domain() {
-    let server = SingleServer::start_with(&server_options("modules.external_services.secret = 'hush'")).await;
-    let api = ApiClient::new(&server.process, &server.endpoints, "administrator").await;
+    let (server, api) = start_with_api("modules.external_services.secret = 'hush'").await;
     let tenant = ApiClient::new(&server.process, &server.endpoints, &format!("administrator --domain {DOMAIN}")).await;
     let secrets = ["authentication.ldap.bind_password=hush", "modules.upload.url=https://ann:hush@localhost"];
     api.request_ok("PATCH /settings", json!({ "set": secrets })).await;
@@ -69,8 +68,7 @@ async fn configuration_reveals_no_secret_and_no_other_domain() {
 
 #[tokio::test]
 async fn value_that_would_not_work_as_written_is_refused() {
-    let mut server = SingleServer::start_with(&server_options("modules.archive.page_default = 0")).await;
-    let api = ApiClient::new(&server.process, &server.endpoints, "administrator").await;
+    let (mut server, api) = start_with_api("modules.archive.page_default = 0").await;
     for (key, bad, good) in [
         ("authentication.scram_iterations", "9999", "10000"),
         ("authentication.scram_iterations", "4000000000", "20000"),

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 use vesta_tests::deployment::{Cluster, DOMAIN, Endpoints, SingleServer};
 use vesta_tests::{poll_until, postgres};
 
-use super::{ApiClient, server_options};
+use super::{ApiClient, server_options, start_with_api};
 use crate::fixtures::new_user;
 
 /// The listed user names, separated by spaces.
@@ -96,8 +96,7 @@ async fn users_are_searched_and_sorted_in_a_cluster() {
 
 #[tokio::test]
 async fn profile_is_saved_whole_or_not_at_all() {
-    let server = SingleServer::start_with(&server_options("modules.vcard.bytes_max = 2000")).await;
-    let api = ApiClient::new(&server.process, &server.endpoints, "administrator").await;
+    let (_server, api) = start_with_api("modules.vcard.bytes_max = 2000").await;
     assert!(api.request("POST /users", new_account("ann", Some(&"x".repeat(2_000)))).await.0.is_client_error());
     api.request_ok("POST /users", new_account("ann", Some(&"x".repeat(300)))).await;
     assert_eq!(api.get_field_values(&format!("/users?domain={DOMAIN}"), "name").await, ["x".repeat(256) + "…"]);

@@ -13,7 +13,7 @@ use vesta_tests::{http, poll_until, postgres, with_timeout};
 
 use crate::administration::console_url;
 use crate::federation::user::{User, to_xml};
-use crate::fixtures::{account_jid, ctl_json, run_ctl, wait_until};
+use crate::fixtures::{account_jid, ctl_json, run_ctl, start_server, wait_until};
 use crate::plugins::online_users;
 
 fn options(overrides: &str) -> Options {
@@ -187,7 +187,7 @@ async fn refusal_names_its_cause_and_changes_nothing() {
 
 #[tokio::test]
 async fn sending_is_off_by_default() {
-    let server = SingleServer::start_with(&Options::with_overrides("console.http = '127.0.0.1:0'")).await;
+    let server = start_server("console.http = '127.0.0.1:0'").await;
     let api = BackEnd::new(&server.process, &server.endpoints).await;
     for request in [direct("romeo", "juliet", "hi"), in_room(None, "hi")] {
         api.assert_refused(request, 409, "modules.back_end.enabled").await;

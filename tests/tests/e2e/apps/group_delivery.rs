@@ -6,8 +6,10 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use vesta_client::xmpp::{Element, Jid, MessageType};
 use vesta_client::{Client, Event, stanza};
-use vesta_tests::deployment::{Cluster, DOMAIN, Endpoints, Options, SingleServer};
+use vesta_tests::deployment::{Cluster, DOMAIN, Endpoints, Options};
 use vesta_tests::{postgres, with_timeout};
+
+use crate::fixtures::{restart, start_server};
 
 const SETTINGS: &str = "[modules.mucsub]\nenabled = true\n[modules.muc.limits]\nmessages_per_minute = 0";
 const NAMESPACE: &str = "urn:xmpp:mucsub:0";
@@ -71,7 +73,7 @@ impl Device {
 
 #[tokio::test]
 async fn offline_subscriber_gets_only_its_missed_messages_after_a_restart() {
-    let mut server = SingleServer::start_with(&Options::with_overrides(SETTINGS)).await;
+    let mut server = start_server(SETTINGS).await;
     for member in 0..2 {
         server.endpoints.add_user(&format!("member-{member}@{DOMAIN}")).await;
     }
@@ -83,8 +85,7 @@ async fn offline_subscriber_gets_only_its_missed_messages_after_a_restart() {
     sender.send(1).await;
     sender.assert_receives(0..2).await;
     sender.client.close().await;
-    server.process.terminate().await;
-    server.restart().await;
+    restart(&mut server).await;
     Device::log_in(&server.endpoints, 1, "tablet").await.assert_receives(1..2).await;
 }
 

@@ -4,12 +4,12 @@ use std::ops::RangeInclusive;
 
 use serde_json::{Value, json};
 use vesta_client::xmpp::ns;
-use vesta_tests::deployment::{Cluster, Endpoints, Options, SingleServer};
+use vesta_tests::deployment::{Cluster, Endpoints, Options};
 use vesta_tests::player::TestClient;
 use vesta_tests::process::Process;
 
 use crate::administration::ApiClient;
-use crate::fixtures::{run_ctl, to_xml, wait_for_text};
+use crate::fixtures::{run_ctl, start_server, to_xml, wait_for_text};
 
 const SETTINGS: &str = "console.http = '127.0.0.1:0'\nmodules.inbox.enabled = true\nmodules.mucsub.enabled = true";
 const NAMESPACE: &str = "urn:xmpp:inbox:1";
@@ -105,7 +105,7 @@ async fn check_markers_rename_and_erasure(process: &Process, access: &Endpoints)
 
 #[tokio::test]
 async fn inbox_survives_a_crash_and_follows_rename_and_erasure() {
-    let mut server = SingleServer::start_with(&Options::with_overrides(SETTINGS)).await;
+    let mut server = start_server(SETTINGS).await;
     let [mut ann, mut ben] = Box::pin(set_up(&server.endpoints)).await;
     send_texts(&mut ben, ANN, 1..=20).await;
     wait_for_text(&mut ann, "text-20").await;

@@ -8,7 +8,7 @@ use vesta_tests::player::TestClient;
 use vesta_tests::poll_until;
 use vesta_tests::push::Providers;
 
-use crate::fixtures::{account_jid, ctl_json, run_ctl, to_xml};
+use crate::fixtures::{account_jid, ctl_json, run_ctl, start_server, to_xml};
 use crate::login::{user_agent, user_config};
 
 const JULIET: &str = "juliet@vesta.example";
@@ -129,7 +129,7 @@ async fn administrator_lists_tests_and_ends_registrations() {
 
 #[tokio::test]
 async fn mute_follows_a_renamed_stranger_and_ends_with_its_erasure() {
-    let server = SingleServer::start_with(&Options::with_overrides("modules.inbox.enabled = true")).await;
+    let server = start_server("modules.inbox.enabled = true").await;
     let access = &server.endpoints;
     access.add_user(&account_jid("romeo")).await;
     let mut juliet = new_user(access, "juliet").await;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use vesta_tests::deployment::{DOMAIN, Options, SingleServer};
+use vesta_tests::deployment::{DOMAIN, SingleServer};
 use vesta_tests::http::fetch_metric;
 use vesta_tests::manual::{adapted_code_block, code_block};
 use vesta_tests::player::TestClient;
@@ -11,7 +11,7 @@ use vesta_tests::poll_until;
 use vesta_tests::process::run_vesta_with_env;
 use vesta_tests::push::{Providers, Subscription};
 
-use crate::fixtures::{account_jid, wait_until};
+use crate::fixtures::{account_jid, add_users, start_server, wait_until};
 
 const IPHONE: &str = "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef";
 const VOIP: &str = "fedcba9876543210fedcba9876543210fedcba9876543210fedcba9876543210";
@@ -47,10 +47,8 @@ fn web_fields<'a>(endpoint: &'a str, keys: &'a Subscription) -> [(&'a str, &'a s
 impl Fixture {
     async fn start(edit: impl FnOnce(String) -> String) -> Self {
         let providers = Providers::start().await;
-        let server = SingleServer::start_with(&Options::with_overrides(&edit(providers.config()))).await;
-        for name in ["ann", "ben"] {
-            server.endpoints.add_user(&account_jid(name)).await;
-        }
+        let server = start_server(&edit(providers.config())).await;
+        add_users(&server.endpoints, &["ann", "ben"]).await;
         let (ann, browser) = (log_in(&server, "ann", "desk").await, providers.subscribe("ben").await);
         let test = Self { server, providers, browser, ann };
         test.add_device("ben", "iphone", &[("service", "apns"), ("token", IPHONE)]).await;

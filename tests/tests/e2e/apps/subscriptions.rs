@@ -1,18 +1,16 @@
 //! Tests that room subscriptions (MUC/Sub) survive a crash, and follow their account.
 
-use vesta_tests::deployment::{Endpoints, Options, SingleServer};
+use vesta_tests::deployment::{Endpoints, SingleServer};
 use vesta_tests::player::TestClient;
 use vesta_tests::process::{run_program, run_vesta};
 
-use crate::fixtures::{account_jid, run_ctl, to_xml};
+use crate::fixtures::{account_jid, add_users, run_ctl, start_server, to_xml};
 
 const ROOM: &str = "garden@rooms.vesta.example";
 
 async fn start() -> SingleServer {
-    let server = SingleServer::start_with(&Options::with_overrides("modules.mucsub.enabled = true")).await;
-    for name in ["ann", "ben"] {
-        server.endpoints.add_user(&account_jid(name)).await;
-    }
+    let server = start_server("modules.mucsub.enabled = true").await;
+    add_users(&server.endpoints, &["ann", "ben"]).await;
     server
 }
 
@@ -120,11 +118,9 @@ async fn slow_rules_against_joins_and_invitations_stop_subscriptions() {
          {{ name = 'out', action = 'reject', kinds = ['presence'], senders = ['ben@vesta.example'], recipients = ['{ROOM}'] }},\
          {{ name = 'silent', action = 'reject', senders = ['ann@vesta.example'] }}]"
     );
-    let server = SingleServer::start_with(&Options::with_overrides(&settings)).await;
+    let server = start_server(&settings).await;
     let access = &server.endpoints;
-    for name in ["ann", "ben", "cat"] {
-        access.add_user(&account_jid(name)).await;
-    }
+    add_users(access, &["ann", "ben", "cat"]).await;
     for (name, attributes, expected) in [
         ("ben", "nick='B'", "policy-violation"),
         ("ann", "nick='A'", "'result'"),

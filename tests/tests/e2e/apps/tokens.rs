@@ -15,7 +15,7 @@ use vesta_tests::pki::Ca;
 use vesta_tests::player::TestClient;
 use vesta_tests::process::{Process, ProcessOptions, start_node_script};
 
-use crate::fixtures::{ctl_json, open_tls_stream, provider_of, to_xml, wait_until};
+use crate::fixtures::{ctl_json, open_tls_stream, provider_of, start_server, to_xml, wait_until};
 use crate::login::oidc::{bearer_token_config, start_oidc_provider};
 use crate::login::slapd::{BASE_DN, SERVICE_PASSWORD, Slapd, person_ldif};
 use crate::login::{assert_closed_with, login_outcome, offered_mechanisms, user_agent, user_config};
@@ -89,7 +89,7 @@ async fn long_token_logs_in_on_every_transport_and_keys_rotate() {
         "[web]\nhttps = ['{web}']\npublic_url = 'https://{host}'\ncertificate = {:?}\nkey = {:?}",
         certificate.certificate_path, certificate.key_path
     );
-    let server = SingleServer::start_with(&Options::with_overrides(&(app.settings() + &listener))).await;
+    let server = start_server(&(app.settings() + &listener)).await;
     let access = &server.endpoints;
     let token = app.sign("HS512", KEY, json!({ "sub": 42, "name": "Ann", "padding": "x".repeat(12_000) })).await;
     for (config, mechanism) in
@@ -164,7 +164,7 @@ async fn tokens_follow_the_ownership_rules() {
 async fn token_creates_no_administrator_and_is_revoked_without_iat() {
     let app = BackEnd::start().await;
     let settings = format!("administration.admins = ['root@{DOMAIN}']\n{}", app.settings());
-    let server = SingleServer::start_with(&Options::with_overrides(&settings)).await;
+    let server = start_server(&settings).await;
     let (access, root) = (&server.endpoints, app.token("root").await);
     assert_refused(access, "root", &root, "has privileges").await;
     ctl_json(access, "jwt add-user root@vesta.example").await;
@@ -222,10 +222,7 @@ async fn slow_keys_come_from_a_file_or_a_url() {
     let (mut app, claims) = (BackEnd::start().await, || json!({ "jid": "ann@vesta.example", "aud": null }));
     let path = app.save_keys(&json!({ "kty": "oct", "k": URL_SAFE_NO_PAD.encode(KEY) }).to_string());
     let settings = adapted_code_block("apps/tokens.md", "key_file", &[("/etc/vesta/secret.jwk", &path)]);
-    let server = SingleServer::start_with(&Options::with_overrides(&format!(
-        "[authentication]\nproviders = ['jwt']\n{settings}"
-    )))
-    .await;
+    let server = start_server(&format!("[authentication]\nproviders = ['jwt']\n{settings}")).await;
     let access = &server.endpoints;
     assert_eq!(offered_mechanisms(&open_tls_stream(user_config(access, "ann", "")).await.1), ["PLAIN", "OAUTHBEARER"]);
     assert_eq!(try_plain(access, "ann", &app.sign("HS256", KEY, claims()).await).await, "PLAIN");
@@ -265,7 +262,7 @@ async fn slow_tokens_share_a_host_with_ldap_and_single_sign_on() {
          bind_password = '{SERVICE_PASSWORD}'",
         slapd.ldap_address, ca.certificate_path
     );
-    let server = SingleServer::start_with(&Options::with_overrides(&settings)).await;
+    let server = start_server(&settings).await;
     let access = &server.endpoints;
     let sign_on = async |name: &str| {
         let token = fetch(&format!("http://{issuer}/mint?user={name}&jwt={{}}")).await;

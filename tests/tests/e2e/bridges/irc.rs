@@ -4,10 +4,10 @@ use std::net::SocketAddr;
 use std::path::Path;
 
 use tokio::net::TcpStream;
-use vesta_tests::deployment::{DOMAIN, Options, SingleServer, free_address};
+use vesta_tests::deployment::{DOMAIN, free_address};
 use vesta_tests::http;
 use vesta_tests::pki::Ca;
-use vesta_tests::process::{Process, ProcessOptions, system_program};
+use vesta_tests::process::system_program;
 use vesta_tests::raw::RawConnection;
 
 use super::{
@@ -15,7 +15,7 @@ use super::{
     wait_until_connected, world_writable_directory,
 };
 use crate::federation::user::{User, to_xml};
-use crate::fixtures::{run_ctl, wait_until, write_file};
+use crate::fixtures::{run_ctl, start_program, start_server, wait_until, write_file};
 use crate::plugins::online_users;
 
 /// Debian's configuration of ngIRCd, with another address and PID file. It asks no DNS or ident server about its clients.
@@ -57,7 +57,7 @@ async fn irc_bridge_relays_both_ways_and_recovers_from_restarts() {
         free_address(None),
         ca.certificate_path
     );
-    let mut single = SingleServer::start_with(&Options::with_overrides(&options)).await;
+    let mut single = start_server(&options).await;
     wait_for_bridge_status(&single.endpoints, "the missing room to be reported", |it| {
         it["description"].as_str().is_some_and(|it| it.contains("cannot join the room"))
     })
@@ -184,13 +184,7 @@ async fn the_bridge_logs_in_with_sasl() {
         "-l",
         &log,
     ];
-    let _atheme = Process::start_program(
-        "atheme",
-        &system_program("unshare"),
-        &arguments,
-        &path.join("atheme.log"),
-        &ProcessOptions::default(),
-    );
+    let _atheme = start_program("atheme", &system_program("unshare"), &arguments, &path.join("atheme.log"));
     let mut owner = connect_irc_user(clients, "relay").await;
     Box::pin(wait_until("the services", async || {
         owner.send("ISON NickServ\r\nPING :asked\r\n").await;

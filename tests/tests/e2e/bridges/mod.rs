@@ -13,11 +13,11 @@ use std::net::SocketAddr;
 use std::path::Path;
 
 use serde_json::Value;
-use vesta_tests::deployment::{DOMAIN, Endpoints, Options, SingleServer, free_address};
+use vesta_tests::deployment::{DOMAIN, Endpoints, SingleServer, free_address};
 use vesta_tests::process::{Process, ProcessOptions, system_program};
 use vesta_tests::{manual, poll_until};
 
-use crate::fixtures::{ctl_json, run_ctl, write_file};
+use crate::fixtures::{ctl_json, run_ctl, start_program, start_server, write_file};
 
 const ROOM: &str = "garden@rooms.vesta.example";
 
@@ -31,13 +31,7 @@ fn world_writable_directory() -> tempfile::TempDir {
 
 async fn launch(program: &Path, arguments: &[&str], directory: &Path, listen_address: SocketAddr) -> Process {
     let name = program.file_name().and_then(|it| it.to_str()).expect("a plain name");
-    let mut process = Process::start_program(
-        name,
-        program,
-        arguments,
-        &directory.join(format!("{name}.log")),
-        &ProcessOptions::default(),
-    );
+    let mut process = start_program(name, program, arguments, &directory.join(format!("{name}.log")));
     poll_until(name, async || {
         assert!(process.is_running(), "{}", process.read_log());
         tokio::net::TcpStream::connect(listen_address).await.ok()
@@ -80,7 +74,7 @@ async fn start_server_as_in_manual(protocol: &str, replacements: &[(&str, &str)]
     let page = format!("operators/{protocol}.md");
     let table = manual::adapted_code_block(&page, "[[bridges.", replacements).replace("localhost", DOMAIN);
     let options = format!("components.listen = ['{}']\n{table}", free_address(None));
-    let single = SingleServer::start_with(&Options::with_overrides(&options)).await;
+    let single = start_server(&options).await;
     if manual::code_block(&page, "[[bridges.").contains("room = ") {
         let command = manual::adapted_code_block(&page, "room create", &[("vesta ctl ", ""), ("localhost", DOMAIN)]);
         run_ctl(&single.endpoints, command.trim()).await;
@@ -95,7 +89,7 @@ async fn start_server_with_bridge_config(protocol: &str, keys: &str) -> (SingleS
     let options = format!(
         "modules.muc.limits.messages_per_minute = 30000\n[components]\nlisten = ['{listen}']\n[[components.external]]\ndomain = '{domain}'\nsecret = 'hush'"
     );
-    let single = SingleServer::start_with(&Options::with_overrides(&options)).await;
+    let single = start_server(&options).await;
     run_ctl(&single.endpoints, &format!("room create {ROOM} --owner prince@{DOMAIN} changesubject=1")).await;
     let table = format!(
         "[[bridges.{protocol}]]\ncomponent = {{ domain = '{domain}', server = 'tcp://{listen}', secret = 'hush' }}\n{keys}"

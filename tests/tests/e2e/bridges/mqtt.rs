@@ -6,14 +6,14 @@ use std::net::SocketAddr;
 use tempfile::TempDir;
 use vesta_tests::deployment::{DOMAIN, Endpoints, free_address};
 use vesta_tests::pki::Ca;
-use vesta_tests::process::{Process, ProcessOptions, run_program, system_program};
+use vesta_tests::process::{Process, run_program, system_program};
 
 use super::{
     ROOM, groupchat_xml, launch_system_program, start_bridge, start_server_with_bridge_config, wait_for_bridge_status,
     wait_until_connected, world_writable_directory,
 };
 use crate::federation::user::{User, to_xml};
-use crate::fixtures::{account_jid, run_ctl, write_file};
+use crate::fixtures::{account_jid, run_ctl, start_program, write_file};
 use crate::plugins::online_users;
 
 pub(super) const PUBSUB_SERVICE: &str = "pubsub.vesta.example";
@@ -83,13 +83,7 @@ impl Broker {
             self.plaintext_address.port()
         );
         let log = self.directory.path().join(format!("{name}.log"));
-        let mut process = Process::start_program(
-            name,
-            &system_program("stdbuf"),
-            &Vec::from_iter(arguments.split(' ')),
-            &log,
-            &ProcessOptions::default(),
-        );
+        let mut process = start_program(name, &system_program("stdbuf"), &Vec::from_iter(arguments.split(' ')), &log);
         process.wait_for_log("SUBACK").await;
         process
     }

@@ -4,11 +4,12 @@ use std::os::unix::fs::PermissionsExt;
 use std::process::Command;
 
 use tempfile::TempDir;
-use vesta_tests::deployment::{DOMAIN, Options, SingleServer, free_address};
+use vesta_tests::deployment::{DOMAIN, free_address};
 use vesta_tests::manual::{adapted_code_block, code_block};
-use vesta_tests::process::{Process, ProcessOptions, run_program, system_program};
+use vesta_tests::process::{run_program, system_program};
 
 use super::{start_server_on_database, startup_error};
+use crate::fixtures::{start_program, start_server};
 
 const PAGE: &str = "operators/postgresql.md";
 const CERTIFICATE: &str = "/etc/ssl/certs/ssl-cert-snakeoil.pem";
@@ -66,7 +67,7 @@ async fn manual_works_with_stock_postgresql_and_pgbouncer() {
     let (port, password) = (database.port.as_str(), database.write("password", "password\n"));
     let password = ("/etc/vesta/database-password", password.as_str());
     let add_user = async |settings: String, name: &str| {
-        let server = SingleServer::start_with(&Options::with_overrides(&settings)).await;
+        let server = start_server(&settings).await;
         server.endpoints.add_user(&format!("{name}@{DOMAIN}")).await;
     };
     let names = run_program("openssl", &["x509", "-in", CERTIFICATE, "-noout", "-ext", "subjectAltName"]).await;
@@ -88,8 +89,7 @@ async fn manual_works_with_stock_postgresql_and_pgbouncer() {
     let config = database.write("pgbouncer.ini", &config.replace("\n[databases]\n", &format!("\n{entry}")));
     database.write("userlist.txt", &code_block(PAGE, r#""vesta" "password""#));
     let (program, log) = (system_program("pgbouncer"), directory.join("output"));
-    let mut pooler =
-        Process::start_program("PgBouncer", &program, &["-u", "postgres", &config], &log, &ProcessOptions::default());
+    let mut pooler = start_program("PgBouncer", &program, &["-u", "postgres", &config], &log);
     pooler.wait_for_log("process up").await;
     add_user(adapted_code_block(PAGE, ":6432", &[("6432", &pooler_port), password]), "nurse").await;
 

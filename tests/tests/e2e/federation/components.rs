@@ -9,14 +9,13 @@ use tokio::task::JoinSet;
 use vesta_client::component::{Component, Link};
 use vesta_client::{Backoff, Error, stanza};
 use vesta_tests::deployment::{Cluster, DOMAIN, Options, SingleServer, free_address};
-use vesta_tests::process::{Process, ProcessOptions};
 use vesta_tests::with_timeout;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Envelope, IqType, Jid, ns};
 
 use super::peer_status;
 use super::user::{User, to_xml};
-use crate::fixtures::{account_jid, wait_until};
+use crate::fixtures::{account_jid, restart, start_program, wait_until};
 
 pub const COMPONENT_DOMAIN: &str = "gate.vesta.example";
 const PRIVILEGE_NS: &str = "urn:xmpp:privilege:2";
@@ -89,8 +88,7 @@ async fn a_component_serves_its_own_domain_and_reconnects() {
     let refused = link.request(IqType::Get, account.clone(), &Element::new(ns::ROSTER, "query")).await;
     assert!(matches!(&refused, Err(Error::Refused(error)) if error.condition == Condition::Forbidden), "{refused:?}");
 
-    single.process.terminate().await;
-    single.restart().await;
+    restart(&mut single).await;
     wait_until("the component to return", async || {
         peer_status(&single.endpoints, COMPONENT_DOMAIN).await["status"] == "connected"
     })
@@ -244,12 +242,11 @@ async fn a_slixmpp_component_echoes_and_uses_its_privileges() {
     single.endpoints.add_user(&account_jid("romeo")).await;
     let (script, port) = (concat!(env!("CARGO_MANIFEST_DIR"), "/slixmpp/component.py"), listen.port().to_string());
     let log = single.directory().join("slixmpp.log");
-    let _slixmpp = Process::start_program(
+    let _slixmpp = start_program(
         "slixmpp",
         &crate::slixmpp::python_path().await,
         &[script, COMPONENT_DOMAIN, "secret", &port],
         &log,
-        &ProcessOptions::default(),
     );
     wait_until("slixmpp to connect", async || {
         peer_status(&single.endpoints, COMPONENT_DOMAIN).await["status"] == "connected"

@@ -4,13 +4,13 @@ use futures_util::future::join_all;
 use serde_json::Value;
 use tokio::net::UdpSocket;
 use vesta_client::{Config, Stream};
-use vesta_tests::deployment::{Certificate, Options, SingleServer};
-use vesta_tests::process::{Process, ProcessOptions, run_program, system_program};
+use vesta_tests::deployment::Certificate;
+use vesta_tests::process::{run_program, system_program};
 use vesta_tests::sandbox;
 
 use super::user::User;
 use super::{FederatedDomain, TestCa};
-use crate::fixtures::wait_for_listener;
+use crate::fixtures::{start_program, start_server, wait_for_listener};
 
 /// A subdomain of `mantua.test`, whether its server is found, and the status in the DNS check.
 const CASES: [(&str, bool, &str); 10] = [
@@ -75,8 +75,7 @@ async fn check_lookups(name_servers: &str) {
     run_program(system_program("mount"), &["--bind", &resolver.to_string_lossy(), "/etc/resolv.conf"]).await;
     let arguments = dnsmasq_arguments();
     let arguments = Vec::from_iter(arguments.split_whitespace());
-    let _dnsmasq =
-        Process::start_program("dnsmasq", &system_program("dnsmasq"), &arguments, &log, &ProcessOptions::default());
+    let _dnsmasq = start_program("dnsmasq", &system_program("dnsmasq"), &arguments, &log);
     wait_for_listener("dnsmasq", "127.0.0.1:5353").await;
     let mut servers = tokio::task::JoinSet::new();
     for (address, refuses_all) in [("127.0.0.1:53", false), ("127.0.0.2:53", true)] {
@@ -87,11 +86,11 @@ async fn check_lookups(name_servers: &str) {
     let hosts = CASES.map(|(name, ..)| {
         format!("{{ domain = '{name}.mantua.test', certificate = {certificate_path:?}, key = {key_path:?} }}")
     });
-    let mantua = SingleServer::start_with(&Options::with_overrides(&format!(
+    let mantua = start_server(&format!(
         "hosts = [{}]\nclients.starttls = ['127.0.0.1:5222']\nfederation = {{ starttls = ['127.0.0.1:5269'], ca = ['{}'] }}",
         hosts.join(", "),
         ca.certificate_path()
-    )))
+    ))
     .await;
     let settings = "private_ranges = ['127.0.0.0/8']\nqueue_timeout = '10s'";
     let verona = FederatedDomain::new("verona.test", &ca).start(&ca, settings).await;

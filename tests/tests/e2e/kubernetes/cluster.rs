@@ -9,9 +9,10 @@ use tokio::time::Instant;
 use vesta_tests::deployment::{Certificate, DOMAIN};
 use vesta_tests::http;
 use vesta_tests::kubernetes::{HelmRelease, start_postgres};
-use vesta_tests::ledger::check::{ArchiveMode, find_violations, summarize};
 use vesta_tests::ledger::clients::{Workload, WorkloadClients};
 use vesta_tests::player::TestClient;
+
+use crate::fixtures::{start_workload, stop_and_verify};
 
 #[tokio::test]
 #[ignore = "runs in the Kubernetes lab; needs PostgreSQL: tests/run --full kubernetes"]
@@ -121,8 +122,7 @@ async fn cluster_is_scaled_upgraded_and_drained_without_losing_a_message() {
     release.wait_for_stable_placement(3, 2).await;
     let access = release.endpoints(&certificate).await;
     let plan = Workload { account_pairs: 8, offline_accounts: 0, message_interval: Duration::from_millis(400) };
-    let mut workload = WorkloadClients::start(plan, "kubernetes", &access, access.clone()).await;
-    workload.start_sending();
+    let workload = start_workload(plan, "kubernetes", &access).await;
     let mut steps =
         StepReporter { release: &release, workload: &workload, step_started_at: started, disconnections: 0 };
     steps.finish_step("install", 3, 2).await;
@@ -163,11 +163,7 @@ async fn cluster_is_scaled_upgraded_and_drained_without_losing_a_message() {
     assert!(renewed.contains("The smoke test passed"), "{renewed}");
     steps.finish_step("helm test", 3, 2).await;
 
-    workload.stop_and_drain().await;
-    let history = workload.into_history(ArchiveMode::Enabled).await;
-    let stats = summarize(&history);
-    println!("{stats:#?}");
-    assert_eq!(find_violations(&history), []);
+    let stats = stop_and_verify(workload).await;
     assert!(stats.resumptions > 0 && (stats.bounced_count, stats.new_sessions) == (0, 0));
 
     for (step, setting) in [("with the kept volumes", "false"), ("with new volumes", "true")] {

@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use vesta_tests::deployment::Certificate;
 use vesta_tests::kubernetes::HelmRelease;
-use vesta_tests::ledger::clients::{Workload, WorkloadClients};
+use vesta_tests::ledger::clients::Workload;
 
+use crate::fixtures::start_workload;
 use crate::rebalancing::assert_nothing_lost;
 
 pub(super) const VALUES: &str = "postgresql.throwaway.enabled=true,postgresql.throwaway.image=localhost/postgres:lab,\
@@ -24,8 +25,7 @@ async fn scaling_up_relieves_the_old_manager_without_losing_a_message() {
     release.wait_for_stable_placement(3, 1).await;
     let access = release.endpoints(&certificate).await;
     let plan = Workload { account_pairs: 15, offline_accounts: 0, message_interval: Duration::from_secs(2) };
-    let mut workload = WorkloadClients::start(plan, "rebalance", &access, access.clone()).await;
-    workload.start_sending();
+    let workload = start_workload(plan, "rebalance", &access).await;
 
     release.kubectl("scale deployment vesta-manager --replicas 3").await;
     // The Service chooses at random, so the test cannot expect 10 sessions each.

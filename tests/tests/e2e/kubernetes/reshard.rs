@@ -5,9 +5,10 @@ use std::time::Duration;
 use vesta_tests::deployment::Certificate;
 use vesta_tests::kubernetes::HelmRelease;
 use vesta_tests::ledger::check::ArchiveMode;
-use vesta_tests::ledger::clients::{Workload, WorkloadClients};
+use vesta_tests::ledger::clients::Workload;
 
 use super::rebalance::VALUES;
+use crate::fixtures::start_workload;
 use crate::resharding::{assert_all_delivered, has_shards};
 
 #[tokio::test]
@@ -20,8 +21,7 @@ async fn the_value_raises_and_lowers_the_number_of_shards() {
     release.wait_for_stable_placement(3, 1).await;
     let access = release.endpoints(&certificate).await;
     let plan = Workload { account_pairs: 5, offline_accounts: 2, message_interval: Duration::from_secs(1) };
-    let mut workload = WorkloadClients::start(plan, "reshard", &access, access.clone()).await;
-    workload.start_sending();
+    let workload = start_workload(plan, "reshard", &access).await;
 
     for count in [7, 3] {
         release.upgrade(&format!("routers.shards={count}")).await;

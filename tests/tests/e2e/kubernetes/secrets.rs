@@ -6,8 +6,9 @@ use std::time::Duration;
 use serde_json::Value;
 use vesta_tests::deployment::{Certificate, DOMAIN};
 use vesta_tests::kubernetes::{HelmRelease, start_postgres};
-use vesta_tests::ledger::check::{ArchiveMode, find_violations, summarize};
-use vesta_tests::ledger::clients::{Workload, WorkloadClients};
+use vesta_tests::ledger::clients::Workload;
+
+use crate::fixtures::{start_workload, stop_and_verify};
 
 const CHART: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../helm/vesta");
 const RELEASED_CHART: &str = "$VESTA_LAB/released/helm/vesta";
@@ -116,8 +117,7 @@ async fn applying_twice_and_replacing_the_ca_lose_no_message() {
     let before = secrets(&release).await;
     let access = release.endpoints(&certificate).await;
     let plan = Workload { account_pairs: 4, offline_accounts: 0, message_interval: Duration::from_secs(1) };
-    let mut workload = WorkloadClients::start(plan, "secrets", &access, access.clone()).await;
-    workload.start_sending();
+    let workload = start_workload(plan, "secrets", &access).await;
 
     // Argo CD runs the Jobs anew at every sync.
     release.kubectl("delete jobs --all").await;
@@ -134,11 +134,7 @@ async fn applying_twice_and_replacing_the_ca_lose_no_message() {
     connect_routers(&release).await;
     workload.wait_for_progress(20).await;
 
-    workload.stop_and_drain().await;
-    let history = workload.into_history(ArchiveMode::Enabled).await;
-    let stats = summarize(&history);
-    println!("{stats:#?}");
-    assert_eq!(find_violations(&history), []);
+    let stats = stop_and_verify(workload).await;
     assert_eq!((stats.bounced_count, stats.new_sessions), (0, 0));
     let logs = release.kubectl("logs --tail -1 -l 'app.kubernetes.io/component in (router,manager)'").await;
     assert!(!logs.contains("invalid peer certificate"), "{logs}");

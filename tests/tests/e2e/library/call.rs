@@ -7,11 +7,11 @@ use tokio::net::TcpListener;
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinSet;
 use vesta_client::calls::CallEvent;
-use vesta_tests::process::{Process, ProcessOptions};
 use vesta_tests::with_timeout;
 
 use super::programs::start_example;
 use super::server::Server;
+use crate::fixtures::start_program;
 
 const CALL_PAGE_HTML: &str = r#"<script type="module">
 const tell = async (body) => (await fetch("/signal", { method: "POST", body })).text();
@@ -57,12 +57,11 @@ async fn call_example_echoes_audio_back_to_chromium() {
          --user-data-dir={} {url}",
         directory.join("chromium").display()
     );
-    let mut chromium = Process::start_program(
+    let mut chromium = start_program(
         "chromium",
         "chromium".as_ref(),
         &Vec::from_iter(flags.split(' ')),
         &directory.join("chromium.log"),
-        &ProcessOptions::default(),
     );
 
     let (offer, reply) = with_timeout("the offer", signals.recv()).await.unwrap();

@@ -4,12 +4,13 @@ use std::path::Path;
 
 use vesta_client::files::{Options, Protocol};
 use vesta_tests::deployment::{DOMAIN, PASSWORD};
-use vesta_tests::process::{Process, ProcessOptions, run_program};
+use vesta_tests::process::run_program;
 use vesta_tests::with_timeout;
 
 use super::files::{generate_file_content, outgoing_file, transfer_options};
 use super::next_item;
 use super::server::Server;
+use crate::fixtures::start_program;
 
 async fn check_file_round_trip(program: &Path, arguments: &[&str]) {
     let server = Server::start_vesta("").await;
@@ -23,8 +24,7 @@ async fn check_file_round_trip(program: &Path, arguments: &[&str]) {
         let (jid, log) =
             (format!("juliet@{DOMAIN}/{method}"), server.vesta_server().directory().join(format!("{method}.log")));
         let arguments = [arguments, &[&port, &jid, PASSWORD, method]].concat();
-        let (mut peer, mut returned) =
-            (Process::start_program("the peer", program, &arguments, &log, &ProcessOptions::default()), Vec::new());
+        let (mut peer, mut returned) = (start_program("the peer", program, &arguments, &log), Vec::new());
         peer.wait_for_log("ready").await;
         let (to, options) = (
             vesta_xmpp::Jid::parse(&jid).expect("a JID"),

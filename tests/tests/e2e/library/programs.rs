@@ -13,7 +13,7 @@ use vesta_tests::process::{Process, ProcessOptions, run_program, run_vesta_with_
 use super::apis::next_chat;
 use super::next_item;
 use super::server::{Server, User};
-use crate::fixtures::write_file;
+use crate::fixtures::{start_program, write_file};
 
 fn certificate_path(server: &Server) -> String {
     server.vesta_server().endpoints.certificate.certificate_path.display().to_string()
@@ -124,14 +124,8 @@ async fn the_tutorials_bot_builds_from_a_git_url() {
     let server = Server::start_vesta("").await;
     let ((romeo, juliet), log) = (server.log_in_romeo_and_juliet().await, project.path().join("log"));
     juliet.close().await;
-    assert_bot_echoes(
-        &server,
-        |arguments| {
-            Process::start_program("bot", &target.join("debug/bot"), arguments, &log, &ProcessOptions::default())
-        },
-        &romeo,
-    )
-    .await;
+    assert_bot_echoes(&server, |arguments| start_program("bot", &target.join("debug/bot"), arguments, &log), &romeo)
+        .await;
 }
 
 #[tokio::test]

@@ -7,10 +7,11 @@ use tempfile::TempDir;
 use tokio::task::JoinSet;
 use vesta_client::xmpp::{BareJid, Jid};
 use vesta_client::{Client, Config, Security, Trust, account};
-use vesta_tests::deployment::{DOMAIN, Options, PASSWORD, SingleServer, free_address};
+use vesta_tests::deployment::{DOMAIN, PASSWORD, SingleServer, free_address};
 use vesta_tests::process::run_program;
 
 use super::next_item;
+use crate::fixtures::start_server;
 
 pub const RAISED_LIMIT_SETTINGS: &str = "limits.bytes_per_second = '1 GiB'\nlimits.stanzas_per_second = 100000.0\n";
 
@@ -32,7 +33,7 @@ impl Server {
             "{RAISED_LIMIT_SETTINGS}web.http = ['{http}']\nweb.public_url = 'http://{http}'\nclients.require_tls = false\nmodules.registration.enabled = true\nmodules.search.enabled = true\n\
              proxy = {{ enabled = true, listen = ['{proxy}'], public_host = '127.0.0.1' }}\n{extra_settings}"
         );
-        let single = SingleServer::start_with(&Options::with_overrides(&options)).await;
+        let single = start_server(&options).await;
         let (starttls_address, trust, websocket_and_bosh_urls) = (
             single.endpoints.starttls_addresses[0],
             single.endpoints.trust(),

@@ -7,13 +7,13 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 use vesta_client::{Client, Config};
-use vesta_tests::deployment::{DOMAIN, Options, SingleServer, free_address};
+use vesta_tests::deployment::{DOMAIN, free_address};
 use vesta_tests::run_async_test;
 
 use super::apis::next_chat;
 use super::server::{Server, User};
 use crate::bridges::launch_system_program;
-use crate::fixtures::write_file;
+use crate::fixtures::{start_server, write_file};
 
 /// Checks that messages arrive intact and in order, in both directions.
 async fn exchange_messages(config: Config, romeo: &User) {
@@ -126,10 +126,7 @@ async fn every_transport_goes_through_socks5_and_http_proxies() {
 async fn client_discovers_a_secure_websocket_through_host_meta() {
     let (https, proxy, mut tasks) =
         (free_address(None), TcpListener::bind("127.0.0.1:0").await.unwrap(), JoinSet::new());
-    let single = SingleServer::start_with(&Options::with_overrides(&format!(
-        "web.https = ['{https}']\nweb.public_url = 'https://chat.{DOMAIN}'"
-    )))
-    .await;
+    let single = start_server(&format!("web.https = ['{https}']\nweb.public_url = 'https://chat.{DOMAIN}'")).await;
     single.endpoints.add_user(&format!("romeo@{DOMAIN}")).await;
     let config = single
         .endpoints

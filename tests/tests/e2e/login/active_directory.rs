@@ -6,12 +6,12 @@ use vesta_tests::deployment::{DOMAIN, Options, SingleServer};
 use vesta_tests::manual::adapted_code_block;
 use vesta_tests::pki::Ca;
 use vesta_tests::player::TestClient;
-use vesta_tests::process::{Process, ProcessOptions, run_program, system_program};
+use vesta_tests::process::{run_program, system_program};
 use vesta_tests::sandbox;
 
 use super::ldap::{listed_names, synchronize};
 use super::{assert_closed_with, login_outcome, user_agent, user_config};
-use crate::fixtures::{ctl_json, wait_for_listener, wait_until};
+use crate::fixtures::{ctl_json, start_program, wait_for_listener, wait_until};
 
 const PASSWORD: &str = "Passw0rd of Verona";
 /// Denies authenticated users the property set User-Account-Restrictions.
@@ -67,13 +67,7 @@ fn users_nested_groups_and_disabled_accounts_work() {
             "--configfile",
             &config,
         ];
-        let _samba = Process::start_program(
-            "samba",
-            &system_program("samba"),
-            &arguments,
-            &directory.path().join("log"),
-            &ProcessOptions::default(),
-        );
+        let _samba = start_program("samba", &system_program("samba"), &arguments, &directory.path().join("log"));
         wait_for_listener("Samba", "127.0.0.1:636").await;
 
         let password_file = format!("{path}/password");

@@ -6,14 +6,14 @@ use vesta_client::login::TokenStore;
 use vesta_client::xmpp::sasl::{Hash, Mechanism, encode_base64, fast};
 use vesta_client::xmpp::{Element, ns};
 use vesta_client::{Backoff, Client, Event, Security};
-use vesta_tests::deployment::{Cluster, DOMAIN, Endpoints, Options, PASSWORD, SingleServer};
+use vesta_tests::deployment::{Cluster, DOMAIN, Endpoints, PASSWORD, SingleServer};
 use vesta_tests::ledger::relay::Relay;
 use vesta_tests::player::TestClient;
 use vesta_tests::process::{ProcessOptions, start_node_script};
 use vesta_tests::{postgres, with_timeout};
 
 use super::{assert_closed_with, login_outcome, user_agent, user_config};
-use crate::fixtures::{ctl_json, open_tls_stream, to_xml};
+use crate::fixtures::{ctl_json, open_tls_stream, start_server, to_xml};
 
 const ANN_JID: &str = "ann@vesta.example";
 pub(crate) const TOKEN_REQUEST: &str = "<request-token xmlns='urn:xmpp:fast:0' mechanism='HT-SHA-256-NONE'/>";
@@ -195,7 +195,7 @@ async fn the_client_library_resumes_with_its_token_and_falls_back_to_the_passwor
 #[ignore = "needs PostgreSQL: tests/run"]
 async fn an_account_with_only_sha1_gains_the_stronger_verifiers() {
     let database = postgres::create_database().await;
-    let server = SingleServer::start_with(&Options::with_overrides(&format!("storage.url = '{database}'"))).await;
+    let server = start_server(&format!("storage.url = '{database}'")).await;
     server.endpoints.add_user(ANN_JID).await;
     postgres::execute_sql(&database, "DELETE FROM credentials WHERE hash <> (SELECT MIN(hash) FROM credentials)").await;
     let only = |hash| vesta_client::Config {

@@ -11,7 +11,7 @@ use super::ldap::{ldap_options, ldap_user_config};
 use super::slapd::{Slapd, person_ldif};
 use super::{login_outcome, user_config};
 use crate::administration::console_url;
-use crate::fixtures::ctl_json;
+use crate::fixtures::{ctl_json, start_server};
 
 const ANN_JID: &str = "ann@vesta.example";
 
@@ -92,7 +92,7 @@ async fn login_history_is_bounded_and_follows_its_account_in_a_cluster() {
 
 #[tokio::test]
 async fn login_history_is_bounded_and_follows_its_account_on_sqlite() {
-    let server = SingleServer::start_with(&Options::with_overrides("console.http = '127.0.0.1:0'")).await;
+    let server = start_server("console.http = '127.0.0.1:0'").await;
     Box::pin(check_results(&server.endpoints)).await;
     check_bound_and_lifecycle(&server.endpoints, &console_url(&server.process)).await;
 }

@@ -9,7 +9,9 @@ use super::oidc::{CLIENT_SECRET, bearer_token_config};
 use super::policy::user_with_certificate;
 use super::slapd::{BASE_DN, SERVICE_PASSWORD, Slapd, group_ldif, person_ldif};
 use super::{assert_closed_with, ldap, login_outcome, oidc, user_config};
-use crate::fixtures::{account_jid, ctl_json, open_tls_stream, provider_of, run_ctl, to_xml, wait_until};
+use crate::fixtures::{
+    account_jid, add_users, ctl_json, open_tls_stream, provider_of, run_ctl, start_server, to_xml, wait_until,
+};
 
 async fn set_providers(access: &Endpoints, providers: &str) {
     run_ctl(access, &format!("setting set authentication.providers {providers}")).await;
@@ -26,11 +28,9 @@ async fn stored_password_stops_working_when_ldap_takes_over_the_account() {
          bind_password = '{SERVICE_PASSWORD}'\nroles.administrator = ['admins']",
         slapd.ldap_address, ca.certificate_path
     );
-    let server = SingleServer::start_with(&Options::with_overrides(&settings)).await;
+    let server = start_server(&settings).await;
     let access = &server.endpoints;
-    for name in ["ann", "ben", "boss", "bot"] {
-        access.add_user(&account_jid(name)).await;
-    }
+    add_users(access, &["ann", "ben", "boss", "bot"]).await;
     run_ctl(access, &format!("role grant {} administrator", account_jid("boss"))).await;
     let mut ben = TestClient::new_online("ben", user_config(access, "ben", PASSWORD)).await;
     set_providers(access, "ldap,internal").await;
@@ -127,9 +127,7 @@ async fn oidc_login_cannot_take_over_a_self_registered_or_privileged_account() {
     };
     assert!(register(access, "chief").await.contains("type='result'"));
     assert!(register(access, "warden").await.contains("<conflict"));
-    for name in ["ann", "admin", "warden"] {
-        access.add_user(&account_jid(name)).await;
-    }
+    add_users(access, &["ann", "admin", "warden"]).await;
     run_ctl(access, &format!("role grant {} administrator", account_jid("admin"))).await;
     for (name, provider_username) in
         [("chief", "chief"), ("admin", "admin"), ("warden", "warden"), ("ann", "\u{ff41}nn")]
@@ -159,7 +157,7 @@ async fn ldap_roles_are_revoked_when_the_provider_is_removed() {
          bind_password = '{SERVICE_PASSWORD}'\nroles.administrator = ['admins']",
         slapd.ldap_address, ca.certificate_path
     );
-    let server = SingleServer::start_with(&Options::with_overrides(&settings)).await;
+    let server = start_server(&settings).await;
     let access = &server.endpoints;
     set_providers(access, "ldap,internal").await;
     wait_until("ann's role", async || run_ctl(access, "role list").await.contains("ann@")).await;

@@ -13,7 +13,7 @@ use vesta_tests::pki::Ca;
 use vesta_tests::player::TestClient;
 
 use super::{login_outcome, offered_mechanisms, user_agent, user_config};
-use crate::fixtures::{ctl_json, open_tls_stream, to_xml, wait_until};
+use crate::fixtures::{ctl_json, open_tls_stream, start_server, to_xml, wait_until};
 
 fn client_tls_config(
     access: &Endpoints,
@@ -47,10 +47,10 @@ pub(super) fn user_with_certificate(access: &Endpoints, name: &str, ca: &Ca, add
 async fn a_certificate_logs_in_only_as_an_address_that_the_ca_has_certified() {
     let directory = tempfile::tempdir().unwrap();
     let (ca, unknown) = (Ca::new(directory.path(), "ca"), Ca::new(directory.path(), "unknown"));
-    let server = SingleServer::start_with(&Options::with_overrides(&format!(
+    let server = start_server(&format!(
         "[authentication]\nproviders = ['certificate']\nclient_ca_file = {:?}",
         ca.certificate_path
-    )))
+    ))
     .await;
     let log_in = async |name: &str, ca: &Ca, addresses: &[&str]| {
         login_outcome(&user_with_certificate(&server.endpoints, name, ca, addresses)).await
@@ -108,7 +108,7 @@ async fn weak_passwords_and_weak_connections_are_refused_with_the_reason() {
     let settings = format!(
         "[authentication]\npassword_length_min = 12\npassword_deny_list_file = {list:?}\nrequire_channel_binding = true\ntls_version_min = 1.3\nrequire_post_quantum = true"
     );
-    let server = SingleServer::start_with(&Options::with_overrides(&settings)).await;
+    let server = start_server(&settings).await;
     let access = &server.endpoints;
     for (password, reason) in [("short", "fewer than 12 characters"), ("Correct Horse Battery", "common passwords")] {
         let errors = access.run_ctl(&["user", "add", "ann@vesta.example"], password).await.stderr;

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::path::Path;
 
 use rcgen::{CertificateParams, KeyPair, date_time_ymd};
-use vesta_tests::deployment::{Certificate, DOMAIN, Options, PASSWORD, SingleServer, free_address};
+use vesta_tests::deployment::{Certificate, DOMAIN, PASSWORD, SingleServer, free_address};
 use vesta_tests::otlp::Receiver;
 use vesta_tests::pki::Ca;
 use vesta_tests::player::TestClient;
@@ -15,7 +15,7 @@ use super::ldap::ldap_options;
 use super::oidc::{CLIENT_SECRET, start_oidc_provider};
 use super::slapd::{Slapd, person_ldif};
 use super::user_config;
-use crate::fixtures::{ctl_json, to_xml};
+use crate::fixtures::{add_users, ctl_json, start_server, to_xml};
 
 fn command_line(server: &SingleServer, password_file: &Path, options: &str) -> String {
     let address = server.endpoints.starttls_addresses[0];
@@ -42,7 +42,7 @@ fn assert_fails(output: &Output, message: &str) {
 async fn start_with_probe_account(file: &Path, settings: &str) -> SingleServer {
     std::fs::write(file, PASSWORD).expect("a writable directory");
     let settings = format!("administration.probe_password_file = {file:?}\n{settings}");
-    SingleServer::start_with(&Options::with_overrides(&settings)).await
+    start_server(&settings).await
 }
 
 struct RunningProbe {
@@ -149,9 +149,7 @@ async fn previous_probe_account_is_removed_after_a_grace_period() {
     let file = tempfile::NamedTempFile::new().unwrap();
     let mut server = start_with_probe_account(file.path(), "").await;
     server.process.wait_for_log("created the probe's account").await;
-    for name in ["vesta-probe-0000000000", "vesta-probe-team"] {
-        server.endpoints.add_user(&format!("{name}@{DOMAIN}")).await;
-    }
+    add_users(&server.endpoints, &["vesta-probe-0000000000", "vesta-probe-team"]).await;
     server.process.kill().await;
     let database = server.endpoints.admin_data_directory.join("vesta.db");
     run_program("python3", &["-c", BACKDATE, database.to_str().unwrap()]).await;
@@ -248,7 +246,7 @@ async fn probe_logs_in_with_client_credentials() {
         "authentication.providers = ['oidc']\n[authentication.oidc]\nissuer = 'http://{address}'\nclient_id = 'vesta'\n\
          client_secret = '{CLIENT_SECRET}'\naudiences = ['monitor']"
     );
-    let server = SingleServer::start_with(&Options::with_overrides(&settings)).await;
+    let server = start_server(&settings).await;
     let options =
         format!("--user=monitor --oidc-issuer=http://{address} --oidc-client-id=monitor {}", trust_option(&server));
     probe_once(&server, CLIENT_SECRET, &options).await.expect_success();

@@ -8,7 +8,7 @@ use vesta_tests::player::TestClient;
 
 use super::fast::authenticate_with_password;
 use super::{assert_closed_with, user_agent, user_config};
-use crate::fixtures::{account_jid, ctl_json, open_tls_stream, run_ctl, to_xml};
+use crate::fixtures::{account_jid, ctl_json, open_tls_stream, run_ctl, start_server, to_xml};
 
 const ANN_JID: &str = "ann@vesta.example";
 const BIND_REQUEST: &str = "<iq type='set' id='bind'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'/></iq>";
@@ -69,7 +69,7 @@ async fn stream_cannot_bind_after_its_access_is_revoked() {
 
 #[tokio::test]
 async fn stream_authenticated_with_the_old_password_cannot_resume() {
-    let server = SingleServer::start_with(&Options::with_overrides("modules.registration.enabled = true")).await;
+    let server = start_server("modules.registration.enabled = true").await;
     server.endpoints.add_user(ANN_JID).await;
     let (mut thief, mut ann) = (
         unbound_stream(&server.endpoints).await,

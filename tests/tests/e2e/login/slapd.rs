@@ -5,9 +5,9 @@ use std::net::SocketAddr;
 use tempfile::TempDir;
 use vesta_tests::deployment::free_address;
 use vesta_tests::pki::Ca;
-use vesta_tests::process::{Process, ProcessOptions, run_program, system_program};
+use vesta_tests::process::{Process, run_program, system_program};
 
-use crate::fixtures::wait_for_listener;
+use crate::fixtures::{start_program, wait_for_listener};
 
 pub const BASE_DN: &str = "dc=verona,dc=example";
 pub const SERVICE_PASSWORD: &str = "service secret";
@@ -99,8 +99,7 @@ async fn launch(directory: &TempDir, ldap: SocketAddr, ldaps: SocketAddr) -> Pro
     let (config, log) = (format!("{}/slapd.d", directory.path().display()), directory.path().join("log"));
     std::fs::write(&log, "").expect("a writable directory");
     let arguments = ["-d", "stats", "-F", &config, "-h", &format!("ldap://{ldap} ldaps://{ldaps}")];
-    let mut process =
-        Process::start_program("slapd", &system_program("slapd"), &arguments, &log, &ProcessOptions::default());
+    let mut process = start_program("slapd", &system_program("slapd"), &arguments, &log);
     process.wait_for_log("slapd starting").await;
     wait_for_listener("slapd", ldaps).await;
     process

@@ -1,11 +1,11 @@
 //! Tests gRPC plug-ins written in Python.
 
-use vesta_tests::deployment::{Cluster, DOMAIN, Options, PASSWORD, SingleServer, free_address};
+use vesta_tests::deployment::{Cluster, DOMAIN, PASSWORD, SingleServer, free_address};
 use vesta_tests::player::TestClient;
 
 use super::{online_users, start_python};
 use crate::federation::user::{User, to_xml};
-use crate::fixtures::{account_jid, ctl_json, run_ctl, wait_until};
+use crate::fixtures::{account_jid, ctl_json, run_ctl, start_server, wait_until};
 use crate::login::{login_outcome, user_config};
 
 /// Sends `word` repeatedly until the recipient receives it as `expected`.
@@ -62,8 +62,7 @@ async fn events_are_queued_until_the_plug_in_connects() {
 async fn plugin_can_filter_stanzas_answer_requests_authenticate_and_send() {
     let (directory, listen) = (tempfile::tempdir().unwrap(), free_address(None).to_string());
     let mut probe = start_python("tests/plugins/probe.py", &[&listen], &directory.path().join("probe.log")).await;
-    let single =
-        SingleServer::start_with(&Options::with_overrides("authentication.providers = ['plugin', 'internal']")).await;
+    let single = start_server("authentication.providers = ['plugin', 'internal']").await;
     let (access, juliet_address) = (&single.endpoints, account_jid("juliet"));
     let fields = format!(
         "probe http://{listen} --kinds chat --recipients {juliet_address} --namespaces urn:example:oracle --events login --authenticates"

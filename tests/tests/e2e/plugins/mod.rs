@@ -6,12 +6,12 @@ mod webhooks;
 
 use std::path::Path;
 
-use vesta_tests::deployment::{DOMAIN, Endpoints, Options, SingleServer};
-use vesta_tests::process::{Process, ProcessOptions, run_program, vesta_binary_path};
+use vesta_tests::deployment::{DOMAIN, Endpoints};
+use vesta_tests::process::{Process, run_program, vesta_binary_path};
 use vesta_tests::{http, poll_until};
 
 use crate::federation::user::User;
-use crate::fixtures::account_jid;
+use crate::fixtures::{account_jid, start_program, start_server};
 
 /// Starts a script with the Python interpreter that has gRPC installed. `script` is relative to the repository.
 async fn start_python(script: &str, arguments: &[&str], log: &Path) -> Process {
@@ -19,13 +19,7 @@ async fn start_python(script: &str, arguments: &[&str], log: &Path) -> Process {
     let (python, path) =
         (run_program(root.join("tests/plugins/install"), &[]).await, root.join(script).display().to_string());
     std::fs::write(log, "").expect("a writable directory");
-    let mut process = Process::start_program(
-        script,
-        Path::new(python.trim()),
-        &[&[path.as_str()], arguments].concat(),
-        log,
-        &ProcessOptions::default(),
-    );
+    let mut process = start_program(script, Path::new(python.trim()), &[&[path.as_str()], arguments].concat(), log);
     process.wait_for_log("listening").await;
     process
 }
@@ -45,7 +39,7 @@ pub async fn online_users<const N: usize>(access: &Endpoints, names: [&str; N]) 
 #[ignore = "needs Python: tests/run --ci"]
 async fn extension_adds_configuration_commands_jobs_routes_export_and_metrics() {
     let web = vesta_tests::deployment::free_address(None);
-    let mut single = SingleServer::start_with(&Options::with_overrides(&format!("web.http = ['{web}']"))).await;
+    let mut single = start_server(&format!("web.http = ['{web}']")).await;
     single.process.terminate().await;
     let (program, config) =
         (vesta_binary_path().with_file_name("vesta-example-extension"), single.directory().join("extended.toml"));
@@ -60,13 +54,7 @@ async fn extension_adds_configuration_commands_jobs_routes_export_and_metrics() 
     );
 
     let log = single.directory().join("extended.log");
-    let _server = Process::start_program(
-        "example",
-        &program,
-        &["serve", "--data", data, "--config", config],
-        &log,
-        &ProcessOptions::default(),
-    );
+    let _server = start_program("example", &program, &["serve", "--data", data, "--config", config], &log);
     poll_until("the server", async || http::get(single.http_address, "/readyz").await.filter(|it| it.0 == 200)).await;
     let [mut romeo, mut juliet] = online_users(&single.endpoints, ["romeo", "juliet"]).await;
     romeo.send_chat(&juliet.bare_jid, "wherefore");

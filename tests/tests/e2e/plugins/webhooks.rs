@@ -1,16 +1,13 @@
 //! Tests webhooks, and verifies their signatures with the Standard Webhooks library.
 
-use vesta_tests::deployment::{DOMAIN, Options, SingleServer, free_address};
+use vesta_tests::deployment::{DOMAIN, SingleServer, free_address};
 use vesta_tests::{poll_until, postgres};
 
 use super::{online_users, start_python};
-use crate::fixtures::{account_jid, ctl_json, run_ctl};
+use crate::fixtures::{account_jid, ctl_json, run_ctl, start_server};
 
 async fn assert_events_survive_a_crash_and_are_signed(storage: &str) {
-    let mut single = SingleServer::start_with(&Options::with_overrides(&format!(
-        "plugins.private_ranges = ['127.0.0.1']\nstorage.url = '{storage}'"
-    )))
-    .await;
+    let mut single = start_server(&format!("plugins.private_ranges = ['127.0.0.1']\nstorage.url = '{storage}'")).await;
     let port = free_address(None).port().to_string();
     let secret = run_ctl(&single.endpoints, &format!("webhook add crm http://127.0.0.1:{port}/hook")).await;
     let [mut romeo] = online_users(&single.endpoints, ["romeo"]).await;

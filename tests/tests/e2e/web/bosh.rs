@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use vesta_tests::deployment::{Cluster, DOMAIN, SingleServer};
 use vesta_xmpp::{Element, ns};
 
-use super::{body_text, chat_xml, http_client, listener_address, plain_auth_xml, server_options};
+use super::{body_text, chat_xml, http_client, http_listeners, listener_address, plain_auth_xml, server_options};
 use crate::fixtures::new_user;
 
 /// A client behind a round-robin load balancer.
@@ -56,10 +56,7 @@ impl Client {
 #[ignore = "needs PostgreSQL: tests/run"]
 async fn session_works_behind_a_round_robin_load_balancer() {
     let mut cluster = Cluster::start_with(&server_options("")).await;
-    let mut managers = Vec::new();
-    for manager in &mut cluster.managers {
-        managers.push(listener_address(&mut manager.process, "http").await);
-    }
+    let managers = http_listeners(&mut cluster).await;
     let mut juliet = new_user(&cluster.endpoints, "juliet", 1).await;
     cluster.endpoints.add_user(&format!("romeo@{DOMAIN}")).await;
     let mut romeo = Client::log_in(managers).await;
@@ -89,10 +86,7 @@ async fn session_works_behind_a_round_robin_load_balancer() {
 #[ignore = "needs PostgreSQL: tests/run"]
 async fn large_requests_are_accepted_by_every_manager_after_login() {
     let mut cluster = Cluster::start_with(&server_options("")).await;
-    let mut managers = Vec::new();
-    for manager in &mut cluster.managers {
-        managers.push(listener_address(&mut manager.process, "http").await);
-    }
+    let managers = http_listeners(&mut cluster).await;
     cluster.endpoints.add_user(&format!("romeo@{DOMAIN}")).await;
     let mut client = Client::log_in(managers).await;
     let ping = format!(
@@ -148,10 +142,7 @@ async fn bad_requests_get_their_terminal_conditions() {
 #[ignore = "needs PostgreSQL: tests/run"]
 async fn message_sent_during_a_page_reload_is_delivered_afterwards() {
     let mut cluster = Cluster::start_with(&server_options("")).await;
-    let mut managers = Vec::new();
-    for manager in &mut cluster.managers {
-        managers.push(listener_address(&mut manager.process, "http").await);
-    }
+    let managers = http_listeners(&mut cluster).await;
     let mut juliet = new_user(&cluster.endpoints, "juliet", 1).await;
     cluster.endpoints.add_user(&format!("romeo@{DOMAIN}")).await;
     let mut romeo = Client::log_in(managers).await;
@@ -174,10 +165,7 @@ async fn message_sent_during_a_page_reload_is_delivered_afterwards() {
 async fn request_is_processed_although_its_connection_closes_immediately() {
     use std::io::Write;
     let mut cluster = Cluster::start_with(&server_options("")).await;
-    let mut managers = Vec::new();
-    for manager in &mut cluster.managers {
-        managers.push(listener_address(&mut manager.process, "http").await);
-    }
+    let managers = http_listeners(&mut cluster).await;
     let mut juliet = new_user(&cluster.endpoints, "juliet", 1).await;
     cluster.endpoints.add_user(&format!("romeo@{DOMAIN}")).await;
     let Client { managers, sid, rid } = Client::log_in(managers).await;

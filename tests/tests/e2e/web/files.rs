@@ -8,12 +8,12 @@ use tokio::io::AsyncWriteExt;
 use vesta_tests::deployment::{Cluster, DOMAIN, SingleServer, free_address};
 use vesta_tests::player::TestClient;
 use vesta_tests::poll_until;
-use vesta_tests::process::{Process, ProcessOptions};
+use vesta_tests::process::Process;
 use vesta_tests::raw::RawConnection;
 use vesta_xmpp::ns;
 
 use super::{PUBLIC_URL, http_client, listener_address, server_options};
-use crate::fixtures::{new_user, run_ctl, wait_until};
+use crate::fixtures::{new_user, run_ctl, start_program, wait_until};
 
 /// The PUT and GET paths of an upload slot.
 pub(super) struct Slot {
@@ -208,13 +208,7 @@ async fn start_s3_server(directory: &Path) -> (Process, SocketAddr) {
         arguments += &format!(" -{port}={}", free_address(None).port());
     }
     let arguments: Vec<_> = arguments.split(' ').collect();
-    let process = Process::start_program(
-        "weed",
-        Path::new(weed.trim()),
-        &arguments,
-        &directory.join("log"),
-        &ProcessOptions::default(),
-    );
+    let process = start_program("weed", Path::new(weed.trim()), &arguments, &directory.join("log"));
     poll_until("the bucket", async || {
         http_client().put(format!("http://{s3}/files")).send().await.ok()?.error_for_status().ok()
     })

@@ -11,9 +11,10 @@ mod websocket;
 
 use std::net::SocketAddr;
 
+use futures_util::future::join_all;
 use tokio::net::TcpStream;
 use vesta_client::{Config, Stream};
-use vesta_tests::deployment::{DOMAIN, Options};
+use vesta_tests::deployment::{Cluster, DOMAIN, Options};
 use vesta_tests::process::Process;
 use vesta_tests::with_timeout;
 use vesta_xmpp::Element;
@@ -34,6 +35,10 @@ pub async fn listener_address(process: &mut Process, scheme: &str) -> SocketAddr
     let log = process.read_log();
     let (_, rest) = log.rsplit_once(&format!(" {scheme}=[")).expect("the address is logged");
     rest.split(']').next().and_then(|address| address.parse().ok()).expect("an address")
+}
+
+async fn http_listeners(cluster: &mut Cluster) -> Vec<SocketAddr> {
+    join_all(cluster.managers.iter_mut().map(|manager| listener_address(&mut manager.process, "http"))).await
 }
 
 fn http_client() -> reqwest::Client {

@@ -6,14 +6,15 @@ mod proxy;
 use std::net::SocketAddr;
 
 use serde_json::Value;
-use vesta_tests::deployment::{Cluster, DOMAIN, Endpoints, Options, SingleServer, free_address};
+use vesta_tests::deployment::{Cluster, DOMAIN, Endpoints, SingleServer, free_address};
 use vesta_tests::manual::{adapted_code_block, code_block};
-use vesta_tests::process::{Process, ProcessOptions, system_program, vesta_binary_path};
+use vesta_tests::process::{system_program, vesta_binary_path};
 use vesta_tests::{poll_until, sandbox};
 
 use self::pebble::{BINDING_KEY, Pebble};
 use self::proxy::Proxy;
 use super::{listener_address, server_options};
+use crate::fixtures::{restart, start_program, start_server};
 
 const PAGE: &str = "operators/acme.md";
 
@@ -134,13 +135,7 @@ fn manuals_example_gets_a_certificate_with_account_binding_at_port_80() {
             [(&BINDING_KEY[4..], "check acme.eab_key_id"), (BINDING_KEY, "installed a certificate from ACME")]
         {
             std::fs::write(&key, format!("{secret}\n")).unwrap();
-            let mut server = Process::start_program(
-                "vesta",
-                &system_program("setpriv"),
-                &arguments,
-                log.as_ref(),
-                &ProcessOptions::default(),
-            );
+            let mut server = start_program("vesta", &system_program("setpriv"), &arguments, log.as_ref());
             server.wait_for_log(outcome).await;
             server.terminate().await;
         }
@@ -149,7 +144,7 @@ fn manuals_example_gets_a_certificate_with_account_binding_at_port_80() {
 
 async fn start_single(pebble: &Pebble, directory: SocketAddr, port_80: SocketAddr) -> SingleServer {
     let settings = format!("{}http = ['{port_80}']\n{}", code_block(PAGE, "[[hosts]]"), pebble.settings(directory));
-    SingleServer::start_with(&Options::with_overrides(&settings)).await
+    start_server(&settings).await
 }
 
 #[tokio::test]
@@ -160,8 +155,7 @@ async fn backoff_survives_a_restart_and_a_retry_replaces_a_lost_account() {
     pebble.set_misdirected("example.com", true).await;
     let mut single = start_single(&pebble, pebble.address, port_80).await;
     let failed = certificate_when(&single.endpoints, "example.com", |it| it["acme"] == "failed").await;
-    single.process.terminate().await;
-    single.restart().await;
+    restart(&mut single).await;
     certificate_when(&single.endpoints, "example.com", |it| *it == failed).await;
     assert_eq!(pebble.count_in_log("Added order"), 1);
 

@@ -7,9 +7,9 @@ use serde_json::json;
 use tempfile::TempDir;
 use vesta_tests::deployment::{Certificate, free_address};
 use vesta_tests::poll_until;
-use vesta_tests::process::{Process, ProcessOptions, system_program};
+use vesta_tests::process::{Process, system_program};
 
-use crate::fixtures::wait_for_listener;
+use crate::fixtures::{start_program, wait_for_listener};
 
 pub const BINDING_KEY: &str = "dGhlIGtleSB0aGF0IGJpbmRzIHRoZSB0ZXN0J3MgYWNjb3VudD8_Pw";
 
@@ -26,7 +26,7 @@ pub struct Pebble {
 
 fn launch(program: &str, arguments: &str, directory: &Path) -> Process {
     let (arguments, log) = (Vec::from_iter(arguments.split(' ')), directory.join(format!("{program}.log")));
-    Process::start_program(program, &system_program(program), &arguments, &log, &ProcessOptions::default())
+    start_program(program, &system_program(program), &arguments, &log)
 }
 
 async fn launch_pebble(directory: &Path, address: SocketAddr, dns: SocketAddr) -> Process {
