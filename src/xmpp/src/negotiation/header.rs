@@ -4,8 +4,9 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use bytes::Bytes;
 
+use crate::framing::write_attribute;
 use crate::sasl::encode_base64;
-use crate::{Element, escape_into, ns};
+use crate::{Element, ns};
 
 /// The attributes of a header that we send.
 #[derive(Clone, Copy, Debug, Default)]
@@ -30,11 +31,7 @@ impl Header<'_> {
         ];
         for (name, value) in attributes {
             let Some(value) = value else { continue };
-            out.push(b' ');
-            out.extend_from_slice(name.as_bytes());
-            out.extend_from_slice(b"='");
-            escape_into(out, value);
-            out.push(b'\'');
+            write_attribute(name, value, out);
         }
         out.push(b'>');
     }
