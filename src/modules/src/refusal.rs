@@ -2,6 +2,7 @@
 
 use vesta_engine::StoreError;
 use vesta_engine::hooks::Context;
+use vesta_notice::Notice;
 use vesta_xmpp::payload::PayloadError;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Envelope, StanzaError};
@@ -11,21 +12,32 @@ use vesta_xmpp::{Element, Envelope, StanzaError};
 pub(crate) struct Refusal {
     pub(crate) error: StanzaError,
     pub(crate) detail: Option<Box<Element>>,
+    /// The error's text with its code, for an administrator.
+    notice: Option<Notice>,
 }
 
 impl Refusal {
     pub(crate) fn new(error: impl Into<StanzaError>, detail: Element) -> Self {
-        Self { error: error.into(), detail: Some(Box::new(detail)) }
+        Self { error: error.into(), detail: Some(Box::new(detail)), notice: None }
     }
 
     pub(crate) fn with_text(self, text: impl Into<String>) -> Self {
         Self { error: self.error.with_text(text), ..self }
     }
+
+    pub(crate) fn because(condition: Condition, notice: Notice) -> Self {
+        Self { error: StanzaError::new(condition).with_text(notice.english()), detail: None, notice: Some(notice) }
+    }
+
+    /// The error for an administrator's request.
+    pub(crate) fn explain(self, context: &Context<'_>) -> StanzaError {
+        StanzaError { text: self.notice.map(|it| context.explain(it)).or(self.error.text), ..self.error }
+    }
 }
 
 impl From<StanzaError> for Refusal {
     fn from(error: StanzaError) -> Self {
-        Self { error, detail: None }
+        Self { error, detail: None, notice: None }
     }
 }
 
@@ -57,8 +69,8 @@ impl From<Refusal> for StanzaError {
 pub(crate) fn respond(context: &Context<'_>, request: &Envelope, outcome: Result<Option<Element>, Refusal>) {
     let response = match outcome {
         Ok(payload) => Some(request.result(payload.as_ref())),
-        Err(Refusal { error, detail: Some(detail) }) => request.error_with(&error, &detail),
-        Err(Refusal { error, detail: None }) => request.error(&error),
+        Err(Refusal { error, detail: Some(detail), .. }) => request.error_with(&error, &detail),
+        Err(Refusal { error, detail: None, .. }) => request.error(&error),
     };
     if let Some(response) = response {
         context.respond(response);

@@ -34,7 +34,7 @@ use crate::manifest::Manifest;
 
 pub(crate) use self::cache::GroupCache;
 pub(crate) use self::publish::{GroupChanged, REFERENCE_KEY_PREFIX, reference_key, upgrade_pending_error};
-pub use self::stored::{SUBDOMAIN, Sharing, group_address, imported_group_changes, shared_group_changes};
+pub use self::stored::{SUBDOMAIN, Sharing, group_address, shared_group_changes};
 
 pub(crate) const MANIFEST: Manifest = Manifest::new(&[("", "contacts", "rosters", 11)])
     .with_events(&["loaded", "published"])

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use vesta_engine::roster::Group;
 use vesta_engine::store::Change;
 use vesta_engine::{Store, StoreError};
+use vesta_notice::Notice;
 use vesta_xmpp::{BareJid, Element, Jid};
 
 use crate::entity::{attribute_or_empty, hash_name, parse_stored_xml, service_address};
@@ -17,6 +18,7 @@ pub(super) const GROUP_KEY: &str = "group";
 pub(super) const DELEGATED_KEY: &str = "delegated";
 pub(super) const MEMBER_KEY_PREFIX: &str = "group:member:";
 pub(super) const NAME_BYTES_MAX: usize = 255;
+const NAME_RULE: &str = "a group name must be 1 to 255 bytes, without control characters or leading or trailing spaces";
 
 /// The address of the group `name` on a host, or of the groups service if `name` is `None`.
 pub fn group_address(host: &str, name: Option<&str>) -> Option<BareJid> {
@@ -27,14 +29,18 @@ pub(super) fn member_key(member: &Jid) -> String {
     [MEMBER_KEY_PREFIX, member.as_str()].concat()
 }
 
-pub(super) fn check_name(name: &str) -> Result<(), &'static str> {
+pub(super) fn no_group(name: &str) -> Notice {
+    notice!("group-not-found", "there is no group {name:?}", name)
+}
+
+pub(super) fn not_an_account(name: &Jid, domain: &str) -> Notice {
+    notice!("group-member-unknown", "{name} is not an account of {domain}", name, domain).at("accounts")
+}
+
+pub(super) fn check_name(name: &str) -> Result<(), Notice> {
     let is_invalid =
         name.trim() != name || name.is_empty() || name.len() > NAME_BYTES_MAX || name.contains(char::is_control);
-    if is_invalid {
-        Err("a group name must be 1 to 255 bytes, without control characters or leading or trailing spaces")
-    } else {
-        Ok(())
-    }
+    if is_invalid { Err(notice!("group-name-invalid", "{NAME_RULE}")) } else { Ok(()) }
 }
 
 /// Whose rosters show a group.
@@ -151,23 +157,10 @@ pub fn shared_group_changes(
     sharing: Sharing,
     members: &[(BareJid, String)],
 ) -> Result<Vec<Change>, &'static str> {
-    check_name(name).and(label.map_or(Ok(()), check_name))?;
+    check_name(name).and(label.map_or(Ok(()), check_name)).map_err(|_| NAME_RULE)?;
     let version = hash_name(&format!("{name} {label:?} {sharing:?} {members:?}"))[..12].to_owned();
     let header = Header { name: name.into(), label: label.map(str::to_owned), sharing, version };
     let members =
         members.iter().map(|(jid, name)| Change::DataPut { key: member_key(jid), value: name.clone().into() });
     Ok(members.chain([header.to_store_change()]).collect())
-}
-
-/// Like [`shared_group_changes`], for a group that only its members see, or nobody.
-///
-/// # Errors
-/// A name is invalid.
-pub fn imported_group_changes(
-    name: &str,
-    label: Option<&str>,
-    is_hidden: bool,
-    members: &[(BareJid, String)],
-) -> Result<Vec<Change>, &'static str> {
-    shared_group_changes(name, label, if is_hidden { Sharing::Nobody } else { Sharing::Members }, members)
 }

@@ -136,7 +136,7 @@ fn write_field(card: &mut Element, (outer, inner): (&'static str, Option<&'stati
 pub fn check_enabled(call: &CommandContext, domain: &str) -> Result<()> {
     match call.engine().hooks(domain).is_none_or(|hooks| hooks.has_module("vcard")) {
         true => Ok(()),
-        false => Err(invalid!("?", "modules.vcard is disabled at {domain}", domain)),
+        false => Err(invalid!("vcard-disabled", "modules.vcard is disabled at {domain}", domain).at("name")),
     }
 }
 
@@ -150,7 +150,7 @@ struct NewProfile {
 
 async fn set_profile(call: CommandContext, NewProfile { account, profile }: NewProfile) -> Result<Done> {
     save_profile(&call, &account, profile).await?;
-    done!("?", "Saved the profile of {account}.", account)
+    done!("vcard-profile-saved", "Saved the profile of {account}.", account)
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -172,10 +172,11 @@ struct NewVCard {
 }
 
 async fn set_vcard(call: CommandContext, NewVCard { account, vcard }: NewVCard) -> Result<Done> {
-    let card = vcard.map_or_else(|| Ok(Element::new(ns::VCARD, "vCard")), |text| parse_xml(&text))?;
+    let card = vcard.map_or_else(|| Ok(Element::new(ns::VCARD, "vCard")), |text| parse_xml(&text));
+    let card = card.map_err(|error| error.at("vcard"))?;
     if !card.is(ns::VCARD, "vCard") {
-        return Err(invalid!("?", "the element must be <vCard xmlns='{name}'>", name = ns::VCARD));
+        return Err(invalid!("vcard-invalid", "the element must be <vCard xmlns='vcard-temp'>").at("vcard"));
     }
     call.request(&account, SetAsOwner { query: card }).await?;
-    done!("?", "Saved the vCard of {account}.", account)
+    done!("vcard-saved", "Saved the vCard of {account}.", account)
 }

@@ -102,8 +102,9 @@ impl VCards {
             false => Change::DataPut { key: STORAGE_KEY.into(), value: stored.to_bytes(ns::CLIENT) },
         };
         if matches!(&change, Change::DataPut { value, .. } if value.len() > self.vcard_bytes_max) {
-            let text = format!("The vCard is larger than {} bytes.", self.vcard_bytes_max);
-            return Err(StanzaError::new(Condition::PolicyViolation).with_text(text));
+            let notice =
+                notice!("vcard-too-large", "The vCard is larger than {count} bytes.", count = self.vcard_bytes_max);
+            return Err(context.refusal(Condition::PolicyViolation, notice));
         }
         for extension in &self.extensions {
             extension.before_save(context, card).await?;

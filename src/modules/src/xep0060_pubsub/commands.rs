@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use vesta_management::Role::{Operator, Viewer};
-use vesta_management::coded::{Result, none_if_not_found};
+use vesta_management::coded::{Error, Result, none_if_not_found};
 use vesta_management::command::Effect;
 use vesta_management::list::{Listing, Page};
 use vesta_management::people::{Named, Person, page_with_names};
@@ -109,12 +109,16 @@ struct Node {
     node: String,
 }
 
+pub(crate) fn no_node(node: &str) -> Error {
+    not_found!("pubsub-node-not-found", "there is no node {node:?}", node)
+}
+
 impl Node {
     async fn send_request(&self, call: &CommandContext, is_set: bool, request: Element) -> Result<Element> {
         let entity = node_address(&call.service_of("pubsub", self.domain.as_str())?, &self.node);
-        let entity = entity.filter(|_| !self.node.is_empty()).ok_or_else(|| invalid!("?", "the node needs a name"))?;
-        none_if_not_found(call.exchange(&entity, is_set, request).await)?
-            .ok_or_else(|| not_found!("?", "there is no node {node:?}", node = self.node))
+        let unnamed = || invalid!("pubsub-node-unnamed", "the node needs a name").at("node");
+        let entity = entity.filter(|_| !self.node.is_empty()).ok_or_else(unnamed)?;
+        none_if_not_found(call.exchange(&entity, is_set, request).await)?.ok_or_else(|| no_node(&self.node))
     }
 
     async fn send_owner_request(
@@ -214,20 +218,26 @@ async fn create_node(
 ) -> Result<Saved<Details>> {
     let create = Element::new(ns::PUBSUB, "create").with("node", &target.node);
     let configure = Element::new(ns::PUBSUB, "configure").with_child(build_config_form(&settings, &configuration)?);
-    target.send_request(&call, true, Element::new(ns::PUBSUB, "pubsub").with_children([create, configure])).await?;
-    Ok(Saved::new(notice!("?", "Created the node {node:?}.", node = target.node), get_node(call, target).await?))
+    let request = Element::new(ns::PUBSUB, "pubsub").with_children([create, configure]);
+    target.send_request(&call, true, request).await.map_err(|error| match error.notice.argument("condition") {
+        Some("conflict") => error.kind.because(notice!("pubsub-node-exists", "{error}").at("node")),
+        _ => error,
+    })?;
+    let notice = notice!("pubsub-node-created", "Created the node {node:?}.", node = target.node);
+    Ok(Saved::new(notice, get_node(call, target).await?))
 }
 
 async fn update_node(call: CommandContext, Details { target, configuration }: Details) -> Result<Saved<Details>> {
     target.send_owner_request(&call, true, "configure", Some(build_config_form(&[], &configuration)?)).await?;
-    Ok(Saved::new(notice!("?", "Saved the node {node:?}.", node = target.node), get_node(call, target).await?))
+    let notice = notice!("pubsub-node-saved", "Saved the node {node:?}.", node = target.node);
+    Ok(Saved::new(notice, get_node(call, target).await?))
 }
 
 async fn configure(call: CommandContext, Settings { target, settings }: Settings) -> Result<Done> {
     target
         .send_owner_request(&call, true, "configure", Some(build_config_form(&settings, &Configuration::default())?))
         .await?;
-    done!("?", "Configured the node {node:?}.", node = target.node)
+    done!("pubsub-node-saved", "Configured the node {node:?}.", node = target.node)
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -319,7 +329,7 @@ async fn set_affiliation(
     let change =
         Element::new(ns::PUBSUB_OWNER, "affiliation").with("jid", member.bare_str()).with("affiliation", &affiliation);
     target.send_owner_request(&call, true, "affiliations", Some(change)).await?;
-    done!("?", "The affiliation of {member} is now {affiliation}.", member, affiliation)
+    done!("pubsub-affiliation-saved", "The affiliation of {member} is now {affiliation}.", member, affiliation)
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -342,10 +352,10 @@ async fn list_items(call: CommandContext, node: Node) -> Result<Page<Item>> {
 
 async fn purge(call: CommandContext, node: Node) -> Result<Done> {
     node.send_owner_request(&call, true, "purge", None).await?;
-    done!("?", "Purged the node {name:?}.", name = node.node)
+    done!("pubsub-node-purged", "Purged the node {node:?}.", node = node.node)
 }
 
 async fn delete(call: CommandContext, node: Node) -> Result<Done> {
     node.send_owner_request(&call, true, "delete", None).await?;
-    done!("?", "Deleted the node {name:?}.", name = node.node)
+    done!("pubsub-node-deleted", "Deleted the node {node:?}.", node = node.node)
 }

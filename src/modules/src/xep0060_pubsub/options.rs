@@ -121,13 +121,13 @@ impl Options {
         let mut changed = self.clone();
         for field in &form.fields {
             let Some((name, kind, default, _)) = field_definition(field) else { continue };
-            let reason = if matches!(kind, OptionKind::Unsupported) {
-                "cannot be enabled on this server"
-            } else {
-                "has an invalid value"
+            let reason = || match kind {
+                OptionKind::Unsupported => {
+                    notice!("pubsub-option-unsupported", "pubsub#{name} cannot be enabled on this server.", name)
+                }
+                _ => notice!("pubsub-option-invalid", "pubsub#{name} has an invalid value.", name),
             };
-            let invalid =
-                || Refusal::from(Condition::NotAcceptable).with_text(format!("{FIELD_PREFIX}{name} {reason}."));
+            let invalid = || Refusal::because(Condition::NotAcceptable, reason().at(name));
             match normalize(*kind, &field.values).ok_or_else(invalid)? {
                 values if values.is_empty() || values == [*default] => changed.0.remove(name),
                 values => changed.0.insert(name, values),
@@ -140,8 +140,8 @@ impl Options {
     pub(super) fn check_limits(self, limits: &Limits) -> Result<Self, Refusal> {
         for (name, limit) in [("max_items", limits.items_max), ("max_payload_size", limits.item_bytes_max)] {
             if self.0.contains_key(name) && self.get(name).parse().is_ok_and(|count: u64| count > limit) {
-                return Err(Refusal::from(Condition::NotAcceptable)
-                    .with_text(format!("{FIELD_PREFIX}{name} can be at most {limit}.")));
+                let notice = notice!("pubsub-option-too-large", "pubsub#{name} can be at most {count}.", count = limit);
+                return Err(Refusal::because(Condition::NotAcceptable, notice.at(name)));
             }
         }
         Ok(self)

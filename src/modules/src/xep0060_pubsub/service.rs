@@ -92,7 +92,7 @@ impl Service for Pubsub {
             Err(Condition::BadRequest.into())
         };
         send_notifications(context, &notifications);
-        Ok(answer?)
+        answer.map_err(|refusal| refusal.explain(context))
     }
 
     async fn account_removed(&self, context: &Context<'_>, domain: &str) -> Result<(), AccountError> {

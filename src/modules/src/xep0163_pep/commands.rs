@@ -10,6 +10,7 @@ use vesta_management::types::{Account, Done, OneAccount};
 use vesta_management::{CommandContext, Declarations};
 use vesta_xmpp::{Element, ns};
 
+use crate::xep0060_pubsub::commands::no_node;
 use crate::xep0060_pubsub::item_collection;
 
 pub(crate) fn declare_commands(declarations: &mut Declarations) {
@@ -56,13 +57,13 @@ struct OneNode {
 
 async fn remove_node(call: CommandContext, OneNode { account, node }: OneNode) -> Result<Done> {
     if !node_names(&call, &account).await?.contains(&node) {
-        return Err(not_found!("?", "there is no node {node:?}", node));
+        return Err(no_node(&node));
     }
     let delete = Element::new(ns::PUBSUB_OWNER, "delete").with("node", &node);
     call.request(&account, SetAsOwner { query: Element::new(ns::PUBSUB_OWNER, "pubsub").with_child(delete) }).await?;
     // The delete request returns no result, so list the nodes again to check that the node is gone.
     match node_names(&call, &account).await?.contains(&node) {
-        true => Err(failure!(Unavailable, "?", "the node could not be removed; try again")),
-        false => done!("?", "Removed the node {node:?}.", node),
+        true => Err(failure!(Unavailable, "pep-node-not-removed", "the node could not be removed; try again")),
+        false => done!("pep-node-removed", "Removed the node {node:?}.", node),
     }
 }

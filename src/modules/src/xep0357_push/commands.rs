@@ -168,7 +168,8 @@ impl OneDevice {
     }
 
     fn not_found(&self) -> Error {
-        not_found!("?", "there is no push device {id:?} of {account}", id = self.id, account = self.account)
+        let Self { account, id } = self;
+        not_found!("push-device-not-found", "there is no push device {id:?} of {account}", id, account)
     }
 }
 
@@ -183,7 +184,7 @@ impl Request for RemoveDevice {
 async fn remove_device(call: CommandContext, device: OneDevice) -> Result<Done> {
     device.check(&call).await?;
     call.send_json(&device.account.clone(), RemoveDevice(device)).await?;
-    done!("?", "Removed the push device.")
+    done!("push-device-removed", "Removed the push device.")
 }
 
 struct DeviceRemover;
@@ -217,9 +218,9 @@ async fn send_test(call: CommandContext, device: OneDevice) -> Result<TestOutcom
     let host = device.account.domain();
     // The test waits for the provider at an address of its own, so that it delays no account's messages.
     let address = |service: BareJid| BareJid::parse(&format!("test-{}@{service}", hash_name(&device.id))).ok();
-    let Some(tester) = call.services_of("push", host)?.pop().and_then(address) else {
-        return Err(failure!(Conflict, "?", "{host} has no app in push.apps, or modules.push is disabled", host));
-    };
+    let no_app =
+        || failure!(Conflict, "push-app-missing", "{host} has no app in push.apps, or modules.push is disabled", host);
+    let tester = call.services_of("push", host)?.pop().and_then(address).ok_or_else(no_app)?;
     call.send_json(&tester, SendTest(device)).await
 }
 

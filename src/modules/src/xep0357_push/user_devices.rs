@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::Serialize;
 use vesta_management::Role::Viewer;
-use vesta_management::coded::{ErrorKind, Result};
+use vesta_management::coded::Result;
 use vesta_management::list::Page;
 use vesta_management::types::OneAccount;
 use vesta_management::{CommandContext, Declarations};
@@ -45,18 +45,13 @@ async fn list_omemo_devices(call: CommandContext, OneAccount { account }: OneAcc
     let mut values =
         Vec::from_iter(call.database().data(&account, STORAGE_KEY).await?.map(|value| ("push", "jid", value)));
     for list in DEVICE_LIST_NODES {
-        values.extend(
-            call.database()
-                .items(&account, &item_collection(list), 0..=u64::MAX, 1)
-                .await?
-                .into_iter()
-                .map(|(_, value)| ("OMEMO", "id", value)),
-        );
+        let items = call.database().items(&account, &item_collection(list), 0..=u64::MAX, 1).await?;
+        values.extend(items.into_iter().map(|(_, value)| ("OMEMO", "id", value)));
     }
     let mut devices = Vec::new();
     for (kind, name, value) in values {
-        let (root, mut elements) =
-            (Element::parse(&value).map_err(|error| ErrorKind::Invalid.because(error.to_string()))?, Vec::new());
+        let root = Element::parse(&value).map_err(|cause| invalid!("xml-invalid", "{cause}", cause))?;
+        let mut elements = Vec::new();
         collect_descendants(&root, &mut elements);
         elements.retain(|element| element.attribute(name).is_some() && (kind == "push" || element.name() == "device"));
         // `push.devices` lists those of the built-in app server.

@@ -62,7 +62,8 @@ impl PersonalData for AccountInvitations {
 async fn call_service(call: &CommandContext, host: &str, request: Element) -> Result<Element> {
     call.require_host(host)?;
     call.exchange(
-        &token_store_address(host).ok_or_else(|| invalid!("?", "the domain is too long to have invitations"))?,
+        &token_store_address(host)
+            .ok_or_else(|| invalid!("invitation-domain-too-long", "the domain is too long to have invitations"))?,
         true,
         request,
     )
@@ -114,13 +115,13 @@ struct Link {
 /// The address of a new account at `domain`.
 async fn with_user_name(call: &CommandContext, domain: &Jid, name: &str) -> Result<Jid> {
     if domain.local().is_some() {
-        return Err(invalid!("?", "the user name is given twice"));
+        return Err(invalid!("invitation-name-repeated", "the user name is given twice").at("user_name"));
     }
     let name = name.strip_suffix(&format!("@{}", domain.domain())).unwrap_or(name);
     let address = Jid::from_parts(Some(name), domain.domain(), None)
-        .map_err(|_| invalid!("?", "the invited user name is not valid"))?;
+        .map_err(|_| invalid!("invitation-name-invalid", "the invited user name is not valid").at("user_name"))?;
     match call.database().account_exists(&address.to_bare()).await? {
-        true => Err(failure!(Conflict, "?", "the invited user name is taken")),
+        true => Err(failure!(Conflict, "invitation-name-taken", "the invited user name is taken").at("user_name")),
         false => Ok(address),
     }
 }
@@ -164,6 +165,6 @@ async fn revoke(call: CommandContext, OneInvitation { domain, id }: OneInvitatio
     let revoked = none_if_not_found(
         call_service(&call, domain.as_str(), Element::new(NAMESPACE, "revoke").with("id", &id)).await,
     )?;
-    revoked.ok_or_else(|| not_found!("?", "there is no open invitation {id:?}", id))?;
-    done!("?", "Revoked the invitation.")
+    revoked.ok_or_else(|| not_found!("invitation-not-found", "there is no open invitation {id:?}", id))?;
+    done!("invitation-revoked", "Revoked the invitation.")
 }

@@ -252,6 +252,6 @@ fn invalid_bookmark_is_refused() {
 fn bookmark_past_the_size_limit_is_refused() {
     let (mut list, url) = (BookmarkList::default(), format!("https://example.com/{}", "x".repeat(2_000)));
     let refusal = (0..300).find_map(|number| list.insert(for_staff(&number.to_string(), &url)).err());
-    assert!(refusal.is_some_and(|it| it.contains("512 KiB")));
+    assert!(refusal.is_some_and(|it| it.english().contains("512 KiB")));
     assert_eq!(list.insert(for_staff("0", &url)), Ok(()));
 }

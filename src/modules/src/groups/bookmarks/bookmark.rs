@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use vesta_notice::Notice;
 use vesta_xmpp::{BareJid, Element, Jid};
 
 use crate::entity::attribute_or_empty;
@@ -28,21 +29,24 @@ impl Target {
     ///
     /// # Errors
     /// The text is neither.
-    pub fn parse(text: &str) -> Result<Self, &'static str> {
+    pub fn parse(text: &str) -> Result<Self, Notice> {
         let is_scheme = |it: &str| {
             it.starts_with(|first: char| first.is_ascii_alphabetic())
                 && it.chars().all(|it| it.is_ascii_alphanumeric() || "+-.".contains(it))
         };
+        let bad_url = |rule| Err(notice!("bookmark-url-invalid", "a bookmark's URL must {rule}"));
         match text.split_once(':').filter(|(scheme, rest)| is_scheme(scheme) && !rest.is_empty()) {
             Some((scheme, _)) if SCRIPT_SCHEMES.iter().any(|it| it.eq_ignore_ascii_case(scheme)) => {
-                Err("a bookmark's URL must not hold a script or data")
+                bad_url("not hold a script or data")
             }
             Some(_) if text.len() > URL_BYTES_MAX || text.contains(char::is_control) => {
-                Err("a bookmark's URL must be at most 2048 bytes, without control characters")
+                bad_url("be at most 2048 bytes, without control characters")
             }
             Some(_) => Ok(Self::Url(text.to_owned())),
-            None => (BareJid::parse(text).ok().filter(|room| room.local().is_some()).map(Self::Room))
-                .ok_or("the target must be a room, such as lobby@rooms.example.com, or a URL with its scheme"),
+            None => BareJid::parse(text).ok().filter(|room| room.local().is_some()).map(Self::Room).ok_or_else(|| {
+                let rule = "a room, such as lobby@rooms.example.com, or a URL with its scheme";
+                notice!("bookmark-target-invalid", "the target must be {rule}")
+            }),
         }
     }
 
@@ -112,16 +116,17 @@ impl Bookmark {
         one == other
     }
 
-    pub(crate) fn check(&self) -> Result<(), &'static str> {
-        if check_name(&self.name).and(check_name(self.display_name())).is_err() {
-            return Err(
-                "a bookmark's name and label must be 1 to 255 bytes, without control characters or outer spaces",
-            );
-        }
+    pub(crate) fn check(&self) -> Result<(), Notice> {
+        let rule = "1 to 255 bytes, without control characters or outer spaces";
+        let bad_name = || notice!("bookmark-name-invalid", "a bookmark's name and label must be {rule}");
+        check_name(&self.name).map_err(|_| bad_name().at("name"))?;
+        check_name(self.display_name()).map_err(|_| bad_name().at("label"))?;
         match Target::parse(self.target.as_str())? {
-            Target::Room(_) if self.is_feed => Err("only a URL can be an RSS feed"),
+            Target::Room(_) if self.is_feed => {
+                Err(notice!("bookmark-needs-url", "only a URL can be an RSS feed").at("rss"))
+            }
             Target::Url(_) if self.autojoin || self.nickname != Nickname::None => {
-                Err("autojoin and nickname apply only to a room")
+                Err(notice!("bookmark-needs-room", "autojoin and nickname apply only to a room").at("target"))
             }
             _ => Ok(()),
         }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use vesta_engine::store::Change;
 use vesta_engine::{Store, StoreError};
+use vesta_notice::Notice;
 use vesta_xmpp::{BareJid, Element, Jid};
 
 use super::Bookmark;
@@ -56,11 +57,11 @@ impl BookmarkList {
     ///
     /// # Errors
     /// The bookmark is invalid, or the list is full.
-    pub fn insert(&mut self, bookmark: Bookmark) -> Result<(), &'static str> {
+    pub fn insert(&mut self, bookmark: Bookmark) -> Result<(), Notice> {
         bookmark.check()?;
         let others = self.by_name.values().filter(|it| it.name != bookmark.name);
         if others.map(|it| size_in_clients(it)).sum::<u64>() + size_in_clients(&bookmark) > LIST_BYTES_MAX {
-            return Err("a domain's shared bookmarks can take at most 512 KiB");
+            return Err(notice!("bookmark-list-full", "a domain's shared bookmarks can take at most 512 KiB"));
         }
         self.by_name.insert(bookmark.name.clone(), Arc::new(bookmark));
         Ok(())

@@ -51,8 +51,9 @@ impl PersonalData for BookmarkPersonalData {
 
 fn resolve_entity(call: &CommandContext, domain: &Domain) -> Result<BareJid> {
     call.require_host(domain.as_str())?;
-    bookmarks_address(domain.as_str())
-        .ok_or_else(|| invalid!("?", "the domain {domain} is too long to have bookmarks", domain))
+    bookmarks_address(domain.as_str()).ok_or_else(|| {
+        invalid!("bookmark-domain-too-long", "the domain {domain} is too long to have bookmarks", domain)
+    })
 }
 
 async fn read_list(call: &CommandContext, domain: &Domain) -> Result<BookmarkList> {
@@ -69,7 +70,7 @@ struct OneBookmark {
 
 impl OneBookmark {
     fn require<T>(&self, found: Option<T>) -> Result<T> {
-        found.ok_or_else(|| not_found!("?", "there is no bookmark {name:?}", name = self.name))
+        found.ok_or_else(|| not_found!("bookmark-not-found", "there is no bookmark {name:?}", name = self.name))
     }
 
     async fn read(&self, call: &CommandContext) -> Result<Bookmark> {
@@ -190,11 +191,20 @@ impl EditableFields {
     }
 }
 
-fn saved(verb: &str, domain: Domain, bookmark: &Bookmark) -> Result<Saved<Details>> {
-    let has_recipients = bookmark.is_for_everybody || !bookmark.groups.is_empty() || !bookmark.accounts.is_empty();
-    let hint = if has_recipients { "" } else { " Nobody gets it until you name groups, accounts or everybody." };
-    let details = Details { domain, bookmark: Summary::of(bookmark) };
-    Ok(Saved::new(notice!("?", "{verb} the bookmark {name:?}.{hint}", verb, hint, name = bookmark.name), details))
+fn saved(is_new: bool, domain: Domain, bookmark: &Bookmark) -> Result<Saved<Details>> {
+    let mut notice = match is_new {
+        true => notice!("bookmark-created", "Created the bookmark {name:?}.", name = bookmark.name),
+        false => notice!("bookmark-saved", "Saved the bookmark {name:?}.", name = bookmark.name),
+    };
+    if !bookmark.is_for_everybody && bookmark.groups.is_empty() && bookmark.accounts.is_empty() {
+        notice = notice
+            .followed_by(notice!("bookmark-unused", "Nobody gets it until you name groups, accounts or everybody."));
+    }
+    Ok(Saved::new(notice, Details { domain, bookmark: Summary::of(bookmark) }))
+}
+
+fn parse_target(text: &str) -> Result<Target> {
+    Target::parse(text.trim()).map_err(|cause| ErrorKind::Invalid.because(cause).at("target"))
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -210,10 +220,7 @@ struct WholeBookmark {
 impl WholeBookmark {
     fn parse(self) -> Result<(Bookmark, OneBookmark)> {
         let Self { subject, target, fields } = self;
-        let blank = Bookmark::new(
-            subject.name.clone(),
-            Target::parse(target.trim()).map_err(|cause| ErrorKind::Invalid.because(cause))?,
-        );
+        let blank = Bookmark::new(subject.name.clone(), parse_target(&target)?);
         Ok((fields.apply_to(blank, &subject.domain)?, subject))
     }
 }
@@ -221,13 +228,13 @@ impl WholeBookmark {
 async fn replace(call: CommandContext, input: WholeBookmark) -> Result<Saved<Details>> {
     let (bookmark, subject) = input.parse()?;
     subject.send_request(&call, BookmarkRequest::Update(bookmark.clone())).await?;
-    saved("Saved", subject.domain, &bookmark)
+    saved(false, subject.domain, &bookmark)
 }
 
 async fn create(call: CommandContext, input: WholeBookmark) -> Result<Saved<Details>> {
     let (bookmark, subject) = input.parse()?;
     subject.send_request(&call, BookmarkRequest::Create(bookmark.clone())).await?;
-    saved("Created", subject.domain, &bookmark)
+    saved(true, subject.domain, &bookmark)
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -244,14 +251,14 @@ struct Update {
 async fn update(call: CommandContext, Update { subject, target, fields }: Update) -> Result<Saved<Details>> {
     let mut current = subject.read(&call).await?;
     if let Some(target) = target {
-        current.target = Target::parse(target.trim()).map_err(|cause| ErrorKind::Invalid.because(cause))?;
+        current.target = parse_target(&target)?;
     }
     let bookmark = fields.apply_to(current, &subject.domain)?;
     subject.send_request(&call, BookmarkRequest::Update(bookmark.clone())).await?;
-    saved("Saved", subject.domain, &bookmark)
+    saved(false, subject.domain, &bookmark)
 }
 
 async fn delete(call: CommandContext, subject: OneBookmark) -> Result<Done> {
     subject.send_request(&call, BookmarkRequest::Delete(subject.name.clone())).await?;
-    done!("?", "Deleted the bookmark {name:?}.", name = subject.name)
+    done!("bookmark-deleted", "Deleted the bookmark {name:?}.", name = subject.name)
 }

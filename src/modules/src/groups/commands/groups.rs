@@ -7,7 +7,7 @@ use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use vesta_management::Role::{Administrator, UserManager, Viewer};
-use vesta_management::coded::{ErrorKind, Result, none_if_not_found};
+use vesta_management::coded::{ErrorKind, Notice, Result, none_if_not_found};
 use vesta_management::command::Effect;
 use vesta_management::list::{Listing, Page};
 use vesta_management::personal_data::{Export, PersonalData};
@@ -21,7 +21,7 @@ use crate::entity::{parse_stored_xml, stored_values};
 use crate::groups::publish::PENDING_CHANGE_KEY;
 use crate::groups::requests::Request;
 use crate::groups::stored::{
-    GROUP_KEY, Header, MEMBER_KEY_PREFIX, Sharing, check_name, group_address, member_key, read_members,
+    GROUP_KEY, Header, MEMBER_KEY_PREFIX, Sharing, check_name, group_address, member_key, no_group, read_members,
 };
 
 /// The maximum number of members in one add or remove request.
@@ -150,7 +150,8 @@ pub struct Group {
 
 fn resolve_group_address(call: &CommandContext, domain: &str, name: Option<&str>) -> Result<BareJid> {
     call.require_host(domain)?;
-    group_address(domain, name).ok_or_else(|| invalid!("?", "the domain {domain} is too long to have groups", domain))
+    group_address(domain, name)
+        .ok_or_else(|| invalid!("group-domain-too-long", "the domain {domain} is too long to have groups", domain))
 }
 
 pub(crate) async fn is_member(call: &CommandContext, host: &str, group: &str, user: &Jid) -> Result<bool> {
@@ -169,7 +170,11 @@ impl Group {
     async fn send_request(&self, call: &CommandContext, request: Request) -> Result<Element> {
         self.check_permitted(call, &request).await?;
         let answer = none_if_not_found(call.exchange(&self.address(call)?, true, request.to_element()).await)?;
-        answer.ok_or_else(|| not_found!("?", "there is no group {name:?}", name = self.name))
+        answer.ok_or_else(|| ErrorKind::NotFound.because(no_group(&self.name)))
+    }
+
+    fn saved(&self) -> Notice {
+        notice!("group-saved", "Saved the group {name:?}.", name = self.name)
     }
 
     fn sibling(&self, name: &str) -> Self {
@@ -177,9 +182,8 @@ impl Group {
     }
 
     async fn header(&self, call: &CommandContext) -> Result<Header> {
-        Header::read(call.database(), &self.address(call)?)
-            .await?
-            .ok_or_else(|| not_found!("?", "there is no group {name:?}", name = self.name))
+        let header = Header::read(call.database(), &self.address(call)?).await?;
+        header.ok_or_else(|| ErrorKind::NotFound.because(no_group(&self.name)))
     }
 
     /// Fetches the group's members.
@@ -194,10 +198,11 @@ impl Group {
     }
 
     async fn check_sharing(&self, call: &CommandContext, label: Option<&str>, sharing: &Sharing) -> Result<()> {
-        label.map(check_name).transpose().map_err(|cause| ErrorKind::Invalid.because(cause))?;
+        label.map(check_name).transpose().map_err(|cause| ErrorKind::Invalid.because(cause).at("label"))?;
         for name in Vec::from_iter(sharing.viewer_groups().filter(|name| **name != self.name)) {
             let viewers = none_if_not_found(self.sibling(name).header(call).await)?;
-            viewers.ok_or_else(|| invalid!("?", "there is no group {name:?} to share with", name))?;
+            let missing = || invalid!("group-viewer-not-found", "there is no group {name:?} to share with", name);
+            viewers.ok_or_else(|| missing().at("viewer_groups"))?;
         }
         Ok(())
     }
@@ -209,7 +214,7 @@ impl Group {
         // An older router ignores the modes that it does not know.
         match (sharing, self.header(call).await?.sharing) {
             (Sharing::Everybody | Sharing::Groups(_), Sharing::Members) => {
-                Err(invalid!("?", "this sharing is possible once all routers are upgraded"))
+                Err(invalid!("group-sharing-needs-upgrade", "this sharing is possible once all routers are upgraded"))
             }
             _ => Ok(()),
         }
@@ -397,7 +402,7 @@ async fn create(call: CommandContext, GroupUpdate { group, fields }: GroupUpdate
     if let Some(text) = description {
         description::write(&call, &group.address(&call)?, &text).await?;
     }
-    Ok(Saved::new(notice!("?", "Created the group {name:?}.", name = group.name), get(call, group).await?))
+    Ok(Saved::new(notice!("group-created", "Created the group {name:?}.", name = group.name), get(call, group).await?))
 }
 
 async fn update(call: CommandContext, GroupUpdate { group, fields }: GroupUpdate) -> Result<Saved<Details>> {
@@ -407,7 +412,7 @@ async fn update(call: CommandContext, GroupUpdate { group, fields }: GroupUpdate
     if let Some(text) = description {
         description::write(&call, &group.address(&call)?, &text).await?;
     }
-    Ok(Saved::new(notice!("?", "Saved the group {name:?}.", name = group.name), get(call, group).await?))
+    Ok(Saved::new(group.saved(), get(call, group).await?))
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -433,24 +438,27 @@ async fn configure_sharing(
         .filter(|is_hidden| *is_hidden || (sharing.shared_with.is_none() && sharing.viewer_groups.is_none()));
     let before = group.header(&call).await?.sharing;
     let sharing = sharing.apply_to(&before, hidden)?;
-    let note = if before == Sharing::Nobody && sharing != before { " Its members now see each other." } else { "" };
+    let mut notice = notice!("group-sharing-saved", "Saved the sharing of {name:?}.", name = group.name);
+    if before == Sharing::Nobody && sharing != before {
+        notice = notice.followed_by(notice!("group-revealed", "Its members now see each other."));
+    }
     group.set_sharing(&call, label, sharing).await?;
-    done!("?", "Saved the sharing of {name:?}.{note}", note, name = group.name)
+    Ok(notice.into())
 }
 
 async fn delegate(call: CommandContext, group: Group) -> Result<Done> {
     group.send_request(&call, Request::Delegate(true)).await?;
-    done!("?", "Saved the group {name:?}.", name = group.name)
+    Ok(group.saved().into())
 }
 
 async fn undelegate(call: CommandContext, group: Group) -> Result<Done> {
     group.send_request(&call, Request::Delegate(false)).await?;
-    done!("?", "Saved the group {name:?}.", name = group.name)
+    Ok(group.saved().into())
 }
 
 async fn delete(call: CommandContext, group: Group) -> Result<Done> {
     group.delete(&call).await?;
-    done!("?", "Deleted the group {name:?}.", name = group.name)
+    done!("group-deleted", "Deleted the group {name:?}.", name = group.name)
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -495,19 +503,22 @@ impl Members {
 /// Parses an address, or a user's name at `domain`.
 pub(super) fn parse_account(name: &str, domain: &Domain) -> Result<Jid> {
     let text = if name.contains('@') { name.to_owned() } else { format!("{name}@{domain}") };
-    Jid::parse(&text).map(|jid| jid.to_bare().into()).map_err(|_| invalid!("?", "{name:?} is not an account", name))
+    let invalid = |_| invalid!("group-member-invalid", "{name:?} is not an account", name).at("accounts");
+    Ok(Jid::parse(&text).map_err(invalid)?.to_bare().into())
 }
 
 async fn add_members(call: CommandContext, members: Members) -> Result<Done> {
     call.require_unsynchronized(members.group.domain.as_str(), &members.group.name, None).await?;
     members.group.change_members(&call, Request::Add, members.addresses()?).await?;
-    done!("?", "Added {count} to {name:?}.", count = members.accounts.len(), name = members.group.name)
+    let (count, name) = (members.accounts.len(), members.group.name);
+    done!("group-members-added", "Added {count} to {name:?}.", count, name)
 }
 
 async fn remove_members(call: CommandContext, members: Members) -> Result<Done> {
     call.require_unsynchronized(members.group.domain.as_str(), &members.group.name, None).await?;
     members.group.change_members(&call, Request::Remove, members.addresses()?).await?;
-    done!("?", "Removed {count} from {name:?}.", count = members.accounts.len(), name = members.group.name)
+    let (count, name) = (members.accounts.len(), members.group.name);
+    done!("group-members-removed", "Removed {count} from {name:?}.", count, name)
 }
 
 async fn properties(call: CommandContext, group: Group) -> Result<Properties> {
@@ -534,5 +545,5 @@ async fn set_properties(
         description::replace(&mut properties, &description::read(&call, &group.address(&call)?).await?);
     }
     call.save_properties(&group.address(&call)?, &properties).await?;
-    done!("?", "Saved the properties of {name:?}.", name = group.name)
+    done!("group-properties-saved", "Saved the properties of {name:?}.", name = group.name)
 }

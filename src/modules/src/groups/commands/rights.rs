@@ -1,7 +1,7 @@
 //! Decides who may change a group that rooms, settings or filter rules refer to. Such a change grants or revokes rights, so it needs the
 //! role that could do so directly, unless an administrator has delegated the group.
 
-use vesta_management::coded::Result;
+use vesta_management::coded::{ErrorKind, Result};
 use vesta_management::{CommandContext, Role};
 use vesta_xmpp::BareJid;
 
@@ -29,7 +29,9 @@ pub(super) async fn check(
     if is_exempt || (call.controls_settings_of_group(host, name)? && controls_rooms(call, host, name).await?) {
         return Ok(());
     }
-    Err(failure!(Forbidden, "?", "the group {name:?} carries rights that only a higher role can change", name))
+    let notice =
+        notice!("group-protected", "the group {name:?} carries rights that only a higher role can change", name);
+    Err(ErrorKind::Forbidden.because(notice))
 }
 
 /// Whether the caller could change the group's affiliations. Rooms of a disabled service count, because it may be enabled again.

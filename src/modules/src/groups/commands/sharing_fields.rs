@@ -44,7 +44,11 @@ impl SharingFields {
         let has_new_viewers = viewers != old_viewers && !viewers.is_empty();
         let mode = match (self.shared_with, hidden) {
             (Some(mode), Some(is_hidden)) if is_hidden != (mode == SharedWith::Nobody) => {
-                return Err(invalid!("?", "hidden and shared_with contradict each other; give only shared_with"));
+                return Err(invalid!(
+                    "group-sharing-ambiguous",
+                    "hidden and shared_with contradict each other; give only shared_with"
+                )
+                .at("hidden"));
             }
             (Some(mode), _) => mode,
             (None, Some(true)) => SharedWith::Nobody,
@@ -54,13 +58,12 @@ impl SharingFields {
         };
         match mode {
             SharedWith::Groups if viewers.is_empty() => {
-                Err(invalid!("?", "sharing with groups needs at least one viewer group"))
+                Err(invalid!("group-viewers-required", "sharing with groups needs at least one viewer group").at("viewer_groups"))
             }
             SharedWith::Groups => Ok(Sharing::Groups(viewers)),
             _ if has_new_viewers => Err(invalid!(
-                "?",
-                "viewer groups apply only if the group is shared with \"groups\", which also shows its members to each other"
-            )),
+                "group-viewers-unused",
+                "viewer groups apply only if the group is shared with \"groups\", which also shows its members to each other").at("viewer_groups")),
             SharedWith::Nobody => Ok(Sharing::Nobody),
             SharedWith::Members => Ok(Sharing::Members),
             SharedWith::Everybody => Ok(Sharing::Everybody),

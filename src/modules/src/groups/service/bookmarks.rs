@@ -15,7 +15,7 @@ use crate::groups::cache::GroupCache;
 use crate::groups::publish::bookmarks::PendingChanges;
 use crate::groups::publish::upgrade_pending_error;
 use crate::groups::requests::Request;
-use crate::groups::stored::{Header, group_address};
+use crate::groups::stored::{Header, group_address, no_group, not_an_account};
 
 pub(super) async fn administer(
     context: &mut Context<'_>,
@@ -51,12 +51,13 @@ async fn change_bookmarks(
     match request {
         BookmarkRequest::Create(_) if context.has_routers_before_version_7() => Err(upgrade_pending_error()),
         BookmarkRequest::Create(bookmark) if list.contains(&bookmark.name) => {
-            Err(StanzaError::new(Condition::Conflict).with_text("the bookmark exists already"))
+            Err(context
+                .refusal(Condition::Conflict, notice!("bookmark-exists", "the bookmark exists already").at("name")))
         }
         BookmarkRequest::Update(bookmark) if !list.contains(&bookmark.name) => Err(Condition::ItemNotFound.into()),
         BookmarkRequest::Create(bookmark) | BookmarkRequest::Update(bookmark) => {
             check_new_recipients(context, list.by_name.get(&bookmark.name), &bookmark).await?;
-            list.insert(bookmark).map_err(|text| StanzaError::new(Condition::BadRequest).with_text(text))
+            list.insert(bookmark).map_err(|cause| context.refusal(Condition::BadRequest, cause))
         }
         BookmarkRequest::Delete(name) => list.by_name.remove(&name).map(drop).ok_or(Condition::ItemNotFound.into()),
         BookmarkRequest::ForgetGroup(name) => {
@@ -90,16 +91,15 @@ async fn check_new_recipients(
     after: &Bookmark,
 ) -> Result<(), StanzaError> {
     let (host, store) = (&context.host.domain, context.store());
-    let refusal = |text: String| Err(StanzaError::new(Condition::NotAcceptable).with_text(text));
     for name in before.map_or_else(|| after.groups.clone(), |it| &after.groups - &it.groups) {
         let group = group_address(host, Some(&name)).ok_or(Condition::BadRequest)?;
         if Header::read(store, &group).await?.is_none() {
-            return refusal(format!("there is no group {name:?}"));
+            return Err(context.refusal(Condition::NotAcceptable, no_group(&name).at("groups")));
         }
     }
     for account in before.map_or_else(|| after.accounts.clone(), |it| &after.accounts - &it.accounts) {
         if account.domain() != *host || account.local().is_none() || !store.account_exists(&account.to_bare()).await? {
-            return refusal(format!("{account} is not an account of {host}"));
+            return Err(context.refusal(Condition::NotAcceptable, not_an_account(&account, host)));
         }
     }
     Ok(())

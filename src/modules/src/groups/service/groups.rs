@@ -16,7 +16,7 @@ use crate::groups::bookmarks::list as bookmark_list;
 use crate::groups::publish::{GroupChanged, PendingChange, upgrade_pending_error};
 use crate::groups::requests::{NAMESPACE, Request, member_list};
 use crate::groups::stored::{
-    DELEGATED_KEY, GROUP_KEY, Header, LoadedGroup, Sharing, check_name, group_address, member_key,
+    DELEGATED_KEY, GROUP_KEY, Header, LoadedGroup, Sharing, check_name, group_address, member_key, not_an_account,
 };
 use crate::groups::{Groups, UNSHARED_MEMBERS_MAX, publish};
 use crate::refusal::respond;
@@ -63,7 +63,8 @@ impl Service for Groups {
                 self.create(context, name).await?;
             }
             (Request::Create { .. }, Some(_)) => {
-                return Err(StanzaError::new(Condition::Conflict).with_text("the group exists already"));
+                let notice = notice!("group-exists", "the group exists already");
+                return Err(context.refusal(Condition::Conflict, notice.at("name")));
             }
             (_, None) => return Err(Condition::ItemNotFound.into()),
             (Request::Show, Some(group)) => return Ok(Some(member_list("group", group.members()))),
@@ -97,7 +98,7 @@ async fn list(context: &Context<'_>) -> IqAnswer {
 
 impl Groups {
     async fn create(&self, context: &mut Context<'_>, name: String) -> Result<(), StanzaError> {
-        check_name(&name).map_err(|text| StanzaError::new(Condition::BadRequest).with_text(text))?;
+        check_name(&name).map_err(|cause| context.refusal(Condition::BadRequest, cause.at("name")))?;
         if group_address(&context.host.domain, Some(&name)).as_ref() != Some(&context.account.jid) {
             return Err(Condition::BadRequest.into());
         }
@@ -135,11 +136,8 @@ impl Groups {
                 (change.renamed, roster_name) = ([member].into(), Some(name))
             }
             Request::Configure { label, sharing } => {
-                label
-                    .as_deref()
-                    .map(check_name)
-                    .transpose()
-                    .map_err(|text| StanzaError::new(Condition::BadRequest).with_text(text))?;
+                let checked = label.as_deref().map_or(Ok(()), check_name);
+                checked.map_err(|cause| context.refusal(Condition::BadRequest, cause.at("label")))?;
                 if !matches!(sharing, Sharing::Nobody | Sharing::Members) && context.has_routers_before_version_7() {
                     return Err(upgrade_pending_error());
                 }
@@ -155,7 +153,7 @@ impl Groups {
             return Ok(());
         }
         if change.added.len() > change.removed.len() || (group.roster.is_hidden && header.sharing != Sharing::Nobody) {
-            self.check_size(&header.sharing, group.members().len() + change.added.len())?;
+            self.check_size(context, &header.sharing, group.members().len() + change.added.len())?;
         }
         check_members(context, &change.added).await?;
         let written = Vec::from_iter(&change.added | &change.renamed);
@@ -184,14 +182,15 @@ impl Groups {
         change.publish(context, &self.cache).await
     }
 
-    fn check_size(&self, sharing: &Sharing, member_count: usize) -> Result<(), StanzaError> {
+    fn check_size(&self, context: &Context<'_>, sharing: &Sharing, member_count: usize) -> Result<(), StanzaError> {
         let (kind, limit) = match sharing {
             Sharing::Nobody => ("group", self.members_max.max(UNSHARED_MEMBERS_MAX)),
             _ => ("shared group", self.members_max),
         };
         if member_count > limit {
-            let text = format!("a {kind} can have {limit} members (modules.groups.members_max)");
-            return Err(StanzaError::new(Condition::PolicyViolation).with_text(text));
+            let notice =
+                notice!("group-full", "a {kind} can have {count} members (modules.groups.members_max)", count = limit);
+            return Err(context.refusal(Condition::PolicyViolation, notice.at("accounts")));
         }
         Ok(())
     }
@@ -202,8 +201,7 @@ async fn check_members(context: &Context<'_>, members: &BTreeSet<Jid>) -> Result
     for member in members.iter().filter(|it| context.routes.is_local(it.domain())) {
         let is_user = context.routes.is_host(member.domain()) && member.local().is_some();
         if !is_user || !context.store().account_exists(&member.to_bare()).await? {
-            let text = format!("{member} is not an account of {}", member.domain());
-            return Err(StanzaError::new(Condition::NotAcceptable).with_text(text));
+            return Err(context.refusal(Condition::NotAcceptable, not_an_account(member, member.domain())));
         }
     }
     Ok(())
