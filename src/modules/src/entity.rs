@@ -1,7 +1,8 @@
 //! Helpers that several modules share: addresses of service entities such as rooms, stored values, and parts of stanzas.
 
-use vesta_engine::StoreError;
 use vesta_engine::hooks::Context;
+use vesta_engine::shard_request::{Encoded, Place};
+use vesta_engine::{Store, StoreError};
 use vesta_xmpp::sasl::Hash;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope, Flags, Jid, MessageType, StanzaError, StanzaType, ns};
@@ -27,7 +28,7 @@ pub(crate) async fn values_by_account(
 
 /// Like [`values_by_account`], outside an event.
 pub(crate) async fn stored_values(
-    store: &dyn vesta_engine::Store,
+    store: &dyn Store,
     domain: &str,
     key: &str,
 ) -> Result<Vec<(BareJid, bytes::Bytes)>, StoreError> {
@@ -46,6 +47,35 @@ pub(crate) async fn stored_values(
 /// Parses XML that a module has stored.
 pub(crate) fn parse_stored_xml(value: &[u8]) -> Result<Element, StoreError> {
     Element::parse(value).map_err(|error| StoreError::Broken(format!("a stored value is not XML: {error}")))
+}
+
+/// Reads and parses the XML under `key`, bypassing the owner's cache.
+pub(crate) async fn read_xml(store: &dyn Store, owner: &BareJid, key: &str) -> Result<Option<Element>, StoreError> {
+    store.data(owner, key).await?.map(|value| parse_stored_xml(&value)).transpose()
+}
+
+/// Decodes a value that a module has stored.
+pub(crate) fn decode_stored<T: Encoded>(value: &[u8]) -> Result<T, StoreError> {
+    let element = parse_stored_xml(value)?;
+    T::decode(&element).ok_or_else(|| StoreError::Broken(format!("a stored <{}/> is incomplete", element.name())))
+}
+
+/// An attribute that is present if its field is true.
+pub(crate) struct Flag(pub(crate) &'static str);
+
+impl Place<bool> for Flag {
+    fn write(self, value: &bool, element: Element) -> Element {
+        element.with_optional(self.0, value.then_some("true"))
+    }
+
+    fn read(self, element: &Element) -> Option<bool> {
+        Some(element.attribute(self.0).is_some())
+    }
+}
+
+/// A stanza's payload, unless it is missing or malformed.
+pub(crate) fn payload_of(stanza: &Envelope) -> Option<Element> {
+    stanza.payload_element().ok().flatten()
 }
 
 /// Parses a required attribute as a JID.

@@ -19,7 +19,7 @@ use vesta_xmpp::payload::disco::{Identity, Info};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope, IqType, StanzaError, StanzaType, ns};
 
-use crate::entity::{parse_stored_xml, service_address};
+use crate::entity::{parse_stored_xml, payload_of, service_address};
 use crate::manifest::Manifest;
 use crate::paging;
 use crate::probe_name;
@@ -238,10 +238,7 @@ impl UserSearch {
     }
 
     async fn answer_iq(&self, context: &mut Context<'_>, stanza: &Envelope) -> Result<Element, Refusal> {
-        let payload = stanza
-            .payload_element()
-            .ok()
-            .flatten()
+        let payload = payload_of(stanza)
             .filter(|_| is_service_itself(&context.account.jid))
             .ok_or(Condition::ServiceUnavailable)?;
         let is_local = stanza.from.as_ref().is_some_and(|from| from.domain() == context.host.domain);

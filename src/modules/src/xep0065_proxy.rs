@@ -22,7 +22,7 @@ use vesta_xmpp::payload::disco::{Identity, Info, Items};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Envelope, Jid, StanzaError, StanzaType, ns};
 
-use crate::entity::service_address;
+use crate::entity::{payload_of, service_address};
 use crate::manifest::Manifest;
 use crate::refusal::respond;
 
@@ -77,10 +77,7 @@ impl Proxy {
     }
 
     fn answer_iq(&self, context: &Context<'_>, stanza: &Envelope) -> IqAnswer {
-        let query = stanza
-            .payload_element()
-            .ok()
-            .flatten()
+        let query = payload_of(stanza)
             .filter(|_| matches!(stanza.kind, StanzaType::Iq(_)))
             .ok_or(Condition::ServiceUnavailable)?;
         let is_local =

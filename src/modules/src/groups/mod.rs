@@ -33,7 +33,8 @@ use vesta_engine::module::{Module, Spec};
 use crate::manifest::Manifest;
 
 pub(crate) use self::cache::GroupCache;
-pub(crate) use self::publish::{GroupChanged, REFERENCE_KEY_PREFIX, reference_key, upgrade_pending_error};
+pub(crate) use self::publish::{REFERENCE_KEY_PREFIX, reference_key, upgrade_pending_error};
+pub(crate) use self::requests::GroupChanged;
 pub use self::stored::{SUBDOMAIN, Sharing, group_address, shared_group_changes};
 
 pub(crate) const MANIFEST: Manifest = Manifest::new(&[("", "contacts", "rosters", 11)])

@@ -1,12 +1,13 @@
-//! The administrative requests to a shared roster group, and their XML encoding.
+//! The administrative requests to a group and to routers, and their XML encoding.
 
 use std::collections::BTreeSet;
 
+use vesta_engine::shard_request::{Encoded, ShardRequest};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Jid, StanzaError};
 
-use super::stored::Sharing;
-use crate::entity::jid_attribute;
+use super::stored::{Header, Sharing};
+use crate::entity::{Flag, jid_attribute};
 
 /// The namespace of these requests, and of the `list` request to the service.
 pub(super) const NAMESPACE: &str = "urn:vesta:groups";
@@ -42,35 +43,31 @@ pub(super) enum Request {
     Delete,
 }
 
+impl ShardRequest for Request {
+    type Response = ();
+
+    fn to_iq(&self) -> (bool, Element) {
+        let verb = |name| Element::new(NAMESPACE, name);
+        let payload = match self {
+            Self::Create { name } => verb("create").with("name", name),
+            Self::Show => verb("show"),
+            Self::Add(members) => member_list("add", members),
+            Self::Remove(members) => member_list("remove", members),
+            Self::Configure { label, sharing } => {
+                sharing.add_to(verb("configure").with_optional("label", label.as_ref()))
+            }
+            Self::Replace { old, new } => verb("replace").with("old", old.as_str()).with("new", new.as_str()),
+            Self::SetName { member, name } => verb("set-name").with("jid", member.as_str()).with("name", name),
+            Self::Publish => verb("publish"),
+            Self::Delegate(true) => verb("delegate"),
+            Self::Delegate(false) => verb("end-delegation"),
+            Self::Delete => verb("delete"),
+        };
+        (true, payload)
+    }
+}
+
 impl Request {
-    pub(super) fn verb(&self) -> &'static str {
-        match self {
-            Request::Create { .. } => "create",
-            Request::Show => "show",
-            Request::Add(_) => "add",
-            Request::Remove(_) => "remove",
-            Request::Configure { .. } => "configure",
-            Request::Replace { .. } => "replace",
-            Request::SetName { .. } => "set-name",
-            Request::Publish => "publish",
-            Request::Delegate(true) => "delegate",
-            Request::Delegate(false) => "end-delegation",
-            Request::Delete => "delete",
-        }
-    }
-
-    pub(super) fn to_element(&self) -> Element {
-        let empty = Element::new(NAMESPACE, self.verb());
-        match self {
-            Request::Create { name } => empty.with("name", name),
-            Request::Add(members) | Request::Remove(members) => member_list(self.verb(), members),
-            Request::Configure { label, sharing } => sharing.add_to(empty.with_optional("label", label.as_ref())),
-            Request::Replace { old, new } => empty.with("old", old.as_str()).with("new", new.as_str()),
-            Request::SetName { member, name } => empty.with("jid", member.as_str()).with("name", name),
-            Request::Show | Request::Publish | Request::Delegate(_) | Request::Delete => empty,
-        }
-    }
-
     pub(super) fn parse(element: &Element) -> Result<Self, StanzaError> {
         let text = |name| element.attribute(name).map(str::to_owned);
         Ok(match element.name() {
@@ -90,6 +87,40 @@ impl Request {
             _ => return Err(Condition::BadRequest.into()),
         })
     }
+}
+
+vesta_engine::shard_requests! {
+    pub(crate) enum RouterRequest in NAMESPACE;
+    /// Makes a router or a room reload a group. A room's response is empty.
+    #[derive(Clone)]
+    set GroupChanged = "changed" { name: String = "name", is_deleted: bool = Flag("deleted") } -> LedShards;
+    /// Makes a router reload the bookmarks.
+    #[derive(Clone)]
+    set BookmarksChanged = "bookmarks-changed" {} -> LedShards;
+}
+
+impl GroupChanged {
+    pub(crate) fn parse(payload: &Element) -> Option<Self> {
+        Self::decode(payload)
+    }
+}
+
+/// The shards of the responding router, which need not be told any more.
+pub(crate) struct LedShards(pub(super) Vec<u32>);
+
+impl Encoded for LedShards {
+    fn encode(&self) -> Element {
+        Element::new(NAMESPACE, "shards").with_text(Vec::from_iter(self.0.iter().map(u32::to_string)).join(" "))
+    }
+
+    fn decode(element: &Element) -> Option<Self> {
+        Some(Self(element.text().split(' ').flat_map(str::parse).collect()))
+    }
+}
+
+/// The response to any request to the service itself.
+pub(super) fn group_list(headers: &[Header]) -> Element {
+    Element::new(NAMESPACE, "list").with_children(headers.iter().map(|it| it.to_element(NAMESPACE)))
 }
 
 pub(super) fn member_list<'a>(name: &str, members: impl IntoIterator<Item = &'a Jid>) -> Element {

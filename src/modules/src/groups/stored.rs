@@ -9,7 +9,7 @@ use vesta_engine::{Store, StoreError};
 use vesta_notice::Notice;
 use vesta_xmpp::{BareJid, Element, Jid};
 
-use crate::entity::{attribute_or_empty, hash_name, parse_stored_xml, service_address};
+use crate::entity::{attribute_or_empty, hash_name, parse_stored_xml, read_xml, service_address, stored_values};
 
 /// The subdomain of the internal service that holds the groups.
 pub const SUBDOMAIN: &str = "roster-groups";
@@ -104,7 +104,12 @@ impl Header {
     }
 
     pub(super) async fn read(store: &dyn Store, group: &BareJid) -> Result<Option<Self>, StoreError> {
-        store.data(group, GROUP_KEY).await?.map(|value| Ok(Self::parse(&parse_stored_xml(&value)?))).transpose()
+        Ok(read_xml(store, group, GROUP_KEY).await?.as_ref().map(Self::parse))
+    }
+
+    pub(super) async fn read_all(store: &dyn Store, service: &BareJid) -> Result<Vec<Self>, StoreError> {
+        let values = stored_values(store, service.domain(), GROUP_KEY).await?;
+        values.iter().map(|(_, value)| Ok(Self::parse(&parse_stored_xml(value)?))).collect()
     }
 
     pub(super) fn to_element(&self, namespace: &str) -> Element {

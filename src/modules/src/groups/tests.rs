@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use vesta_engine::engine::{AdminCommand, AdminError};
+use vesta_engine::shard_request::ShardRequest;
 use vesta_engine::testing::World;
 use vesta_xmpp::payload::roster::{Roster, Subscription};
 use vesta_xmpp::{Element, Jid, PresenceType, StanzaType};
@@ -22,7 +23,7 @@ fn run_group_command(world: &World, verb: &str, names: &[&str]) -> Result<Option
 
 fn try_request(world: &World, group: &str, request: &Request) -> Result<Option<Element>, AdminError> {
     let group = group_address("example.com", Some(group)).expect("an address");
-    world.send_admin_iq(group.as_str(), true, &String::from_utf8_lossy(&request.to_element().to_bytes("")))
+    world.send_admin_iq(group.as_str(), true, &String::from_utf8_lossy(&request.to_iq().1.to_bytes("")))
 }
 
 fn request(world: &World, group: &str, request: &Request) {

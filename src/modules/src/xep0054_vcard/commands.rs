@@ -10,7 +10,7 @@ use vesta_management::{CommandContext, Declarations};
 use vesta_xmpp::{BareJid, Element, ns};
 
 use super::STORAGE_KEY;
-use crate::entity::parse_stored_xml;
+use crate::entity::read_xml;
 
 pub(crate) fn declare_commands(declarations: &mut Declarations) {
     declarations
@@ -87,8 +87,7 @@ impl Profile {
 
     /// Reads the profile directly from the database, which also works while the module is disabled.
     pub async fn load_from_database(call: &CommandContext, account: &BareJid) -> Result<Self> {
-        let card =
-            call.database().data(account, STORAGE_KEY).await?.map(|value| parse_stored_xml(&value)).transpose()?;
+        let card = read_xml(call.database(), account, STORAGE_KEY).await?;
         Ok(card.as_ref().map(Self::from_vcard).unwrap_or_default())
     }
 }

@@ -20,7 +20,7 @@ use super::node::{Member, NODES_KEY, Node, creator_key, member_key};
 use super::subscriptions::memberships_result;
 use super::transaction::{Transaction, action_element};
 use super::{Creation, Notification, Pubsub, node_address};
-use crate::entity::{hash_name, jid_attribute, parse_stored_xml, values_by_account};
+use crate::entity::{hash_name, jid_attribute, parse_stored_xml, payload_of, values_by_account};
 use crate::paging;
 use crate::refusal::{Refusal, respond};
 
@@ -72,7 +72,7 @@ impl Service for Pubsub {
 
     async fn administer(&self, context: &mut Context<'_>, request: &Arc<Envelope>) -> IqAnswer {
         let (from, mut notifications) = (Jid::from(context.account.jid.to_domain()), Vec::new());
-        let payload = request.payload_element().ok().flatten().ok_or(Condition::BadRequest)?;
+        let payload = payload_of(request).ok_or(Condition::BadRequest)?;
         let answer = if payload.is(INTERNAL_NAMESPACE, "forget") {
             self.remove_account(context, &jid_attribute(&payload, "jid")?.to_bare(), &mut notifications)
                 .await
@@ -124,9 +124,7 @@ impl Pubsub {
     /// §8.1.2: generates a name for an instant node, and forwards the request to that node's internal JID. Returns `false` for other
     /// stanzas.
     fn name_instant_node(&self, context: &Context<'_>, stanza: &Envelope) -> bool {
-        let Some(mut pubsub) =
-            stanza.payload_element().ok().flatten().filter(|_| stanza.kind == StanzaType::Iq(IqType::Set))
-        else {
+        let Some(mut pubsub) = payload_of(stanza).filter(|_| stanza.kind == StanzaType::Iq(IqType::Set)) else {
             return false;
         };
         if !pubsub.is(ns::PUBSUB, "pubsub") || action_element(&pubsub).is_none_or(|verb| verb.name() != "create") {
@@ -154,14 +152,13 @@ impl Pubsub {
         let (was_new, was_member) = (nodes.is_new(), nodes.has_member(from));
         let is_disco =
             stanza.payload.as_ref().is_some_and(|it| [ns::DISCO_INFO, ns::DISCO_ITEMS].contains(&&*it.namespace));
-        let mut outcome =
-            match (authorization_form(stanza), is_disco.then(|| stanza.payload_element().ok().flatten()).flatten()) {
-                (Some(form), _) => nodes.apply_authorization_form(context, from, &form).await.map(|()| None),
-                (_, Some(query)) if stanza.kind == StanzaType::Iq(IqType::Get) => {
-                    nodes.answer_disco_query(context, from, &query).await.map(Some)
-                }
-                _ => nodes.handle_request(context, from, stanza).await,
-            };
+        let mut outcome = match (authorization_form(stanza), is_disco.then(|| payload_of(stanza)).flatten()) {
+            (Some(form), _) => nodes.apply_authorization_form(context, from, &form).await.map(|()| None),
+            (_, Some(query)) if stanza.kind == StanzaType::Iq(IqType::Get) => {
+                nodes.answer_disco_query(context, from, &query).await.map(Some)
+            }
+            _ => nodes.handle_request(context, from, stanza).await,
+        };
         if outcome.is_ok() && was_new && !nodes.state.nodes.is_empty() {
             outcome = self.check_may_create_node(context, from).await.and(outcome);
         } else if outcome.is_ok() && !was_member && nodes.has_member(from) {
@@ -213,7 +210,7 @@ impl Pubsub {
         from: &Jid,
         stanza: &Envelope,
     ) -> Result<Option<Element>, Refusal> {
-        let payload = stanza.payload_element().ok().flatten().ok_or(Condition::ServiceUnavailable)?;
+        let payload = payload_of(stanza).ok_or(Condition::ServiceUnavailable)?;
         let membership_query =
             action_element(&payload).filter(|verb| matches!(verb.name(), "subscriptions" | "affiliations"));
         match (payload.namespace(), stanza.kind, membership_query) {

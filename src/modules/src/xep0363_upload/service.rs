@@ -16,7 +16,7 @@ use vesta_xmpp::{BareJid, Element, Envelope, IqType, Jid, StanzaError, StanzaTyp
 use super::records::{self, FileRecord};
 use super::token::{self, FileId, Signer};
 use super::{INTERNAL_NAMESPACE, Upload, owners};
-use crate::entity::{hash_name, jid_attribute};
+use crate::entity::{hash_name, jid_attribute, payload_of};
 use crate::refusal::{Refusal, respond};
 
 /// Maximum number of files and unused slots per account.
@@ -53,7 +53,7 @@ impl Service for Upload {
             return;
         }
         let is_query = stanza.kind == StanzaType::Iq(IqType::Get) && stanza.to.as_ref().is_some_and(Jid::is_domain);
-        let outcome = match (stanza.payload_element().ok().flatten().filter(|_| is_query), &stanza.from) {
+        let outcome = match (payload_of(&stanza).filter(|_| is_query), &stanza.from) {
             (Some(request), Some(from)) if request.is(ns::HTTP_UPLOAD, "request") => {
                 self.grant_slot(context, from, &request).await.map(Some)
             }
@@ -66,7 +66,7 @@ impl Service for Upload {
     }
 
     async fn administer(&self, context: &mut Context<'_>, request: &Arc<Envelope>) -> IqAnswer {
-        let payload = request.payload_element().ok().flatten().filter(|it| it.is(INTERNAL_NAMESPACE, "purge"));
+        let payload = payload_of(request).filter(|it| it.is(INTERNAL_NAMESPACE, "purge"));
         let payload = payload.ok_or(Condition::BadRequest)?;
         match payload.attribute("account") {
             Some(_) => owners::purge(context, &jid_attribute(&payload, "account")?.to_bare()).await?,

@@ -18,7 +18,7 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope};
 
 use super::{Accounts, Invitations};
-use crate::entity::{hash_name, parse_stored_xml, service_address};
+use crate::entity::{hash_name, parse_stored_xml, payload_of, service_address};
 use crate::refusal::respond;
 
 /// The namespace of requests to the service.
@@ -232,7 +232,7 @@ impl Service for Invitations {
     }
 
     async fn administer(&self, context: &mut Context<'_>, request: &Arc<Envelope>) -> IqAnswer {
-        let request = request.payload_element().ok().flatten().filter(|_| is_service_itself(&context.account.jid));
+        let request = payload_of(request).filter(|_| is_service_itself(&context.account.jid));
         let request = request.ok_or(Condition::BadRequest)?;
         match request.namespace() {
             DeleteUnusableInvitations::NAME => {

@@ -1,12 +1,13 @@
 //! Transcripts of shared bookmarks.
 
 use vesta_engine::engine::{AdminCommand, AdminError};
+use vesta_engine::shard_request::ShardRequest;
 use vesta_engine::testing::{Actor, World};
 use vesta_xmpp::{Jid, Secret, ns};
 
 use super::{LEGACY_NODE, NATIVE_NODE};
 use crate::groups::Sharing;
-use crate::groups::bookmarks::requests::BookmarkRequest::{self, Create, Delete, Update};
+use crate::groups::bookmarks::requests::{Create, Delete, Update};
 use crate::groups::bookmarks::{Bookmark, BookmarkList, Nickname, Target};
 use crate::groups::tests::{add_members, create_group, delete_group, remove_members};
 use crate::transcript::{assert_iq_response, assert_receives, online_users, send_iq, world};
@@ -17,11 +18,11 @@ const JULIET: &str = "juliet@example.com";
 const ROOM: &str = "desk@rooms.example.com";
 const OWN: &str = "<conference jid='own@rooms.example.com'/>";
 
-fn try_request(world: &World, request: &BookmarkRequest) -> Result<(), AdminError> {
-    world.send_admin_iq(ENTITY, true, &String::from_utf8_lossy(&request.to_element().to_bytes(""))).map(drop)
+fn try_request(world: &World, request: &dyn ShardRequest<Response = ()>) -> Result<(), AdminError> {
+    world.send_admin_iq(ENTITY, true, &String::from_utf8_lossy(&request.to_iq().1.to_bytes(""))).map(drop)
 }
 
-fn request(world: &World, request: &BookmarkRequest) {
+fn request(world: &World, request: &dyn ShardRequest<Response = ()>) {
     try_request(world, request).expect("the request succeeds");
 }
 
@@ -38,7 +39,7 @@ fn desk() -> Bookmark {
 fn juliet_and_romeo(world: &World) -> [Actor<'_>; 2] {
     let users = online_users(world, ["juliet", "romeo"]);
     create_group(world, "Staff", Sharing::Nobody, &["juliet"]);
-    request(world, &Create(desk()));
+    request(world, &Create { bookmark: desk() });
     users
 }
 
@@ -74,8 +75,8 @@ fn assert_reads(actor: &Actor<'_>, pattern: &str) -> String {
 fn member_without_nodes_reads_shared_bookmarks_in_all_protocols() {
     let world = world("");
     let [juliet, romeo] = juliet_and_romeo(&world);
-    request(&world, &Create(for_staff("Again", ROOM)));
-    request(&world, &Create(Bookmark { is_feed: true, ..for_staff("News", "https://example.com/?a&b") }));
+    request(&world, &Create { bookmark: for_staff("Again", ROOM) });
+    request(&world, &Create { bookmark: Bookmark { is_feed: true, ..for_staff("News", "https://example.com/?a&b") } });
     world.forget_caches();
     let list = assert_reads(&juliet, "'result' desk@ name='Desk' autojoin='true' !Again !<nick");
     assert!(list.contains("url='https://example.com/?a&amp;b' rss='true'"), "{list}");
@@ -99,11 +100,11 @@ fn last_item_has_shared_bookmarks_with_or_without_a_stored_list() {
 fn nickname_comes_from_the_vcard_or_the_address() {
     let world = world("");
     let [juliet, _] = juliet_and_romeo(&world);
-    request(&world, &Update(Bookmark { nickname: Nickname::FullName, ..desk() }));
+    request(&world, &Update { bookmark: Bookmark { nickname: Nickname::FullName, ..desk() } });
     assert_reads(&juliet, "desk@ !<nick");
     assert_accepted(&juliet, "<vCard xmlns='vcard-temp'><FN>Capulet</FN></vCard>");
     assert_reads(&juliet, "<nick>Capulet<");
-    request(&world, &Update(Bookmark { nickname: Nickname::Username, ..desk() }));
+    request(&world, &Update { bookmark: Bookmark { nickname: Nickname::Username, ..desk() } });
     assert_reads(&juliet, "<nick>juliet<");
 }
 
@@ -142,7 +143,7 @@ fn own_bookmark_wins_and_outlives_the_shared_one() {
     let same = storage(&format!("<conference name='Desk' autojoin='true' jid='{ROOM}'/>"));
     assert_accepted(&juliet, &private_storage_query(&same));
     let sessions = listeners(&world, JULIET);
-    request(&world, &Delete("Desk".into()));
+    request(&world, &Delete { name: "Desk".into() });
     sessions.iter().for_each(|it| it.receives_nothing());
     assert_reads(&juliet, "Desk");
 }
@@ -178,15 +179,15 @@ fn only_affected_accounts_are_notified_of_a_change() {
     assert_told(&romeo, Some("Desk"));
     remove_members(&world, "Staff", &["romeo"]);
     assert_told(&romeo, None);
-    request(&world, &Update(Bookmark { is_for_everybody: true, ..desk() }));
+    request(&world, &Update { bookmark: Bookmark { is_for_everybody: true, ..desk() } });
     assert_told(&romeo, Some("Desk"));
-    request(&world, &Update(desk()));
+    request(&world, &Update { bookmark: desk() });
     assert_told(&romeo, None);
-    request(&world, &Update(Bookmark { label: Some("Help".into()), ..desk() }));
+    request(&world, &Update { bookmark: Bookmark { label: Some("Help".into()), ..desk() } });
     assert_told(&juliet, Some("Help"));
-    request(&world, &Update(for_staff("Desk", "mailto:help@example.com")));
+    request(&world, &Update { bookmark: for_staff("Desk", "mailto:help@example.com") });
     assert_receives(&juliet[0], &["<retract desk@"]);
-    request(&world, &Update(desk()));
+    request(&world, &Update { bookmark: desk() });
     world.forget_received();
     delete_group(&world, "Staff");
     assert_told(&juliet, None);
@@ -207,7 +208,7 @@ fn readers_of_an_open_node_get_no_shared_bookmarks() {
         assert_iq_response(actor, "get", JULIET, &items_request(LEGACY_NODE), pattern);
     }
     send_iq(&juliet, "set", "", &publish);
-    request(&world, &Create(for_staff("News", "https://example.com/")));
+    request(&world, &Create { bookmark: for_staff("News", "https://example.com/") });
     assert_receives(&juliet, &["'result'", "own@ desk@", "own@ desk@ News"]);
     assert_receives(&romeo, &["own@ !desk@"]);
 }
@@ -216,7 +217,8 @@ fn readers_of_an_open_node_get_no_shared_bookmarks() {
 fn bookmark_follows_a_rename_and_reused_names_inherit_nothing() {
     let world = world("");
     let ([juliet, romeo], [paris]) = (juliet_and_romeo(&world), online_users(&world, ["paris"]));
-    request(&world, &Update(Bookmark { accounts: [Jid::parse("paris@example.com").unwrap()].into(), ..desk() }));
+    let bookmark = Bookmark { accounts: [Jid::parse("paris@example.com").unwrap()].into(), ..desk() };
+    request(&world, &Update { bookmark });
     delete_group(&world, "Staff");
     create_group(&world, "Staff", Sharing::Nobody, &["juliet"]);
     assert_reads(&juliet, "!desk@");
@@ -233,15 +235,16 @@ fn bookmark_follows_a_rename_and_reused_names_inherit_nothing() {
 fn invalid_bookmark_is_refused() {
     let world = world("");
     let [juliet, _] = juliet_and_romeo(&world);
-    for (invalid, reason) in [
-        (Create(desk()), "exists already"),
-        (Create(for_staff("", ROOM)), "1 to 255 bytes"),
-        (Update(Bookmark { groups: ["Typo".into()].into(), ..desk() }), "no group"),
-        (Update(Bookmark { accounts: [Jid::parse("typo@example.com").unwrap()].into(), ..desk() }), "not an account"),
-        (Update(Bookmark { target: Target::Url("https://example.com/".into()), ..desk() }), "only to a room"),
-    ] {
-        assert!(try_request(&world, &invalid).unwrap_err().to_string().contains(reason), "{reason}");
-    }
+    let refuses = |invalid: &dyn ShardRequest<Response = ()>, reason: &str| {
+        assert!(try_request(&world, invalid).unwrap_err().to_string().contains(reason), "{reason}");
+    };
+    refuses(&Create { bookmark: desk() }, "exists already");
+    refuses(&Create { bookmark: for_staff("", ROOM) }, "1 to 255 bytes");
+    refuses(&Update { bookmark: Bookmark { groups: ["Typo".into()].into(), ..desk() } }, "no group");
+    let accounts = [Jid::parse("typo@example.com").unwrap()].into();
+    refuses(&Update { bookmark: Bookmark { accounts, ..desk() } }, "not an account");
+    let target = Target::Url("https://example.com/".into());
+    refuses(&Update { bookmark: Bookmark { target, ..desk() } }, "only to a room");
     for address in ["", "example.com", "desk@rooms.example.com/nick", "JavaScript:go()", "https://a/\nb"] {
         assert!(Target::parse(address).is_err(), "{address}");
     }

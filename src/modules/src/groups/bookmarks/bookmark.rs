@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use vesta_engine::shard_request::Encoded;
 use vesta_notice::Notice;
 use vesta_xmpp::{BareJid, Element, Jid};
 
@@ -143,12 +144,14 @@ impl Bookmark {
             .with_optional("everybody", self.is_for_everybody.then_some("true"))
             .with_children(self.groups.iter().map(|name| Element::new(NAMESPACE, "group").with("name", name)))
     }
+}
 
-    pub(crate) fn to_element(&self) -> Element {
+impl Encoded for Bookmark {
+    fn encode(&self) -> Element {
         self.to_element_without_accounts().with_child(member_list("accounts", &self.accounts))
     }
 
-    pub(crate) fn parse(element: &Element) -> Option<Self> {
+    fn decode(element: &Element) -> Option<Self> {
         let has = |name| element.attribute(name).is_some();
         let nickname = NICKNAME_VALUES.iter().find(|it| Some(it.1) == element.attribute("nickname"));
         let groups = element.children().filter(|it| it.name() == "group");

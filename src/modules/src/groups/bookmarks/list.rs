@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use vesta_engine::shard_request::Encoded;
 use vesta_engine::store::Change;
 use vesta_engine::{Store, StoreError};
 use vesta_notice::Notice;
@@ -96,7 +97,7 @@ impl BookmarkList {
         if key == VERSION_KEY {
             self.version = Some(value);
         } else if key.starts_with(ENTRY_KEY_PREFIX) {
-            let bookmark = Bookmark::parse(&Element::parse(&value).ok()?)?;
+            let bookmark = Bookmark::decode(&Element::parse(&value).ok()?)?;
             self.by_name.insert(bookmark.name.clone(), Arc::new(bookmark));
         } else if let Some(account) = key.strip_prefix(ACCOUNT_KEY_PREFIX) {
             let account = Jid::from_prepared(account).ok()?;

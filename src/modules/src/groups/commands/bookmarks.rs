@@ -3,6 +3,7 @@
 use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use vesta_engine::shard_request::ShardRequest;
 use vesta_management::Role::{UserManager, Viewer};
 use vesta_management::coded::{ErrorKind, Result, none_if_not_found};
 use vesta_management::list::{Listing, Page};
@@ -13,7 +14,7 @@ use vesta_xmpp::BareJid;
 
 use super::groups::{Group, parse_account};
 use crate::groups::bookmarks::list::{BookmarkList, account_key, bookmarks_address};
-use crate::groups::bookmarks::requests::BookmarkRequest;
+use crate::groups::bookmarks::requests;
 use crate::groups::bookmarks::{Bookmark, Nickname, Target};
 
 pub(super) fn declare(it: &mut Declarations) {
@@ -77,8 +78,8 @@ impl OneBookmark {
         self.require(read_list(call, &self.domain).await?.by_name.get(&self.name).map(|it| Bookmark::clone(it)))
     }
 
-    async fn send_request(&self, call: &CommandContext, request: BookmarkRequest) -> Result<()> {
-        let answer = call.exchange(&resolve_entity(call, &self.domain)?, true, request.to_element()).await;
+    async fn send_request(&self, call: &CommandContext, request: impl ShardRequest) -> Result<()> {
+        let answer = call.request(&resolve_entity(call, &self.domain)?, request).await;
         self.require(none_if_not_found(answer)?).map(drop)
     }
 }
@@ -227,13 +228,13 @@ impl WholeBookmark {
 
 async fn replace(call: CommandContext, input: WholeBookmark) -> Result<Saved<Details>> {
     let (bookmark, subject) = input.parse()?;
-    subject.send_request(&call, BookmarkRequest::Update(bookmark.clone())).await?;
+    subject.send_request(&call, requests::Update { bookmark: bookmark.clone() }).await?;
     saved(false, subject.domain, &bookmark)
 }
 
 async fn create(call: CommandContext, input: WholeBookmark) -> Result<Saved<Details>> {
     let (bookmark, subject) = input.parse()?;
-    subject.send_request(&call, BookmarkRequest::Create(bookmark.clone())).await?;
+    subject.send_request(&call, requests::Create { bookmark: bookmark.clone() }).await?;
     saved(true, subject.domain, &bookmark)
 }
 
@@ -254,11 +255,11 @@ async fn update(call: CommandContext, Update { subject, target, fields }: Update
         current.target = parse_target(&target)?;
     }
     let bookmark = fields.apply_to(current, &subject.domain)?;
-    subject.send_request(&call, BookmarkRequest::Update(bookmark.clone())).await?;
+    subject.send_request(&call, requests::Update { bookmark: bookmark.clone() }).await?;
     saved(false, subject.domain, &bookmark)
 }
 
 async fn delete(call: CommandContext, subject: OneBookmark) -> Result<Done> {
-    subject.send_request(&call, BookmarkRequest::Delete(subject.name.clone())).await?;
+    subject.send_request(&call, requests::Delete { name: subject.name.clone() }).await?;
     done!("bookmark-deleted", "Deleted the bookmark {name:?}.", name = subject.name)
 }

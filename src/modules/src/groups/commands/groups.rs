@@ -13,7 +13,7 @@ use vesta_management::list::{Listing, Page};
 use vesta_management::personal_data::{Export, PersonalData};
 use vesta_management::types::{Domain, Done, OneAccount, Properties, Saved, mark_fields_unchanged_if_omitted};
 use vesta_management::{CommandContext, Database, Declarations};
-use vesta_xmpp::{BareJid, Element, Jid};
+use vesta_xmpp::{BareJid, Jid};
 
 use super::sharing_fields::{SharedWith, SharingFields};
 use super::{bookmarks, description, rights};
@@ -105,15 +105,9 @@ pub(crate) fn declare(it: &mut Declarations) {
 async fn publish_interrupted_changes(call: CommandContext, host: BareJid) -> Result<()> {
     let (service, mut outcome) = (resolve_group_address(&call, host.as_str(), None)?, Ok(()));
     for (group, _) in stored_values(call.database(), service.domain(), PENDING_CHANGE_KEY).await? {
-        outcome = outcome.and(call.exchange(&group, true, Request::Publish.to_element()).await.map(drop));
+        outcome = outcome.and(call.request(&group, Request::Publish).await);
     }
     outcome
-}
-
-async fn read_headers(call: &CommandContext, domain: &Domain) -> Result<Vec<Header>> {
-    let service = resolve_group_address(call, domain.as_str(), None)?;
-    let values = stored_values(call.database(), service.domain(), GROUP_KEY).await?;
-    values.iter().map(|(_, value)| Ok(Header::parse(&parse_stored_xml(value)?))).collect()
 }
 
 struct GroupPersonalData;
@@ -167,9 +161,9 @@ impl Group {
         rights::check(call, self.domain.as_str(), &self.name, &self.address(call)?, request).await
     }
 
-    async fn send_request(&self, call: &CommandContext, request: Request) -> Result<Element> {
+    async fn send_request(&self, call: &CommandContext, request: Request) -> Result<()> {
         self.check_permitted(call, &request).await?;
-        let answer = none_if_not_found(call.exchange(&self.address(call)?, true, request.to_element()).await)?;
+        let answer = none_if_not_found(call.request(&self.address(call)?, request).await)?;
         answer.ok_or_else(|| ErrorKind::NotFound.because(no_group(&self.name)))
     }
 
@@ -260,14 +254,15 @@ impl Group {
     pub async fn delete(&self, call: &CommandContext) -> Result<()> {
         self.header(call).await?;
         self.check_permitted(call, &Request::Delete).await?;
-        for Header { name, label, mut sharing, .. } in read_headers(call, &self.domain).await? {
+        let service = resolve_group_address(call, self.domain.as_str(), None)?;
+        for Header { name, label, mut sharing, .. } in Header::read_all(call.database(), &service).await? {
             if let Sharing::Groups(viewers) = &mut sharing
                 && viewers.remove(&self.name)
             {
                 none_if_not_found(self.sibling(&name).send_request(call, Request::Configure { label, sharing }).await)?;
             }
         }
-        self.send_request(call, Request::Delete).await.map(drop)
+        self.send_request(call, Request::Delete).await
     }
 }
 

@@ -3,57 +3,51 @@
 use std::collections::BTreeSet;
 
 use vesta_engine::StoreError;
-use vesta_engine::hooks::{Context, IqAnswer};
+use vesta_engine::hooks::Context;
 use vesta_engine::roster::Audience;
+use vesta_engine::shard_request::{Children, Encoded};
 use vesta_engine::store::Change;
-use vesta_xmpp::{Element, StanzaError};
+use vesta_xmpp::StanzaError;
 
-use crate::entity::parse_stored_xml;
+use crate::entity::decode_stored;
 use crate::groups::bookmarks::list::{BookmarkList, bookmarks_address};
-use crate::groups::bookmarks::requests::BookmarkRequest;
+use crate::groups::bookmarks::requests::ForgetGroup;
 use crate::groups::bookmarks::{Bookmark, CHANGE_SIGNAL};
 use crate::groups::cache::{GroupCache, HostGroups};
-use crate::groups::publish::{PENDING_CHANGE_KEY, led_shards, tell_other_routers, unreachable_router_error};
-use crate::groups::requests::NAMESPACE;
+use crate::groups::publish::{PENDING_CHANGE_KEY, tell_other_routers, unreachable_router_error};
+use crate::groups::requests::{BookmarksChanged, NAMESPACE};
 use crate::groups::stored::LoadedGroup;
 
-/// The name of the request that makes a router [`reload`].
-pub(crate) const RELOAD_REQUEST: &str = "bookmarks-changed";
-
-/// Applies a change on this router, and answers with the shards that need not be told any more.
-pub(crate) async fn reload(context: &Context<'_>, cache: &GroupCache) -> IqAnswer {
-    cache.current(context).await?.reload_bookmarks(context).await?;
-    Ok(Some(led_shards(context)))
+vesta_engine::encoded! {
+    pub(crate) in NAMESPACE;
+    /// The earlier versions of bookmarks that clients may still show. That of a new bookmark has no recipients.
+    #[derive(Default)]
+    PendingChanges = "before" { earlier: Vec<Bookmark> = Children }
 }
-
-/// The earlier versions of bookmarks that clients may still show. That of a new bookmark has no recipients.
-#[derive(Default)]
-pub(crate) struct PendingChanges(Vec<Bookmark>);
 
 impl PendingChanges {
     pub(crate) async fn read(context: &Context<'_>) -> Result<Option<Self>, StoreError> {
         let value = context.store().data(&context.account.jid, PENDING_CHANGE_KEY).await?;
-        value.map(|it| Ok(Self(parse_stored_xml(&it)?.children().filter_map(Bookmark::parse).collect()))).transpose()
+        value.map(|it| decode_stored(&it)).transpose()
     }
 
     /// Adds a change, and returns the write that stores the record.
     pub(crate) fn record(&mut self, before: &BookmarkList, after: &BookmarkList) -> Change {
         let changed = before.by_name.values().filter(|it| after.by_name.get(&it.name) != Some(*it));
-        self.0.extend(changed.map(|it| Bookmark::clone(it)));
+        self.earlier.extend(changed.map(|it| Bookmark::clone(it)));
         let created = after.by_name.values().filter(|it| !before.contains(&it.name));
-        self.0.extend(created.map(|it| Bookmark::new(it.name.clone(), it.target.clone())));
-        let record = Element::new(NAMESPACE, "before").with_children(self.0.iter().map(Bookmark::to_element));
-        Change::DataPut { key: PENDING_CHANGE_KEY.into(), value: record.to_bytes("") }
+        self.earlier.extend(created.map(|it| Bookmark::new(it.name.clone(), it.target.clone())));
+        Change::DataPut { key: PENDING_CHANGE_KEY.into(), value: self.encode().to_bytes("") }
     }
 
     pub(crate) async fn publish(&self, context: &mut Context<'_>, cache: &GroupCache) -> Result<(), StanzaError> {
         let groups = cache.current(context).await?;
         groups.reload_bookmarks(context).await?;
         // During a rolling upgrade, the upgraded routers compare versions every second instead.
-        let has_told_routers = context.has_routers_before_version_7()
-            || tell_other_routers(context, &Element::new(NAMESPACE, RELOAD_REQUEST)).await;
+        let has_told_routers =
+            context.has_routers_before_version_7() || tell_other_routers(context, &BookmarksChanged {}).await;
         let list = groups.bookmarks();
-        for before in &self.0 {
+        for before in &self.earlier {
             let mut to = recipients(context, &groups, before);
             if let Some(after) = list.by_name.get(&before.name) {
                 let (current, is_edited) = (recipients(context, &groups, after), !after.looks_like(before));
@@ -104,6 +98,9 @@ pub(crate) async fn signal_moved_members(
 /// Removes a deleted group from the bookmarks. The cache cannot tell whether that is needed: a bookmark may be being saved right now.
 pub(crate) async fn forget_group(context: &Context<'_>, name: &str) -> Result<(), StanzaError> {
     let Some(entity) = bookmarks_address(&context.host.domain) else { return Ok(()) };
-    let request = BookmarkRequest::ForgetGroup(name.to_owned()).to_element();
-    context.send_admin_iq(&entity, request).await.map(drop).map_err(|_| unreachable_router_error())
+    context
+        .ask_shard(&entity, ForgetGroup { name: name.into() })
+        .await
+        .map(drop)
+        .map_err(|_| unreachable_router_error())
 }

@@ -6,16 +6,17 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::future::join_all;
-use vesta_engine::hooks::{Context, IqAnswer};
+use vesta_engine::hooks::Context;
+use vesta_engine::shard_request::ShardRequest;
 use vesta_engine::store::Change;
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{Element, Jid, StanzaError};
+use vesta_xmpp::{Jid, StanzaError};
 
 use super::bookmarks::{forget_group, signal_moved_members};
 use super::notices;
-use crate::entity::{attribute_or_empty, hash_name, parse_stored_xml, values_by_account};
+use crate::entity::{hash_name, read_xml, values_by_account};
 use crate::groups::cache::GroupCache;
-use crate::groups::requests::{NAMESPACE, member_list, members_of};
+use crate::groups::requests::{GroupChanged, LedShards, NAMESPACE, member_list, members_of};
 use crate::groups::stored::{Header, LoadedGroup, read_members};
 
 pub(crate) const PENDING_CHANGE_KEY: &str = "group-change";
@@ -39,31 +40,6 @@ pub(crate) fn unreachable_router_error() -> StanzaError {
     StanzaError::new(Condition::ResourceConstraint).with_text(text)
 }
 
-/// The request that tells a router or a room of a change.
-pub(crate) struct GroupChanged {
-    pub(crate) name: String,
-    pub(crate) is_deleted: bool,
-}
-
-impl GroupChanged {
-    fn to_element(&self) -> Element {
-        Element::new(NAMESPACE, "changed")
-            .with("name", &self.name)
-            .with_optional("deleted", self.is_deleted.then_some("true"))
-    }
-
-    pub(crate) fn parse(payload: &Element) -> Option<Self> {
-        let (name, is_deleted) = (attribute_or_empty(payload, "name"), payload.attribute("deleted").is_some());
-        payload.is(NAMESPACE, "changed").then_some(Self { name, is_deleted })
-    }
-
-    /// Applies the change on this router, and answers with the shards that need not be told any more.
-    pub(crate) async fn apply(&self, context: &Context<'_>, cache: &GroupCache) -> IqAnswer {
-        cache.current(context).await?.reload(context, &self.name).await?;
-        Ok(Some(led_shards(context)))
-    }
-}
-
 /// The difference between a stored group and its previous version.
 #[derive(Default)]
 pub(crate) struct PendingChange {
@@ -85,10 +61,8 @@ impl PendingChange {
     }
 
     pub(crate) async fn read(context: &Context<'_>) -> Result<Option<Self>, StanzaError> {
-        let Some(value) = context.store().data(&context.account.jid, PENDING_CHANGE_KEY).await? else {
-            return Ok(None);
-        };
-        let record = parse_stored_xml(&value)?;
+        let record = read_xml(context.store(), &context.account.jid, PENDING_CHANGE_KEY).await?;
+        let Some(record) = record else { return Ok(None) };
         let list = |name| record.child(NAMESPACE, name).map_or(Ok(BTreeSet::new()), members_of);
         Ok(Some(Self {
             before: Header::parse(&record),
@@ -112,7 +86,7 @@ impl PendingChange {
         if context.has_routers_before_version_7() {
             signal_members(context, &before, &after);
         } else {
-            let has_told_routers = tell_other_routers(context, &event.to_element()).await;
+            let has_told_routers = tell_other_routers(context, &event).await;
             let notices = notices::plan(&groups.index(), &before, &after, &self.renamed);
             for (mut to, notice) in notices {
                 to.exceptions.retain(|it| it.domain() == context.host.domain);
@@ -138,27 +112,23 @@ impl PendingChange {
     }
 }
 
-/// The answer to a request from [`tell_other_routers`].
-pub(crate) fn led_shards(context: &Context<'_>) -> Element {
-    Element::new(NAMESPACE, "shards")
-        .with_text(Vec::from_iter(context.led_shards().iter().map(u32::to_string)).join(" "))
-}
-
 /// Sends a request to the groups service once on each other router that leads a shard. Returns whether all have answered.
-pub(crate) async fn tell_other_routers(context: &Context<'_>, request: &Element) -> bool {
+pub(crate) async fn tell_other_routers(
+    context: &Context<'_>,
+    request: &(impl ShardRequest<Response = LedShards> + Clone),
+) -> bool {
     let mut remaining: BTreeMap<u32, _> = (0..).zip(context.shard_addresses(context.account.jid.domain())).collect();
-    let mut answer = led_shards(context);
+    let mut told = context.led_shards();
     loop {
-        for shard in answer.text().split(' ').filter_map(|shard| shard.parse().ok()) {
+        for shard in told {
             remaining.remove(&shard);
         }
         let Some((_, address)) = remaining.pop_first() else { return true };
-        match context.send_admin_iq(&address, request.clone()).await {
-            Ok(Some(shards)) => answer = shards,
+        match context.ask_shard(&address, request.clone()).await {
+            Ok(Some(LedShards(shards))) => told = shards,
             // Ask the rest together, because each shard without a leader takes a timeout.
             _ => {
-                let requests =
-                    remaining.values().chain([&address]).map(|it| context.send_admin_iq(it, request.clone()));
+                let requests = remaining.values().chain([&address]).map(|it| context.ask_shard(it, request.clone()));
                 return join_all(Vec::from_iter(requests)).await.iter().all(|answer| matches!(answer, Ok(Some(_))));
             }
         }
@@ -172,8 +142,7 @@ async fn tell_rooms(context: &Context<'_>, event: &GroupChanged) -> Result<bool,
         for rooms in
             values_by_account(context, service, &reference_key(&event.name)).await?.chunks(CONCURRENT_ROOMS_MAX)
         {
-            let requests =
-                Vec::from_iter(rooms.iter().map(|(room, _)| context.send_admin_iq(room, event.to_element())));
+            let requests = Vec::from_iter(rooms.iter().map(|(room, _)| context.ask_shard(room, event.clone())));
             has_told_all &= join_all(requests).await.iter().all(Result::is_ok);
         }
     }

@@ -24,7 +24,7 @@ pub(super) async fn administer(
 ) -> Result<(), StanzaError> {
     let before = BookmarkList::read(context.store(), &context.account.jid).await?;
     let mut after = before.clone();
-    match BookmarkRequest::parse(payload)? {
+    match BookmarkRequest::decode(true, payload) {
         Some(request) => change_bookmarks(context, &mut after, request).await?,
         None => change_accounts(&mut after, Request::parse(payload)?)?,
     }
@@ -49,18 +49,18 @@ async fn change_bookmarks(
     request: BookmarkRequest,
 ) -> Result<(), StanzaError> {
     match request {
-        BookmarkRequest::Create(_) if context.has_routers_before_version_7() => Err(upgrade_pending_error()),
-        BookmarkRequest::Create(bookmark) if list.contains(&bookmark.name) => {
+        BookmarkRequest::Create { .. } if context.has_routers_before_version_7() => Err(upgrade_pending_error()),
+        BookmarkRequest::Create { bookmark } if list.contains(&bookmark.name) => {
             Err(context
                 .refusal(Condition::Conflict, notice!("bookmark-exists", "the bookmark exists already").at("name")))
         }
-        BookmarkRequest::Update(bookmark) if !list.contains(&bookmark.name) => Err(Condition::ItemNotFound.into()),
-        BookmarkRequest::Create(bookmark) | BookmarkRequest::Update(bookmark) => {
+        BookmarkRequest::Update { bookmark } if !list.contains(&bookmark.name) => Err(Condition::ItemNotFound.into()),
+        BookmarkRequest::Create { bookmark } | BookmarkRequest::Update { bookmark } => {
             check_new_recipients(context, list.by_name.get(&bookmark.name), &bookmark).await?;
             list.insert(bookmark).map_err(|cause| context.refusal(Condition::BadRequest, cause))
         }
-        BookmarkRequest::Delete(name) => list.by_name.remove(&name).map(drop).ok_or(Condition::ItemNotFound.into()),
-        BookmarkRequest::ForgetGroup(name) => {
+        BookmarkRequest::Delete { name } => list.by_name.remove(&name).map(drop).ok_or(Condition::ItemNotFound.into()),
+        BookmarkRequest::ForgetGroup { name } => {
             for bookmark in list.by_name.values_mut().filter(|it| it.groups.contains(&name)) {
                 Arc::make_mut(bookmark).groups.remove(&name);
             }

@@ -6,19 +6,20 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use vesta_engine::hooks::{AccountError, Context, IqAnswer};
 use vesta_engine::service::{Service, is_service_itself};
+use vesta_engine::shard_request::Encoded;
 use vesta_engine::store::Change;
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{Element, Envelope, Jid, StanzaError};
+use vesta_xmpp::{Envelope, Jid, StanzaError};
 
 use super::{bookmarks, names};
-use crate::entity::{hash_name, parse_stored_xml, values_by_account};
+use crate::entity::{hash_name, payload_of, values_by_account};
 use crate::groups::bookmarks::list as bookmark_list;
-use crate::groups::publish::{GroupChanged, PendingChange, upgrade_pending_error};
-use crate::groups::requests::{NAMESPACE, Request, member_list};
+use crate::groups::publish::{PendingChange, upgrade_pending_error};
+use crate::groups::requests::{LedShards, NAMESPACE, Request, RouterRequest, group_list, member_list};
 use crate::groups::stored::{
     DELEGATED_KEY, GROUP_KEY, Header, LoadedGroup, Sharing, check_name, group_address, member_key, not_an_account,
 };
-use crate::groups::{Groups, UNSHARED_MEMBERS_MAX, publish};
+use crate::groups::{Groups, UNSHARED_MEMBERS_MAX};
 use crate::refusal::respond;
 
 #[async_trait]
@@ -28,20 +29,17 @@ impl Service for Groups {
     }
 
     async fn administer(&self, context: &mut Context<'_>, request: &Arc<Envelope>) -> IqAnswer {
-        let payload = request
-            .payload_element()
-            .ok()
-            .flatten()
-            .filter(|it| it.namespace() == NAMESPACE)
-            .ok_or(Condition::BadRequest)?;
+        let payload = payload_of(request).filter(|it| it.namespace() == NAMESPACE).ok_or(Condition::BadRequest)?;
         if is_service_itself(&context.account.jid) {
-            return list(context).await;
+            return Ok(Some(group_list(&Header::read_all(context.store(), &context.account.jid).await?)));
         }
-        if let Some(event) = GroupChanged::parse(&payload) {
-            return event.apply(context, &self.cache).await;
-        }
-        if payload.name() == publish::bookmarks::RELOAD_REQUEST {
-            return publish::bookmarks::reload(context, &self.cache).await;
+        if let Some(request) = RouterRequest::decode(true, &payload) {
+            let groups = self.cache.current(context).await?;
+            match request {
+                RouterRequest::GroupChanged { name, .. } => drop(groups.reload(context, &name).await?),
+                RouterRequest::BookmarksChanged {} => groups.reload_bookmarks(context).await?,
+            }
+            return Ok(Some(LedShards(context.led_shards()).encode()));
         }
         context.wait_for_fence().await?;
         if context.account.jid.local() == Some(bookmark_list::ENTITY_NAME) {
@@ -82,18 +80,10 @@ impl Service for Groups {
         let mut holders = values_by_account(context, domain, &member_key(account)).await?;
         holders.extend(values_by_account(context, domain, &bookmark_list::account_key(account)).await?);
         for (holder, _) in holders {
-            context.send_admin_iq(&holder, Request::Remove([account.clone()].into()).to_element()).await?;
+            context.ask_shard(&holder, Request::Remove([account.clone()].into())).await?;
         }
         Ok(())
     }
-}
-
-async fn list(context: &Context<'_>) -> IqAnswer {
-    let mut list = Element::new(NAMESPACE, "list");
-    for (_, value) in values_by_account(context, context.account.jid.domain(), GROUP_KEY).await? {
-        list.push(Header::parse(&parse_stored_xml(&value)?).to_element(NAMESPACE));
-    }
-    Ok(Some(list))
 }
 
 impl Groups {

@@ -50,12 +50,7 @@ impl VCardExtension for Groups {
             if group.roster.names.get(&member).map_or("", String::as_str) != name
                 && let Some(address) = group_address(&context.host.domain, Some(&group.header.name))
             {
-                context
-                    .send_admin_iq(
-                        &address,
-                        Request::SetName { member: member.clone(), name: name.clone() }.to_element(),
-                    )
-                    .await?;
+                context.ask_shard(&address, Request::SetName { member: member.clone(), name: name.clone() }).await?;
             }
         }
         Ok(())

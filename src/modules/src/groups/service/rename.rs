@@ -8,6 +8,7 @@ use vesta_engine::DeliveryClass;
 use vesta_engine::hooks::{Context, Flow, Hook};
 use vesta_engine::rename::Rename;
 use vesta_engine::service::Service;
+use vesta_engine::shard_request::ShardRequest;
 use vesta_engine::store::Change;
 use vesta_management::CommandContext;
 use vesta_xmpp::{Envelope, IqType, Jid, PresenceType, StanzaError, StanzaType};
@@ -38,8 +39,7 @@ impl Groups {
         let has_bookmarks = context.account.jid.local() == Some(ENTITY_NAME);
         if has_bookmarks || Header::read(context.store(), &context.account.jid).await?.is_some() {
             let request = Request::Replace { old: rename.old.clone().into(), new: rename.new.clone().into() };
-            self.administer(context, &Arc::new(Envelope::iq(IqType::Set, "rename", Some(&request.to_element()))))
-                .await?;
+            self.administer(context, &Arc::new(Envelope::iq(IqType::Set, "rename", Some(&request.to_iq().1)))).await?;
         }
         Ok(())
     }
