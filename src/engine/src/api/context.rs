@@ -62,6 +62,12 @@ impl<'a> Context<'a> {
         notice.into()
     }
 
+    /// An error's text, with the code of the notice that has [explained](Context::explain) it, if any.
+    pub fn notice_of(&self, text: String) -> Notice {
+        let explanation = self.explanation.and_then(OnceLock::get).filter(|it| text.ends_with(it.english()));
+        explanation.cloned().unwrap_or_default().reworded(|_| text)
+    }
+
     /// A stanza error whose text is [explained](Context::explain).
     pub fn refusal(&self, condition: Condition, notice: Notice) -> StanzaError {
         StanzaError::new(condition).with_text(self.explain(notice))

@@ -47,7 +47,7 @@ fn read_bookmark(context: &mut Context<'_>, row: &Row<'_>) -> RowResult<Bookmark
     let target = match (row.text("bookmarktype").trim(), Target::parse(&address)) {
         ("group_chat", Ok(target @ Target::Room(_))) | ("url", Ok(target @ Target::Url(_))) => target,
         ("group_chat", _) => return Err("the room's address is invalid".into()),
-        ("url", Err(reason)) if address.is_empty() || address.contains(':') => return Err(reason.into()),
+        ("url", Err(reason)) if address.is_empty() || address.contains(':') => return Err(reason.english().into()),
         ("url", _) => {
             report.record_changed(KIND, name, "the URL had no scheme, and now starts with http://");
             Target::Url(format!("http://{address}"))

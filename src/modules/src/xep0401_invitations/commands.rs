@@ -11,11 +11,11 @@ use vesta_management::list::Page;
 use vesta_management::personal_data::{Erasure, PersonalData};
 use vesta_management::types::{Address, Domain, Done, OneDomain};
 use vesta_management::{CommandContext, Declarations};
-use vesta_xmpp::{BareJid, Element, Jid};
+use vesta_xmpp::{BareJid, Jid};
 
-use super::tokens::{DeleteUnusableInvitations, KEY_PREFIX, NAMESPACE, token_store_address};
-use crate::entity::{attribute_or_empty, parse_stored_xml};
-use crate::erasure::refers_to;
+use super::requests::{self, Create, Issued, List, Revoke, Terms};
+use super::tokens::{DeleteUnusableInvitations, KEY_PREFIX, token_store_address};
+use crate::entity::decode_stored;
 
 pub(crate) fn declare_commands(declarations: &mut Declarations) {
     declarations.define(
@@ -46,12 +46,9 @@ impl PersonalData for AccountInvitations {
         let account = &erasure.account;
         let Some(service) = token_store_address(account.domain()) else { return Ok(()) };
         for (key, value) in call.database().data_with_prefix(&service, KEY_PREFIX).await? {
-            let invitation = parse_stored_xml(&value)?;
-            let is_for_name = |name| invitation.attribute(name).is_some_and(|it| Some(it) == account.local());
-            if is_for_name("username")
-                || is_for_name("claimed")
-                || ["creator", "issuer"].into_iter().any(|role| refers_to(&invitation, role, account))
-            {
+            let requests::Invitation { terms, claimed, .. } = decode_stored(&value)?;
+            let is_for_name = terms.username.iter().chain(&claimed).any(|name| account.local() == Some(name));
+            if is_for_name || [terms.creator, terms.issuer].contains(&Some(account.clone())) {
                 call.database().delete_uncached_value(&service, &key).await?;
             }
         }
@@ -59,15 +56,10 @@ impl PersonalData for AccountInvitations {
     }
 }
 
-async fn call_service(call: &CommandContext, host: &str, request: Element) -> Result<Element> {
+fn service(call: &CommandContext, host: &str) -> Result<BareJid> {
     call.require_host(host)?;
-    call.exchange(
-        &token_store_address(host)
-            .ok_or_else(|| invalid!("invitation-domain-too-long", "the domain is too long to have invitations"))?,
-        true,
-        request,
-    )
-    .await
+    token_store_address(host)
+        .ok_or_else(|| invalid!("invitation-domain-too-long", "the domain is too long to have invitations"))
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -80,16 +72,11 @@ struct Invitation {
 }
 
 async fn list_invitations(call: CommandContext, OneDomain { domain }: OneDomain) -> Result<Page<Invitation>> {
-    let invitation = |it: &Element| {
-        let [id, user_name, creator, expires] =
-            ["id", "username", "creator", "expires"].map(|name| attribute_or_empty(it, name));
-        Invitation { id, user_name, creator, expires }
+    let row = |requests::Invitation { id, expires, terms, .. }| {
+        let creator = terms.creator.map(|it| it.to_string()).unwrap_or_default();
+        Invitation { id, user_name: terms.username.unwrap_or_default(), creator, expires }
     };
-    Ok(call_service(&call, domain.as_str(), Element::new(NAMESPACE, "list"))
-        .await?
-        .children()
-        .map(invitation)
-        .collect())
+    Ok(call.request(&service(&call, domain.as_str())?, List {}).await?.invitations.into_iter().map(row).collect())
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -133,23 +120,13 @@ async fn invite(call: CommandContext, Invited { invited, user_name }: Invited) -
     };
     // An invitation must not create an account that the configuration names as an administrator.
     call.require_may_manage(&invited.to_bare()).await?;
-    let request = Element::new(NAMESPACE, "create").with("account", "true").with_optional("username", invited.local());
-    let request = match call.caller_identity() {
-        Some((issuer, generation)) => {
-            request.with("issuer", issuer.as_str()).with("generation", generation.0.to_string())
-        }
-        None => request,
-    };
-    let request = match call.caller_token() {
-        Some((hash, expiry)) => request.with("api-token", hash).with("not-after", expiry.0.to_string()),
-        None => request,
-    };
-    let answer = call_service(&call, invited.domain(), request).await?;
-    Ok(Link {
-        link: answer.attribute("uri").ok_or_else(|| ErrorKind::Invalid.because(answer.text()))?.into(),
-        url: answer.attribute("url").map(str::to_owned),
-        expires: attribute_or_empty(&answer, "expires"),
-    })
+    let (issuer, generation) = call.caller_identity().map(|(issuer, it)| (issuer.clone(), it.0)).unzip();
+    let (api_token, not_after) = call.caller_token().map(|(hash, expiry)| (hash.to_owned(), expiry.0)).unzip();
+    let username = invited.local().map(str::to_owned);
+    let terms = Terms { allows_account: true, username, issuer, generation, api_token, ..Terms::default() };
+    let creation = call.request(&service(&call, invited.domain())?, Create { terms, not_after }).await?;
+    let Issued { invitation, uri, url } = creation.0.map_err(|notice| ErrorKind::Invalid.because(notice))?;
+    Ok(Link { link: uri, url, expires: invitation.expires })
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -161,10 +138,7 @@ struct OneInvitation {
 }
 
 async fn revoke(call: CommandContext, OneInvitation { domain, id }: OneInvitation) -> Result<Done> {
-    call.require_host(domain.as_str())?;
-    let revoked = none_if_not_found(
-        call_service(&call, domain.as_str(), Element::new(NAMESPACE, "revoke").with("id", &id)).await,
-    )?;
+    let revoked = none_if_not_found(call.request(&service(&call, domain.as_str())?, Revoke { id: id.clone() }).await)?;
     revoked.ok_or_else(|| not_found!("invitation-not-found", "there is no open invitation {id:?}", id))?;
     done!("invitation-revoked", "Revoked the invitation.")
 }

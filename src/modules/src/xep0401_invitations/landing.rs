@@ -11,8 +11,9 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Envelope, IqType, Jid, ns};
 
 use super::Invitations;
-use super::tokens::{NAMESPACE, invitation_uri};
-use crate::entity::{attribute_or_empty, hash_name};
+use super::requests::Show;
+use super::tokens::invitation_uri;
+use crate::entity::hash_name;
 
 /// An invitation that can still be used.
 #[derive(Serialize)]
@@ -34,13 +35,13 @@ pub async fn find(call: &CommandContext, host: &str, token: &str) -> Result<Opti
     let Ok(service) = call.require_host(host).and_then(|()| call.service_of("invitations", host)) else {
         return Ok(None);
     };
-    let request = Element::new(NAMESPACE, "show").with("id", hash_name(token));
-    let found = none_if_not_found(call.exchange(&service, true, request).await)?.map(|it| OpenInvitation {
-        uri: invitation_uri(&it, host, token),
-        contact: it.attribute("contact").and(it.attribute("creator")).map(str::to_owned),
-        can_register: it.attribute("account").is_some() && call.engine().accepts_invitations(host),
-        user_name: it.attribute("username").map(str::to_owned),
-        expires: attribute_or_empty(&it, "expires"),
+    let found = none_if_not_found(call.request(&service, Show { id: hash_name(token) }).await)?;
+    let found = found.map(|it| OpenInvitation {
+        uri: invitation_uri(&it.terms, host, token),
+        contact: it.terms.contact().map(ToString::to_string),
+        can_register: it.terms.allows_account && call.engine().accepts_invitations(host),
+        user_name: it.terms.username,
+        expires: it.expires,
     });
     Ok(found.filter(|it| it.can_register || it.contact.is_some()))
 }
@@ -77,7 +78,7 @@ impl Respond<RegisterInvited, Error> for Invitations {
                 Condition::NotAcceptable | Condition::BadRequest => ErrorKind::Invalid,
                 _ => ErrorKind::Unavailable,
             };
-            kind.because(error.text.unwrap_or_else(|| error.condition.name().into()))
+            kind.because(context.notice_of(error.text.unwrap_or_else(|| error.condition.name().into())))
         })
     }
 }

@@ -6,6 +6,7 @@
 
 pub(crate) mod commands;
 pub mod landing;
+mod requests;
 mod tokens;
 
 use std::sync::Arc;
@@ -18,6 +19,7 @@ use vesta_engine::hooks::{
     Privilege, RegistrationHandler, Scope,
 };
 use vesta_engine::module::{Module, Spec, Status};
+use vesta_engine::shard_request::ShardRequest;
 use vesta_xmpp::payload::command::{self, Action, Command};
 use vesta_xmpp::payload::data_form::{Field, FieldKind, Form, FormKind};
 use vesta_xmpp::payload::disco::{Identity, Info, Item, Items};
@@ -29,7 +31,8 @@ use crate::entity::{hash_name, parse_boolean};
 use crate::manifest::Manifest;
 use crate::xep0077_registration::{self, NewAccountHandler};
 
-pub use tokens::{NAMESPACE, token_store_address};
+use requests::{Accept, Check, Claim, Create, Issued, Release, Revoke, Terms};
+pub use tokens::token_store_address;
 
 pub(crate) const MANIFEST: Manifest = Manifest::new(&[("", "registration", "invitations", 1)])
     .with_events(&["created", "registered"])
@@ -157,14 +160,14 @@ impl Hook<AccessRevoked> for Invitations {
 }
 
 /// Sends a request to the host's invitation service. Returns `None` if no invitation allows the request.
-async fn call_service(context: &Context<'_>, request: Element) -> IqAnswer {
+async fn call_service<R: ShardRequest>(context: &Context<'_>, request: R) -> Result<Option<R::Response>, StanzaError> {
     let service = token_store_address(&context.host.domain).ok_or(Condition::InternalServerError)?;
-    Ok(context.send_admin_iq(&service, request).await?)
+    Ok(context.ask_shard(&service, request).await?)
 }
 
-/// Builds a service request for the invitation whose token is in `preauth`.
-fn token_request(verb: &str, preauth: &Element) -> Element {
-    Element::new(NAMESPACE, verb).with("id", hash_name(preauth.attribute("token").unwrap_or_default()))
+/// The id of the invitation whose token is in `preauth`.
+fn invitation_id(preauth: &Element) -> String {
+    hash_name(preauth.attribute("token").unwrap_or_default())
 }
 
 /// Pre-approves a contact's subscription, and requests a subscription to the contact.
@@ -227,16 +230,15 @@ impl IqHandler for Invitations {
             .into());
         }
         command.session.get_or_insert_with(|| context.random_id());
-        let (creator, flag) = (context.account.jid.as_str(), |is_set: bool| is_set.then_some("true"));
-        let create = Element::new(NAMESPACE, "create").with("creator", creator);
-        let create = match (command.node.as_str(), &command.form) {
+        let own = Terms { creator: Some(context.account.jid.clone()), ..Terms::default() };
+        let terms = match (command.node.as_str(), &command.form) {
             _ if command.action == Some(Action::Cancel) => {
                 return Ok(Some(command.answer(command::Status::Canceled, None).to_element()));
             }
             (INVITE_NODE, _) => {
-                let allows_registration =
+                let allows_account =
                     self.config.accounts == Accounts::Users || self.available_commands(context).len() > 1;
-                create.with("contact", "true").with_optional("account", flag(allows_registration))
+                Terms { adds_contact: true, allows_account, ..own }
             }
             (_, None) => {
                 return Ok(Some(command.answer(command::Status::Executing, Some(account_form())).to_element()));
@@ -246,27 +248,23 @@ impl IqHandler for Invitations {
                     form.value("username").filter(|name| !name.is_empty()).map(jid::prepare_local).transpose();
                 let username =
                     username.map_err(|error| StanzaError::new(Condition::JidMalformed).with_text(error.to_string()))?;
-                let subscribes = form.value("roster-subscription").and_then(parse_boolean) == Some(true);
-                create
-                    .with("account", "true")
-                    .with("register", "true")
-                    .with_optional("username", username)
-                    .with_optional("contact", flag(subscribes))
+                let adds_contact = form.value("roster-subscription").and_then(parse_boolean) == Some(true);
+                let username = username.map(Into::into);
+                Terms { adds_contact, allows_account: true, links_to_registration: true, username, ..own }
             }
         };
-        let invitation = call_service(context, create).await?.ok_or(Condition::InternalServerError)?;
-        let (Some(uri), Some(expires)) = (invitation.attribute("uri"), invitation.attribute("expires")) else {
-            return Err(StanzaError::new(Condition::PolicyViolation).with_text(invitation.text()));
-        };
-        let field = |name, label: &str, value: &str| Field {
+        let creation = call_service(context, Create { terms, not_after: None }).await?;
+        let issued = creation.ok_or(Condition::InternalServerError)?.0;
+        let Issued { invitation, uri, url } = issued.map_err(|it| context.refusal(Condition::PolicyViolation, it))?;
+        let field = |name, label: &str, value: String| Field {
             kind: Some(FieldKind::TextSingle),
             label: Some(label.into()),
             ..Field::new(name, [value])
         };
         let form = Form::of_type(FormKind::Result, "urn:xmpp:invite#invitation")
             .with(field("uri", "Link", uri))
-            .with(field("expire", "Valid until", expires));
-        let landing_page = invitation.attribute("url").map(|url| field("landing-url", "Web page", url));
+            .with(field("expire", "Valid until", invitation.expires));
+        let landing_page = url.map(|url| field("landing-url", "Web page", url));
         let form = landing_page.into_iter().fold(form, Form::with);
         Ok(Some(command.answer(command::Status::Completed, Some(form)).to_element()))
     }
@@ -310,14 +308,8 @@ impl Hook<InboundSubscription> for Invitations {
     async fn on(&self, context: &mut Context<'_>, InboundSubscription { stanza }: &mut InboundSubscription) -> Flow {
         let preauth = stanza.to_element().ok().and_then(|mut presence| presence.take_child(ns::PREAUTH, "preauth"));
         let (Some(preauth), Some(contact)) = (preauth, stanza.sender_bare_jid()) else { return Flow::Continue };
-        let outcome = match call_service(
-            context,
-            token_request("accept", &preauth)
-                .with("creator", context.account.jid.as_str())
-                .with("by", contact.as_str()),
-        )
-        .await
-        {
+        let accept = Accept { id: invitation_id(&preauth), creator: context.account.jid.clone(), by: contact.clone() };
+        let outcome = match call_service(context, accept).await {
             Ok(Some(_)) => subscribe_mutually(context, &contact, None).await,
             other => other.map(drop),
         };
@@ -335,10 +327,8 @@ impl RegistrationHandler for Invitations {
     async fn answer(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> IqAnswer {
         let payload = request.payload()?;
         if payload.is(ns::PREAUTH, "preauth") {
-            return call_service(context, token_request("check", &payload))
-                .await?
-                .map(|_| None)
-                .ok_or_else(invalid_token);
+            call_service(context, Check { id: invitation_id(&payload) }).await?.ok_or_else(invalid_token)?;
+            return Ok(None);
         }
         let (Some(preauth), Some(username)) =
             (payload.child(ns::PREAUTH, "preauth"), context.account.jid.local().map(str::to_owned))
@@ -348,22 +338,17 @@ impl RegistrationHandler for Invitations {
             }
             return self.new_account_handler.answer(context, request).await;
         };
-        let invitation = call_service(context, token_request("claim", preauth).with("username", &username))
-            .await?
-            .ok_or_else(invalid_token)?;
+        let claim = Claim { id: invitation_id(preauth), username: username.clone() };
+        let invitation = call_service(context, claim).await?.ok_or_else(invalid_token)?;
         if let Err(error) = self.new_account_handler.answer(context, request).await {
-            call_service(context, token_request("release", preauth).with("username", &username)).await?;
+            call_service(context, Release { id: invitation.id, username }).await?;
             return Err(error);
         }
         context.count_event("invitations", "registered", 1);
         // The invitation is used up and removed when its creator's account receives the new user's subscription request.
-        match invitation
-            .attribute("contact")
-            .and(invitation.attribute("creator"))
-            .and_then(|creator| Jid::parse(creator).ok())
-        {
-            Some(creator) => subscribe_mutually(context, &creator, Some(preauth)).await.map(|()| None),
-            None => call_service(context, token_request("revoke", preauth)).await.map(|_| None),
+        match invitation.terms.contact() {
+            Some(creator) => subscribe_mutually(context, creator, Some(preauth)).await.map(|()| None),
+            None => call_service(context, Revoke { id: invitation.id }).await.map(|_| None),
         }
     }
 

@@ -10,31 +10,19 @@ use vesta_engine::StoreError;
 use vesta_engine::hooks::{AccountError, Context, IqAnswer};
 use vesta_engine::login::CredentialGeneration;
 use vesta_engine::service::{Service, is_service_itself};
+use vesta_engine::shard_request::Encoded;
 use vesta_engine::store::Change;
-use vesta_management::coded::Error;
+use vesta_management::coded::{self, Error};
 use vesta_management::request::{self as typed, Request, Respond};
 use vesta_xmpp::payload::date_time::DateTime;
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{BareJid, Element, Envelope};
+use vesta_xmpp::{BareJid, Envelope};
 
+use super::requests::{Creation, Forget, Invitation, InvitationList, Issued, ServiceRequest, Terms, TokenRequest};
 use super::{Accounts, Invitations};
-use crate::entity::{hash_name, parse_stored_xml, payload_of, service_address};
+use crate::entity::{decode_stored, hash_name, payload_of, service_address};
 use crate::refusal::respond;
 
-/// The namespace of requests to the service.
-///
-/// | request | attributes | effect |
-/// |---|---|---|
-/// | `create` | `creator`, `contact`, `account`, `register`, `username` | answers with `uri`, `url` and `expires`, or with `<refused/>` |
-/// | | `issuer`, `generation` | an administrator instead of a `creator`; the invitation ends with that generation |
-/// | | `api-token`, `not-after` | the hash and expiry of the administrator's API token; the invitation ends with that token |
-/// | `list` | | answers with all invitations |
-/// | `show` | `id` | answers with the invitation, unless it is claimed |
-/// | `check`, `claim` | `id`, `username` | answers if it can register an account; `claim` reserves it for that name |
-/// | `release`, `revoke` | `id` | undoes a claim; removes it |
-/// | `accept` | `id`, `creator`, `by` | answers, and removes it, if it makes `by` the creator's contact |
-/// | `forget` | `creator` | removes an account's invitations |
-pub const NAMESPACE: &str = "urn:vesta:invitations";
 pub(super) const KEY_PREFIX: &str = "invitation:";
 const OPEN_INVITATIONS_MAX: usize = 10_000;
 /// The characters that are percent-encoded in an XMPP URI (RFC 5122 §2.2).
@@ -46,158 +34,121 @@ pub fn token_store_address(host: &str) -> Option<BareJid> {
 }
 
 /// The `xmpp:` URI of a stored invitation.
-pub(super) fn invitation_uri(invitation: &Element, host: &str, token: &str) -> String {
-    let [creator, register, account, username] =
-        ["creator", "register", "account", "username"].map(|name| invitation.attribute(name));
-    let (address, action, suffix) = match (creator.filter(|_| register.is_none()), username) {
-        (Some(creator), _) => (creator.to_owned(), "roster", if account.is_some() { ";ibr=y" } else { "" }),
+pub(super) fn invitation_uri(terms: &Terms, host: &str, token: &str) -> String {
+    let creator = terms.creator.as_ref().filter(|_| !terms.links_to_registration);
+    let (address, action, suffix) = match (creator, &terms.username) {
+        (Some(creator), _) => (creator.to_string(), "roster", if terms.allows_account { ";ibr=y" } else { "" }),
         (None, Some(name)) => (format!("{name}@{host}"), "register", ""),
         (None, None) => (host.to_owned(), "register", ""),
     };
     format!("xmpp:{}?{action};preauth={token}{suffix}", utf8_percent_encode(&address, URI_ESCAPE_SET))
 }
 
-fn is_unexpired(context: &Context<'_>, invitation: &Element) -> bool {
-    invitation
-        .attribute("expires")
-        .and_then(DateTime::parse)
-        .is_some_and(|expires| expires > DateTime::from_unix_ms(context.now().0))
+fn is_unexpired(context: &Context<'_>, invitation: &Invitation) -> bool {
+    DateTime::parse(&invitation.expires).is_some_and(|expires| expires > DateTime::from_unix_ms(context.now().0))
 }
 
 /// Whether the issuing administrator's logins and API token have not been revoked since the invitation was issued. The administrator may
 /// belong to another host.
-async fn has_valid_issuer(context: &Context<'_>, invitation: &Element) -> Result<bool, StoreError> {
-    if let Some(hash) = invitation.attribute("api-token")
+async fn has_valid_issuer(context: &Context<'_>, terms: &Terms) -> Result<bool, StoreError> {
+    if let Some(hash) = &terms.api_token
         && !context.store().has_api_token(hash).await?
     {
         return Ok(false);
     }
-    let Some(issuer) = invitation.attribute("issuer").and_then(|it| BareJid::parse(it).ok()) else { return Ok(true) };
-    let issued = CredentialGeneration::parse(invitation.attribute("generation"));
-    Ok(context.store().access(&issuer).await?.is_some_and(|access| access.check_credential(issued).is_ok()))
+    let Some(issuer) = &terms.issuer else { return Ok(true) };
+    let issued = terms.generation.map(CredentialGeneration);
+    Ok(context.store().access(issuer).await?.is_some_and(|access| access.check_credential(issued).is_ok()))
 }
 
 /// Splits the stored invitations into usable ones and those that have expired or whose issuer is no longer valid.
-async fn partition_usable(context: &Context<'_>) -> Result<(Vec<Element>, Vec<Element>), StoreError> {
+async fn partition_usable(context: &Context<'_>) -> Result<(Vec<Invitation>, Vec<Invitation>), StoreError> {
     let (mut usable, mut unusable, mut issuers) = (Vec::new(), Vec::new(), BTreeMap::new());
     for invitation in load_all(context).await? {
-        let is_valid = match issuers
-            .entry(["issuer", "generation", "api-token"].map(|it| invitation.attribute(it).map(str::to_owned)))
-        {
+        let terms = &invitation.terms;
+        let is_valid = match issuers.entry((terms.issuer.clone(), terms.generation, terms.api_token.clone())) {
             Entry::Occupied(known) => *known.get(),
-            Entry::Vacant(new) => *new.insert(has_valid_issuer(context, &invitation).await?),
+            Entry::Vacant(new) => *new.insert(has_valid_issuer(context, terms).await?),
         };
         if is_valid && is_unexpired(context, &invitation) { &mut usable } else { &mut unusable }.push(invitation);
     }
     Ok((usable, unusable))
 }
 
-fn storage_key(invitation: &Element) -> String {
-    [KEY_PREFIX, invitation.attribute("id").unwrap_or_default()].concat()
+fn storage_key(id: &str) -> String {
+    [KEY_PREFIX, id].concat()
 }
 
-fn put_change(invitation: &Element) -> Change {
-    Change::DataPut { key: storage_key(invitation), value: invitation.to_bytes("") }
+fn put_change(invitation: &Invitation) -> Change {
+    Change::DataPut { key: storage_key(&invitation.id), value: invitation.encode().to_bytes("") }
 }
 
-fn removal_change(invitation: &Element) -> Change {
-    Change::DataRemove { key: storage_key(invitation) }
+fn removal_change(invitation: &Invitation) -> Change {
+    Change::DataRemove { key: storage_key(&invitation.id) }
 }
 
-async fn load_all(context: &Context<'_>) -> Result<Vec<Element>, StoreError> {
-    context
-        .store()
-        .data_with_prefix(&context.account.jid, KEY_PREFIX)
-        .await?
-        .iter()
-        .map(|(_, value)| parse_stored_xml(value))
-        .collect()
+async fn load_all(context: &Context<'_>) -> Result<Vec<Invitation>, StoreError> {
+    let values = context.store().data_with_prefix(&context.account.jid, KEY_PREFIX).await?;
+    values.iter().map(|(_, value)| decode_stored(value)).collect()
 }
 
 impl Invitations {
-    async fn create(&self, context: &mut Context<'_>, request: &Element) -> IqAnswer {
-        let [creator, contact, account, username] =
-            ["creator", "contact", "account", "username"].map(|name| request.attribute(name));
+    async fn create(&self, context: &mut Context<'_>, terms: Terms, not_after: u64) -> Result<Creation, StoreError> {
         let (open, expired) = partition_usable(context).await?;
-        let is_limited = creator.is_some_and(|creator| !self.is_administrator(creator));
-        let refusal = if account.is_some() && self.config.accounts == Accounts::Nobody {
-            Some("Invitations to register are disabled (modules.invitations.accounts).".to_owned())
-        } else if open.len() >= OPEN_INVITATIONS_MAX
-            || (is_limited
-                && open.iter().filter(|it| it.attribute("creator") == creator).count() >= self.config.open_max)
-        {
-            Some(format!(
-                "Too many open invitations (at most {} per account and {OPEN_INVITATIONS_MAX} in total).",
-                self.config.open_max
-            ))
-        } else {
-            None
-        };
-        if let Some(text) = refusal {
-            return Ok(Some(Element::new(NAMESPACE, "refused").with_text(text)));
+        if terms.allows_account && self.config.accounts == Accounts::Nobody {
+            let key = "modules.invitations.accounts";
+            let notice = notice!("invitation-accounts-disabled", "Invitations to register are disabled ({key}).");
+            return Ok(Creation(Err(notice)));
+        }
+        let is_limited = terms.creator.as_ref().is_some_and(|creator| !self.is_administrator(creator.as_str()));
+        let own = open.iter().filter(|it| it.terms.creator == terms.creator).count();
+        if open.len() >= OPEN_INVITATIONS_MAX || (is_limited && own >= self.config.open_max) {
+            let limits = format!("at most {} per account and {OPEN_INVITATIONS_MAX} in total", self.config.open_max);
+            return Ok(Creation(Err(notice!("invitation-limit-reached", "Too many open invitations ({limits})."))));
         }
         let (token, host) = (hash_name(&context.random_id()), &context.host.domain);
-        let not_after = request.attribute("not-after").and_then(|time| time.parse().ok()).unwrap_or(u64::MAX);
         let expires_at = context.now().0 + u64::from(self.config.valid_days) * 86_400_000;
         let expires = DateTime::from_unix_ms(expires_at.min(not_after)).to_string();
-        let invitation = Element::new(NAMESPACE, "invitation")
-            .with("id", hash_name(&token))
-            .with("expires", expires)
-            .with_optional("creator", creator)
-            .with_optional("api-token", request.attribute("api-token"))
-            .with_optional("issuer", request.attribute("issuer"))
-            .with_optional("generation", request.attribute("generation"));
-        let invitation = invitation
-            .with_optional("contact", contact)
-            .with_optional("account", account)
-            .with_optional("register", request.attribute("register"))
-            .with_optional("username", username);
-        let (uri, domain) = (invitation_uri(&invitation, host, &token), utf8_percent_encode(host, URI_ESCAPE_SET));
+        let (uri, domain) = (invitation_uri(&terms, host, &token), utf8_percent_encode(host, URI_ESCAPE_SET));
         let url = self.config.landing_url.as_ref().map(|page| format!("{page}?domain={domain}&token={token}"));
+        let invitation = Invitation { id: hash_name(&token), expires, terms, claimed: None };
         if !context.account_exists().await? {
             context.create_entity().await?;
         }
         context.write(expired.iter().map(removal_change).chain([put_change(&invitation)]).collect()).await?;
         context.count_event("invitations", "created", 1);
-        Ok(Some(invitation.with("uri", uri).with_optional("url", url)))
+        Ok(Creation(Ok(Issued { invitation, uri, url })))
     }
 }
 
 /// Applies a request to one invitation. Fails with `item-not-found` if the invitation does not allow the request.
-async fn use_invitation(context: &Context<'_>, request: &Element) -> IqAnswer {
-    let value = context.store().data(&context.account.jid, &storage_key(request)).await?;
-    let mut invitation = value
-        .map(|value| parse_stored_xml(&value))
-        .transpose()?
-        .filter(|it| is_unexpired(context, it))
-        .ok_or(Condition::ItemNotFound)?;
-    if !has_valid_issuer(context, &invitation).await? {
+async fn use_invitation(context: &Context<'_>, request: TokenRequest) -> IqAnswer {
+    use TokenRequest::{Accept, Check, Claim, Release, Revoke, Show};
+    let (Show { id } | Check { id } | Claim { id, .. } | Release { id, .. } | Revoke { id } | Accept { id, .. }) =
+        &request;
+    let value = context.store().data(&context.account.jid, &storage_key(id)).await?;
+    let mut invitation: Invitation = decode_stored(&value.ok_or(Condition::ItemNotFound)?)?;
+    let (terms, claimed) = (&invitation.terms, invitation.claimed.as_ref().filter(|name| !name.is_empty()));
+    if !is_unexpired(context, &invitation) || !has_valid_issuer(context, terms).await? {
         return Err(Condition::ItemNotFound.into());
     }
-    let (username, claimed) =
-        (request.attribute("username"), invitation.attribute("claimed").filter(|name| !name.is_empty()));
-    let allows = |permission| invitation.attribute(permission).is_some();
-    let matches_username =
-        [claimed, invitation.attribute("username")].into_iter().flatten().all(|name| Some(name) == username);
-    let is_claimant =
-        claimed.is_none_or(|name| request.attribute("by") == Some(&format!("{name}@{}", context.host.domain)));
-    let change = match request.name() {
-        "show" if claimed.is_none() => return Ok(Some(invitation)),
-        "check" if allows("account") && claimed.is_none() => return Ok(Some(invitation)),
-        "accept"
-            if allows("contact") && invitation.attribute("creator") == request.attribute("creator") && is_claimant =>
-        {
+    let registers = |name| terms.allows_account && terms.username.iter().chain(claimed).all(|it| it == name);
+    let is_claimant = |by: &BareJid| claimed.is_none_or(|it| by.as_str() == format!("{it}@{}", context.host.domain));
+    let change = match &request {
+        Show { .. } if claimed.is_none() => return Ok(Some(invitation.encode())),
+        Check { .. } if terms.allows_account && claimed.is_none() => return Ok(Some(invitation.encode())),
+        Accept { creator, by, .. } if terms.contact() == Some(creator) && is_claimant(by) => {
             removal_change(&invitation)
         }
-        "revoke" => removal_change(&invitation),
-        verb @ ("claim" | "release") if allows("account") && matches_username => {
-            invitation.set("claimed", username.filter(|_| verb == "claim").unwrap_or_default());
+        Revoke { .. } => removal_change(&invitation),
+        Claim { username, .. } | Release { username, .. } if registers(username) => {
+            invitation.claimed = Some(if matches!(request, Claim { .. }) { username.clone() } else { String::new() });
             put_change(&invitation)
         }
         _ => return Err(Condition::ItemNotFound.into()),
     };
     context.write(vec![change]).await?;
-    Ok(Some(invitation))
+    Ok(Some(invitation.encode()))
 }
 
 /// Deletes the invitations that can no longer be used.
@@ -211,11 +162,7 @@ impl Request for DeleteUnusableInvitations {
 
 #[async_trait]
 impl Respond<DeleteUnusableInvitations, Error> for Invitations {
-    async fn respond(
-        &self,
-        context: &mut Context<'_>,
-        _: DeleteUnusableInvitations,
-    ) -> vesta_management::coded::Result<()> {
+    async fn respond(&self, context: &mut Context<'_>, _: DeleteUnusableInvitations) -> coded::Result<()> {
         context.wait_for_fence().await?;
         let (_, unusable) = partition_usable(context).await?;
         if !unusable.is_empty() {
@@ -234,41 +181,35 @@ impl Service for Invitations {
     async fn administer(&self, context: &mut Context<'_>, request: &Arc<Envelope>) -> IqAnswer {
         let request = payload_of(request).filter(|_| is_service_itself(&context.account.jid));
         let request = request.ok_or(Condition::BadRequest)?;
-        match request.namespace() {
-            DeleteUnusableInvitations::NAME => {
-                return typed::answer_json::<DeleteUnusableInvitations, _>(self, context, &request).await;
-            }
-            NAMESPACE => {}
-            _ => return Err(Condition::BadRequest.into()),
+        if request.namespace() == DeleteUnusableInvitations::NAME {
+            return typed::answer_json::<DeleteUnusableInvitations, _>(self, context, &request).await;
         }
         context.wait_for_fence().await?;
-        match request.name() {
-            "create" => self.create(context, &request).await,
-            "list" => {
-                let listed = |it: Element| {
-                    let issuer = it.attribute("issuer").map(str::to_owned);
-                    it.with_optional("creator", issuer)
-                };
-                Ok(Some(request.with_children(partition_usable(context).await?.0.into_iter().map(listed))))
+        match ServiceRequest::decode(true, &request) {
+            Some(ServiceRequest::Create { terms, not_after }) => {
+                Ok(Some(self.create(context, terms, not_after.unwrap_or(u64::MAX)).await?.encode()))
             }
-            "forget" => {
-                let is_own =
-                    |it: &Element| it.attribute("creator").or(it.attribute("issuer")) == request.attribute("creator");
-                let own = load_all(context).await?.into_iter().filter(is_own);
-                Ok(context.write(own.map(|it| removal_change(&it)).collect()).await.map(|()| None)?)
+            Some(ServiceRequest::List {}) => {
+                let (mut invitations, _) = partition_usable(context).await?;
+                for Invitation { terms, .. } in &mut invitations {
+                    terms.creator = terms.issuer.clone().or(terms.creator.take());
+                }
+                Ok(Some(InvitationList { invitations }.encode()))
             }
-            _ => use_invitation(context, &request).await,
+            Some(ServiceRequest::Forget { creator }) => {
+                let mut own = load_all(context).await?;
+                own.retain(|it| it.terms.creator.as_ref().or(it.terms.issuer.as_ref()) == Some(&creator));
+                Ok(context.write(own.iter().map(removal_change).collect()).await.map(|()| None)?)
+            }
+            None => use_invitation(context, TokenRequest::decode(true, &request).ok_or(Condition::BadRequest)?).await,
         }
     }
 
     async fn account_removed(&self, context: &Context<'_>, domain: &str) -> Result<(), AccountError> {
-        let account = &context.account.jid;
         if let Ok(service) = BareJid::parse(domain)
             && context.store().account_exists(&service).await?
         {
-            context
-                .send_admin_iq(&service, Element::new(NAMESPACE, "forget").with("creator", account.as_str()))
-                .await?;
+            context.ask_shard(&service, Forget { creator: context.account.jid.clone() }).await?;
         }
         Ok(())
     }
