@@ -1,13 +1,7 @@
 //! Durable values and leases for connection managers, which have no database. Managers store ACME certificates here, and use a lease to
 //! decide which of them runs a periodic job.
 //!
-//! Each value or lease has its own address at an internal service. Only [`Service::call`] reaches it:
-//!
-//! | request | response |
-//! |---|---|
-//! | `<get/>` | `<value>text</value>`, or nothing |
-//! | `<put>text</put>` | nothing. Empty text removes the value |
-//! | `<lease holder='' seconds=''/>` | `<granted/>`, or nothing while another holder has it |
+//! Each value or lease has its own address at an internal service. Only [`Service::call`] reaches it.
 
 use std::sync::Arc;
 
@@ -16,18 +10,36 @@ use vesta_engine::StoreError;
 use vesta_engine::hooks::{AccountError, Context, Hooks, IqAnswer};
 use vesta_engine::module::{Module, Spec};
 use vesta_engine::service::Service;
+use vesta_engine::shard_request::{Encoded, Text};
 use vesta_engine::store::Change;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Envelope};
 
-use crate::entity::{parse_stored_xml, service_address};
+use crate::entity::{read_xml, service_address};
 use crate::manifest::Manifest;
+use crate::refusal::respond;
 
 pub(crate) const MANIFEST: Manifest = Manifest::new(&[("", "system", "cluster", 21)]);
 
 const SUBDOMAIN: &str = "shared-state";
 const NAMESPACE: &str = "urn:vesta:shared-state";
 const VALUE_KEY: &str = "value";
+
+vesta_engine::shard_requests! {
+    enum Request in NAMESPACE;
+    set Get = "get" {} -> Option<Value>;
+    /// An empty text removes the value.
+    set Put = "put" { text: String = Text } -> ();
+    /// The response is empty while another holder has the lease.
+    set Acquire = "lease" { holder: String = "holder", seconds: u64 = "seconds" } -> Option<Granted>;
+}
+
+vesta_engine::encoded! {
+    in NAMESPACE;
+    Value = "value" { text: String = Text }
+    Lease = "lease" { holder: String = "holder", until: u64 = "until" }
+    Granted = "granted" {}
+}
 
 /// The module that serves shared values and leases to connection managers.
 pub struct SharedState;
@@ -51,9 +63,7 @@ impl Module for SharedState {
 #[async_trait]
 impl Service for SharedState {
     async fn inbound(&self, context: &mut Context<'_>, stanza: Arc<Envelope>) {
-        if let Some(error) = stanza.error(&Condition::ServiceUnavailable.into()) {
-            context.respond(error);
-        }
+        respond(context, &stanza, Err(Condition::ServiceUnavailable.into()));
     }
 
     async fn administer(&self, _: &mut Context<'_>, _: &Arc<Envelope>) -> IqAnswer {
@@ -62,14 +72,18 @@ impl Service for SharedState {
 
     async fn call(&self, context: &mut Context<'_>, request: &Element) -> IqAnswer {
         context.wait_for_fence().await?;
-        let current =
-            context.store().data(&context.account.jid, VALUE_KEY).await?.map(|it| parse_stored_xml(&it)).transpose()?;
-        match (request.name(), request.text()) {
-            ("get", _) => return Ok(current),
-            ("put", text) if text.is_empty() => context.remove_entity().await?,
-            ("put", text) => store_value(context, &Element::new(NAMESPACE, "value").with_text(text)).await?,
-            ("lease", _) => return acquire_lease(context, request, current).await,
-            _ => return Err(Condition::BadRequest.into()),
+        let current = read_xml(context.store(), &context.account.jid, VALUE_KEY).await?;
+        match Request::decode(true, request).ok_or(Condition::BadRequest)? {
+            Request::Get {} => return Ok(current),
+            Request::Put { text } if text.is_empty() => context.remove_entity().await?,
+            Request::Put { text } => store_value(context, Value { text }).await?,
+            Request::Acquire { holder, seconds } => {
+                let now = context.now().0 / 1000;
+                if current.as_ref().and_then(Lease::decode).is_none_or(|it| it.until <= now || it.holder == holder) {
+                    store_value(context, Lease { holder, until: now.saturating_add(seconds) }).await?;
+                    return Ok(Some(Granted {}.encode()));
+                }
+            }
         }
         Ok(None)
     }
@@ -79,21 +93,9 @@ impl Service for SharedState {
     }
 }
 
-async fn store_value(context: &mut Context<'_>, value: &Element) -> Result<(), StoreError> {
+async fn store_value(context: &mut Context<'_>, value: impl Encoded) -> Result<(), StoreError> {
     context.create_entity().await?;
-    context.write(vec![Change::DataPut { key: VALUE_KEY.into(), value: value.to_bytes("") }]).await
-}
-
-async fn acquire_lease(context: &mut Context<'_>, request: &Element, current: Option<Element>) -> IqAnswer {
-    let number = |element: &Element, name| element.attribute(name)?.parse::<u64>().ok();
-    let (holder, seconds) = request.attribute("holder").zip(number(request, "seconds")).ok_or(Condition::BadRequest)?;
-    let now = context.now().0 / 1000;
-    if current.is_some_and(|it| number(&it, "until") > Some(now) && it.attribute("holder") != Some(holder)) {
-        return Ok(None);
-    }
-    let until = now.saturating_add(seconds).to_string();
-    store_value(context, &Element::new(NAMESPACE, "lease").with("holder", holder).with("until", until)).await?;
-    Ok(Some(Element::new(NAMESPACE, "granted")))
+    context.write(vec![Change::DataPut { key: VALUE_KEY.into(), value: value.encode().to_bytes("") }]).await
 }
 
 #[cfg(test)]

@@ -16,7 +16,7 @@ use vesta_engine::{DomainKind, RouteTable, StoreError, admin_requests};
 use vesta_management::coded::none_if_not_found;
 use vesta_management::{CommandContext, Declarations};
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{BareJid, Element, Envelope, Jid, StanzaError};
+use vesta_xmpp::{BareJid, Envelope, Jid, StanzaError};
 
 use crate::manifest::Manifest;
 
@@ -64,10 +64,8 @@ async fn remove_abandoned_guests(call: CommandContext, host: BareJid) -> vesta_m
         call.database().accounts_created_before(host.as_str(), &identity_key("anonymous"), created_before).await?
     {
         // The session count comes from the leader of the account's shard, so an unreachable router cannot make a guest look offline.
-        let devices = none_if_not_found(
-            call.exchange(&account, false, Element::new(admin_requests::NAMESPACE, "devices")).await,
-        )?;
-        if devices.is_some_and(|it| it.attribute("sessions") == Some("0")) {
+        let devices = none_if_not_found(call.request(&account, admin_requests::ListDevices {}).await)?;
+        if devices.is_some_and(|it| it.sessions == Some(0)) {
             none_if_not_found(call.remove_account(&account).await.map_err(Into::into))?;
         }
     }

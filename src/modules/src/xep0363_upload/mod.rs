@@ -1,21 +1,14 @@
 //! XEP-0363: HTTP File Upload (version 1.2.0): slots, quotas and expiry. Connection managers transfer and store the bytes.
 //!
-//! The service keeps each account's file metadata under one internal JID, made from the hash of the account's JID ("the owner" below). A
-//! connection manager keeps no state about an upload slot. It sends these requests through
-//! [`Service::call`](vesta_engine::service::Service::call):
-//!
-//! | to | request | response |
-//! |---|---|---|
-//! | the service | `<resolve token='' signature=''/>` | `<file owner='' id=''/>` if the URL is authentic. Only uploads have a signature |
-//! | the owner | `<claim id='' attempt='' name='' size='' type=''/>` | nothing, if the slot is unused and the upload matches it |
-//! | the owner | `<stored id='' attempt=''/>`, `<release id='' attempt=''/>` | nothing. The upload is complete, or has failed |
-//! | the owner | `<get id='' name=''/>` | `<file size='' type='' until=''/>` |
-//! | the owner | `<list/>` | a `<file id=''/>` for each file whose bytes must be kept |
+//! The service keeps each account's file metadata under one internal JID, made from the hash of the account's JID (the "owner"). A
+//! connection manager keeps no state about an upload slot. It sends its `requests` through
+//! [`Service::call`](vesta_engine::service::Service::call).
 
 pub(crate) mod commands;
 mod owners;
 mod plain;
 mod records;
+mod requests;
 mod service;
 pub mod stored;
 #[cfg(test)]

@@ -5,6 +5,7 @@
 
 use vesta_engine::hooks::Context;
 use vesta_engine::rename::{Rename, StoredValues};
+use vesta_engine::shard_request::Encoded;
 use vesta_engine::store::Change;
 use vesta_engine::{Store, StoreError};
 use vesta_xmpp::BareJid;
@@ -68,7 +69,7 @@ pub(super) fn transfer_files(rename: &Rename, entity: &BareJid, values: &mut Sto
         if let Ok(record) = FileRecord::parse(value)
             && record.belongs_to(&rename.old, entity)
         {
-            *value = FileRecord { renamed_owner: Some(rename.new.to_string()), ..record }.to_element().to_bytes("");
+            *value = FileRecord { renamed_owner: Some(rename.new.to_string()), ..record }.encode().to_bytes("");
             has_files = true;
         }
     }

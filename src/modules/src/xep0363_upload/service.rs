@@ -7,22 +7,26 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use vesta_engine::StoreError;
 use vesta_engine::hooks::{AccountError, Context, IqAnswer};
 use vesta_engine::service::{Service, is_service_itself};
+use vesta_engine::shard_request::Encoded;
 use vesta_xmpp::payload::data_form::{Field, Form, FormKind};
 use vesta_xmpp::payload::date_time::DateTime;
 use vesta_xmpp::payload::disco::{Identity, Info, Items};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope, IqType, Jid, StanzaError, StanzaType, ns};
 
-use super::records::{self, FileRecord};
+use super::records::{self, FILE_KEY_PREFIX, FileRecord};
+use super::requests::{FileList, FileRequest, Purge, Request, Resolved};
 use super::token::{self, FileId, Signer};
-use super::{INTERNAL_NAMESPACE, Upload, owners};
-use crate::entity::{hash_name, jid_attribute, payload_of};
+use super::{Upload, owners};
+use crate::entity::{hash_name, payload_of};
 use crate::refusal::{Refusal, respond};
 
 /// Maximum number of files and unused slots per account.
 const FILES_PER_ACCOUNT_MAX: usize = 5_000;
 /// The longest file name or media type.
 const NAME_BYTES_MAX: usize = 255;
+/// The time limit for an upload once it has started.
+const TRANSFER_SECONDS_MAX: u64 = 6 * 3600;
 const PATH_ESCAPE_SET: &AsciiSet = &NON_ALPHANUMERIC.remove(b'.').remove(b'-').remove(b'_');
 
 /// A file's size for the quota. Its name and media type are stored too, so a tiny file counts as their combined length.
@@ -66,10 +70,11 @@ impl Service for Upload {
     }
 
     async fn administer(&self, context: &mut Context<'_>, request: &Arc<Envelope>) -> IqAnswer {
-        let payload = payload_of(request).filter(|it| it.is(INTERNAL_NAMESPACE, "purge"));
-        let payload = payload.ok_or(Condition::BadRequest)?;
-        match payload.attribute("account") {
-            Some(_) => owners::purge(context, &jid_attribute(&payload, "account")?.to_bare()).await?,
+        let Some(Request::Purge { account }) = payload_of(request).and_then(|it| Request::decode(true, &it)) else {
+            return Err(Condition::BadRequest.into());
+        };
+        match account {
+            Some(account) => owners::purge(context, &account).await?,
             // Routers before protocol version 7 name no account. No account is renamed while they run.
             None => context.remove_entity().await?,
         }
@@ -77,21 +82,22 @@ impl Service for Upload {
     }
 
     async fn call(&self, context: &mut Context<'_>, request: &Element) -> IqAnswer {
-        let file = |id: &str| Element::new(INTERNAL_NAMESPACE, "file").with("id", id);
-        if is_service_itself(&context.account.jid) {
-            let token = request.attribute("token").ok_or(Condition::BadRequest)?;
-            let verified = self.signer(context).await?.verify(token, request.attribute("signature"));
-            let FileId { owner_id, id } = verified.ok_or(Condition::ItemNotFound)?;
-            return Ok(Some(file(&token::format_token_part(id)).with("owner", token::format_token_part(owner_id))));
+        match (is_service_itself(&context.account.jid), Request::decode(true, request)) {
+            (true, Some(Request::Resolve { token, signature })) => {
+                let verified = self.signer(context).await?.verify(&token, signature.as_deref());
+                let FileId { owner_id, id } = verified.ok_or(Condition::ItemNotFound)?;
+                let [id, owner] = [id, owner_id].map(token::format_token_part);
+                Ok(Some(Resolved { id, owner }.encode()))
+            }
+            (false, Some(Request::List {})) => {
+                let ids = Vec::from_iter(records::load_unexpired(context).await?.into_iter().map(|record| record.id));
+                if ids.is_empty() {
+                    context.remove_entity().await?;
+                }
+                Ok(Some(FileList { ids }.encode()))
+            }
+            _ => self.use_file(context, FileRequest::decode(true, request).ok_or(Condition::BadRequest)?).await,
         }
-        if request.name() != "list" {
-            return records::handle_file_request(context, &self.config, request).await;
-        }
-        let live = records::load_unexpired(context).await?;
-        if live.is_empty() {
-            context.remove_entity().await?;
-        }
-        Ok(Some(Element::new(INTERNAL_NAMESPACE, "list").with_children(live.iter().map(|record| file(&record.id)))))
     }
 
     /// Deletes the account's file records. The files can then no longer be downloaded, and the next sweep deletes their content.
@@ -99,14 +105,46 @@ impl Service for Upload {
         let account = &context.account.jid;
         let Some(home) = owners::home_entity(account).filter(|entity| entity.domain() == domain) else { return Ok(()) };
         for entity in owners::former_entities(context.store(), account).await?.into_iter().chain([home]) {
-            let request = Element::new(INTERNAL_NAMESPACE, "purge").with("account", account.as_str());
-            context.send_admin_iq(&entity, request).await?;
+            context.ask_shard(&entity, Purge { account: Some(account.clone()) }).await?;
         }
         Ok(())
     }
 }
 
 impl Upload {
+    /// Answers a connection manager's request about one file. A slot is claimed, and then stored or released.
+    async fn use_file(&self, context: &Context<'_>, request: FileRequest) -> IqAnswer {
+        use FileRequest::{Claim, Get, Release, Stored};
+        context.wait_for_fence().await?;
+        let (Claim { id, .. } | Stored { id, .. } | Release { id, .. } | Get { id, .. }) = &request;
+        let value = context.store().data(&context.account.jid, &[FILE_KEY_PREFIX, id].concat()).await?;
+        let mut record = FileRecord::parse(&value.ok_or(Condition::ItemNotFound)?)?;
+        let (now, keep_seconds) = (records::now_seconds(context), self.config.keep_seconds);
+        let is_claimant = |attempt| record.attempt_id.as_ref() == Some(attempt);
+        match &request {
+            _ if record.expires_at <= now => return Err(Condition::ItemNotFound.into()),
+            Get { name, .. } if record.is_stored && *name == record.name => return Ok(Some(record.encode())),
+            Get { .. } => return Err(Condition::ItemNotFound.into()),
+            Claim { attempt, name, size, media_type, .. } if record.attempt_id.is_none() => {
+                record.check_upload(name, *size, media_type.as_deref())?;
+                (record.attempt_id, record.expires_at) = (Some(attempt.clone()), now + TRANSFER_SECONDS_MAX);
+            }
+            // A retransmitted request has already taken effect.
+            Claim { attempt, .. } if is_claimant(attempt) => return Ok(None),
+            Stored { attempt, .. } if is_claimant(attempt) && record.is_stored => return Ok(None),
+            Stored { attempt, .. } if is_claimant(attempt) => {
+                record.is_stored = true;
+                record.expires_at = if keep_seconds == 0 { u64::MAX } else { now.saturating_add(keep_seconds) };
+            }
+            Release { attempt, .. } if is_claimant(attempt) && !record.is_stored => {
+                (record.attempt_id, record.expires_at) = (None, record.slot_expires_at);
+            }
+            _ => return Err(StanzaError::new(Condition::Conflict).with_text("The slot has been used.")),
+        }
+        record.save(context).await?;
+        Ok(None)
+    }
+
     fn disco_info(&self) -> Info {
         let limit = Field::new("max-file-size", [self.config.file_bytes_max.to_string()]);
         Info {
