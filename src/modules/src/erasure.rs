@@ -2,9 +2,9 @@
 //! the change itself, so that its cache stays consistent.
 
 use vesta_engine::DomainKind;
-use vesta_management::CommandContext;
-use vesta_management::coded::Result;
+use vesta_engine::shard_request::ShardRequest;
 use vesta_management::personal_data::Erasure;
+use vesta_management::{CommandContext, Result};
 use vesta_xmpp::{BareJid, Element, Jid};
 
 use crate::entity::parse_stored_xml;
@@ -13,7 +13,7 @@ use crate::entity::parse_stored_xml;
 const PAGE_SIZE: u32 = 200;
 
 /// Builds the request that removes the erased account from a stored value. Returns `None` if the value does not mention the account.
-type Eraser = fn(&Element, &BareJid) -> Option<Element>;
+type Eraser<R> = fn(&Element, &BareJid) -> Option<R>;
 
 /// Whether an attribute holds the account's bare JID, or one of its full JIDs.
 pub(crate) fn refers_to(element: &Element, attribute: &str, account: &BareJid) -> bool {
@@ -27,7 +27,7 @@ pub(crate) async fn erase_from_values(
     erasure: &mut Erasure,
     kind: DomainKind,
     key: &str,
-    eraser: Eraser,
+    eraser: Eraser<impl ShardRequest>,
 ) -> Result<()> {
     let domains = Vec::from_iter(call.engine().routes().domains(kind).map(str::to_owned));
     for domain in domains {
@@ -36,7 +36,7 @@ pub(crate) async fn erase_from_values(
             let mut page = call.database().data_by_account(&domain, key, after.as_ref(), PAGE_SIZE).await?;
             for (owner, value) in &page {
                 if let Some(request) = eraser(&parse_stored_xml(value)?, &erasure.account) {
-                    erasure.record_outcome(owner, call.exchange(owner, true, request).await.map_err(Into::into))?;
+                    erasure.record_outcome(owner, call.request(owner, request).await.map_err(Into::into))?;
                 }
             }
             let Some((last, _)) = page.pop() else { break };

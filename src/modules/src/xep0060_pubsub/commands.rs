@@ -2,22 +2,24 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use vesta_engine::shard_request::ShardRequest;
 use vesta_management::Role::{Operator, Viewer};
-use vesta_management::coded::{Error, Result, none_if_not_found};
+use vesta_management::coded::{Error, Result, none_if_not_found, unreadable_response};
 use vesta_management::command::Effect;
 use vesta_management::list::{Listing, Page};
 use vesta_management::people::{Named, Person, page_with_names};
 use vesta_management::types::{Address, Domain, Done, Prose, Saved};
 use vesta_management::{CommandContext, Declarations};
 use vesta_xmpp::payload::data_form::{Form, FormKind};
-use vesta_xmpp::payload::disco::Items;
 use vesta_xmpp::payload::rsm;
-use vesta_xmpp::{Element, ns};
 
 use super::configuration::Configuration;
 use super::node_address;
 use super::options::{FORM_TYPE, Options};
-use crate::entity::attribute_or_empty;
+use super::requests::{
+    self, Affiliate, Affiliations, Configure, Create, Delete, Get, ItemRow, Items, NodeRow, Purge, Set, Subscription,
+    Subscriptions,
+};
 use crate::forms::{self, Setting};
 
 const FIELD_PREFIX: &str = "pubsub#";
@@ -114,32 +116,17 @@ pub(crate) fn no_node(node: &str) -> Error {
 }
 
 impl Node {
-    async fn send_request(&self, call: &CommandContext, is_set: bool, request: Element) -> Result<Element> {
+    async fn send_request<R: ShardRequest>(&self, call: &CommandContext, request: R) -> Result<R::Response> {
         let entity = node_address(&call.service_of("pubsub", self.domain.as_str())?, &self.node);
         let unnamed = || invalid!("pubsub-node-unnamed", "the node needs a name").at("node");
         let entity = entity.filter(|_| !self.node.is_empty()).ok_or_else(unnamed)?;
-        none_if_not_found(call.exchange(&entity, is_set, request).await)?.ok_or_else(|| no_node(&self.node))
+        none_if_not_found(call.request(&entity, request).await)?.ok_or_else(|| no_node(&self.node))
     }
-
-    async fn send_owner_request(
-        &self,
-        call: &CommandContext,
-        is_set: bool,
-        verb: &str,
-        child: Option<Element>,
-    ) -> Result<Element> {
-        let verb = Element::new(ns::PUBSUB_OWNER, verb).with("node", &self.node).with_children(child);
-        self.send_request(call, is_set, Element::new(ns::PUBSUB_OWNER, "pubsub").with_child(verb)).await
-    }
-}
-
-fn grandchildren(element: &Element) -> impl Iterator<Item = &Element> {
-    element.children().flat_map(Element::children)
 }
 
 async fn fetch_config_form(call: &CommandContext, node: &Node) -> Result<Form> {
-    let answer = node.send_owner_request(call, false, "configure", None).await?;
-    Ok(Form::parse(grandchildren(&answer).next().unwrap_or(&answer))?)
+    let Get(answer) = node.send_request(call, Get(Configure { node: node.node.clone(), form: None })).await?;
+    answer.form.ok_or_else(|| unreadable_response("configure"))
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -150,21 +137,14 @@ struct ListNodes {
     listing: Listing,
 }
 
-#[derive(Serialize, JsonSchema)]
-struct NodeRow {
-    node: String,
-    title: Option<String>,
-}
-
 async fn list_nodes(call: CommandContext, ListNodes { domain, listing }: ListNodes) -> Result<Page<NodeRow>> {
     let (service, mut rows) = (call.service_of("pubsub", domain.as_str())?, Vec::new());
     let mut position = rsm::Position::First;
     loop {
-        let request = Items::default().to_element().with_child(rsm::Request { max: None, position }.to_element());
-        let nodes = Items::parse(&call.exchange(&service, false, request).await?)?.items;
-        let Some(last) = nodes.last().and_then(|last| last.node.clone()) else { break };
-        rows.extend(nodes.into_iter().map(|it| NodeRow { node: it.node.unwrap_or_default(), title: it.name }));
-        position = rsm::Position::After(last);
+        let page = call.request(&service, requests::ListNodes(Some(rsm::Request { max: None, position }))).await?;
+        let Some(last) = page.rows.last() else { break };
+        position = rsm::Position::After(last.node.clone());
+        rows.extend(page.rows);
     }
     rows.retain(|it| {
         listing.matches_search(&it.node) || it.title.as_ref().is_some_and(|title| listing.matches_search(title))
@@ -185,10 +165,10 @@ struct Settings {
     settings: Vec<String>,
 }
 
-fn build_config_form(settings: &[String], typed: &Configuration) -> Result<Element> {
+fn build_config_form(settings: &[String], typed: &Configuration) -> Result<Form> {
     let form = forms::merge_fields(forms::parse_setting_lines(FORM_TYPE, FIELD_PREFIX, settings)?, typed.fields())?;
     forms::check_names(&form, &Options::default().to_form(FormKind::Form), FIELD_PREFIX)?;
-    Ok(form.to_element())
+    Ok(form)
 }
 
 #[derive(Serialize, Deserialize, JsonSchema)]
@@ -216,10 +196,8 @@ async fn create_node(
     call: CommandContext,
     NewNode { details: Details { target, configuration }, settings }: NewNode,
 ) -> Result<Saved<Details>> {
-    let create = Element::new(ns::PUBSUB, "create").with("node", &target.node);
-    let configure = Element::new(ns::PUBSUB, "configure").with_child(build_config_form(&settings, &configuration)?);
-    let request = Element::new(ns::PUBSUB, "pubsub").with_children([create, configure]);
-    target.send_request(&call, true, request).await.map_err(|error| match error.notice.argument("condition") {
+    let request = Create(target.node.clone(), build_config_form(&settings, &configuration)?);
+    target.send_request(&call, request).await.map_err(|error| match error.notice.argument("condition") {
         Some("conflict") => error.kind.because(notice!("pubsub-node-exists", "{error}").at("node")),
         _ => error,
     })?;
@@ -228,15 +206,15 @@ async fn create_node(
 }
 
 async fn update_node(call: CommandContext, Details { target, configuration }: Details) -> Result<Saved<Details>> {
-    target.send_owner_request(&call, true, "configure", Some(build_config_form(&[], &configuration)?)).await?;
+    let form = Some(build_config_form(&[], &configuration)?);
+    target.send_request(&call, Set(Configure { node: target.node.clone(), form })).await?;
     let notice = notice!("pubsub-node-saved", "Saved the node {node:?}.", node = target.node);
     Ok(Saved::new(notice, get_node(call, target).await?))
 }
 
 async fn configure(call: CommandContext, Settings { target, settings }: Settings) -> Result<Done> {
-    target
-        .send_owner_request(&call, true, "configure", Some(build_config_form(&settings, &Configuration::default())?))
-        .await?;
+    let form = Some(build_config_form(&settings, &Configuration::default())?);
+    target.send_request(&call, Set(Configure { node: target.node.clone(), form })).await?;
     done!("pubsub-node-saved", "Configured the node {node:?}.", node = target.node)
 }
 
@@ -263,12 +241,6 @@ struct MemberQuery {
     listing: Listing,
 }
 
-#[derive(Serialize, JsonSchema)]
-struct Affiliate {
-    member: String,
-    affiliation: String,
-}
-
 impl Person for Affiliate {
     fn address(&self) -> &str {
         &self.member
@@ -279,18 +251,8 @@ async fn list_affiliations(
     call: CommandContext,
     MemberQuery { target, listing }: MemberQuery,
 ) -> Result<Page<Named<Affiliate>>> {
-    let list = target.send_owner_request(&call, false, "affiliations", None).await?;
-    let rows = Vec::from_iter(grandchildren(&list).map(|it| Affiliate {
-        member: attribute_or_empty(it, "jid"),
-        affiliation: attribute_or_empty(it, "affiliation"),
-    }));
-    page_with_names(&call, &listing, rows).await
-}
-
-#[derive(Serialize, JsonSchema)]
-struct Subscription {
-    subscriber: String,
-    state: String,
+    let Get(list) = target.send_request(&call, Get(Affiliations { node: target.node.clone(), rows: vec![] })).await?;
+    page_with_names(&call, &listing, list.rows).await
 }
 
 impl Person for Subscription {
@@ -303,12 +265,8 @@ async fn list_subscriptions(
     call: CommandContext,
     MemberQuery { target, listing }: MemberQuery,
 ) -> Result<Page<Named<Subscription>>> {
-    let list = target.send_owner_request(&call, false, "subscriptions", None).await?;
-    let rows = Vec::from_iter(grandchildren(&list).map(|it| Subscription {
-        subscriber: attribute_or_empty(it, "jid"),
-        state: attribute_or_empty(it, "subscription"),
-    }));
-    page_with_names(&call, &listing, rows).await
+    let Get(list) = target.send_request(&call, Get(Subscriptions { node: target.node.clone(), rows: vec![] })).await?;
+    page_with_names(&call, &listing, list.rows).await
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -326,9 +284,8 @@ async fn set_affiliation(
     call: CommandContext,
     NewAffiliation { target, member, affiliation }: NewAffiliation,
 ) -> Result<Done> {
-    let change =
-        Element::new(ns::PUBSUB_OWNER, "affiliation").with("jid", member.bare_str()).with("affiliation", &affiliation);
-    target.send_owner_request(&call, true, "affiliations", Some(change)).await?;
+    let rows = vec![Affiliate { member: member.bare_str().into(), affiliation: affiliation.clone() }];
+    target.send_request(&call, Set(Affiliations { node: target.node.clone(), rows })).await?;
     done!("pubsub-affiliation-saved", "The affiliation of {member} is now {affiliation}.", member, affiliation)
 }
 
@@ -340,22 +297,20 @@ struct Item {
 }
 
 async fn list_items(call: CommandContext, node: Node) -> Result<Page<Item>> {
-    let request = Element::new(ns::PUBSUB, "items").with("node", &node.node).with("max_items", "50");
-    let answer = node.send_request(&call, false, Element::new(ns::PUBSUB, "pubsub").with_child(request)).await?;
-    let payload =
-        |item: &Element| item.children().map(|it| String::from_utf8_lossy(&it.to_bytes("")).into_owned()).collect();
-    Ok(grandchildren(&answer)
-        .filter(|it| it.name() == "item")
-        .map(|it| Item { id: attribute_or_empty(it, "id"), payload: payload(it) })
-        .collect())
+    let request = Get(Items { node: node.node.clone(), max: Some(50), rows: vec![] });
+    let item = |ItemRow { id, payload }| Item {
+        id,
+        payload: payload.iter().map(|it| String::from_utf8_lossy(&it.to_bytes("")).into_owned()).collect(),
+    };
+    Ok(node.send_request(&call, request).await?.0.rows.into_iter().map(item).collect())
 }
 
 async fn purge(call: CommandContext, node: Node) -> Result<Done> {
-    node.send_owner_request(&call, true, "purge", None).await?;
+    node.send_request(&call, Set(Purge { node: node.node.clone() })).await?;
     done!("pubsub-node-purged", "Purged the node {node:?}.", node = node.node)
 }
 
 async fn delete(call: CommandContext, node: Node) -> Result<Done> {
-    node.send_owner_request(&call, true, "delete", None).await?;
+    node.send_request(&call, Set(Delete { node: node.node.clone() })).await?;
     done!("pubsub-node-deleted", "Deleted the node {node:?}.", node = node.node)
 }

@@ -14,7 +14,7 @@
 //! | `last_items` | sends and caches the nodes' newest items |
 //! | `owner_view` | items that only a personal node's account sees |
 //! | `service` | the service's domain |
-//! | `commands`, `configuration` | the administrators' commands; their typed fields |
+//! | `commands`, `configuration`, `requests` | the administrators' commands; their typed fields; their requests to nodes |
 //! | `stored`, `personal_data` | whole nodes, for imports and exports; an account's data in other owners' nodes |
 //!
 //! There are no collection nodes, and a JID has at most one subscription per node.
@@ -34,6 +34,7 @@ mod options;
 mod owner_view;
 pub(crate) mod personal_data;
 mod quota;
+pub(crate) mod requests;
 mod service;
 mod settings;
 pub(crate) mod stored;

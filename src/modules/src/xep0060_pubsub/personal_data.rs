@@ -3,17 +3,15 @@
 use std::collections::BTreeSet;
 
 use async_trait::async_trait;
-use vesta_engine::admin_requests::SetAsOwner;
 use vesta_engine::rename::Rename;
 use vesta_engine::{DomainKind, Timestamp};
-use vesta_management::coded::Result;
 use vesta_management::personal_data::{Erasure, Export, PersonalData};
-use vesta_management::{CommandContext, Database, database};
-use vesta_xmpp::{BareJid, Element, ns};
+use vesta_management::{CommandContext, Database, Result, database};
+use vesta_xmpp::{BareJid, Element};
 
 use super::Item;
 use super::node::{NODES_KEY, item_collection, member_key};
-use super::service::INTERNAL_NAMESPACE;
+use super::requests::{AsOwner, Erase, Retract, Set};
 use super::transaction::Transaction;
 use crate::erasure::{erase_from_values, refers_to};
 
@@ -27,18 +25,13 @@ pub(crate) struct PubsubPersonalData {
 
 #[async_trait]
 impl PersonalData for PubsubPersonalData {
-    async fn export(
-        &self,
-        database: &dyn Database,
-        account: &BareJid,
-        export: &mut Export,
-    ) -> vesta_management::Result<()> {
+    async fn export(&self, database: &dyn Database, account: &BareJid, export: &mut Export) -> Result<()> {
         let key = member_key(account);
         export.add_memberships(database, "pubsub", &key, &key).await
     }
 
     /// Makes the new address the publisher of the account's items, and updates the accounts that have muted it.
-    async fn rename(&self, call: &CommandContext, rename: &Rename) -> vesta_management::Result<()> {
+    async fn rename(&self, call: &CommandContext, rename: &Rename) -> Result<()> {
         let ([old, new], mut after) = ([&rename.old, &rename.new].map(stored_item_prefix), database::Item::default());
         loop {
             let (mut items, mut owners) = (call.database().items_after(&after, old.len()).await?, BTreeSet::new());
@@ -62,9 +55,9 @@ impl PersonalData for PubsubPersonalData {
         }
     }
 
-    async fn erase(&self, call: &CommandContext, erasure: &mut Erasure) -> vesta_management::Result<()> {
+    async fn erase(&self, call: &CommandContext, erasure: &mut Erasure) -> Result<()> {
         erase_from_values(call, erasure, DomainKind::Service, NODES_KEY, erase_request).await?;
-        if erasure.keep_conversations { Ok(()) } else { retract_items(self, call, erasure).await.map_err(Into::into) }
+        if erasure.keep_conversations { Ok(()) } else { retract_items(self, call, erasure).await }
     }
 }
 
@@ -83,12 +76,10 @@ async fn retract_items(data: &PubsubPersonalData, call: &CommandContext, erasure
             {
                 continue;
             }
-            let retract = Element::new(ns::PUBSUB, "retract").with("node", node);
-            let retract = retract.with_child(Element::new(ns::PUBSUB, "item").with("id", &item.key));
-            let request = Element::new(ns::PUBSUB, "pubsub").with_child(retract);
+            let request = Set(Retract { node: node.into(), ids: vec![item.key.clone()] });
             let outcome = match call.require_host(owner.domain()) {
-                Ok(()) => call.request(&owner, SetAsOwner { query: request }).await,
-                Err(_) => call.exchange(&owner, true, request).await.map(drop),
+                Ok(()) => call.request(&owner, AsOwner(request)).await,
+                Err(_) => call.request(&owner, request).await,
             };
             erasure.record_outcome(&owner, outcome.map_err(Into::into))?;
         }
@@ -98,9 +89,9 @@ async fn retract_items(data: &PubsubPersonalData, call: &CommandContext, erasure
 }
 
 /// Builds the request that erases `account` as the creator of the stored `nodes`. `None` if it has created none of them.
-fn erase_request(nodes: &Element, account: &BareJid) -> Option<Element> {
+fn erase_request(nodes: &Element, account: &BareJid) -> Option<Erase> {
     let is_creator = nodes.children().any(|node| refers_to(node, "creator", account));
-    is_creator.then(|| Element::new(INTERNAL_NAMESPACE, "erase").with("jid", account.as_str()))
+    is_creator.then(|| Erase { account: account.clone() })
 }
 
 /// The prefix of every stored item from this publisher: the start tag, up to the end of its `publisher` attribute.

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use vesta_engine::hooks::{AccountError, Context, IqAnswer};
 use vesta_engine::service::{Service, is_service_itself};
+use vesta_engine::shard_request::Encoded;
 use vesta_engine::{DeliveryClass, StoreError};
 use vesta_xmpp::payload::disco::{Identity, Info, Item, Items};
 use vesta_xmpp::stanza_error::Condition;
@@ -17,15 +18,13 @@ use super::errors::pubsub_error;
 use super::lifecycle::{INSTANT_NODE_ATTRIBUTE, too_many_nodes};
 use super::management::authorization_form;
 use super::node::{Member, NODES_KEY, Node, creator_key, member_key};
+use super::requests::{Available, Forget, InternalRequest};
 use super::subscriptions::memberships_result;
 use super::transaction::{Transaction, action_element};
 use super::{Creation, Notification, Pubsub, node_address};
-use crate::entity::{hash_name, jid_attribute, parse_stored_xml, payload_of, values_by_account};
+use crate::entity::{hash_name, parse_stored_xml, payload_of, values_by_account};
 use crate::paging;
 use crate::refusal::{Refusal, respond};
-
-/// The namespace of the internal requests that the pubsub service sends to its nodes.
-pub(super) const INTERNAL_NAMESPACE: &str = "urn:vesta:pubsub";
 
 /// The node that a stanza is about.
 fn target_node_name(stanza: &Envelope) -> Option<String> {
@@ -35,8 +34,8 @@ fn target_node_name(stanza: &Envelope) -> Option<String> {
     let payload = stanza.payload_element().ok()??;
     let named = match payload.namespace() {
         ns::PUBSUB | ns::PUBSUB_OWNER => action_element(&payload)?,
-        ns::DISCO_INFO | ns::DISCO_ITEMS | INTERNAL_NAMESPACE => &payload,
-        _ => return None,
+        ns::DISCO_INFO | ns::DISCO_ITEMS => &payload,
+        _ => return Available::decode(&payload).map(|it| it.node).filter(|node| !node.is_empty()),
     };
     named.attribute("node").filter(|node| !node.is_empty()).map(str::to_owned)
 }
@@ -73,23 +72,24 @@ impl Service for Pubsub {
     async fn administer(&self, context: &mut Context<'_>, request: &Arc<Envelope>) -> IqAnswer {
         let (from, mut notifications) = (Jid::from(context.account.jid.to_domain()), Vec::new());
         let payload = payload_of(request).ok_or(Condition::BadRequest)?;
-        let answer = if payload.is(INTERNAL_NAMESPACE, "forget") {
-            self.remove_account(context, &jid_attribute(&payload, "jid")?.to_bare(), &mut notifications)
-                .await
-                .map(|()| None)
-        } else if payload.is(INTERNAL_NAMESPACE, "erase") {
-            let mut nodes = Transaction::open(context, &self.profile).await?;
-            nodes.erase_creator(&jid_attribute(&payload, "jid")?.to_bare());
-            nodes.commit(context).await?;
-            Ok(None)
-        } else if is_service_itself(&context.account.jid) {
-            self.handle_service_request(context, &from, request).await
-        } else if target_node_name(request).and_then(|node| node_address(&context.account.jid, &node)).as_ref()
-            == Some(&context.account.jid)
-        {
-            self.handle_node_request(context, &from, request, &mut notifications).await
-        } else {
-            Err(Condition::BadRequest.into())
+        let target = || node_address(&context.account.jid, &target_node_name(request)?);
+        let answer = match InternalRequest::decode(true, &payload) {
+            Some(InternalRequest::Forget { account }) => {
+                self.remove_account(context, &account, &mut notifications).await.map(|()| None)
+            }
+            Some(InternalRequest::Erase { account }) => {
+                let mut nodes = Transaction::open(context, &self.profile).await?;
+                nodes.erase_creator(&account);
+                nodes.commit(context).await?;
+                Ok(None)
+            }
+            None if is_service_itself(&context.account.jid) => {
+                self.handle_service_request(context, &from, request).await
+            }
+            None if target().as_ref() == Some(&context.account.jid) => {
+                self.handle_node_request(context, &from, request, &mut notifications).await
+            }
+            None => Err(Condition::BadRequest.into()),
         };
         send_notifications(context, &notifications);
         answer.map_err(|refusal| refusal.explain(context))
@@ -99,9 +99,7 @@ impl Service for Pubsub {
         let account = &context.account.jid;
         for key in [member_key(account), creator_key(account)] {
             for (entity, _) in values_by_account(context, domain, &key).await? {
-                context
-                    .send_admin_iq(&entity, Element::new(INTERNAL_NAMESPACE, "forget").with("jid", account.as_str()))
-                    .await?;
+                context.ask_shard(&entity, Forget { account: account.clone() }).await?;
             }
         }
         Ok(())
@@ -287,8 +285,7 @@ impl Pubsub {
         for (name, _) in
             load_memberships(context, from).await?.iter().filter(|(_, member)| !member.subscriptions.is_empty())
         {
-            let marker =
-                Envelope::iq(IqType::Get, "", Some(&Element::new(INTERNAL_NAMESPACE, "available").with("node", name)));
+            let marker = Envelope::iq(IqType::Get, "", Some(&Available { node: name.clone() }.encode()));
             let presence =
                 Envelope { kind: stanza.kind, id: None, flags: Flags::OTHER, ..marker }.with_from(from.clone());
             context.send(DeliveryClass::BestEffort, presence, &[context.account.jid.clone().into()]);

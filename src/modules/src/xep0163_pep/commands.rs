@@ -2,16 +2,15 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use vesta_engine::admin_requests::{GetAsOwner, SetAsOwner};
 use vesta_management::Role::UserManager;
 use vesta_management::coded::Result;
 use vesta_management::list::Page;
 use vesta_management::types::{Account, Done, OneAccount};
 use vesta_management::{CommandContext, Declarations};
-use vesta_xmpp::{Element, ns};
 
 use crate::xep0060_pubsub::commands::no_node;
 use crate::xep0060_pubsub::item_collection;
+use crate::xep0060_pubsub::requests::{AsOwner, Delete, ListNodes, Set};
 
 pub(crate) fn declare_commands(declarations: &mut Declarations) {
     declarations.define("user.nodes", "GET /users/{account}/nodes", UserManager, "Personal nodes", list_nodes);
@@ -34,8 +33,7 @@ struct Node {
 
 async fn node_names(call: &CommandContext, account: &Account) -> Result<Vec<String>> {
     call.require_account(account).await?;
-    let items = call.request(account, GetAsOwner { query: Element::new(ns::DISCO_ITEMS, "query") }).await?;
-    Ok(items.children().filter_map(|item| item.attribute("node")).map(str::to_owned).collect())
+    Ok(call.request(account, AsOwner(ListNodes(None))).await?.rows.into_iter().map(|row| row.node).collect())
 }
 
 async fn list_nodes(call: CommandContext, OneAccount { account }: OneAccount) -> Result<Page<Node>> {
@@ -59,8 +57,7 @@ async fn remove_node(call: CommandContext, OneNode { account, node }: OneNode) -
     if !node_names(&call, &account).await?.contains(&node) {
         return Err(no_node(&node));
     }
-    let delete = Element::new(ns::PUBSUB_OWNER, "delete").with("node", &node);
-    call.request(&account, SetAsOwner { query: Element::new(ns::PUBSUB_OWNER, "pubsub").with_child(delete) }).await?;
+    call.request(&account, AsOwner(Set(Delete { node: node.clone() }))).await?;
     // The delete request returns no result, so list the nodes again to check that the node is gone.
     match node_names(&call, &account).await?.contains(&node) {
         true => Err(failure!(Unavailable, "pep-node-not-removed", "the node could not be removed; try again")),

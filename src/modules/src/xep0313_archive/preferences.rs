@@ -6,10 +6,10 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use vesta_engine::StoreError;
+use vesta_engine::admin_requests::SetAsOwner;
 use vesta_engine::hooks::{Context, Hooks, IqAnswer, IqHandler, IqRequest, Scope};
 use vesta_engine::store::Change;
-use vesta_engine::{DomainKind, admin_requests};
+use vesta_engine::{DomainKind, StoreError};
 use vesta_management::CommandContext;
 use vesta_management::personal_data::{Erasure, PersonalData};
 use vesta_xmpp::payload::archive::{Policy, Preferences};
@@ -75,21 +75,19 @@ pub(crate) struct PreferencesPersonalData;
 #[async_trait::async_trait]
 impl PersonalData for PreferencesPersonalData {
     async fn erase(&self, call: &CommandContext, erasure: &mut Erasure) -> vesta_management::Result<()> {
-        crate::erasure::erase_from_values(call, erasure, DomainKind::Host, STORAGE_KEY, erase_request)
-            .await
-            .map_err(Into::into)
+        crate::erasure::erase_from_values(call, erasure, DomainKind::Host, STORAGE_KEY, erase_request).await
     }
 }
 
 /// Builds the request that removes `account` from the stored preferences. `None` if they do not list it.
-fn erase_request(stored: &Element, account: &BareJid) -> Option<Element> {
+fn erase_request(stored: &Element, account: &BareJid) -> Option<SetAsOwner> {
     let mut preferences = Preferences::parse(stored).ok()?;
     let count = preferences.always.len() + preferences.never.len();
     for list in [&mut preferences.always, &mut preferences.never] {
         list.retain(|jid| jid.bare_str() != account.as_str());
     }
     let is_changed = preferences.always.len() + preferences.never.len() < count;
-    is_changed.then(|| Element::new(admin_requests::NAMESPACE, "as-owner").with_child(preferences.to_element()))
+    is_changed.then(|| SetAsOwner { query: preferences.to_element() })
 }
 
 /// Whether a listed JID matches `peer`. A bare JID matches all of its resources.

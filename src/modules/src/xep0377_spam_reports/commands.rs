@@ -11,8 +11,8 @@ use vesta_management::types::Domain;
 use vesta_management::{CommandContext, Declarations, Role};
 use vesta_xmpp::{BareJid, Element};
 
-use super::{ADMIN_NAMESPACE, REPORTS_KEY};
-use crate::entity::attribute_or_empty;
+use super::REPORTS_KEY;
+use super::requests::{self, Erase, List};
 use crate::erasure::{erase_from_values, refers_to};
 
 pub(crate) fn declare_commands(declarations: &mut Declarations) {
@@ -31,14 +31,14 @@ struct ReportsAboutAccount;
 #[async_trait]
 impl PersonalData for ReportsAboutAccount {
     async fn erase(&self, call: &CommandContext, erasure: &mut Erasure) -> vesta_management::Result<()> {
-        erase_from_values(call, erasure, DomainKind::Host, REPORTS_KEY, erase_request).await.map_err(Into::into)
+        erase_from_values(call, erasure, DomainKind::Host, REPORTS_KEY, erase_request).await
     }
 }
 
 /// Builds the request that erases the reports about `account` from one reporter's stored `reports`. `None` if there are none.
-fn erase_request(reports: &Element, account: &BareJid) -> Option<Element> {
+fn erase_request(reports: &Element, account: &BareJid) -> Option<Erase> {
     let is_reported = reports.children().any(|report| refers_to(report, "jid", account));
-    is_reported.then(|| Element::new(ADMIN_NAMESPACE, "erase").with("jid", account.as_str()))
+    is_reported.then(|| Erase { account: account.clone() })
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -65,16 +65,10 @@ struct Report {
 
 async fn list_reports(call: CommandContext, ListReports { domain, cursor }: ListReports) -> Result<Page<Report>> {
     call.require_host(domain.as_str())?;
-    let page =
-        call.exchange(&domain, false, Element::new(ADMIN_NAMESPACE, "list").with_optional("after", cursor)).await?;
-    let report = |it: &Element| {
-        let [time, reported, reason, by, messages] =
-            ["at", "jid", "reason", "by", "messages"].map(|name| attribute_or_empty(it, name));
-        Report { time, reported, reason, by, text: it.text(), messages }
+    let page = call.request(&domain, List { after: cursor }).await?;
+    let row = |it| {
+        let requests::Report { time, reported, reason, by, text, messages } = it;
+        Report { time, reported: reported.to_string(), reason, by, text, messages }
     };
-    Ok(Page {
-        items: page.children().map(report).collect(),
-        next: page.attribute("last").map(str::to_owned),
-        total: None,
-    })
+    Ok(Page { items: page.reports.into_iter().map(row).collect(), next: page.last, total: None })
 }

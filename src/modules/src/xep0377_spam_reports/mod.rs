@@ -3,6 +3,7 @@
 //! Reports are stored with the reporter's account, for `vesta ctl report list`, and can be sent to administrators as messages.
 
 pub(crate) mod commands;
+mod requests;
 
 use std::sync::Arc;
 
@@ -12,14 +13,16 @@ use serde::{Deserialize, Serialize};
 use vesta_engine::extension::EventKind;
 use vesta_engine::hooks::{Context, Hooks, IqAnswer, IqHandler, IqRequest, Privilege};
 use vesta_engine::module::{Module, Spec, Status};
+use vesta_engine::shard_request::Encoded;
 use vesta_engine::store::Change;
 use vesta_engine::{DeliveryClass, StoreError};
 use vesta_xmpp::payload::date_time::DateTime;
+use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope, Flags, Jid, MessageType, StanzaType, ns};
 
+use self::requests::{ADMIN_NAMESPACE, Report, ReportList, Request};
 use crate::account::Account;
-use crate::entity::{jid_attribute, parse_stored_xml};
-use crate::erasure::refers_to;
+use crate::entity::{decode_stored, jid_attribute};
 use crate::manifest::Manifest;
 
 pub(crate) const MANIFEST: Manifest = Manifest::new(&[("", "privacy", "spam", 3)])
@@ -36,8 +39,6 @@ pub const SPEC: Spec = Spec {
     note: "reports reach this server's administrators. Optional and missing: forwarding to the origin or to third parties",
 };
 
-/// The namespace of two administrative requests: `<list after=''/>` to the host, and `<erase jid=''/>` to a reporter's account.
-pub const ADMIN_NAMESPACE: &str = "urn:vesta:reports";
 const NAMESPACE: &str = "urn:xmpp:reporting:1";
 const LEGACY_NAMESPACE: &str = "urn:xmpp:reporting:0";
 const REPORTS_KEY: &str = "reports";
@@ -83,7 +84,7 @@ impl Module for SpamReports {
 }
 
 /// Converts the report in an item of a block request to its stored form.
-fn parse_report(context: &Context<'_>, item: &Element) -> Option<Element> {
+fn parse_report(context: &Context<'_>, item: &Element) -> Option<Report> {
     let report = item.child(NAMESPACE, "report").or_else(|| item.child(LEGACY_NAMESPACE, "report"))?;
     let is_abuse = report.attribute("reason") == Some("urn:xmpp:reporting:abuse")
         || report.child(LEGACY_NAMESPACE, "abuse").is_some();
@@ -93,17 +94,27 @@ fn parse_report(context: &Context<'_>, item: &Element) -> Option<Element> {
         .filter(|child| child.is(ns::STANZA_ID, "stanza-id"))
         .filter_map(|it| it.attribute("id"))
         .collect();
-    let stored = Element::new(ADMIN_NAMESPACE, "report")
-        .with("jid", jid_attribute(item, "jid").ok()?.as_str())
-        .with("by", context.account.jid.as_str());
-    let stored = stored
-        .with("at", DateTime::from_unix_ms(context.now().0).to_string())
-        .with("reason", if is_abuse { "abuse" } else { "spam" });
-    Some(
-        stored
-            .with("messages", shorten(&ids.join(" ")))
-            .with_text(shorten(&report.child(report.namespace(), "text").map(Element::text).unwrap_or_default())),
-    )
+    Some(Report {
+        reported: jid_attribute(item, "jid").ok()?,
+        by: context.account.jid.to_string(),
+        time: DateTime::from_unix_ms(context.now().0).to_string(),
+        reason: if is_abuse { "abuse" } else { "spam" }.into(),
+        messages: shorten(&ids.join(" ")),
+        text: shorten(&report.child(report.namespace(), "text").map(Element::text).unwrap_or_default()),
+    })
+}
+
+async fn load_reports(context: &mut Context<'_>) -> Result<Vec<Report>, StoreError> {
+    context.read_value(REPORTS_KEY).await?.map_or(Ok(Vec::new()), |it| Ok(decode_stored::<ReportList>(&it)?.reports))
+}
+
+async fn save_reports(context: &Context<'_>, reports: Vec<Report>) -> Result<(), StoreError> {
+    let key = REPORTS_KEY.into();
+    let change = match reports.is_empty() {
+        true => Change::DataRemove { key },
+        false => Change::DataPut { key, value: ReportList { last: None, reports }.encode().to_bytes("") },
+    };
+    context.write(vec![change]).await
 }
 
 impl SpamReports {
@@ -114,28 +125,15 @@ impl SpamReports {
         if new.is_empty() {
             return Ok(());
         }
-        let old = context.read_value(REPORTS_KEY).await?.map(|value| parse_stored_xml(&value)).transpose()?;
-        let old: Vec<_> = old.iter().flat_map(Element::children).cloned().collect();
-        new.retain(|report| !old.iter().any(|other| other.attribute("jid") == report.attribute("jid")));
+        let old = load_reports(context).await?;
+        new.retain(|report| !old.iter().any(|other| other.reported == report.reported));
         let kept =
             old.iter().chain(&new).skip((old.len() + new.len()).saturating_sub(REPORTS_PER_ACCOUNT_MAX)).cloned();
-        context
-            .write(vec![Change::DataPut {
-                key: REPORTS_KEY.into(),
-                value: Element::new(ADMIN_NAMESPACE, "list").with_children(kept).to_bytes(""),
-            }])
-            .await?;
+        save_reports(context, kept.collect()).await?;
         context.count_event("spam_reports", "reported", new.len());
-        for report in &new {
-            let field = |name| report.attribute(name).unwrap_or_default().to_owned();
-            context.emit(EventKind::Report, || {
-                vec![
-                    ("reporter", field("by")),
-                    ("sender", field("jid")),
-                    ("reason", field("reason")),
-                    ("body", report.text()),
-                ]
-            });
+        for Report { by, reported, reason, text, .. } in &new {
+            let fields = [("reporter", by), ("sender", &reported.to_string()), ("reason", reason), ("body", text)];
+            context.emit(EventKind::Report, || fields.map(|(name, value)| (name, value.clone())).into());
         }
         if !new.is_empty() {
             self.announce_reports(context, &new);
@@ -143,56 +141,42 @@ impl SpamReports {
         Ok(())
     }
 
-    fn announce_reports(&self, context: &Context<'_>, reports: &[Element]) {
-        let line = |report: &Element| {
-            let [by, jid, reason] = ["by", "jid", "reason"].map(|name| report.attribute(name).unwrap_or_default());
-            format!("{by} has reported {jid} for {reason}: {:?}", report.text())
-        };
+    fn announce_reports(&self, context: &Context<'_>, reports: &[Report]) {
+        let line = |it: &Report| format!("{} has reported {} for {}: {:?}", it.by, it.reported, it.reason, it.text);
         let mut message = Envelope { flags: Flags::BODY, ..Envelope::new(StanzaType::Message(MessageType::Chat)) }
             .with_from(context.account.jid.to_domain());
         message.append(
             &Element::new(ns::CLIENT, "body").with_text(reports.iter().map(line).collect::<Vec<_>>().join("\n")),
         );
-        let to = self
-            .0
-            .notify
-            .iter()
-            .filter(|it| context.domain_kind(it.0.domain()).is_some())
-            .map(|it| Jid::from(it.0.clone()));
+        let to = self.0.notify.iter().map(|it| Jid::from(it.0.clone()));
+        let to = to.filter(|it| context.domain_kind(it.domain()).is_some());
         context.send(DeliveryClass::Durable, message, &to.collect::<Vec<_>>());
     }
 }
 
-/// Deletes the reports about an account.
-async fn erase_reports_about(context: &mut Context<'_>, account: &BareJid) -> IqAnswer {
-    let Some(value) = context.read_value(REPORTS_KEY).await? else { return Ok(None) };
-    let old = parse_stored_xml(&value)?;
-    let kept = old.children().filter(|report| !refers_to(report, "jid", account)).cloned();
-    let (key, kept) = (REPORTS_KEY.into(), Element::new(ADMIN_NAMESPACE, "list").with_children(kept));
-    let change = match kept.nodes().is_empty() {
-        true => Change::DataRemove { key },
-        false => Change::DataPut { key, value: kept.to_bytes("") },
-    };
-    context.write(vec![change]).await?;
-    Ok(None)
+async fn list_reports(context: &Context<'_>, after: Option<BareJid>) -> IqAnswer {
+    let page = context.store().data_by_account(&context.host.domain, REPORTS_KEY, after.as_ref(), PAGE_SIZE).await?;
+    let mut list = ReportList { last: page.last().map(|(last, _)| last.to_string()), reports: Vec::new() };
+    for (_, value) in page {
+        list.reports.extend(decode_stored::<ReportList>(&value)?.reports);
+    }
+    Ok(Some(list.encode()))
 }
 
 #[async_trait]
 impl IqHandler for SpamReports {
     async fn answer(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> IqAnswer {
-        let payload = request.payload()?;
-        if payload.name() == "erase" {
-            return erase_reports_about(context, &jid_attribute(&payload, "jid")?.to_bare()).await;
+        match Request::decode(request.is_set(), &request.payload()?).ok_or(Condition::BadRequest)? {
+            Request::List { after } => list_reports(context, after.and_then(|it| BareJid::parse(&it).ok())).await,
+            Request::Erase { account } => {
+                let mut reports = load_reports(context).await?;
+                if !reports.is_empty() {
+                    reports.retain(|report| report.reported.bare_str() != account.as_str());
+                    save_reports(context, reports).await?;
+                }
+                Ok(None)
+            }
         }
-        let after = payload.attribute("after").and_then(|after| BareJid::parse(after).ok());
-        let page =
-            context.store().data_by_account(&context.host.domain, REPORTS_KEY, after.as_ref(), PAGE_SIZE).await?;
-        let mut list =
-            Element::new(ADMIN_NAMESPACE, "list").with_optional("last", page.last().map(|(last, _)| last.as_str()));
-        for (_, value) in page {
-            list = list.with_children(parse_stored_xml(&value)?.children().cloned());
-        }
-        Ok(Some(list))
     }
 }
 
