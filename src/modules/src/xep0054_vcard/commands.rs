@@ -12,27 +12,13 @@ use vesta_xmpp::{BareJid, Element, ns};
 use super::STORAGE_KEY;
 use crate::entity::read_xml;
 
-pub(crate) fn declare_commands(declarations: &mut Declarations) {
-    declarations
-        .define(
-            "user.profile",
-            "GET /users/{account}/profile",
-            Viewer,
-            "Profile. Shows the name and contact details from the account's vCard.",
-            show_profile,
-        )
-        .allow_back_end();
-    declarations
-        .define(
-            "user.set-profile",
-            "PUT /users/{account}/profile",
-            UserManager,
-            "Edit profile. Omitted fields are cleared.",
-            set_profile,
-        )
-        .allow_back_end();
-    declarations.define("user.vcard", "GET /users/{account}/vcard", Viewer, "Whole vCard", show_vcard);
-    declarations.define("user.set-vcard", "PUT /users/{account}/vcard", UserManager, "Replace vCard", set_vcard);
+pub(crate) fn declare_commands(it: &mut Declarations) {
+    let text = "Profile. Shows the name and contact details from the account's vCard.";
+    it.define("user.profile", "GET /users/{account}/profile", Viewer, text, show_profile).allow_back_end();
+    let text = "Edit profile. Omitted fields are cleared.";
+    it.define("user.set-profile", "PUT /users/{account}/profile", UserManager, text, set_profile).allow_back_end();
+    it.define("user.vcard", "GET /users/{account}/vcard", Viewer, "Whole vCard", show_vcard);
+    it.define("user.set-vcard", "PUT /users/{account}/vcard", UserManager, "Replace vCard", set_vcard);
 }
 
 /// The common fields of a vCard.

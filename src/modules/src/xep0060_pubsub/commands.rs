@@ -24,83 +24,46 @@ use crate::forms::{self, Setting};
 
 const FIELD_PREFIX: &str = "pubsub#";
 
-pub(crate) fn declare_commands(declarations: &mut Declarations) {
-    declarations.define("pubsub.list", "GET /domains/{domain}/nodes", Viewer, "Pubsub nodes", list_nodes);
-    declarations.define("pubsub.create", "POST /domains/{domain}/nodes", Operator, "Create node", create_node);
-    declarations.define(
-        "pubsub.get",
-        "GET /domains/{domain}/nodes/{node}",
-        Viewer,
-        "Node. Shows one node's configuration.",
-        get_node,
-    );
+pub(crate) fn declare_commands(it: &mut Declarations) {
+    it.define("pubsub.list", "GET /domains/{domain}/nodes", Viewer, "Pubsub nodes", list_nodes);
+    it.define("pubsub.create", "POST /domains/{domain}/nodes", Operator, "Create node", create_node);
+    let text = "Node. Shows one node's configuration.";
+    it.define("pubsub.get", "GET /domains/{domain}/nodes/{node}", Viewer, text, get_node);
     let text = "Edit node. Omitted fields keep their values.";
-    declarations.define("pubsub.update", "PATCH /domains/{domain}/nodes/{node}", Operator, text, update_node);
-    declarations.define(
-        "pubsub.show",
-        "GET /domains/{domain}/nodes/{node}/settings",
-        Viewer,
-        "Settings",
-        show_settings,
-    );
-    declarations.define(
-        "pubsub.configure",
-        "PATCH /domains/{domain}/nodes/{node}/settings",
-        Operator,
-        "Configure node",
-        configure,
-    );
-    declarations.define(
-        "pubsub.set",
-        "PUT /domains/{domain}/nodes/{node}/settings/{name}",
-        Operator,
-        "Change. Changes one of the node's settings.",
-        set_setting,
-    );
-    declarations.define(
+    it.define("pubsub.update", "PATCH /domains/{domain}/nodes/{node}", Operator, text, update_node);
+    it.define("pubsub.show", "GET /domains/{domain}/nodes/{node}/settings", Viewer, "Settings", show_settings);
+    let text = "Configure node";
+    it.define("pubsub.configure", "PATCH /domains/{domain}/nodes/{node}/settings", Operator, text, configure);
+    let text = "Change. Changes one of the node's settings.";
+    it.define("pubsub.set", "PUT /domains/{domain}/nodes/{node}/settings/{name}", Operator, text, set_setting);
+    it.define(
         "pubsub.affiliations",
         "GET /domains/{domain}/nodes/{node}/affiliations",
         Viewer,
         "Affiliations. Lists the addresses that are affiliated with the node.",
         list_affiliations,
     );
-    declarations.define(
+    it.define(
         "pubsub.affiliation",
         "PUT /domains/{domain}/nodes/{node}/affiliations/{member}",
         Operator,
         "Set affiliation",
         set_affiliation,
     );
-    declarations.define(
+    it.define(
         "pubsub.subscriptions",
         "GET /domains/{domain}/nodes/{node}/subscriptions",
         Viewer,
         "Subscriptions. Lists the node's subscribers.",
         list_subscriptions,
     );
-    declarations
-        .define(
-            "pubsub.items",
-            "GET /domains/{domain}/nodes/{node}/items",
-            Operator,
-            "Items. Lists the last 50.",
-            list_items,
-        )
-        .effect = Effect::AuditedRead;
-    declarations.define(
-        "pubsub.purge",
-        "DELETE /domains/{domain}/nodes/{node}/items",
-        Operator,
-        "Purge. Deletes all items of the node.",
-        purge,
-    );
-    declarations.define(
-        "pubsub.delete",
-        "DELETE /domains/{domain}/nodes/{node}",
-        Operator,
-        "Delete node. Its items and subscriptions are deleted too.",
-        delete,
-    );
+    let text = "Items. Lists the last 50.";
+    it.define("pubsub.items", "GET /domains/{domain}/nodes/{node}/items", Operator, text, list_items).effect =
+        Effect::AuditedRead;
+    let text = "Purge. Deletes all items of the node.";
+    it.define("pubsub.purge", "DELETE /domains/{domain}/nodes/{node}/items", Operator, text, purge);
+    let text = "Delete node. Its items and subscriptions are deleted too.";
+    it.define("pubsub.delete", "DELETE /domains/{domain}/nodes/{node}", Operator, text, delete);
 }
 
 #[derive(Serialize, Deserialize, JsonSchema)]

@@ -12,15 +12,10 @@ use crate::xep0060_pubsub::commands::no_node;
 use crate::xep0060_pubsub::item_collection;
 use crate::xep0060_pubsub::requests::{AsOwner, Delete, ListNodes, Set};
 
-pub(crate) fn declare_commands(declarations: &mut Declarations) {
-    declarations.define("user.nodes", "GET /users/{account}/nodes", UserManager, "Personal nodes", list_nodes);
-    declarations.define(
-        "user.remove-node",
-        "DELETE /users/{account}/nodes/{node}",
-        UserManager,
-        "Remove node. Deletes the personal node with its items.",
-        remove_node,
-    );
+pub(crate) fn declare_commands(it: &mut Declarations) {
+    it.define("user.nodes", "GET /users/{account}/nodes", UserManager, "Personal nodes", list_nodes);
+    let text = "Remove node. Deletes the personal node with its items.";
+    it.define("user.remove-node", "DELETE /users/{account}/nodes/{node}", UserManager, text, remove_node);
 }
 
 #[derive(Serialize, JsonSchema)]

@@ -23,37 +23,16 @@ use crate::entity::hash_name;
 
 const DEVICE_ID_DIGITS: usize = 12;
 
-pub(crate) fn declare(declarations: &mut Declarations) {
-    declarations
-        .define(
-            "push.apps",
-            "GET /domains/{domain}/push-apps",
-            Viewer,
-            "Push apps. Lists the domain's apps, once for each provider.",
-            list_apps,
-        )
+pub(crate) fn declare(it: &mut Declarations) {
+    let text = "Push apps. Lists the domain's apps, once for each provider.";
+    it.define("push.apps", "GET /domains/{domain}/push-apps", Viewer, text, list_apps)
         .describe_group("List push apps, and manage users' devices");
-    declarations.define(
-        "push.devices",
-        "GET /users/{account}/push-devices",
-        Viewer,
-        "Push devices. Lists the devices that the account has registered for the domain's apps.",
-        list_devices,
-    );
-    declarations.define(
-        "push.remove-device",
-        "DELETE /users/{account}/push-devices/{id}",
-        UserManager,
-        "Remove push device. The device gets no notifications until it registers again.",
-        remove_device,
-    );
-    declarations.define(
-        "push.test",
-        "POST /users/{account}/push-devices/{id}/test",
-        UserManager,
-        "Send test notification. Shows the provider's answer. A VoIP token gets a call.",
-        send_test,
-    );
+    let text = "Push devices. Lists the devices that the account has registered for the domain's apps.";
+    it.define("push.devices", "GET /users/{account}/push-devices", Viewer, text, list_devices);
+    let text = "Remove push device. The device gets no notifications until it registers again.";
+    it.define("push.remove-device", "DELETE /users/{account}/push-devices/{id}", UserManager, text, remove_device);
+    let text = "Send test notification. Shows the provider's answer. A VoIP token gets a call.";
+    it.define("push.test", "POST /users/{account}/push-devices/{id}/test", UserManager, text, send_test);
 }
 
 pub(super) fn register(hooks: &mut Hooks) {

@@ -16,14 +16,9 @@ use crate::xep0060_pubsub::item_collection;
 /// The nodes with OMEMO's device lists.
 const DEVICE_LIST_NODES: [&str; 2] = ["eu.siacs.conversations.axolotl.devicelist", "urn:xmpp:omemo:2:devices"];
 
-pub(crate) fn declare(declarations: &mut Declarations) {
-    declarations.define(
-        "user.devices",
-        "GET /users/{account}/devices",
-        Viewer,
-        "Devices. Lists the account's OMEMO devices and registrations at third-party push services.",
-        list_omemo_devices,
-    );
+pub(crate) fn declare(it: &mut Declarations) {
+    let text = "Devices. Lists the account's OMEMO devices and registrations at third-party push services.";
+    it.define("user.devices", "GET /users/{account}/devices", Viewer, text, list_omemo_devices);
 }
 
 #[derive(Serialize, JsonSchema)]

@@ -9,17 +9,16 @@ use vesta_management::command::Effect;
 use vesta_management::list::{Listing, Page};
 use vesta_management::personal_data::{Erasure, Export, ExportPart, PersonalData};
 use vesta_management::types::{Account, Time};
-use vesta_management::{CommandContext, Database, Declarations, Role};
+use vesta_management::{CommandContext, Database, Declarations, Result as PlainResult, Role};
 use vesta_xmpp::BareJid;
 
 use super::owners::{former_entities, home_entity, records_by_owner};
 use super::records::FileRecord;
 
-pub(crate) fn declare_commands(declarations: &mut Declarations) {
-    declarations
-        .define("user.files", "GET /users/{account}/files", Role::Administrator, "Uploaded files", list_files)
-        .effect = Effect::AuditedRead;
-    declarations.personal_data.push(Box::new(UploadedFiles));
+pub(crate) fn declare_commands(it: &mut Declarations) {
+    it.define("user.files", "GET /users/{account}/files", Role::Administrator, "Uploaded files", list_files).effect =
+        Effect::AuditedRead;
+    it.personal_data.push(Box::new(UploadedFiles));
 }
 
 /// The account's files, each with the entity that has its record.
@@ -75,12 +74,7 @@ struct UploadedFiles;
 
 #[async_trait]
 impl PersonalData for UploadedFiles {
-    async fn export(
-        &self,
-        database: &dyn Database,
-        account: &BareJid,
-        export: &mut Export,
-    ) -> vesta_management::Result<()> {
+    async fn export(&self, database: &dyn Database, account: &BareJid, export: &mut Export) -> PlainResult<()> {
         for (entity, FileRecord { id, name, .. }) in stored_files(database, account).await? {
             export
                 .add(ExportPart::File { object_path: [folder(account.domain(), &entity), vec![id]].concat(), name })
@@ -89,18 +83,18 @@ impl PersonalData for UploadedFiles {
         Ok(())
     }
 
-    async fn rename(&self, call: &CommandContext, rename: &Rename) -> vesta_management::Result<()> {
+    async fn rename(&self, call: &CommandContext, rename: &Rename) -> PlainResult<()> {
         let Some(entity) = home_entity(&rename.old) else { return Ok(()) };
         call.update_renamed_address(&entity, rename).await
     }
 
     /// Counts the files now, because their stored metadata is deleted with the account.
-    async fn prepare_erasure(&self, call: &CommandContext, erasure: &mut Erasure) -> vesta_management::Result<()> {
+    async fn prepare_erasure(&self, call: &CommandContext, erasure: &mut Erasure) -> PlainResult<()> {
         erasure.remaining_file_count += stored_files(call.database(), &erasure.account).await?.len();
         Ok(())
     }
 
-    async fn erase(&self, call: &CommandContext, erasure: &mut Erasure) -> vesta_management::Result<()> {
+    async fn erase(&self, call: &CommandContext, erasure: &mut Erasure) -> PlainResult<()> {
         let Some(home) = home_entity(&erasure.account) else { return Ok(()) };
         // The periodic cleanup deletes the files under former names, and those that share a folder with a renamed account's.
         let (_, others) = records_by_owner(call.database(), &home, &erasure.account).await?;

@@ -15,15 +15,9 @@ use super::REPORTS_KEY;
 use super::requests::{self, Erase, List};
 use crate::erasure::{erase_from_values, refers_to};
 
-pub(crate) fn declare_commands(declarations: &mut Declarations) {
-    declarations.define(
-        "report.list",
-        "GET /domains/{domain}/reports",
-        Role::UserManager,
-        "Reports of abuse",
-        list_reports,
-    );
-    declarations.personal_data.push(Box::new(ReportsAboutAccount));
+pub(crate) fn declare_commands(it: &mut Declarations) {
+    it.define("report.list", "GET /domains/{domain}/reports", Role::UserManager, "Reports of abuse", list_reports);
+    it.personal_data.push(Box::new(ReportsAboutAccount));
 }
 
 struct ReportsAboutAccount;

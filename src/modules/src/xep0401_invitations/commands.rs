@@ -17,19 +17,13 @@ use super::requests::{self, Create, Issued, List, Revoke, Terms};
 use super::tokens::{DeleteUnusableInvitations, KEY_PREFIX, token_store_address};
 use crate::entity::decode_stored;
 
-pub(crate) fn declare_commands(declarations: &mut Declarations) {
-    declarations.define(
-        "invite.list",
-        "GET /domains/{domain}/invitations",
-        UserManager,
-        "Invitations",
-        list_invitations,
-    );
+pub(crate) fn declare_commands(it: &mut Declarations) {
+    it.define("invite.list", "GET /domains/{domain}/invitations", UserManager, "Invitations", list_invitations);
     let text = "Create invitation. It needs modules.invitations.accounts.";
-    declarations.define("invite.create", "POST /invitations", UserManager, text, invite);
-    declarations.define("invite.revoke", "DELETE /domains/{domain}/invitations/{id}", UserManager, "Revoke", revoke);
-    declarations.define_job("invitations", Duration::from_secs(6 * 3600), delete_unusable_invitations);
-    declarations.personal_data.push(Box::new(AccountInvitations));
+    it.define("invite.create", "POST /invitations", UserManager, text, invite);
+    it.define("invite.revoke", "DELETE /domains/{domain}/invitations/{id}", UserManager, "Revoke", revoke);
+    it.define_job("invitations", Duration::from_secs(6 * 3600), delete_unusable_invitations);
+    it.personal_data.push(Box::new(AccountInvitations));
 }
 
 async fn delete_unusable_invitations(call: CommandContext, host: BareJid) -> Result<()> {

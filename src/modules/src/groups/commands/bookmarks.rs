@@ -9,7 +9,7 @@ use vesta_management::coded::{ErrorKind, Result, none_if_not_found};
 use vesta_management::list::{Listing, Page};
 use vesta_management::personal_data::{Export, PersonalData};
 use vesta_management::types::{Domain, Done, Saved, mark_fields_unchanged_if_omitted};
-use vesta_management::{CommandContext, Database, Declarations};
+use vesta_management::{CommandContext, Database, Declarations, Result as PlainResult};
 use vesta_xmpp::BareJid;
 
 use super::groups::{Group, parse_account};
@@ -39,12 +39,7 @@ struct BookmarkPersonalData;
 
 #[async_trait]
 impl PersonalData for BookmarkPersonalData {
-    async fn export(
-        &self,
-        database: &dyn Database,
-        account: &BareJid,
-        export: &mut Export,
-    ) -> vesta_management::Result<()> {
+    async fn export(&self, database: &dyn Database, account: &BareJid, export: &mut Export) -> PlainResult<()> {
         let key = account_key(account);
         export.add_memberships(database, "bookmarks", &key, &key).await
     }

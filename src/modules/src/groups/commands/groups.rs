@@ -12,7 +12,7 @@ use vesta_management::command::Effect;
 use vesta_management::list::{Listing, Page};
 use vesta_management::personal_data::{Export, PersonalData};
 use vesta_management::types::{Domain, Done, OneAccount, Properties, Saved, mark_fields_unchanged_if_omitted};
-use vesta_management::{CommandContext, Database, Declarations};
+use vesta_management::{CommandContext, Database, Declarations, Result as PlainResult};
 use vesta_xmpp::{BareJid, Jid};
 
 use super::sharing_fields::{SharedWith, SharingFields};
@@ -31,39 +31,19 @@ const REPUBLISH_INTERVAL: Duration = Duration::from_secs(5);
 pub(crate) fn declare(it: &mut Declarations) {
     it.define("group.list", "GET /domains/{domain}/groups", Viewer, "Groups", list);
     it.define("group.create", "POST /domains/{domain}/groups", UserManager, "Create group", create);
-    it.define(
-        "group.get",
-        "GET /domains/{domain}/groups/{name}",
-        Viewer,
-        "Group. Shows one group's settings and member count.",
-        get,
-    );
+    let text = "Group. Shows one group's settings and member count.";
+    it.define("group.get", "GET /domains/{domain}/groups/{name}", Viewer, text, get);
     let text = "Edit group. Omitted fields keep their values.";
     it.define("group.update", "PATCH /domains/{domain}/groups/{name}", UserManager, text, update);
     it.define("group.show", "GET /domains/{domain}/groups/{name}/members", Viewer, "Members", list_members);
     it.define("group.add", "POST /domains/{domain}/groups/{name}/members", UserManager, "Add members", add_members);
-    it.define(
-        "group.remove",
-        "DELETE /domains/{domain}/groups/{name}/members",
-        UserManager,
-        "Remove members",
-        remove_members,
-    )
-    .effect = Effect::Change;
-    it.define(
-        "group.delete",
-        "DELETE /domains/{domain}/groups/{name}",
-        UserManager,
-        "Delete group. Its rights and bans in rooms end, and so do its bookmarks. The accounts stay.",
-        delete,
-    );
-    it.define(
-        "group.properties",
-        "GET /domains/{domain}/groups/{name}/properties",
-        Viewer,
-        "Properties. Shows the group's custom key-value pairs.",
-        properties,
-    );
+    let text = "Remove members";
+    it.define("group.remove", "DELETE /domains/{domain}/groups/{name}/members", UserManager, text, remove_members)
+        .effect = Effect::Change;
+    let text = "Delete group. Its rights and bans in rooms end, and so do its bookmarks. The accounts stay.";
+    it.define("group.delete", "DELETE /domains/{domain}/groups/{name}", UserManager, text, delete);
+    let text = "Properties. Shows the group's custom key-value pairs.";
+    it.define("group.properties", "GET /domains/{domain}/groups/{name}/properties", Viewer, text, properties);
     it.define(
         "group.set-properties",
         "PUT /domains/{domain}/groups/{name}/properties",
@@ -71,20 +51,10 @@ pub(crate) fn declare(it: &mut Declarations) {
         "Edit properties. They are notes for administrators and scripts, and have no effect.",
         set_properties,
     );
-    it.define(
-        "group.configure",
-        "PUT /domains/{domain}/groups/{name}/sharing",
-        UserManager,
-        "Set sharing. Decides whose rosters show the group, and under which name.",
-        configure_sharing,
-    );
-    it.define(
-        "user.groups",
-        "GET /users/{account}/groups",
-        Viewer,
-        "Groups. Lists the groups that the account belongs to.",
-        groups_of_user,
-    );
+    let text = "Set sharing. Decides whose rosters show the group, and under which name.";
+    it.define("group.configure", "PUT /domains/{domain}/groups/{name}/sharing", UserManager, text, configure_sharing);
+    let text = "Groups. Lists the groups that the account belongs to.";
+    it.define("user.groups", "GET /users/{account}/groups", Viewer, text, groups_of_user);
     let text =
         "Delegate. Lets user managers change the members, even if rooms, settings or rules give the group rights.";
     it.define("group.delegate", "PUT /domains/{domain}/groups/{name}/delegation", Administrator, text, delegate);
@@ -114,20 +84,11 @@ struct GroupPersonalData;
 
 #[async_trait]
 impl PersonalData for GroupPersonalData {
-    async fn rename(
-        &self,
-        call: &CommandContext,
-        rename: &vesta_engine::rename::Rename,
-    ) -> vesta_management::Result<()> {
+    async fn rename(&self, call: &CommandContext, rename: &vesta_engine::rename::Rename) -> PlainResult<()> {
         crate::groups::service::rename::update_administrators(call, rename).await.map_err(Into::into)
     }
 
-    async fn export(
-        &self,
-        database: &dyn Database,
-        account: &BareJid,
-        export: &mut Export,
-    ) -> vesta_management::Result<()> {
+    async fn export(&self, database: &dyn Database, account: &BareJid, export: &mut Export) -> PlainResult<()> {
         export.add_memberships(database, "group", &member_key(account), GROUP_KEY).await
     }
 }
