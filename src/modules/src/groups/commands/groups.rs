@@ -6,6 +6,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use vesta_engine::rename::Rename;
 use vesta_management::Role::{Administrator, UserManager, Viewer};
 use vesta_management::coded::{ErrorKind, Notice, Result, none_if_not_found};
 use vesta_management::command::Effect;
@@ -21,7 +22,8 @@ use crate::entity::{parse_stored_xml, stored_values};
 use crate::groups::publish::PENDING_CHANGE_KEY;
 use crate::groups::requests::Request;
 use crate::groups::stored::{
-    GROUP_KEY, Header, MEMBER_KEY_PREFIX, Sharing, check_name, group_address, member_key, no_group, read_members,
+    GROUP_KEY, Header, MEMBER_KEY_PREFIX, SUBDOMAIN, Sharing, check_name, group_address, member_key, no_group,
+    read_members,
 };
 
 /// The maximum number of members in one add or remove request.
@@ -84,8 +86,23 @@ struct GroupPersonalData;
 
 #[async_trait]
 impl PersonalData for GroupPersonalData {
-    async fn rename(&self, call: &CommandContext, rename: &vesta_engine::rename::Rename) -> PlainResult<()> {
-        crate::groups::service::rename::update_administrators(call, rename).await.map_err(Into::into)
+    /// Updates the properties in which the importer and Openfire's REST API keep the administrators of the account's groups.
+    async fn rename(&self, call: &CommandContext, rename: &Rename) -> PlainResult<()> {
+        let domain = format!("{SUBDOMAIN}.{}", rename.new.domain());
+        for (group, _) in stored_values(call.database(), &domain, &member_key(&rename.new)).await? {
+            let mut notes = call.properties(&group).await?;
+            let before = notes.properties.clone();
+            for line in &mut notes.properties {
+                if let Some((key @ ("admin" | "administrators"), list)) = line.split_once('=') {
+                    let list = format!(",{list},").replace(&format!(",{},", rename.old), &format!(",{},", rename.new));
+                    *line = format!("{key}={}", &list[1..list.len() - 1]);
+                }
+            }
+            if notes.properties != before {
+                call.save_properties(&group, &notes).await?;
+            }
+        }
+        Ok(())
     }
 
     async fn export(&self, database: &dyn Database, account: &BareJid, export: &mut Export) -> PlainResult<()> {

@@ -5,4 +5,4 @@ mod bookmarks;
 mod groups;
 mod names;
 mod other_domains;
-pub(super) mod rename;
+mod rename;

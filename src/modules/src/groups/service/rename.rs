@@ -10,15 +10,13 @@ use vesta_engine::rename::Rename;
 use vesta_engine::service::Service;
 use vesta_engine::shard_request::ShardRequest;
 use vesta_engine::store::Change;
-use vesta_management::CommandContext;
 use vesta_xmpp::{Envelope, IqType, Jid, PresenceType, StanzaError, StanzaType};
 
 use super::other_domains::ASKED_KEY;
-use crate::entity::stored_values;
 use crate::groups::Groups;
 use crate::groups::bookmarks::list::ENTITY_NAME;
 use crate::groups::requests::Request;
-use crate::groups::stored::{Header, SUBDOMAIN, group_address, member_key};
+use crate::groups::stored::{Header, group_address};
 
 #[async_trait]
 impl Hook<Rename> for Groups {
@@ -56,26 +54,4 @@ async fn cancel_remote_subscriptions(context: &mut Context<'_>, rename: &Rename)
         context.send(DeliveryClass::Durable, stanza, &members);
     }
     Ok(context.write(vec![Change::DataRemove { key: ASKED_KEY.into() }]).await?)
-}
-
-/// Updates the properties in which the importer and Openfire's REST API keep the administrators of the account's groups.
-pub(crate) async fn update_administrators(
-    call: &CommandContext,
-    rename: &Rename,
-) -> vesta_management::coded::Result<()> {
-    let domain = format!("{SUBDOMAIN}.{}", rename.new.domain());
-    for (group, _) in stored_values(call.database(), &domain, &member_key(&rename.new)).await? {
-        let mut notes = call.properties(&group).await?;
-        let before = notes.properties.clone();
-        for line in &mut notes.properties {
-            if let Some((key @ ("admin" | "administrators"), list)) = line.split_once('=') {
-                let list = format!(",{list},").replace(&format!(",{},", rename.old), &format!(",{},", rename.new));
-                *line = format!("{key}={}", &list[1..list.len() - 1]);
-            }
-        }
-        if notes.properties != before {
-            call.save_properties(&group, &notes).await?;
-        }
-    }
-    Ok(())
 }
