@@ -3,6 +3,7 @@
 use vesta_engine::hooks::Context;
 use vesta_engine::shard_request::{Encoded, Place};
 use vesta_engine::{Store, StoreError};
+use vesta_xmpp::payload::data_form::{Field, FieldKind};
 use vesta_xmpp::sasl::Hash;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope, Flags, Jid, MessageType, StanzaError, StanzaType, ns};
@@ -119,4 +120,9 @@ pub(crate) fn mediated_sender(stanza: &Envelope) -> Option<Jid> {
 /// An attribute's value, or an empty string if it is missing.
 pub(crate) fn attribute_or_empty(element: &Element, name: &str) -> String {
     element.attribute(name).unwrap_or_default().to_owned()
+}
+
+/// A labelled form field with at most one value.
+pub(crate) fn field(name: &str, kind: FieldKind, label: &str, value: Option<&str>) -> Field {
+    Field { kind: Some(kind), label: Some(label.into()), ..Field::new(name, value) }
 }

@@ -1,7 +1,5 @@
 //! The modules' data in its stored form, for imports and exports that bypass the running server.
 
-use std::collections::BTreeSet;
-
 use vesta_engine::Timestamp;
 use vesta_engine::store::Change;
 use vesta_xmpp::{BareJid, Element, ns};
@@ -11,14 +9,12 @@ pub use crate::xep0060_pubsub::stored::{NodeSnapshot, read_nodes};
 use crate::xep0060_pubsub::{Limits, ServiceProfile, stored as nodes};
 use crate::xep0163_pep::Conversions;
 use crate::xep0402_bookmarks::{LEGACY_NODE, NATIVE_NODE};
-use crate::{xep0012_last_activity, xep0049_private, xep0054_vcard, xep0191_blocking};
+use crate::{xep0012_last_activity, xep0049_private, xep0054_vcard};
 
 /// The key of the `<vCard/>`.
 pub const VCARD_KEY: &str = xep0054_vcard::STORAGE_KEY;
 /// The key of the private XML's `<query/>`.
 pub const PRIVATE_XML_KEY: &str = xep0049_private::STORAGE_KEY;
-/// The key of the block list, which has one JID per line.
-pub const BLOCK_LIST_KEY: &str = xep0191_blocking::STORAGE_KEY;
 
 /// Returns the change that stores a vCard or the private XML under `key`.
 pub fn put_element(key: &str, element: &Element) -> Change {
@@ -31,14 +27,6 @@ pub fn put_exported_value(key: &str, value: Vec<u8>) -> Change {
     let reset =
         |all: Element| all.without_content().with_children(all.children().map(|it| it.clone().with("generation", "")));
     Change::DataPut { key: key.into(), value: push.map_or_else(|| value.into(), |all| reset(all).to_bytes("")) }
-}
-
-/// Returns the change that stores a block list.
-pub fn put_block_list(jids: &BTreeSet<String>) -> Change {
-    Change::DataPut {
-        key: BLOCK_LIST_KEY.into(),
-        value: String::from_iter(jids.iter().flat_map(|jid| [jid, "\n"])).into(),
-    }
 }
 
 /// Returns the change that stores the time of the last logout.

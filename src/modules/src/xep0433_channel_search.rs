@@ -11,7 +11,7 @@ use vesta_xmpp::payload::data_form::{Field, FieldKind, FieldOption, Form, FormKi
 use vesta_xmpp::stanza_error::{Condition, ErrorType};
 use vesta_xmpp::{Element, StanzaError, ns};
 
-use crate::entity::{parse_boolean, service_address};
+use crate::entity::{field, parse_boolean, service_address};
 use crate::manifest::Manifest;
 use crate::paging;
 use crate::refusal::{Refusal, respond};
@@ -69,11 +69,6 @@ fn error_detail(name: &str) -> Element {
 }
 
 fn empty_form() -> Element {
-    let field = |name, kind, label: &str, value: Option<&str>| Field {
-        kind: Some(kind),
-        label: Some(label.into()),
-        ..Field::new(name, value)
-    };
     let choice = |name, kind, label, value: &str| Field {
         options: vec![FieldOption { label: None, value: value.into() }],
         ..field(name, kind, label, Some(value))

@@ -1,7 +1,7 @@
 //! An owner's requests about subscriptions and affiliations (§8.6 to §8.9).
 
 use vesta_engine::hooks::Context;
-use vesta_xmpp::payload::data_form::{Field, FieldKind, Form, FormKind};
+use vesta_xmpp::payload::data_form::{FieldKind, Form, FormKind};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope, Flags, Jid, MessageType, StanzaType, ns};
 
@@ -9,7 +9,7 @@ use super::access::{self, Access, Affiliation};
 use super::errors::bad_request;
 use super::node::Subscription;
 use super::transaction::{Request, Transaction, wrap_in_pubsub};
-use crate::entity::{jid_attribute, parse_boolean};
+use crate::entity::{field, jid_attribute, parse_boolean};
 use crate::refusal::Refusal;
 
 const AUTHORIZATION_FORM_TYPE: &str = "http://jabber.org/protocol/pubsub#subscribe_authorization";
@@ -29,18 +29,13 @@ pub(crate) fn authorization_form(stanza: &Envelope) -> Option<Form> {
 impl Transaction<'_> {
     /// §8.6: asks the owners to approve a subscription.
     pub(super) fn request_approval(&mut self, name: &str, subscriber: &Jid) -> Result<(), Refusal> {
-        let field = |name, kind, label: &str, value: &str| Field {
-            kind: Some(kind),
-            label: Some(label.into()),
-            ..Field::new(name, [value])
-        };
         let form = Form {
             title: Some("Subscription request".into()),
             ..Form::of_type(FormKind::Form, AUTHORIZATION_FORM_TYPE)
         }
-        .with(field("pubsub#node", FieldKind::TextSingle, "Node", name))
-        .with(field("pubsub#subscriber_jid", FieldKind::JidSingle, "Subscriber", subscriber.as_str()))
-        .with(field("pubsub#allow", FieldKind::Boolean, "Allow this subscription?", "false"));
+        .with(field("pubsub#node", FieldKind::TextSingle, "Node", Some(name)))
+        .with(field("pubsub#subscriber_jid", FieldKind::JidSingle, "Subscriber", Some(subscriber.as_str())))
+        .with(field("pubsub#allow", FieldKind::Boolean, "Allow this subscription?", Some("false")));
         let owners = self.owners(name)?;
         self.queue_notification(name, MessageType::Normal, &[form.to_element()], owners);
         Ok(())

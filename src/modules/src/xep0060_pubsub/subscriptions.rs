@@ -2,7 +2,7 @@
 
 use vesta_engine::Timestamp;
 use vesta_engine::hooks::Context;
-use vesta_xmpp::payload::data_form::{Field, FieldKind, Form, FormKind};
+use vesta_xmpp::payload::data_form::{FieldKind, Form, FormKind};
 use vesta_xmpp::payload::date_time::DateTime;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Jid, ns};
@@ -11,23 +11,19 @@ use super::access::{Access, Affiliation};
 use super::errors::{cancel_error, pubsub_error, unsupported};
 use super::node::{Member, Subscription};
 use super::transaction::{Request, Transaction, submitted_form, wrap_in_pubsub};
-use crate::entity::parse_boolean;
+use crate::entity::{field, parse_boolean};
 use crate::refusal::Refusal;
 
 /// How many resources of one account may be subscribed to a node.
 const SUBSCRIPTIONS_PER_MEMBER_MAX: usize = 16;
 
 fn options_form(subscription: Option<&Subscription>) -> Element {
-    let field = |name, kind, label: &str, value: Option<String>| Field {
-        kind: Some(kind),
-        label: Some(label.into()),
-        ..Field::new(name, value)
-    };
     let delivers = u8::from(subscription.is_none_or(|it| it.delivery_enabled)).to_string();
     let expires = subscription.and_then(|it| it.expires_at).map(|it| it.to_string());
+    let label = "Date and time at which the subscription ends";
     Form::of_type(FormKind::Form, "http://jabber.org/protocol/pubsub#subscribe_options")
-        .with(field("pubsub#deliver", FieldKind::Boolean, "Receive notifications", Some(delivers)))
-        .with(field("pubsub#expire", FieldKind::TextSingle, "Date and time at which the subscription ends", expires))
+        .with(field("pubsub#deliver", FieldKind::Boolean, "Receive notifications", Some(&delivers)))
+        .with(field("pubsub#expire", FieldKind::TextSingle, label, expires.as_deref()))
         .to_element()
 }
 

@@ -74,7 +74,7 @@ impl Pep {
     pub(crate) async fn open_transaction(&self, context: &mut Context<'_>) -> Result<Transaction<'_>, Refusal> {
         let nodes = Transaction::open(context, &self.profile).await?;
         let mut values = Vec::new();
-        for import in self.imports.iter().filter(|_| nodes.is_new()) {
+        for import in self.conversions.imports.iter().filter(|_| nodes.is_new()) {
             values.extend(context.read_value(import.storage_key).await?.map(|value| (import, value)));
         }
         if values.is_empty() {
@@ -124,7 +124,9 @@ impl Pep {
         context: &mut Context<'_>,
         nodes: Transaction<'_>,
     ) -> Result<Vec<Notification>, StoreError> {
-        for (_, forget) in self.derived_caches.iter().filter(|(node, _)| nodes.changed_item_nodes.contains(*node)) {
+        for (_, forget) in
+            self.conversions.derived_caches.iter().filter(|(node, _)| nodes.changed_item_nodes.contains(*node))
+        {
             forget(context.account);
         }
         nodes.commit(context).await
@@ -138,8 +140,12 @@ impl Pep {
         nodes: Transaction<'_>,
         notifications: &mut Vec<Notification>,
     ) -> Result<(), Refusal> {
-        let mirrors: Vec<_> =
-            self.mirrors.iter().filter(|mirror| nodes.changed_item_nodes.contains(mirror.source_node)).collect();
+        let mirrors: Vec<_> = self
+            .conversions
+            .mirrors
+            .iter()
+            .filter(|mirror| nodes.changed_item_nodes.contains(mirror.source_node))
+            .collect();
         notifications.extend(self.commit_one(context, nodes).await?);
         for mirror in mirrors {
             let mut nodes = Transaction::open(context, &self.profile).await?;

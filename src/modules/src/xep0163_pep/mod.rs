@@ -107,13 +107,7 @@ impl Default for Config {
 pub struct Pep {
     weak_self: Weak<Self>,
     profile: ServiceProfile,
-    imports: Vec<LegacyImport>,
-    mirrors: Vec<NodeMirror>,
-    derived_caches: Vec<conversion::DerivedCache>,
-    overlay: Option<Arc<dyn NodeOverlay>>,
-    publish_observers: Vec<(&'static str, Arc<dyn PublishObserver>)>,
-    item_checks: Vec<conversion::ItemCheck>,
-    read_only_nodes: Vec<&'static str>,
+    conversions: Conversions,
     caps: Option<Arc<Capabilities>>,
     interest_decoder: interests::Decoder,
 }
@@ -158,31 +152,13 @@ impl Module for Pep {
 }
 
 impl Pep {
-    pub(crate) fn new(
-        config: &Config,
-        caps: Option<Arc<Capabilities>>,
-        Conversions {
-            presets,
-            imports,
-            mirrors,
-            derived_caches,
-            overlay,
-            publish_observers,
-            item_checks,
-            read_only_nodes,
-        }: Conversions,
-    ) -> Arc<Self> {
+    pub(crate) fn new(config: &Config, caps: Option<Arc<Capabilities>>, conversions: Conversions) -> Arc<Self> {
+        let presets = conversions.presets.clone();
         let profile = ServiceProfile { limits: config.limits, is_pep: true, administrators: Vec::new(), presets };
         Arc::new_cyclic(|this| Self {
             weak_self: this.clone(),
             profile,
-            imports,
-            mirrors,
-            derived_caches,
-            overlay,
-            publish_observers,
-            item_checks,
-            read_only_nodes,
+            conversions,
             caps,
             interest_decoder: Default::default(),
         })
@@ -287,7 +263,7 @@ impl Pep {
         let node = action.and_then(|action| action.attribute("node"));
         if let (Some("publish"), Some(node)) = (action.map(Element::name), node) {
             self.check_writable(node)?;
-            if let Some((_, check)) = self.item_checks.iter().find(|(name, _)| *name == node)
+            if let Some((_, check)) = self.conversions.item_checks.iter().find(|(name, _)| *name == node)
                 && request.from.bare_str() == context.account.jid.as_str()
                 && let Some(item) = action.and_then(|it| it.child(ns::PUBSUB, "item"))
             {
@@ -307,7 +283,8 @@ impl Pep {
         match outcome {
             Ok(result) => {
                 self.commit(context, nodes, notifications).await?;
-                if let Some((_, observer)) = self.publish_observers.iter().find(|(name, _)| Some(*name) == node)
+                if let Some((_, observer)) =
+                    self.conversions.publish_observers.iter().find(|(name, _)| Some(*name) == node)
                     && request.from.bare_str() == context.account.jid.as_str()
                     && let Some(item) =
                         action.filter(|it| it.name() == "publish").and_then(|it| it.child(ns::PUBSUB, "item"))
@@ -321,14 +298,14 @@ impl Pep {
     }
 
     pub(crate) fn check_writable(&self, node: &str) -> Result<(), StanzaError> {
-        if self.read_only_nodes.contains(&node) {
+        if self.conversions.read_only_nodes.contains(&node) {
             return Err(StanzaError::new(Condition::NotAllowed).with_text("This data is read-only on this server."));
         }
         Ok(())
     }
 
     fn overlay_for(&self, node: &str) -> Option<&dyn NodeOverlay> {
-        self.overlay.as_deref().filter(|overlay| overlay.covers(node))
+        self.conversions.overlay.as_deref().filter(|overlay| overlay.covers(node))
     }
 }
 

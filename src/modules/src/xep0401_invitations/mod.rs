@@ -21,13 +21,13 @@ use vesta_engine::hooks::{
 use vesta_engine::module::{Module, Spec, Status};
 use vesta_engine::shard_request::ShardRequest;
 use vesta_xmpp::payload::command::{self, Action, Command};
-use vesta_xmpp::payload::data_form::{Field, FieldKind, Form, FormKind};
+use vesta_xmpp::payload::data_form::{FieldKind, Form, FormKind};
 use vesta_xmpp::payload::disco::{Identity, Info, Item, Items};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Jid, PresenceType, StanzaError, StanzaType, jid, ns};
 
 use crate::account::Account;
-use crate::entity::{hash_name, parse_boolean};
+use crate::entity::{field, hash_name, parse_boolean};
 use crate::manifest::Manifest;
 use crate::xep0077_registration::{self, NewAccountHandler};
 
@@ -208,12 +208,11 @@ impl Invitations {
 }
 
 fn account_form() -> Form {
-    let field =
-        |name, kind, label: &str| Field { kind: Some(kind), label: Some(label.into()), ..Field::new(name, [""; 0]) };
-    Form::new(FormKind::Form).with(field("username", FieldKind::TextSingle, "User name (optional)")).with(field(
+    Form::new(FormKind::Form).with(field("username", FieldKind::TextSingle, "User name (optional)", None)).with(field(
         "roster-subscription",
         FieldKind::Boolean,
         "Add to my contacts",
+        None,
     ))
 }
 
@@ -256,15 +255,11 @@ impl IqHandler for Invitations {
         let creation = call_service(context, Create { terms, not_after: None }).await?;
         let issued = creation.ok_or(Condition::InternalServerError)?.0;
         let Issued { invitation, uri, url } = issued.map_err(|it| context.refusal(Condition::PolicyViolation, it))?;
-        let field = |name, label: &str, value: String| Field {
-            kind: Some(FieldKind::TextSingle),
-            label: Some(label.into()),
-            ..Field::new(name, [value])
-        };
+        let text = |name, label, value: String| field(name, FieldKind::TextSingle, label, Some(&value));
         let form = Form::of_type(FormKind::Result, "urn:xmpp:invite#invitation")
-            .with(field("uri", "Link", uri))
-            .with(field("expire", "Valid until", invitation.expires));
-        let landing_page = url.map(|url| field("landing-url", "Web page", url));
+            .with(text("uri", "Link", uri))
+            .with(text("expire", "Valid until", invitation.expires));
+        let landing_page = url.map(|url| text("landing-url", "Web page", url));
         let form = landing_page.into_iter().fold(form, Form::with);
         Ok(Some(command.answer(command::Status::Completed, Some(form)).to_element()))
     }
