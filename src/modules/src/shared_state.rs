@@ -111,13 +111,8 @@ mod tests {
         assert!(call_service(&world, ENTITY_JID, "<get xmlns='urn:vesta:shared-state'/>").contains(">secret<"));
         let [romeo] = online_users(&world, ["romeo"]);
         world.forget_received();
-        assert_iq_response(
-            &romeo,
-            "get",
-            ENTITY_JID,
-            "<get xmlns='urn:vesta:shared-state'/>",
-            "service-unavailable !secret",
-        );
+        let payload = "<get xmlns='urn:vesta:shared-state'/>";
+        assert_iq_response(&romeo, "get", ENTITY_JID, payload, "service-unavailable !secret");
         call_service(&world, ENTITY_JID, "<put xmlns='urn:vesta:shared-state'/>");
         assert!(!call_service(&world, ENTITY_JID, "<get xmlns='urn:vesta:shared-state'/>").contains("secret"));
     }

@@ -307,13 +307,8 @@ mod tests {
     #[test]
     fn finds_user_names_and_current_vcards_only_when_enabled() {
         let search = |actor: &_, fields: &str, pattern| {
-            assert_iq_response(
-                actor,
-                "set",
-                "search.example.com",
-                &format!("<query xmlns='jabber:iq:search'>{fields}</query>"),
-                pattern,
-            )
+            let payload = format!("<query xmlns='jabber:iq:search'>{fields}</query>");
+            assert_iq_response(actor, "set", "search.example.com", &payload, pattern)
         };
         let (disabled_world, world) = (world(""), world("search.enabled = true"));
         search(&online_users(&disabled_world, ["juliet"])[0], "<nick>j</nick>", "'error'");

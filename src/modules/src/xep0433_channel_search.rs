@@ -199,13 +199,8 @@ mod tests {
             ("q=ball key=users", "invalid-sort-key"),
             ("", "no-search-conditions"),
         ] {
-            assert_iq_response(
-                &juliet,
-                "get",
-                "rooms.example.com",
-                &format!("<search xmlns='{}'>{}</search>", super::NAMESPACE, form_xml("", fields)),
-                expected,
-            );
+            let payload = format!("<search xmlns='{}'>{}</search>", super::NAMESPACE, form_xml("", fields));
+            assert_iq_response(&juliet, "get", "rooms.example.com", &payload, expected);
         }
     }
 }

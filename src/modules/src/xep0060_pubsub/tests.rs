@@ -129,12 +129,8 @@ fn each_access_model_admits_only_qualifying_users() {
     let world = world("");
     world.befriend("juliet@example.com", "nurse@example.com");
     let [juliet, romeo, nurse] = online_users(&world, ["juliet", "romeo", "nurse"]);
-    send_iq(
-        &juliet,
-        "set",
-        "",
-        "<query xmlns='jabber:iq:roster'><item jid='nurse@example.com'><group>Home</group></item></query>",
-    );
+    let payload = "<query xmlns='jabber:iq:roster'><item jid='nurse@example.com'><group>Home</group></item></query>";
+    send_iq(&juliet, "set", "", payload);
     world.forget_received();
     for (options, for_stranger, for_contact) in [
         ("access_model=open", IQ_RESULT_PATTERN, IQ_RESULT_PATTERN),

@@ -121,22 +121,12 @@ fn whitelist_nodes_refuse_contacts_and_open_nodes_serve_strangers() {
     let ([juliet, romeo], [stranger]) = (mutual_contacts(&world), online_users(&world, ["tybalt"]));
     advertise_caps(&romeo, NICK_NODE, NICK_NODE);
     world.forget_received();
-    assert_iq_response(
-        &juliet,
-        "set",
-        "",
-        &nick_publication("Secret", "access_model=whitelist persist_items=true"),
-        IQ_RESULT_PATTERN,
-    );
+    let payload = nick_publication("Secret", "access_model=whitelist persist_items=true");
+    assert_iq_response(&juliet, "set", "", &payload, IQ_RESULT_PATTERN);
     assert_iq_response(&romeo, "get", JULIET, &items_request(NICK_NODE), "closed-node");
     assert_iq_response(&juliet, "set", "", &nick_publication("Public", "access_model=open"), "precondition-not-met");
-    assert_iq_response(
-        &juliet,
-        "set",
-        "",
-        &publish_xml("keys", "1", "<key xmlns='x'/>", "access_model=open max_items=max"),
-        IQ_RESULT_PATTERN,
-    );
+    let payload = publish_xml("keys", "1", "<key xmlns='x'/>", "access_model=open max_items=max");
+    assert_iq_response(&juliet, "set", "", &payload, IQ_RESULT_PATTERN);
     assert_iq_response(&stranger, "get", JULIET, &items_request("keys"), "<key");
     assert_iq_response(&stranger, "set", JULIET, &publish_xml("keys", "1", "<forged xmlns='x'/>", ""), "forbidden");
     assert_iq_response(&romeo, "get", JULIET, &format!("<query xmlns='{}'/>", ns::DISCO_ITEMS), "'keys' !nick");
@@ -147,13 +137,8 @@ fn strangers_cannot_tell_whether_an_account_or_a_node_exists() {
     let world = world("");
     let [juliet, stranger] = online_users(&world, ["juliet", "tybalt"]);
     assert_iq_response(&juliet, "set", "", &nick_publication("Jules", ""), IQ_RESULT_PATTERN);
-    assert_iq_response(
-        &juliet,
-        "set",
-        "",
-        &publish_xml("private", "1", "<x xmlns='x'/>", "access_model=whitelist"),
-        IQ_RESULT_PATTERN,
-    );
+    let payload = publish_xml("private", "1", "<x xmlns='x'/>", "access_model=whitelist");
+    assert_iq_response(&juliet, "set", "", &payload, IQ_RESULT_PATTERN);
     let requests = |node: &str| {
         let disco = |namespace| ("get", format!("<query xmlns='{namespace}' node='{node}'/>"));
         let subscribe = wrap_in_pubsub(&format!("<subscribe node='{node}' jid='tybalt@example.com'/>"));
@@ -181,13 +166,8 @@ fn strangers_cannot_tell_whether_an_account_or_a_node_exists() {
 fn full_node_of_private_data_refuses_instead_of_dropping_an_item() {
     let world = world("[pep.limits]\nitems_max = 1\nnodes_per_account = 1");
     let [juliet] = online_users(&world, ["juliet"]);
-    assert_iq_response(
-        &juliet,
-        "set",
-        "",
-        &publish_xml("n", "1", "<x xmlns='x'/>", "max_items=max"),
-        IQ_RESULT_PATTERN,
-    );
+    let payload = publish_xml("n", "1", "<x xmlns='x'/>", "max_items=max");
+    assert_iq_response(&juliet, "set", "", &payload, IQ_RESULT_PATTERN);
     assert_iq_response(&juliet, "set", "", &publish_xml("n", "2", "<x xmlns='x'/>", ""), "node-full");
     assert_iq_response(&juliet, "set", "", &nick_publication("Jules", ""), "max-nodes-exceeded");
     assert_iq_response(&juliet, "get", "", &items_request("n"), "id='1' !id='2'");
@@ -198,31 +178,16 @@ fn avatar_is_the_same_in_vcard_pep_and_presence() {
     let world = world("");
     let [juliet, romeo] = mutual_contacts(&world);
     assert_iq_response(&juliet, "set", "", CARD, IQ_RESULT_PATTERN);
-    assert_iq_response(
-        &romeo,
-        "get",
-        JULIET,
-        &items_request("urn:xmpp:avatar:metadata"),
-        &format!("{PHOTO_HASH} bytes='3' image/jpeg"),
-    );
+    let payload = items_request("urn:xmpp:avatar:metadata");
+    assert_iq_response(&romeo, "get", JULIET, &payload, &format!("{PHOTO_HASH} bytes='3' image/jpeg"));
     assert_iq_response(&romeo, "get", JULIET, &items_request("urn:xmpp:avatar:data"), "YWJj");
     let id = "b".repeat(40);
-    assert_iq_response(
-        &juliet,
-        "set",
-        "",
-        &publish_xml("urn:xmpp:avatar:data", &id, "<data xmlns='urn:xmpp:avatar:data'>bmV3</data>", ""),
-        IQ_RESULT_PATTERN,
-    );
+    let payload = publish_xml("urn:xmpp:avatar:data", &id, "<data xmlns='urn:xmpp:avatar:data'>bmV3</data>", "");
+    assert_iq_response(&juliet, "set", "", &payload, IQ_RESULT_PATTERN);
     let metadata =
         format!("<metadata xmlns='urn:xmpp:avatar:metadata'><info id='{id}' bytes='3' type='image/png'/></metadata>");
-    assert_iq_response(
-        &juliet,
-        "set",
-        "",
-        &publish_xml("urn:xmpp:avatar:metadata", &id, &metadata, ""),
-        IQ_RESULT_PATTERN,
-    );
+    let payload = publish_xml("urn:xmpp:avatar:metadata", &id, &metadata, "");
+    assert_iq_response(&juliet, "set", "", &payload, IQ_RESULT_PATTERN);
     assert_iq_response(&romeo, "get", JULIET, "<vCard xmlns='vcard-temp'/>", "<FN>Juliet bmV3 image/png !image/jpeg");
     juliet.sends("<presence/>");
     assert_receives(&romeo, &[&format!("<photo>{id}<")]);
@@ -304,13 +269,8 @@ fn displayed_marker_is_published_and_hidden_from_the_contact() {
     let markers = "<displayed xmlns='urn:xmpp:chat-markers:0' id='1'/><displayed xmlns='urn:xmpp:mds:displayed:0'><stanza-id xmlns='urn:xmpp:sid:0' by='juliet@example.com' id='s1'/></displayed>";
     juliet.sends(&format!("<message type='chat' to='romeo@example.com'>{markers}</message>"));
     assert_receives(&romeo, &["chat-markers !mds"]);
-    assert_iq_response(
-        &juliet,
-        "get",
-        "",
-        &items_request("urn:xmpp:mds:displayed:0"),
-        "id='romeo@example.com' id='s1'",
-    );
+    let payload = items_request("urn:xmpp:mds:displayed:0");
+    assert_iq_response(&juliet, "get", "", &payload, "id='romeo@example.com' id='s1'");
 }
 
 #[test]
@@ -332,13 +292,8 @@ fn vcards_of_contacts_are_private_by_default() {
     for contact in ["romeo@example.com", "tybalt@example.com"] {
         assert_iq_response(&juliet, "set", "", &publish_xml("urn:xmpp:contacts", contact, card, ""), IQ_RESULT_PATTERN);
     }
-    assert_iq_response(
-        &juliet,
-        "get",
-        "",
-        &items_request("urn:xmpp:contacts"),
-        "id='romeo@example.com' id='tybalt@example.com'",
-    );
+    let payload = items_request("urn:xmpp:contacts");
+    assert_iq_response(&juliet, "get", "", &payload, "id='romeo@example.com' id='tybalt@example.com'");
     assert_iq_response(&romeo, "get", JULIET, &items_request("urn:xmpp:contacts"), "error !Banished");
 }
 
@@ -348,13 +303,8 @@ fn server_answers_for_the_node_of_its_own_capabilities() {
     let [juliet] = online_users(&world, ["juliet"]);
     let features = String::from_utf8_lossy(&world.engine().stream_features("example.com")).replace('"', "'");
     let hash = text_between(&features, "ver='", '\'');
-    assert_iq_response(
-        &juliet,
-        "get",
-        "example.com",
-        &format!("<query xmlns='{}' node='urn:vesta:server#{hash}'/>", ns::DISCO_INFO),
-        "result urn:xmpp:blocking",
-    );
+    let payload = format!("<query xmlns='{}' node='urn:vesta:server#{hash}'/>", ns::DISCO_INFO);
+    assert_iq_response(&juliet, "get", "example.com", &payload, "result urn:xmpp:blocking");
 }
 
 fn publish_avatar(actor: &Actor<'_>, image: &[u8]) -> String {
@@ -362,13 +312,8 @@ fn publish_avatar(actor: &Actor<'_>, image: &[u8]) -> String {
     let data = format!("<data xmlns='urn:xmpp:avatar:data'>{}</data>", encode_base64(image));
     let metadata = format!("<metadata xmlns='urn:xmpp:avatar:metadata'><info id='{id}' type='image/png'/></metadata>");
     assert_iq_response(actor, "set", "", &publish_xml("urn:xmpp:avatar:data", &id, &data, ""), IQ_RESULT_PATTERN);
-    assert_iq_response(
-        actor,
-        "set",
-        "",
-        &publish_xml("urn:xmpp:avatar:metadata", &id, &metadata, ""),
-        IQ_RESULT_PATTERN,
-    );
+    let payload = publish_xml("urn:xmpp:avatar:metadata", &id, &metadata, "");
+    assert_iq_response(actor, "set", "", &payload, IQ_RESULT_PATTERN);
     id
 }
 
@@ -408,28 +353,13 @@ fn bookmark_conversion_preserves_format_specific_fields() {
     };
     assert_iq_response(&juliet, "set", "", &native("Tomb"), IQ_RESULT_PATTERN);
     let saved = "<conference jid='tomb@rooms.example.com' name='Tomb' minimize='1'><print_status>all</print_status><pin xmlns='x'/></conference>";
-    assert_iq_response(
-        &juliet,
-        "set",
-        "",
-        &private_storage_query(&format!("<storage xmlns='storage:bookmarks'>{saved}</storage>")),
-        IQ_RESULT_PATTERN,
-    );
-    assert_iq_response(
-        &juliet,
-        "get",
-        "",
-        &items_request(BOOKMARKS_NODE),
-        "<extensions><pin xmlns='x'/><mute xmlns='y'/></extensions>",
-    );
+    let payload = private_storage_query(&format!("<storage xmlns='storage:bookmarks'>{saved}</storage>"));
+    assert_iq_response(&juliet, "set", "", &payload, IQ_RESULT_PATTERN);
+    let payload = items_request(BOOKMARKS_NODE);
+    assert_iq_response(&juliet, "get", "", &payload, "<extensions><pin xmlns='x'/><mute xmlns='y'/></extensions>");
     assert_iq_response(&juliet, "set", "", &native("Vault"), IQ_RESULT_PATTERN);
-    assert_iq_response(
-        &juliet,
-        "get",
-        "",
-        &private_storage_query("<storage xmlns='storage:bookmarks'/>"),
-        "Vault minimize='1' <print_status>all <pin <mute",
-    );
+    let payload = private_storage_query("<storage xmlns='storage:bookmarks'/>");
+    assert_iq_response(&juliet, "get", "", &payload, "Vault minimize='1' <print_status>all <pin <mute");
 }
 
 /// Logs Romeo in with another resource, and returns the last items that he gets.

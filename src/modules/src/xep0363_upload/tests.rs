@@ -13,13 +13,8 @@ fn world_with_uploads(extra_config: &str) -> World {
 
 #[track_caller]
 fn request_slot(user: &Actor<'_>, attributes: &str, pattern: &str) -> String {
-    assert_iq_response(
-        user,
-        "get",
-        SERVICE,
-        &format!("<request xmlns='urn:xmpp:http:upload:0' {attributes}/>"),
-        pattern,
-    )
+    let payload = format!("<request xmlns='urn:xmpp:http:upload:0' {attributes}/>");
+    assert_iq_response(user, "get", SERVICE, &payload, pattern)
 }
 
 /// A slot for `a b.png` of 100 bytes, as a connection manager sees it.
@@ -77,13 +72,8 @@ fn service_announces_its_size_limit() {
     let world = world_with_uploads("");
     let [romeo] = online_users(&world, ["romeo"]);
     world.forget_received();
-    assert_iq_response(
-        &romeo,
-        "get",
-        "example.com",
-        "<query xmlns='http://jabber.org/protocol/disco#items'/>",
-        SERVICE,
-    );
+    let payload = "<query xmlns='http://jabber.org/protocol/disco#items'/>";
+    assert_iq_response(&romeo, "get", "example.com", payload, SERVICE);
     let info = "<query xmlns='http://jabber.org/protocol/disco#info'/>";
     assert_iq_response(&romeo, "get", SERVICE, info, "category='store' max-file-size 104857600");
 }

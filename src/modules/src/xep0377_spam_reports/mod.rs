@@ -192,13 +192,9 @@ mod tests {
         let report =
             format!("<report xmlns='{NAMESPACE}' reason='urn:xmpp:reporting:abuse'><text>Threats</text></report>");
         for _ in 0..2 {
-            assert_iq_response(
-                &juliet,
-                "set",
-                "",
-                &format!("<block xmlns='urn:xmpp:blocking'><item jid='tybalt@example.net'>{report}</item></block>"),
-                "result",
-            );
+            let payload =
+                format!("<block xmlns='urn:xmpp:blocking'><item jid='tybalt@example.net'>{report}</item></block>");
+            assert_iq_response(&juliet, "set", "", &payload, "result");
         }
         assert_receives(&admin, &["juliet@example.com tybalt@example.net abuse Threats"]);
         let list =

@@ -361,13 +361,8 @@ mod tests {
     use crate::transcript::{assert_iq_response, online_users, text_between, to_xml, world};
 
     fn invite(actor: &Actor<'_>, pattern: &str) -> String {
-        assert_iq_response(
-            actor,
-            "set",
-            "example.com",
-            &format!("<command xmlns='{}' node='{INVITE_NODE}' action='execute'/>", ns::COMMANDS),
-            pattern,
-        )
+        let payload = format!("<command xmlns='{}' node='{INVITE_NODE}' action='execute'/>", ns::COMMANDS);
+        assert_iq_response(actor, "set", "example.com", &payload, pattern)
     }
 
     fn preauth_xml(answer: &str) -> String {

@@ -117,13 +117,8 @@ fn notifications_are_rate_limited_and_stop_when_disabled() {
     world.advance(PERIOD.as_millis() as u64);
     assert_receives(&app, &["<publish last-message-body"]);
     world.forget_received();
-    assert_iq_response(
-        &juliet,
-        "set",
-        "",
-        &format!("<disable xmlns='{NAMESPACE}' jid='app@example.com/pc'/>"),
-        "result",
-    );
+    let payload = format!("<disable xmlns='{NAMESPACE}' jid='app@example.com/pc'/>");
+    assert_iq_response(&juliet, "set", "", &payload, "result");
     send_chat(&romeo, JULIET);
     app.receives_nothing();
 }
@@ -132,13 +127,8 @@ fn notifications_are_rate_limited_and_stop_when_disabled() {
 fn registration_over_the_limit_replaces_the_oldest() {
     let world = world("push.registrations_max = 1");
     let [juliet, app, romeo] = set_up_push(&world);
-    assert_iq_response(
-        &juliet,
-        "set",
-        "",
-        &format!("<enable xmlns='{NAMESPACE}' jid='app@example.com/pc' node='newer'/>"),
-        "result",
-    );
+    let payload = format!("<enable xmlns='{NAMESPACE}' jid='app@example.com/pc' node='newer'/>");
+    assert_iq_response(&juliet, "set", "", &payload, "result");
     juliet.disconnects();
     send_chat(&romeo, JULIET);
     assert_receives(&app, &["node='newer'"]);

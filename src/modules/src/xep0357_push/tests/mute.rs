@@ -35,13 +35,8 @@ fn third_party_push_obeys_a_private_setting_until_it_is_removed() {
         set(&juliet, "Romeo@example.com", "<never/>");
         let read = format!("<pubsub xmlns='{}'><items node='{NODE}'/></pubsub>", ns::PUBSUB);
         assert_iq_response(&romeo, "get", JULIET, &read, "error !never");
-        assert_iq_response(
-            &romeo,
-            "set",
-            JULIET,
-            &publication(NODE, "Romeo@example.com", "<x xmlns='y'/>"),
-            "forbidden",
-        );
+        let payload = publication(NODE, "Romeo@example.com", "<x xmlns='y'/>");
+        assert_iq_response(&romeo, "set", JULIET, &payload, "forbidden");
         send_chat(&romeo, JULIET);
         send(&romeo, JULIET, CALL);
         app.receives_nothing();
