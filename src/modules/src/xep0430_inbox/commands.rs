@@ -7,6 +7,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use vesta_engine::archive_ids::ArchiveIds;
 use vesta_engine::hooks::{Context, Hooks};
+use vesta_engine::submission::to_text;
 use vesta_management::Role::Administrator;
 use vesta_management::coded::{Error, ErrorKind, Result};
 use vesta_management::command::Effect;
@@ -129,11 +130,7 @@ impl Item {
             from: last.and_then(|(_, stanza)| Some(stanza.from.as_ref()?.to_string())),
             body: unretracted.and_then(|it| it.child(ns::CLIENT, "body")).map(Element::text),
             id: last.map(|(id, _)| entry.conversation.format_id(context, ids, *id)),
-            stanza: last.map(|(_, stanza)| {
-                let mut xml = Vec::new();
-                stanza.write_standalone(&mut xml);
-                String::from_utf8_lossy(&xml).into_owned()
-            }),
+            stanza: last.map(|(_, stanza)| to_text(stanza)),
         }
     }
 }

@@ -13,7 +13,7 @@ use vesta_xmpp::BareJid;
 use vesta_xmpp::payload::muc::Affiliation;
 
 use super::list::stored_configuration;
-use super::{affiliations_of, check_room, send_to_room, services};
+use super::{RoomListing, affiliations_of, check_room, send_to_room, services};
 use crate::entity::{parse_stored_xml, stored_values};
 use crate::groups::commands::Group;
 use crate::groups::{REFERENCE_KEY_PREFIX, reference_key};
@@ -47,25 +47,15 @@ pub async fn set_group_affiliation(call: &CommandContext, room: &BareJid, grant:
     send_to_room(call, room, true, grant.to_element()).await.map(drop)
 }
 
-#[derive(Deserialize, JsonSchema)]
-struct GroupsQuery {
-    /// The room, as name@rooms.domain.
-    room: Room,
-    #[serde(flatten)]
-    listing: Listing,
-}
-
 #[derive(Serialize, JsonSchema)]
 struct GroupRow {
     group: String,
     affiliation: &'static str,
 }
 
-async fn list_groups(call: CommandContext, GroupsQuery { room, listing }: GroupsQuery) -> Result<Page<GroupRow>> {
-    let rows = groups_of(&call, &room)
-        .await?
-        .into_iter()
-        .map(|it| GroupRow { group: it.group, affiliation: it.affiliation.name() });
+async fn list_groups(call: CommandContext, RoomListing { room, listing }: RoomListing) -> Result<Page<GroupRow>> {
+    let groups = groups_of(&call, &room).await?;
+    let rows = groups.into_iter().map(|it| GroupRow { group: it.group, affiliation: it.affiliation.name() });
     listing.searched_page(rows, |it| it.group.clone())
 }
 
@@ -99,11 +89,8 @@ async fn set_affiliation(
     let mut exempt = Vec::new();
     if affiliation == Affiliation::Outcast {
         let personal = affiliations_of(&call, &room).await?.into_iter();
-        exempt.extend(
-            personal
-                .filter(|(user, own)| *own != affiliation && members.contains(user.as_str()))
-                .map(|it| it.0.to_string()),
-        );
+        let others = personal.filter(|(user, own)| *own != affiliation && members.contains(user.as_str()));
+        exempt.extend(others.map(|(user, _)| user.to_string()));
     }
     set_group_affiliation(&call, &room, &GroupAffiliation { group: group.name.clone(), affiliation }).await?;
     let note = match exempt.len() {

@@ -12,8 +12,8 @@ use vesta_management::types::{Done, Room, Time};
 use vesta_management::{CommandContext, Declarations};
 use vesta_xmpp::Element;
 
-use super::send_to_room;
 use super::senders::{Sender, Senders};
+use super::{OneRoom, send_to_room};
 use crate::xep0045_muc::messages::ARCHIVE_QUERY;
 
 const DELETION_BATCH_SIZE: u32 = 250;
@@ -26,12 +26,6 @@ pub(super) fn declare(it: &mut Declarations) {
     let text =
         "Remove message. Removes one message from the archive and the join history, and tells the occupants' clients.";
     it.define("room.remove-message", "DELETE /rooms/{room}/history/{id}", Operator, text, remove);
-}
-
-#[derive(Deserialize, JsonSchema)]
-struct OneRoom {
-    /// The room, as name@rooms.domain.
-    room: Room,
 }
 
 #[derive(Serialize, JsonSchema)]

@@ -69,32 +69,23 @@ pub(super) fn stored_configuration(value: &[u8]) -> Configuration {
 
 fn parse_room_row(stored: AccountValue) -> RoomRow {
     let it = stored_configuration(&stored.value);
-    let [public, members_only, persistent, announcements, password_protected] =
-        [it.public, it.members_only, it.persistent, it.announcements, it.password_protected]
-            .map(|flag| flag == Some(true));
-    let (room, title, created) = (stored.account, it.title.unwrap_or_default(), Time(stored.created_at));
     RoomRow {
-        room,
-        title,
-        public,
-        members_only,
-        persistent,
-        created,
-        announcements,
-        password_protected,
+        room: stored.account,
+        title: it.title.unwrap_or_default(),
+        public: it.public == Some(true),
+        members_only: it.members_only == Some(true),
+        persistent: it.persistent == Some(true),
+        created: Time(stored.created_at),
+        announcements: it.announcements == Some(true),
+        password_protected: it.password_protected == Some(true),
         occupants: None,
     }
 }
 
 async fn read_room_rows(call: &CommandContext, service: &str, start: &str, limit: u64) -> Result<Vec<RoomRow>> {
     let end = char::MAX.to_string();
-    Ok(call
-        .database()
-        .values_in_domain(service, ROOM_KEY, start..&end, limit)
-        .await?
-        .into_iter()
-        .map(parse_room_row)
-        .collect())
+    let stored = call.database().values_in_domain(service, ROOM_KEY, start..&end, limit).await?;
+    Ok(stored.into_iter().map(parse_room_row).collect())
 }
 
 async fn list(
@@ -117,11 +108,9 @@ async fn list(
 async fn read_page(call: &CommandContext, services: &[BareJid], listing: &Listing) -> Result<Page<RoomRow>> {
     let (mut rows, mut total) = (Vec::new(), 0);
     if listing.search.is_none() && listing.has_default_order() {
+        let (start, limit) = (listing.paging.start_key(), listing.paging.fetch_limit());
         for service in services {
-            rows.extend(
-                read_room_rows(call, service.as_str(), listing.paging.start_key(), listing.paging.fetch_limit())
-                    .await?,
-            );
+            rows.extend(read_room_rows(call, service.as_str(), start, limit).await?);
             total += room_count(call, service).await?;
         }
         return Ok(Page { total: Some(total), ..listing.paging.sort_and_page(rows, |row| row.room.clone()) });

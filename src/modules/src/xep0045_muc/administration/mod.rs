@@ -25,9 +25,13 @@ mod rooms;
 pub mod senders;
 mod subscriptions;
 
+use schemars::JsonSchema;
+use serde::Deserialize;
 use vesta_engine::Engine;
 use vesta_engine::admin_requests::NAMESPACE;
 use vesta_management::coded::{Result, none_if_not_found};
+use vesta_management::list::Listing;
+use vesta_management::types::Room;
 use vesta_management::{CommandContext, Declarations};
 use vesta_xmpp::{BareJid, Element, Jid};
 
@@ -55,6 +59,20 @@ pub(crate) fn declare(declarations: &mut Declarations) {
     subscriptions::declare(declarations);
     super::mucsub::ended::declare(declarations);
     declarations.personal_data.push(Box::new(personal_data::RoomPersonalData));
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct OneRoom {
+    /// The room, as name@rooms.domain.
+    room: Room,
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct RoomListing {
+    /// The room, as name@rooms.domain.
+    room: Room,
+    #[serde(flatten)]
+    listing: Listing,
 }
 
 /// The main room service of a virtual host.

@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use vesta_management::Role::{Operator, Viewer};
 use vesta_management::coded::{Result, none_if_not_found};
-use vesta_management::list::{Listing, Page};
+use vesta_management::list::Page;
 use vesta_management::people::{Named, Person, page_with_names};
 use vesta_management::types::{Address, Done, Room};
 use vesta_management::{CommandContext, Declarations};
@@ -14,49 +14,18 @@ use vesta_xmpp::BareJid;
 use vesta_xmpp::payload::muc::{Affiliation, Item, Role, admin};
 
 use super::rooms::read_configuration;
-use super::send_to_room;
+use super::{RoomListing, send_to_room};
 
 pub(super) fn declare(it: &mut Declarations) {
-    it.define(
-        "room.occupants",
-        "GET /rooms/{room}/occupants",
-        Viewer,
-        "Occupants. Lists the users who are in the room now.",
-        list_occupants,
-    )
-    .allow_back_end();
-    it.define(
-        "room.kick",
-        "DELETE /rooms/{room}/occupants/{nick}",
-        Operator,
-        "Kick. The occupant can join again.",
-        kick,
-    )
-    .allow_back_end();
-    it.define(
-        "room.affiliations",
-        "GET /rooms/{room}/affiliations",
-        Viewer,
-        "Affiliations. Lists the personal affiliations, which take precedence over those of groups.",
-        list_affiliations,
-    )
-    .allow_back_end();
-    it.define(
-        "room.affiliation",
-        "PUT /rooms/{room}/affiliations/{member}",
-        Operator,
-        "Set affiliation",
-        set_affiliation,
-    )
-    .allow_back_end();
-}
-
-#[derive(Deserialize, JsonSchema)]
-struct RoomPeopleQuery {
-    /// The room, as name@rooms.domain.
-    room: Room,
-    #[serde(flatten)]
-    listing: Listing,
+    let text = "Occupants. Lists the users who are in the room now.";
+    it.define("room.occupants", "GET /rooms/{room}/occupants", Viewer, text, list_occupants).allow_back_end();
+    let text = "Kick. The occupant can join again.";
+    it.define("room.kick", "DELETE /rooms/{room}/occupants/{nick}", Operator, text, kick).allow_back_end();
+    let text = "Affiliations. Lists the personal affiliations, which take precedence over those of groups.";
+    it.define("room.affiliations", "GET /rooms/{room}/affiliations", Viewer, text, list_affiliations).allow_back_end();
+    let text = "Set affiliation";
+    it.define("room.affiliation", "PUT /rooms/{room}/affiliations/{member}", Operator, text, set_affiliation)
+        .allow_back_end();
 }
 
 async fn query_items(
@@ -92,7 +61,7 @@ impl Person for Occupant {
 
 async fn list_occupants(
     call: CommandContext,
-    RoomPeopleQuery { room, listing }: RoomPeopleQuery,
+    RoomListing { room, listing }: RoomListing,
 ) -> Result<Page<Named<Occupant>>> {
     let lists =
         [Role::Moderator, Role::Participant, Role::Visitor].map(|role| Item { role: Some(role), ..Item::default() });
@@ -123,7 +92,7 @@ impl Person for Affiliate {
 #[derive(Deserialize, JsonSchema)]
 struct AffiliationsQuery {
     #[serde(flatten)]
-    people: RoomPeopleQuery,
+    people: RoomListing,
     /// Lists only the bans, or only the other affiliations.
     banned: Option<bool>,
 }
@@ -135,11 +104,8 @@ async fn affiliation_items(call: &CommandContext, room: &BareJid) -> Result<Vec<
 
 /// All personal affiliations with a room.
 pub async fn affiliations_of(call: &CommandContext, room: &BareJid) -> Result<BTreeMap<BareJid, Affiliation>> {
-    Ok(affiliation_items(call, room)
-        .await?
-        .into_iter()
-        .filter_map(|it| Some((it.jid?.to_bare(), it.affiliation?)))
-        .collect())
+    let items = affiliation_items(call, room).await?;
+    Ok(items.into_iter().filter_map(|it| Some((it.jid?.to_bare(), it.affiliation?))).collect())
 }
 
 /// Changes several affiliations atomically.
@@ -160,7 +126,7 @@ pub async fn set_affiliations(
 
 async fn list_affiliations(
     call: CommandContext,
-    AffiliationsQuery { people: RoomPeopleQuery { room, listing }, banned }: AffiliationsQuery,
+    AffiliationsQuery { people: RoomListing { room, listing }, banned }: AffiliationsQuery,
 ) -> Result<Page<Named<Affiliate>>> {
     let mut items = affiliation_items(&call, &room).await?;
     items.retain(|item| banned.is_none_or(|banned| banned == (item.affiliation == Some(Affiliation::Outcast))));

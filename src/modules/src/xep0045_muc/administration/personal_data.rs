@@ -76,12 +76,8 @@ impl PersonalData for RoomPersonalData {
         message: &Element,
         account: &BareJid,
     ) -> vesta_management::Result<bool> {
-        if message
-            .child(ns::MUC_USER, "x")
-            .into_iter()
-            .flat_map(Element::children)
-            .any(|it| refers_to(it, "from", account))
-        {
+        let mut mediated = message.child(ns::MUC_USER, "x").into_iter().flat_map(Element::children);
+        if mediated.any(|it| refers_to(it, "from", account)) {
             return Ok(true);
         }
         let is_at_service = |from: &Jid| call.engine().routes().kind(from.domain()) == Some(DomainKind::Service);

@@ -16,7 +16,7 @@ use super::super::defaults::UPGRADE_PENDING;
 use super::super::room::config::SUBSCRIPTION_FIELD;
 use super::super::room::{OWNERS_FIELD, RoomConfig};
 use super::configuration::{Configuration, Preset};
-use super::send_to_room;
+use super::{OneRoom, send_to_room};
 use crate::forms::{self, Setting};
 
 const FIELD_PREFIX: &str = "muc#roomconfig_";
@@ -29,29 +29,13 @@ pub(super) fn declare(it: &mut Declarations) {
         .allow_back_end();
     it.define("room.show", "GET /rooms/{room}/settings", Viewer, "Settings", show_settings).allow_back_end();
     it.define("room.configure", "PATCH /rooms/{room}/settings", Operator, "Configure room", configure);
-    it.define(
-        "room.set",
-        "PUT /rooms/{room}/settings/{name}",
-        Operator,
-        "Change. Changes one of the room's settings.",
-        set_setting,
-    );
-    it.define(
-        "room.subject",
-        "GET /rooms/{room}/subject",
-        Viewer,
-        "Subject. Shows the room's current subject.",
-        get_subject,
-    );
+    let text = "Change. Changes one of the room's settings.";
+    it.define("room.set", "PUT /rooms/{room}/settings/{name}", Operator, text, set_setting);
+    let text = "Subject. Shows the room's current subject.";
+    it.define("room.subject", "GET /rooms/{room}/subject", Viewer, text, get_subject);
     it.define("room.set-subject", "PUT /rooms/{room}/subject", Operator, "Set subject", set_subject).allow_back_end();
-    it.define(
-        "room.close",
-        "DELETE /rooms/{room}",
-        Operator,
-        "Destroy room. Its archive is deleted too.",
-        destroy_room,
-    )
-    .allow_back_end();
+    let text = "Destroy room. Its archive is deleted too.";
+    it.define("room.close", "DELETE /rooms/{room}", Operator, text, destroy_room).allow_back_end();
 }
 
 pub(super) async fn read_configuration(call: &CommandContext, room: &Room) -> Result<Form> {
@@ -66,12 +50,6 @@ async fn submit_configuration(call: &CommandContext, room: &Room, form: Form) ->
     let offered = affiliation_fields.into_iter().fold(RoomConfig::default().to_form(FormKind::Form), Form::with);
     forms::check_names(&form, &offered, FIELD_PREFIX)?;
     send_to_room(call, room, true, Query::Configure(Some(form)).to_element()).await.map(drop)
-}
-
-#[derive(Deserialize, JsonSchema)]
-struct OneRoom {
-    /// The room, as name@rooms.domain.
-    room: Room,
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -145,19 +123,13 @@ fn parse_settings(lines: &[String]) -> Result<Form> {
 fn build_form(fields: &EditableFields, owners: Option<&[Address]>, settings: &[String]) -> Result<Form> {
     let mut form = parse_settings(settings)?;
     let mut typed = fields.configuration.fields();
-    typed.extend(
-        fields
-            .password
-            .as_ref()
-            .map(|it| Field::new("muc#roomconfig_roomsecret", [String::from_utf8_lossy(it.expose())])),
-    );
+    let password = fields.password.as_ref().map(|it| String::from_utf8_lossy(it.expose()));
+    typed.extend(password.map(|it| Field::new("muc#roomconfig_roomsecret", [it])));
     if let Some(owners) = owners {
         let in_settings =
             form.fields.extract_if(.., |field| field.name.as_deref() == Some(OWNERS_FIELD)).flat_map(|it| it.values);
-        typed.push(Field::new(
-            OWNERS_FIELD,
-            Vec::from_iter(in_settings.chain(owners.iter().map(|it| it.bare_str().to_owned()))),
-        ));
+        let all = Vec::from_iter(in_settings.chain(owners.iter().map(|it| it.bare_str().to_owned())));
+        typed.push(Field::new(OWNERS_FIELD, all));
     }
     forms::merge_fields(form, typed)
 }

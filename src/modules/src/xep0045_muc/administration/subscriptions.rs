@@ -10,7 +10,7 @@ use vesta_management::types::{Account, Address, Done, Room, Time};
 use vesta_management::{CommandContext, Declarations};
 
 use super::rooms::read_configuration;
-use super::{check_room, send_to_room};
+use super::{RoomListing, check_room, send_to_room};
 use crate::xep0045_muc::room::RoomConfig;
 use crate::xep0045_muc::subscription::protocol::element;
 use crate::xep0045_muc::subscription::{KEY_PREFIX, MODULE_NAME, Node, Nodes, Subscription, subscriptions_of};
@@ -93,14 +93,6 @@ async fn unsubscribe(call: CommandContext, OneSubscriber { room, member }: OneSu
     done!("?", "{account} is no longer subscribed to {room}.", account, room)
 }
 
-#[derive(Deserialize, JsonSchema)]
-struct SubscribersQuery {
-    /// The room, as name@rooms.domain.
-    room: Room,
-    #[serde(flatten)]
-    listing: Listing,
-}
-
 #[derive(Serialize, JsonSchema)]
 struct RoomSubscriber {
     member: String,
@@ -118,7 +110,7 @@ impl Person for RoomSubscriber {
 
 async fn list_subscribers(
     call: CommandContext,
-    SubscribersQuery { room, listing }: SubscribersQuery,
+    RoomListing { room, listing }: RoomListing,
 ) -> Result<Page<Named<RoomSubscriber>>> {
     let config = RoomConfig::default().with_form(&read_configuration(&call, &room).await?);
     let config = config.map_err(|error| ErrorKind::Unavailable.because(error.to_string()))?;

@@ -104,18 +104,14 @@ impl Room {
         Err(Condition::Forbidden.into())
     }
 
-    /// Changes roles and affiliations atomically: all requested changes apply, or none.
+    /// Changes roles and affiliations atomically: all requested changes apply, or none. `invites` decides whether a members-only room invites
+    /// its new members.
     ///
     /// # Errors
     /// Those of [`RoleChange::authorize`] and [`AffiliationChange::authorize`]; `item-not-found` for an unknown nick; `conflict` if the room would
     /// lose its last owner, or a user would ban themselves; `bad-request` for an item that requests no change; `policy-violation` for too
     /// many users, or too long a reason.
-    pub(crate) fn apply_changes(&mut self, requester: &Jid, query: &Query) -> Result<Effects, StanzaError> {
-        self.apply_changes_inviting(requester, query, true)
-    }
-
-    /// Like [`Room::apply_changes`]. `invites` decides whether a members-only room invites its new members.
-    pub(crate) fn apply_changes_inviting(
+    pub(crate) fn apply_changes(
         &mut self,
         requester: &Jid,
         query: &Query,

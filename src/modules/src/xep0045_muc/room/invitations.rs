@@ -70,21 +70,11 @@ impl Room {
         let mut effects = Effects::default();
         for (invitation, to) in invitations.iter().zip(&invited) {
             if self.config.is_members_only && self.affiliation(to) == Affiliation::None {
-                self.set_affiliation(
-                    &to.to_bare(),
-                    Affiliation::Member,
-                    None,
-                    &PresenceUpdate::default(),
-                    &mut effects,
-                );
+                let update = PresenceUpdate::default();
+                self.set_affiliation(&to.to_bare(), Affiliation::Member, None, &update, &mut effects);
             }
-            effects.send_to(
-                to,
-                Envelope {
-                    id: stanza.id.clone(),
-                    ..self.invitation_message(&from, invitation, self.config.password())
-                },
-            );
+            let message = self.invitation_message(&from, invitation, self.config.password());
+            effects.send_to(to, Envelope { id: stanza.id.clone(), ..message });
         }
         Ok(effects)
     }

@@ -70,7 +70,7 @@ impl Room {
         let items = self.affiliation_changes(form)?;
         let mut effects = match items.is_empty() {
             true => Effects::default(),
-            false => self.apply_changes(requester, &admin::Query { items })?,
+            false => self.apply_changes(requester, &admin::Query { items }, true)?,
         };
         let before = std::mem::replace(&mut self.config, config);
         let (old_days, new_days) = (before.retention_days, self.config.retention_days);

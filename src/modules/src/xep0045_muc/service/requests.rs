@@ -95,10 +95,10 @@ impl MucService {
             (admin_requests::NAMESPACE, true) if is_from_service && payload.name() == "invite" => {
                 room.invite_for_service(&payload).map(|(effects, banned)| (effects, Some(banned)))
             }
-            (ns::MUC_ADMIN, true) if is_from_service && payload.attribute("invite") == Some("false") => {
-                done(room.apply_changes_inviting(from, &admin::Query::parse(&payload)?, false)?)
+            (ns::MUC_ADMIN, true) => {
+                let invites = !is_from_service || payload.attribute("invite") != Some("false");
+                done(room.apply_changes(from, &admin::Query::parse(&payload)?, invites)?)
             }
-            (ns::MUC_ADMIN, true) => done(room.apply_changes(from, &admin::Query::parse(&payload)?)?),
             (ns::MUC_OWNER, is_set) => {
                 room.check_owner(from)?;
                 match (owner::Query::parse(&payload)?, is_set) {
