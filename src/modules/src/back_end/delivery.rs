@@ -8,10 +8,11 @@ use vesta_engine::message_store::{StoredId, StoredMessage};
 use vesta_engine::submission::{self, Step};
 use vesta_engine::{Engine, Timestamp};
 use vesta_management::CommandContext;
-use vesta_management::coded::{ErrorKind, Result};
+use vesta_management::coded::{Error, ErrorKind, Result};
 use vesta_xmpp::{BareJid, Envelope, MessageType, StanzaError, StanzaType};
 
 use super::bounce::{Refuser, explain};
+use super::requests::RunStep;
 use super::sender;
 
 /// For this long after the first attempt, a repeat relies on the shards' deduplication window, which also completes an interrupted
@@ -63,10 +64,8 @@ impl Attempt {
             let refuser = if is_direct { Refuser::Recipient } else { Refuser::Room };
             self.deliver(call, &recipient, &message, refuser).await?;
         }
-        if is_direct
-            && sender != recipient
-            && run_step(call, &sender, Step::RecordSent { is_archived }, &message).await?.is_some()
-        {
+        let record = RunStep(Step::RecordSent { is_archived }, &message);
+        if is_direct && sender != recipient && record.send(call, &sender).await.map_err(unknown_outcome)?.is_some() {
             return Err(unknown_outcome("the sender's copy could not be stored"));
         }
         Ok(())
@@ -79,10 +78,11 @@ impl Attempt {
         message: &Envelope,
         refuser: Refuser,
     ) -> Result<()> {
-        let Some(bounce) = run_step(call, recipient, Step::Deliver, message).await? else { return Ok(()) };
+        let answer = RunStep(Step::Deliver, message).send(call, recipient).await.map_err(unknown_outcome)?;
+        let Some(bounce) = answer else { return Ok(()) };
         let error = explain(refuser, message, &bounce);
         if error.kind == ErrorKind::Unavailable {
-            return Err(unknown_outcome(&error.to_string()));
+            return Err(unknown_outcome(error));
         }
         // Filters and rate limits come before deduplication, so they can refuse the copy of a message that another attempt has delivered.
         if self.is_stored(call, recipient).await? {
@@ -126,18 +126,7 @@ async fn apply_rules(engine: &Engine, message: Envelope) -> Result<Envelope> {
     }
 }
 
-/// Runs a step on the shard of `owner`, and returns the error if the message bounces.
-async fn run_step(
-    call: &CommandContext,
-    owner: &BareJid,
-    step: Step,
-    message: &Envelope,
-) -> Result<Option<StanzaError>> {
-    let answer = call.exchange(owner, true, step.request(message)).await;
-    Ok(submission::parse_refusal(&answer.map_err(|error| unknown_outcome(&error.to_string()))?))
-}
-
-fn unknown_outcome(cause: &str) -> vesta_management::coded::Error {
+fn unknown_outcome(cause: impl std::fmt::Display) -> Error {
     failure!(
         Unavailable,
         "?",

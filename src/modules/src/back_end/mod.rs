@@ -4,7 +4,7 @@
 //! |---|---|
 //! | `commands` | the commands and their inputs |
 //! | `idempotency` | makes all attempts with one key send one message |
-//! | `delivery` | takes a message through the [steps of a submission](vesta_engine::submission) |
+//! | `delivery`, `requests` | take a message through the [steps of a submission](vesta_engine::submission) |
 //! | `sender` | the checks in the sender's account |
 //! | `draft`, `bounce` | builds and validates the stanza; explains its bounce |
 
@@ -13,6 +13,7 @@ mod commands;
 mod delivery;
 mod draft;
 mod idempotency;
+mod requests;
 mod sender;
 
 use std::sync::Arc;

@@ -2,17 +2,15 @@
 
 use vesta_engine::hooks::Context;
 use vesta_engine::store::Change;
-use vesta_engine::{Store, StoreError, admin_requests};
+use vesta_engine::{Store, StoreError};
 use vesta_xmpp::payload::data_form::{Form, FormKind};
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{BareJid, Element, StanzaError, ns};
+use vesta_xmpp::{BareJid, StanzaError};
 
 use super::room::RoomConfig;
 use crate::entity::parse_stored_xml;
 
 const KEY: &str = "room-defaults";
-/// The name of the admin request that changes the defaults, and of its result.
-pub(super) const REQUEST_NAME: &str = "room-defaults";
 pub(super) const UPGRADE_PENDING: &str = "this room setting is possible once all routers are upgraded";
 
 pub(super) async fn read(store: &dyn Store, service: &BareJid) -> Result<RoomConfig, StoreError> {
@@ -34,18 +32,18 @@ fn store_change(config: &RoomConfig) -> Change {
     Change::DataPut { key: KEY.into(), value: config.to_form(FormKind::Submit).to_element().to_bytes("") }
 }
 
-/// Applies the request's form to the defaults of the context's service. A request without a form removes them.
-pub(super) async fn change(context: &mut Context<'_>, request: &Element) -> Result<Element, StanzaError> {
-    match request.child(ns::DATA_FORMS, "x") {
+/// Applies a form to the defaults of the context's service. `None` removes them.
+pub(super) async fn change(context: &mut Context<'_>, form: Option<Form>) -> Result<(), StanzaError> {
+    match form {
         None => context.remove_entity().await?,
         Some(_) if context.has_routers_before_version_7() => {
             return Err(StanzaError::new(Condition::NotAcceptable).with_text(UPGRADE_PENDING));
         }
         Some(form) => {
-            let config = read(context.store(), &context.account.jid).await?.with_form(&Form::parse(form)?)?;
+            let config = read(context.store(), &context.account.jid).await?.with_form(&form)?;
             context.create_entity().await?;
             context.write(vec![store_change(&config)]).await?;
         }
     }
-    Ok(Element::new(admin_requests::NAMESPACE, REQUEST_NAME))
+    Ok(())
 }

@@ -7,6 +7,7 @@
 //! | part | subject |
 //! |---|---|
 //! | `messages`, `subscription` | helpers and values that the other parts share |
+//! | `requests` | the typed requests to a room, and their XML |
 //! | `room` | the rules, without I/O: the state changes and effects of a stanza |
 //! | `service` | loads rooms, passes stanzas to them, and applies the effects |
 //! | [`mucsub`] | subscriptions, by which users take part without joining |
@@ -28,6 +29,7 @@ mod directory;
 mod messages;
 pub mod mucsub;
 mod removal;
+pub(crate) mod requests;
 mod room;
 mod service;
 mod settings;
@@ -37,7 +39,7 @@ pub(crate) mod tests;
 
 pub use defaults::put_room_defaults;
 pub(crate) use directory::{Channel, find_public_channels};
-pub use room::groups::GroupAffiliation;
+pub use requests::GroupAffiliation;
 pub use room::stored::{ImportedAffiliation, StoredRoom};
 pub(crate) use service::inbox;
 pub use service::module::{MucService, SPEC};

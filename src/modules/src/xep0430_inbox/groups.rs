@@ -10,14 +10,15 @@ use futures_util::future::{join_all, try_join, try_join_all, try_join3};
 use vesta_engine::hooks::Context;
 use vesta_engine::message_store::StoredId;
 use vesta_engine::store::{Change, RETENTION_DAYS_KEY, parse_retention_days, retention_cutoff};
-use vesta_engine::{DomainKind, StoreError, admin_requests};
-use vesta_xmpp::{BareJid, Element, Envelope, MessageType, StanzaType};
+use vesta_engine::{DomainKind, StoreError};
+use vesta_xmpp::{BareJid, Envelope, MessageType, StanzaType};
 
 use super::NAME;
 use super::room::TIMELINE_KEY;
 use super::timeline::{Position, Timeline, decode, encode};
-use crate::xep0045_muc::inbox::{ACCESS_REQUEST, READER_KEY_PREFIX, reader_key};
+use crate::xep0045_muc::inbox::{READER_KEY_PREFIX, reader_key};
 use crate::xep0045_muc::mucsub::{Node, Subscription, is_in_force, subscription_key, subscriptions_of};
+use crate::xep0045_muc::requests::{CheckInbox, InInbox};
 use crate::xep0060_pubsub::item_collection;
 use crate::xep0402_bookmarks::NATIVE_NODE;
 
@@ -150,11 +151,10 @@ async fn accessible(context: &Context<'_>, mut joined: Vec<Group>) -> Result<Vec
     let bookmarks = context.store().item_index(&context.account.jid, &item_collection(NATIVE_NODE)).await?;
     let requests = Vec::from_iter(joined.iter().map(|group| {
         let is_bookmarked = bookmarks.iter().any(|bookmark| bookmark.key == group.room.as_str());
-        let request = Element::new(admin_requests::NAMESPACE, ACCESS_REQUEST).with("jid", context.account.jid.as_str());
-        context.send_admin_iq(&group.room, request.with("bookmarked", is_bookmarked.to_string()))
+        context.ask_shard(&group.room, CheckInbox { account: context.account.jid.clone(), is_bookmarked })
     }));
     let answers = join_all(requests).await;
     context.count_event(NAME, "failed", answers.iter().filter(|answer| answer.is_err()).count());
-    let is_confirmed = answers.into_iter().map(|answer| matches!(answer, Ok(Some(it)) if it.name() == ACCESS_REQUEST));
+    let is_confirmed = answers.into_iter().map(|answer| matches!(answer, Ok(Some(Some(InInbox {})))));
     Ok(joined.into_iter().zip(is_confirmed).filter_map(|(group, is_confirmed)| is_confirmed.then_some(group)).collect())
 }

@@ -9,7 +9,7 @@ use vesta_management::CommandContext;
 use vesta_modules::groups::commands::Group;
 use vesta_modules::xep0045_muc::{GroupAffiliation, administration as rooms};
 use vesta_xmpp::BareJid;
-use vesta_xmpp::payload::muc::{Affiliation, Item, admin};
+use vesta_xmpp::payload::muc::Affiliation;
 
 use super::plan::{Members, Plan, PlannedRoom};
 use super::state::{Report, SyncState};
@@ -89,7 +89,7 @@ impl RoomWriter<'_> {
             added.insert(name.clone());
             if affiliation_of(name).is_none() {
                 let grant = GroupAffiliation { group: name.clone(), affiliation: Affiliation::Member };
-                rooms::set_group_affiliation(self.call, room, &grant).await?;
+                rooms::set_group_affiliation(self.call, room, grant).await?;
             }
         }
         for name in &*added - &planned.groups {
@@ -98,7 +98,7 @@ impl RoomWriter<'_> {
             }
             if affiliation_of(&name) == Some(Affiliation::Member) {
                 let grant = GroupAffiliation { group: name.clone(), affiliation: Affiliation::None };
-                rooms::set_group_affiliation(self.call, room, &grant).await?;
+                rooms::set_group_affiliation(self.call, room, grant).await?;
             }
             added.remove(&name);
         }
@@ -135,7 +135,7 @@ impl RoomWriter<'_> {
             return Ok(());
         }
         let (affiliations, with_nick) =
-            (rooms::affiliations_of(self.call, room).await?, self.members_with_nick(room).await?);
+            (rooms::affiliations_of(self.call, room).await?, rooms::members_with_nick(self.call, room).await?);
         wanted.extend(members.iter().filter(|account| with_nick.contains(**account)));
         let leaving = affiliations.iter().filter(|(account, affiliation)| {
             **affiliation == Affiliation::Member && added.contains(account.as_str()) && !wanted.contains(account)
@@ -152,11 +152,5 @@ impl RoomWriter<'_> {
         }
         added.retain(|account| BareJid::parse(account).is_ok_and(|account| wanted.contains(&account)));
         Ok(())
-    }
-
-    async fn members_with_nick(&self, room: &BareJid) -> Result<BTreeSet<BareJid>> {
-        let query = admin::Query { items: vec![Item { affiliation: Some(Affiliation::Member), ..Item::default() }] };
-        let list = admin::Query::parse(&self.call.exchange(room, false, query.to_element()).await?)?;
-        Ok(list.items.into_iter().filter_map(|item| Some(item.nick.and(item.jid)?.to_bare())).collect())
     }
 }

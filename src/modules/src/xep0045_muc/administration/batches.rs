@@ -2,15 +2,15 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use vesta_engine::admin_requests::NAMESPACE;
 use vesta_management::Role::{Operator, UserManager};
 use vesta_management::coded::Result;
 use vesta_management::types::{Account, Address, Done, Room};
 use vesta_management::{CommandContext, Declarations};
-use vesta_xmpp::Element;
-use vesta_xmpp::payload::muc::{Affiliation, Item, admin};
+use vesta_xmpp::payload::muc::Affiliation;
 
+use super::people::affiliation_item;
 use super::send_to_room;
+use crate::xep0045_muc::requests::{ChangeItems, Invite};
 
 pub(super) fn declare(it: &mut Declarations) {
     let text = "Invite. The room sends an invitation to each user who is not banned. Affiliations do not change. \
@@ -40,13 +40,10 @@ struct Invited {
 }
 
 async fn invite(call: CommandContext, Invitations { room, users, reason }: Invitations) -> Result<Invited> {
-    let items = Vec::from_iter(users.iter().map(|user| Element::new(NAMESPACE, "user").with_text(user.as_str())));
-    let request = Element::new(NAMESPACE, "invite")
-        .with_optional("reason", reason)
-        .with_optional("with-password", call.caller_has_role(Operator).then_some("true"))
-        .with_children(items);
-    let banned = Vec::from_iter(send_to_room(&call, &room, true, request).await?.children().map(Element::text));
-    Ok(Invited { sent: users.len().saturating_sub(banned.len()), banned })
+    let (count, users) = (users.len(), users.into_iter().map(|user| user.0).collect());
+    let request = Invite { users, reason, with_password: call.caller_has_role(Operator) };
+    let banned = Vec::from_iter(send_to_room(&call, &room, request).await?.users.iter().map(ToString::to_string));
+    Ok(Invited { sent: count.saturating_sub(banned.len()), banned })
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -66,8 +63,7 @@ async fn set_affiliations(
 ) -> Result<Done> {
     let to = Affiliation::from_name(&affiliation)
         .ok_or_else(|| invalid!("?", "{affiliation:?} is not an affiliation", affiliation))?;
-    let item = |user: &Address| Item { affiliation: Some(to), jid: Some(user.to_bare().into()), ..Item::default() };
-    let request = admin::Query { items: users.iter().map(item).collect() }.to_element().with("invite", "false");
-    send_to_room(&call, &room, true, request).await?;
+    let items = users.iter().map(|user| affiliation_item(user, to)).collect();
+    send_to_room(&call, &room, ChangeItems { items, invites: false }).await?;
     done!("?", "The affiliation of {count} users is now {affiliation}.", affiliation, count = users.len())
 }

@@ -2,17 +2,17 @@
 
 use schemars::JsonSchema;
 use serde::Deserialize;
-use vesta_engine::admin_requests::NAMESPACE;
 use vesta_management::Role::{Operator, Viewer};
 use vesta_management::coded::{ErrorKind, Result};
 use vesta_management::types::{Domain, Done};
 use vesta_management::{CommandContext, Declarations};
+use vesta_xmpp::BareJid;
 use vesta_xmpp::payload::data_form::{Form, FormKind};
-use vesta_xmpp::{BareJid, Element};
 
-use super::super::defaults::{self, REQUEST_NAME, UPGRADE_PENDING};
+use super::super::defaults::{self, UPGRADE_PENDING};
 use super::configuration::Configuration;
 use super::service_named;
+use crate::xep0045_muc::requests::SetDefaults;
 
 pub(super) fn declare(it: &mut Declarations) {
     let text = "Room defaults. Shows the configuration with which a service's new rooms start.";
@@ -46,20 +46,22 @@ async fn set(call: CommandContext, NewDefaults { service, mut configuration }: N
     let service = service_named(&call, service.domain.as_str(), &service.name)?;
     configuration.keep_archiving(Some(defaults::read(call.database(), &service).await?.is_archived));
     let form = configuration.fields().into_iter().fold(Form::new(FormKind::Submit), Form::with);
-    send(&call, &service, Element::new(NAMESPACE, REQUEST_NAME).with_child(form.to_element())).await?;
+    send(&call, &service, Some(form)).await?;
     done!("?", "Saved the defaults of {service}.", service)
 }
 
 /// Deletes the defaults of a service that is about to be removed.
 pub async fn remove_defaults(call: &CommandContext, service: &BareJid) -> Result<()> {
     if call.database().account_exists(service).await? {
-        send(call, service, Element::new(NAMESPACE, REQUEST_NAME)).await?;
+        send(call, service, None).await?;
     }
     Ok(())
 }
 
-async fn send(call: &CommandContext, service: &BareJid, request: Element) -> Result<()> {
-    // An older router answers with its list of rooms.
-    let is_applied = call.exchange(service, true, request).await?.name() == REQUEST_NAME;
-    is_applied.then_some(()).ok_or_else(|| ErrorKind::Invalid.because(UPGRADE_PENDING))
+async fn send(call: &CommandContext, service: &BareJid, form: Option<Form>) -> Result<()> {
+    match call.request(service, SetDefaults { form }).await {
+        // An older router answers with its list of rooms.
+        Err(error) if error.code() == "response-unreadable" => Err(ErrorKind::Invalid.because(UPGRADE_PENDING)),
+        outcome => outcome.map(drop),
+    }
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use vesta_engine::shard_request::Encoded;
 use vesta_management::Role::{Operator, Viewer};
 use vesta_management::coded::Result;
 use vesta_management::list::{Listing, Page};
@@ -17,8 +18,8 @@ use super::{RoomListing, affiliations_of, check_room, send_to_room, services};
 use crate::entity::{parse_stored_xml, stored_values};
 use crate::groups::commands::Group;
 use crate::groups::{REFERENCE_KEY_PREFIX, reference_key};
+use crate::xep0045_muc::requests::{GroupAffiliation, SetGroupAffiliation};
 use crate::xep0045_muc::room::ROOM_KEY;
-use crate::xep0045_muc::room::groups::GroupAffiliation;
 
 pub(super) fn declare(it: &mut Declarations) {
     let text = "Groups. Lists the groups whose members are affiliated with the room.";
@@ -37,14 +38,14 @@ pub async fn groups_of(call: &CommandContext, room: &BareJid) -> Result<Vec<Grou
     }
     let mut groups = Vec::new();
     for (_, value) in call.database().data_with_prefix(room, REFERENCE_KEY_PREFIX).await? {
-        groups.extend(GroupAffiliation::parse(&parse_stored_xml(&value)?));
+        groups.extend(GroupAffiliation::decode(&parse_stored_xml(&value)?));
     }
     Ok(groups)
 }
 
 /// Sets or removes a group's affiliation with a room.
-pub async fn set_group_affiliation(call: &CommandContext, room: &BareJid, grant: &GroupAffiliation) -> Result<()> {
-    send_to_room(call, room, true, grant.to_element()).await.map(drop)
+pub async fn set_group_affiliation(call: &CommandContext, room: &BareJid, grant: GroupAffiliation) -> Result<()> {
+    send_to_room(call, room, SetGroupAffiliation { grant }).await
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -92,7 +93,7 @@ async fn set_affiliation(
         let others = personal.filter(|(user, own)| *own != affiliation && members.contains(user.as_str()));
         exempt.extend(others.map(|(user, _)| user.to_string()));
     }
-    set_group_affiliation(&call, &room, &GroupAffiliation { group: group.name.clone(), affiliation }).await?;
+    set_group_affiliation(&call, &room, GroupAffiliation { group: group.name.clone(), affiliation }).await?;
     let note = match exempt.len() {
         0 => String::new(),
         count => format!(
@@ -130,7 +131,7 @@ async fn list_rooms(call: CommandContext, RoomsQuery { group, listing }: RoomsQu
         let rooms = BTreeMap::from_iter(stored_values(call.database(), service.as_str(), ROOM_KEY).await?);
         for (room, value) in references {
             let title = rooms.get(&room).and_then(|it| stored_configuration(it).title).unwrap_or_default();
-            let grant = GroupAffiliation::parse(&parse_stored_xml(&value)?);
+            let grant = GroupAffiliation::decode(&parse_stored_xml(&value)?);
             rows.extend(grant.map(|it| RoomRow { room: Room(room), affiliation: it.affiliation.name(), title }));
         }
     }

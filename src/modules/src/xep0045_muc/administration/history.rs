@@ -3,18 +3,17 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use vesta_engine::account_id::AccountId;
-use vesta_engine::admin_requests::NAMESPACE;
 use vesta_engine::message_store::StoredQuery;
 use vesta_management::Role::Operator;
 use vesta_management::coded::{Result, none_if_not_found};
 use vesta_management::command::Effect;
 use vesta_management::types::{Done, Room, Time};
 use vesta_management::{CommandContext, Declarations};
-use vesta_xmpp::Element;
 
 use super::senders::{Sender, Senders};
 use super::{OneRoom, send_to_room};
 use crate::xep0045_muc::messages::ARCHIVE_QUERY;
+use crate::xep0045_muc::requests::{ClearHistory, GetHistory, HistoryItem, RemoveMessage};
 
 const DELETION_BATCH_SIZE: u32 = 250;
 
@@ -46,16 +45,10 @@ struct Message {
 }
 
 async fn show(call: CommandContext, OneRoom { room }: OneRoom) -> Result<JoinHistory> {
-    let history = send_to_room(&call, &room, false, Element::new(NAMESPACE, "join-history")).await?;
     let (mut messages, mut senders) = (Vec::new(), Senders::default());
-    for it in history.children() {
-        messages.push(Message {
-            time: it.attribute("time").and_then(|time| time.parse().ok()).map(Time),
-            from: it.attribute("from").map(str::to_owned),
-            body: it.text(),
-            sender: senders.name(call.database(), it.attribute("author").map(AccountId::new)).await?,
-            id: it.attribute("id").map(str::to_owned),
-        });
+    for HistoryItem { id, time, author, from, body } in send_to_room(&call, &room, GetHistory {}).await?.items {
+        let sender = senders.name(call.database(), author.as_deref().map(AccountId::new)).await?;
+        messages.push(Message { time: time.map(Time), from, body, sender, id });
     }
     Ok(JoinHistory { messages })
 }
@@ -71,8 +64,8 @@ struct OneMessage {
 }
 
 async fn remove(call: CommandContext, OneMessage { room, id, reason }: OneMessage) -> Result<Done> {
-    let request = Element::new(NAMESPACE, "remove-message").with_optional("reason", reason).with_text(id.trim());
-    none_if_not_found(send_to_room(&call, &room, true, request).await)?
+    let request = RemoveMessage { id: id.trim().into(), reason };
+    none_if_not_found(send_to_room(&call, &room, request).await)?
         .ok_or_else(|| not_found!("?", "there is no such message"))?;
     done!("?", "Removed the message.")
 }
@@ -81,8 +74,7 @@ async fn remove(call: CommandContext, OneMessage { room, id, reason }: OneMessag
 async fn clear(call: CommandContext, OneRoom { room }: OneRoom) -> Result<Done> {
     let newest = call.database().log_page(&room, &StoredQuery { backwards: true, ..ARCHIVE_QUERY }).await?;
     let newest = newest.first().map_or(0, |message| message.id.0);
-    let request = Element::new(NAMESPACE, "clear-history").with_text(newest.to_string());
-    send_to_room(&call, &room, true, request.clone()).await?;
+    send_to_room(&call, &room, ClearHistory { newest }).await?;
     let mut query = StoredQuery { limit: DELETION_BATCH_SIZE, ..ARCHIVE_QUERY };
     loop {
         let page = call.database().log_page(&room, &query).await?;
@@ -92,6 +84,6 @@ async fn clear(call: CommandContext, OneRoom { room }: OneRoom) -> Result<Done> 
         call.database().delete_messages(&room, &ids).await?;
     }
     // The room may have reloaded its history from the archive in the meantime.
-    send_to_room(&call, &room, true, request).await?;
+    send_to_room(&call, &room, ClearHistory { newest }).await?;
     done!("?", "Cleared the history of {room}.", room)
 }

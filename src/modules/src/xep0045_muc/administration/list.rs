@@ -3,7 +3,6 @@
 use futures_util::{StreamExt, TryStreamExt, stream};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use vesta_engine::admin_requests::NAMESPACE;
 use vesta_management::Role::Viewer;
 use vesta_management::coded::Result;
 use vesta_management::database::AccountValue;
@@ -16,6 +15,7 @@ use vesta_xmpp::{BareJid, Element, ns};
 use super::super::room::ROOM_KEY;
 use super::configuration::Configuration;
 use super::{main_service, service_named, services};
+use crate::xep0045_muc::requests::CountOccupants;
 
 /// The number of rooms per database query when scanning all rooms.
 const SCAN_PAGE_SIZE: u64 = 1_000;
@@ -135,8 +135,7 @@ async fn add_occupant_count(call: &CommandContext, row: &mut RoomRow) -> Result<
     if row.occupants.is_none()
         && let Ok(room) = BareJid::from_prepared(&row.room)
     {
-        row.occupants =
-            call.exchange(&room, false, Element::new(NAMESPACE, "occupant-count")).await?.text().parse().ok();
+        row.occupants = Some(call.request(&room, CountOccupants {}).await?.count);
     }
     Ok(())
 }

@@ -1,4 +1,4 @@
-//! The admin commands for rooms. They send XEP-0045 requests to a room from the room service's own address.
+//! The admin commands for rooms. They send requests to a room from the room service's own address.
 //!
 //! | file | subject |
 //! |---|---|
@@ -28,17 +28,18 @@ mod subscriptions;
 use schemars::JsonSchema;
 use serde::Deserialize;
 use vesta_engine::Engine;
-use vesta_engine::admin_requests::NAMESPACE;
+use vesta_engine::shard_request::ShardRequest;
 use vesta_management::coded::{Result, none_if_not_found};
 use vesta_management::list::Listing;
 use vesta_management::types::Room;
 use vesta_management::{CommandContext, Declarations};
-use vesta_xmpp::{BareJid, Element, Jid};
+use vesta_xmpp::{BareJid, Jid};
 
 pub use self::defaults::remove_defaults;
 pub use self::groups::{groups_of, set_group_affiliation};
 pub use self::list::room_count;
-pub use self::people::{affiliations_of, set_affiliations};
+pub use self::people::{affiliations_of, members_with_nick, set_affiliations};
+use super::requests::Resolve;
 use super::settings::MODULE_NAME;
 
 /// The run-time setting that lists a host's further room services.
@@ -104,9 +105,9 @@ pub fn check_room(call: &CommandContext, room: &BareJid) -> Result<()> {
     is_served.then_some(()).ok_or_else(|| not_found!("?", "there is no room {room}", room))
 }
 
-async fn send_to_room(call: &CommandContext, room: &BareJid, is_set: bool, request: Element) -> Result<Element> {
+async fn send_to_room<R: ShardRequest>(call: &CommandContext, room: &BareJid, request: R) -> Result<R::Response> {
     check_room(call, room)?;
-    none_if_not_found(call.exchange(room, is_set, request).await)?
+    none_if_not_found(call.request(room, request).await)?
         .ok_or_else(|| not_found!("?", "there is no room {room}", room))
 }
 
@@ -115,9 +116,6 @@ pub async fn real_addresses(call: &CommandContext, room: &BareJid, targets: &[Ji
     if check_room(call, room).is_err() {
         return Ok(Vec::new());
     }
-    let items = Vec::from_iter(targets.iter().map(|jid| Element::new(NAMESPACE, "item").with("jid", jid.as_str())));
-    let answer = none_if_not_found(
-        call.exchange(room, false, Element::new(NAMESPACE, "real-addresses").with_children(items)).await,
-    )?;
-    Ok(answer.iter().flat_map(Element::children).filter_map(|it| Jid::parse(it.attribute("jid")?).ok()).collect())
+    let answer = none_if_not_found(call.request(room, Resolve { targets: targets.to_vec() }).await)?;
+    Ok(answer.map(|it| it.addresses).unwrap_or_default())
 }

@@ -1,6 +1,6 @@
 //! The admin commands for a room's occupants and affiliations.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -10,11 +10,12 @@ use vesta_management::list::Page;
 use vesta_management::people::{Named, Person, page_with_names};
 use vesta_management::types::{Address, Done, Room};
 use vesta_management::{CommandContext, Declarations};
-use vesta_xmpp::BareJid;
-use vesta_xmpp::payload::muc::{Affiliation, Item, Role, admin};
+use vesta_xmpp::payload::muc::{Affiliation, Item, Role};
+use vesta_xmpp::{BareJid, Jid};
 
 use super::rooms::read_configuration;
 use super::{RoomListing, send_to_room};
+use crate::xep0045_muc::requests::{ChangeItems, ListItems};
 
 pub(super) fn declare(it: &mut Declarations) {
     let text = "Occupants. Lists the users who are in the room now.";
@@ -28,15 +29,10 @@ pub(super) fn declare(it: &mut Declarations) {
         .allow_back_end();
 }
 
-async fn query_items(
-    call: &CommandContext,
-    room: &BareJid,
-    filters: impl IntoIterator<Item = Item>,
-) -> Result<Vec<Item>> {
+async fn query_items<const N: usize>(call: &CommandContext, room: &BareJid, filters: [Item; N]) -> Result<Vec<Item>> {
     let mut items = Vec::new();
     for filter in filters {
-        let answer = send_to_room(call, room, false, admin::Query { items: vec![filter] }.to_element()).await?;
-        items.extend(admin::Query::parse(&answer)?.items);
+        items.extend(send_to_room(call, room, ListItems { filter }).await?.items);
     }
     Ok(items)
 }
@@ -108,20 +104,24 @@ pub async fn affiliations_of(call: &CommandContext, room: &BareJid) -> Result<BT
     Ok(items.into_iter().filter_map(|it| Some((it.jid?.to_bare(), it.affiliation?))).collect())
 }
 
+/// The members who have a reserved nickname.
+pub async fn members_with_nick(call: &CommandContext, room: &BareJid) -> Result<BTreeSet<BareJid>> {
+    let items = query_items(call, room, [Item { affiliation: Some(Affiliation::Member), ..Item::default() }]).await?;
+    Ok(items.into_iter().filter_map(|item| Some(item.nick.and(item.jid)?.to_bare())).collect())
+}
+
+pub(super) fn affiliation_item(user: &Jid, to: Affiliation) -> Item {
+    Item { affiliation: Some(to), jid: Some(user.to_bare().into()), ..Item::default() }
+}
+
 /// Changes several affiliations atomically.
 pub async fn set_affiliations(
     call: &CommandContext,
     room: &BareJid,
     changes: &[(&BareJid, Affiliation)],
 ) -> Result<()> {
-    let item = |(account, to): &(&BareJid, _)| Item {
-        affiliation: Some(*to),
-        jid: Some((*account).clone().into()),
-        ..Item::default()
-    };
-    send_to_room(call, room, true, admin::Query { items: changes.iter().map(item).collect() }.to_element())
-        .await
-        .map(drop)
+    let items = changes.iter().map(|(account, to)| affiliation_item(account, *to)).collect();
+    send_to_room(call, room, ChangeItems { items, invites: true }).await
 }
 
 async fn list_affiliations(
@@ -162,8 +162,8 @@ async fn set_affiliation(
         Affiliation::None => super::groups::describe_groups_of(&call, &room, &member.to_bare()).await?,
         _ => String::new(),
     };
-    let item = Item { affiliation: Some(to), jid: Some(member.to_bare().into()), reason, ..Item::default() };
-    send_to_room(&call, &room, true, admin::Query { items: vec![item] }.to_element()).await?;
+    let item = Item { reason, ..affiliation_item(&member, to) };
+    send_to_room(&call, &room, ChangeItems { items: vec![item], invites: true }).await?;
     done!("?", "The affiliation of {member} is now {affiliation}.{note}", member, affiliation, note)
 }
 
@@ -180,8 +180,7 @@ struct Kick {
 async fn kick(call: CommandContext, Kick { room, nick, reason }: Kick) -> Result<Done> {
     read_configuration(&call, &room).await?;
     let item = Item { role: Some(Role::None), nick: Some(nick.clone()), reason, ..Item::default() };
-    let kicked =
-        none_if_not_found(send_to_room(&call, &room, true, admin::Query { items: vec![item] }.to_element()).await)?;
+    let kicked = none_if_not_found(send_to_room(&call, &room, ChangeItems { items: vec![item], invites: true }).await)?;
     kicked.ok_or_else(|| not_found!("?", "there is no occupant {nick:?}", nick))?;
     done!("?", "Kicked {nick:?}.", nick)
 }

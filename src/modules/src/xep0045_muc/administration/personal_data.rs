@@ -13,7 +13,7 @@ use vesta_xmpp::{BareJid, Element, Envelope, Jid, ns};
 use crate::entity::take_child;
 use crate::erasure::refers_to;
 use crate::xep0045_muc::mucsub::ended::retained::{erase_everywhere, load_secrets};
-use crate::xep0045_muc::removal::erase_request;
+use crate::xep0045_muc::requests::{Author, Erase};
 use crate::xep0045_muc::room::stored::{is_from_any, is_from_occupant, occupant_id_of, secret_of};
 use crate::xep0045_muc::room::{ROOM_KEY, affiliation_key};
 use crate::xep0045_muc::subscription::subscription_key;
@@ -99,8 +99,8 @@ impl PersonalData for RoomPersonalData {
 }
 
 async fn erase_messages(call: &CommandContext, erasure: &mut Erasure, id: AccountId) -> Result<()> {
-    let request = erase_request(&erasure.account, std::slice::from_ref(&id));
-    erase_everywhere(call, request.clone()).await?;
+    let author = Author { name: erasure.account.to_string(), ids: vec![id.clone()] };
+    erase_everywhere(call, &author).await?;
     let mut messages = RoomMessages::new(call.database(), id);
     let mut subject = None;
     while let Some((room, page)) = messages.next().await? {
@@ -111,7 +111,8 @@ async fn erase_messages(call: &CommandContext, erasure: &mut Erasure, id: Accoun
         erasure.deleted_message_count += call.database().delete_messages(&room, &ids).await?;
         // Only after the room's last page, so that the room cannot reload an erased message.
         if messages.page_cursor.is_none() && call.engine().host_of(room.domain()).is_some() {
-            none_if_not_found(call.exchange(&room, true, request.clone().with_children(subject.take())).await)?;
+            let request = Erase { author: author.clone(), subject: Vec::from_iter(subject.take()) };
+            none_if_not_found(call.request(&room, request).await)?;
         }
     }
     Ok(())

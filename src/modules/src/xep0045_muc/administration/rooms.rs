@@ -2,15 +2,14 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use vesta_engine::admin_requests;
 use vesta_management::Role::{Operator, Viewer};
 use vesta_management::coded::{ErrorKind, Result, none_if_not_found};
 use vesta_management::list::Page;
 use vesta_management::types::{Address, Done, Password, Prose, Room, Saved, mark_fields_unchanged_if_omitted};
 use vesta_management::{CommandContext, Declarations};
 use vesta_xmpp::payload::data_form::{Field, Form, FormKind};
-use vesta_xmpp::payload::muc::owner::{Destroy, Query};
-use vesta_xmpp::{Element, Jid, ns};
+use vesta_xmpp::payload::muc::owner::Destroy;
+use vesta_xmpp::{Jid, ns};
 
 use super::super::defaults::UPGRADE_PENDING;
 use super::super::room::config::SUBSCRIPTION_FIELD;
@@ -18,6 +17,7 @@ use super::super::room::{OWNERS_FIELD, RoomConfig};
 use super::configuration::{Configuration, Preset};
 use super::{OneRoom, send_to_room};
 use crate::forms::{self, Setting};
+use crate::xep0045_muc::requests::{Close, Configure, GetConfiguration, GetSubject, SetSubject};
 
 const FIELD_PREFIX: &str = "muc#roomconfig_";
 
@@ -39,17 +39,15 @@ pub(super) fn declare(it: &mut Declarations) {
 }
 
 pub(super) async fn read_configuration(call: &CommandContext, room: &Room) -> Result<Form> {
-    match Query::parse(&send_to_room(call, room, false, Query::Configure(None).to_element()).await?)? {
-        Query::Configure(Some(form)) => Ok(form),
-        _ => Err(not_found!("?", "there is no configuration of {room}", room)),
-    }
+    let form = send_to_room(call, room, GetConfiguration {}).await?.form;
+    form.ok_or_else(|| not_found!("?", "there is no configuration of {room}", room))
 }
 
 async fn submit_configuration(call: &CommandContext, room: &Room, form: Form) -> Result<()> {
     let affiliation_fields = ["muc#roomconfig_roomadmins", OWNERS_FIELD].map(|name| Field::new(name, [""; 0]));
     let offered = affiliation_fields.into_iter().fold(RoomConfig::default().to_form(FormKind::Form), Form::with);
     forms::check_names(&form, &offered, FIELD_PREFIX)?;
-    send_to_room(call, room, true, Query::Configure(Some(form)).to_element()).await.map(drop)
+    send_to_room(call, room, Configure { form }).await
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -184,7 +182,7 @@ async fn create(
 async fn finish_creation(call: &CommandContext, room: &Room, fields: EditableFields) -> Result<()> {
     check_supported(&fields.configuration, &Configuration::read(&read_configuration(call, room).await?))?;
     match fields.subject.filter(|subject| !subject.is_empty()) {
-        Some(subject) => write_subject(call, room, subject).await,
+        Some(text) => send_to_room(call, room, SetSubject { text }).await,
         None => Ok(()),
     }
 }
@@ -216,7 +214,7 @@ async fn update(
     let checked = RoomConfig::default().with_form(&old_form).and_then(|config| config.with_form(&form));
     checked.map_err(|error| ErrorKind::Invalid.because(error.to_string()))?;
     if let Some(subject) = fields.subject.filter(|subject| *subject != old.subject) {
-        write_subject(&call, &room, subject).await?;
+        send_to_room(&call, &room, SetSubject { text: subject }).await?;
     }
     submit_configuration(&call, &room, form).await?;
     let warning = match fields.configuration.retention_days {
@@ -289,13 +287,7 @@ struct Subject {
 }
 
 async fn read_subject(call: &CommandContext, room: &Room) -> Result<String> {
-    Ok(send_to_room(call, room, false, Element::new(admin_requests::NAMESPACE, "subject")).await?.text())
-}
-
-async fn write_subject(call: &CommandContext, room: &Room, subject: String) -> Result<()> {
-    send_to_room(call, room, true, Element::new(admin_requests::NAMESPACE, "subject").with_text(subject))
-        .await
-        .map(drop)
+    Ok(send_to_room(call, room, GetSubject {}).await?.map(|it| it.text).unwrap_or_default())
 }
 
 async fn get_subject(call: CommandContext, OneRoom { room }: OneRoom) -> Result<Subject> {
@@ -312,7 +304,7 @@ struct NewSubject {
 
 async fn set_subject(call: CommandContext, NewSubject { room, new }: NewSubject) -> Result<Done> {
     read_configuration(&call, &room).await?;
-    write_subject(&call, &room, new.subject.unwrap_or_default()).await?;
+    send_to_room(&call, &room, SetSubject { text: new.subject.unwrap_or_default() }).await?;
     done!("?", "Set the subject of {room}.", room)
 }
 
@@ -328,6 +320,6 @@ struct DestroyRoom {
 
 async fn destroy_room(call: CommandContext, DestroyRoom { room, reason, alternate }: DestroyRoom) -> Result<Done> {
     let destroy = Destroy { alternate: alternate.map(|room| room.0.into()), reason, password: None };
-    send_to_room(&call, &room, true, Query::Destroy(destroy).to_element()).await?;
+    send_to_room(&call, &room, Close { destroy }).await?;
     done!("?", "Destroyed {room}.", room)
 }

@@ -11,8 +11,8 @@ use vesta_management::{CommandContext, Declarations};
 
 use super::rooms::read_configuration;
 use super::{RoomListing, check_room, send_to_room};
+use crate::xep0045_muc::requests::{Subscribe, Unsubscribe};
 use crate::xep0045_muc::room::RoomConfig;
-use crate::xep0045_muc::subscription::protocol::element;
 use crate::xep0045_muc::subscription::{KEY_PREFIX, MODULE_NAME, Node, Nodes, Subscription, subscriptions_of};
 
 pub(super) const DISABLED: &str = "room subscriptions are off for this domain; set modules.mucsub.enabled = true";
@@ -70,14 +70,8 @@ async fn subscribe(
         call.require_account(&account).await?;
     }
     let nodes = events.iter().map(|name| parse_node(name)).collect::<Result<Nodes>>()?;
-    let result = send_to_room(&call, &room, true, element("subscribe", Some(&account), nick.as_deref(), nodes)).await?;
-    done!(
-        "?",
-        "Subscribed {account} to {room} as {unwrap_or_default:?}.",
-        account,
-        room,
-        unwrap_or_default = result.attribute("nick").unwrap_or_default()
-    )
+    let nick = send_to_room(&call, &room, Subscribe { account: account.clone(), nick, nodes }).await?.nick;
+    done!("?", "Subscribed {account} to {room} as {nick:?}.", account, room, nick)
 }
 
 fn parse_node(name: &str) -> Result<Node> {
@@ -89,7 +83,7 @@ fn parse_node(name: &str) -> Result<Node> {
 
 async fn unsubscribe(call: CommandContext, OneSubscriber { room, member }: OneSubscriber) -> Result<Done> {
     let account = member.to_bare();
-    send_to_room(&call, &room, true, element("unsubscribe", Some(&account), None, Nodes::default())).await?;
+    send_to_room(&call, &room, Unsubscribe { account: account.clone() }).await?;
     done!("?", "{account} is no longer subscribed to {room}.", account, room)
 }
 

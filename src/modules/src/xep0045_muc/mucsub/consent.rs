@@ -8,11 +8,12 @@ use async_trait::async_trait;
 use vesta_engine::account_id::AccountId;
 use vesta_engine::hooks::{Context, Flow, Hook, Hooks, Signal};
 use vesta_engine::store::Change;
-use vesta_engine::{DomainKind, StoreError, admin_requests};
+use vesta_engine::{DomainKind, StoreError};
 use vesta_xmpp::payload::muc::user::{Invitation, User};
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{BareJid, Element, Envelope, Flags, Jid, MessageType, StanzaError, StanzaType};
+use vesta_xmpp::{BareJid, Envelope, Flags, Jid, MessageType, StanzaError, StanzaType};
 
+use crate::xep0045_muc::requests::ReviewConsent;
 use crate::xep0045_muc::room::{Effects, Room};
 use crate::xep0045_muc::subscription::protocol::Request;
 use crate::xep0045_muc::subscription::{MODULE_NAME, SubscribeOthers, subscriptions_of};
@@ -22,8 +23,6 @@ const LEFT_ROOMS_KEY: &str = "mucsub-left";
 const LEFT_ROOMS_MAX: usize = 1_000;
 /// The signal from a room to an account that has unsubscribed.
 const LEFT_SIGNAL: &str = "mucsub-left";
-/// The admin request that [`review`] handles.
-pub(crate) const REVIEW_REQUEST: &str = "review-consent";
 
 /// Whether the requester needs no consent. An admin command has checked its caller's domain and the account. A service's administrator
 /// has authority only over the accounts of its host.
@@ -124,8 +123,7 @@ pub(crate) async fn withdraw_after_block(context: &Context<'_>, blocked: &BTreeS
         if blocked.iter().any(|it| it.starts_with(room.as_str()))
             || name_of(context, &id).await?.is_some_and(|it| !context.may_receive(&message_from(it.into())))
         {
-            let request = Element::new(admin_requests::NAMESPACE, REVIEW_REQUEST).with("jid", account.as_str());
-            context.send_admin_iq(&room, request).await?;
+            context.ask_shard(&room, ReviewConsent { account: account.clone() }).await?;
         }
     }
     Ok(())

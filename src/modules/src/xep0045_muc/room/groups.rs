@@ -4,16 +4,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use vesta_engine::roster::Group;
+use vesta_engine::shard_request::Encoded;
 use vesta_engine::store::Change;
 use vesta_xmpp::payload::muc::Affiliation;
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{BareJid, Element, Jid, StanzaError};
+use vesta_xmpp::{BareJid, Jid, StanzaError};
 
 use super::broadcast::PresenceUpdate;
 use super::{Effects, Room};
 use crate::groups::reference_key;
+use crate::xep0045_muc::requests::GroupAffiliation;
 
-const NAMESPACE: &str = "urn:vesta:rooms:groups";
 const GROUPS_PER_ROOM_MAX: usize = 1_000;
 /// The order in which several groups decide a user's affiliation. It is Openfire's.
 const PRECEDENCE: [Affiliation; 4] =
@@ -21,30 +22,12 @@ const PRECEDENCE: [Affiliation; 4] =
 /// The most absent users whose new affiliation is announced for one change. Beyond that, occupants are told that the room has changed.
 const ANNOUNCEMENTS_MAX: usize = 100;
 
-/// The affiliation that a room gives to the members of a group of its virtual host.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct GroupAffiliation {
-    /// The group's name.
-    pub group: String,
-    /// The affiliation. `None` removes the group from the room.
-    pub affiliation: Affiliation,
-}
-
 impl GroupAffiliation {
-    pub(crate) fn to_element(&self) -> Element {
-        Element::new(NAMESPACE, "group").with("name", &self.group).with("affiliation", self.affiliation.name())
-    }
-
-    pub(crate) fn parse(element: &Element) -> Option<Self> {
-        let group = element.attribute("name").filter(|_| element.is(NAMESPACE, "group"))?.to_owned();
-        Some(Self { group, affiliation: Affiliation::from_name(element.attribute("affiliation")?)? })
-    }
-
     /// The change that stores this in a room's data.
     pub fn to_store_change(&self) -> Change {
         match (self.affiliation, reference_key(&self.group)) {
             (Affiliation::None, key) => Change::DataRemove { key },
-            (_, key) => Change::DataPut { key, value: self.to_element().to_bytes("") },
+            (_, key) => Change::DataPut { key, value: self.encode().to_bytes("") },
         }
     }
 }

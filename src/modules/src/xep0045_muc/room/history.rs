@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use vesta_engine::Timestamp;
 use vesta_engine::account_id::AccountId;
-use vesta_engine::admin_requests::NAMESPACE;
 use vesta_engine::feed::set_direct_previous_id;
 use vesta_engine::message_store::StoredId;
 use vesta_engine::store::retention_cutoff;
@@ -17,6 +16,7 @@ use vesta_xmpp::{BareJid, Element, Envelope, Flags, ns};
 
 use super::Room;
 use crate::xep0045_muc::messages::sets_subject;
+use crate::xep0045_muc::requests::HistoryItem;
 
 /// The maximum number of messages that a room keeps in memory (P7). Older messages are available from the archive.
 pub(crate) const HISTORY_MESSAGES_MAX: usize = 100;
@@ -149,22 +149,18 @@ impl Room {
         self.history.erase(|message| message.stored_id() <= newest.0);
     }
 
-    /// Answers the admin request `join-history`: the messages with a body that a joining user can get, newest first.
-    pub(crate) fn join_history(&self, now: Timestamp) -> Element {
+    /// The messages with a body that a joining user can get, newest first.
+    pub(crate) fn join_history(&self, now: Timestamp) -> Vec<HistoryItem> {
         let cutoff = self.expired_before(now);
         let messages = self.history.0.iter().rev().filter(|(at, message, _)| *at >= cutoff && !sets_subject(message));
         let items = messages.take(self.config.history_messages_max as usize).filter_map(|(at, message, author)| {
             let (id, message) = (removal_id(*at, message), message.to_element().ok()?);
-            let item = Element::new(NAMESPACE, "item")
-                .with("id", id)
-                .with("time", at.0.to_string())
-                .with_optional("author", author.as_ref().map(AccountId::as_str));
-            Some(
-                item.with_optional("from", message.attribute("from"))
-                    .with_text(message.child(ns::CLIENT, "body")?.text()),
-            )
+            let (from, body) =
+                (message.attribute("from").map(str::to_owned), message.child(ns::CLIENT, "body")?.text());
+            let author = author.as_ref().map(|it| it.as_str().to_owned());
+            Some(HistoryItem { id: Some(id), time: Some(at.0), author, from, body })
         });
-        Element::new(NAMESPACE, "join-history").with_children(items)
+        items.collect()
     }
 }
 

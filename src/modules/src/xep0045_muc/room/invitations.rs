@@ -11,6 +11,7 @@ use vesta_xmpp::{BareJid, Element, Envelope, Flags, Jid, MessageType, StanzaErro
 use super::broadcast::PresenceUpdate;
 use super::privileges::{Privilege, has_privilege};
 use super::{Effects, Occupant, Room};
+use crate::xep0045_muc::requests::{Banned, Invite};
 
 /// How many people one message may invite.
 const INVITEES_MAX: usize = 20;
@@ -80,22 +81,13 @@ impl Room {
     }
 
     /// Handles an administrator's request to invite users in the room's own name. Also returns the banned users, who get no invitation.
-    pub(crate) fn invite_for_service(&self, request: &Element) -> Result<(Effects, Element), StanzaError> {
-        let (mut to, mut banned) = (Vec::new(), Element::new(vesta_engine::admin_requests::NAMESPACE, "banned"));
-        for item in request.children() {
-            let user = Jid::parse(&item.text()).map_err(|_| Condition::JidMalformed)?;
-            if self.affiliation(&user) == Affiliation::Outcast {
-                banned.push(item.clone());
-            } else {
-                to.push(user);
-            }
-        }
-        let invitation = Invitation { reason: request.attribute("reason").map(str::to_owned), ..Invitation::default() };
-        let password = request.attribute("with-password").and(self.config.password());
-        let (message, mut effects) =
-            (self.invitation_message(&self.jid.clone().into(), &invitation, password), Effects::default());
-        to.iter().for_each(|user| effects.send_to(user, message.clone()));
-        Ok((effects, banned))
+    pub(crate) fn invite_for_service(&self, Invite { users, reason, with_password }: Invite) -> (Effects, Banned) {
+        let (banned, invited) = users.into_iter().partition(|user| self.affiliation(user) == Affiliation::Outcast);
+        let invitation = Invitation { reason, ..Invitation::default() };
+        let message = self.invitation_message(&self.jid, &invitation, self.config.password().filter(|_| with_password));
+        let (mut effects, banned) = (Effects::default(), Banned { users: banned });
+        invited.iter().for_each(|user| effects.send_to(user, message.clone()));
+        (effects, banned)
     }
 
     /// XEP-0045 §9.3: invites a new member of a members-only room who is not in the room.

@@ -23,6 +23,7 @@ use bytes::Bytes;
 use vesta_engine::account_id::AccountId;
 use vesta_engine::message_store::StoredMessage;
 use vesta_engine::service::{REMOVE_WHEN_EMPTY_KEY, RecordChange};
+use vesta_engine::shard_request::Encoded;
 use vesta_engine::store::{Change, RETENTION_DAYS_KEY, parse_retention_days};
 use vesta_xmpp::payload::data_form::{Form, FormKind};
 use vesta_xmpp::payload::muc::{Affiliation, Item, Role};
@@ -30,11 +31,11 @@ use vesta_xmpp::sasl::{Hash, decode_base64};
 use vesta_xmpp::{BareJid, Element, Envelope, Jid, ns};
 
 use super::config::RoomConfig;
-use super::groups::GroupAffiliation;
 use super::hats::Hat;
 use super::{Affiliate, Effects, Occupant, OccupantSession, Room, RoomEnvironment};
 use crate::groups::REFERENCE_KEY_PREFIX;
 use crate::xep0045_muc::messages::without_muc_user;
+use crate::xep0045_muc::requests::GroupAffiliation;
 use crate::xep0045_muc::subscription;
 use crate::xep0045_muc::subscription::Subscription;
 
@@ -137,7 +138,7 @@ impl Room {
                     }
                 }
             } else if name.starts_with(REFERENCE_KEY_PREFIX) {
-                match Element::parse(value).ok().as_ref().and_then(GroupAffiliation::parse) {
+                match Element::parse(value).ok().as_ref().and_then(GroupAffiliation::decode) {
                     Some(it) => drop(room.groups.affiliations.insert(it.group, it.affiliation)),
                     None => {
                         tracing::error!(room = %jid, "skipping a corrupt reference to a group; add the group again")

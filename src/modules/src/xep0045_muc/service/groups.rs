@@ -1,6 +1,7 @@
 //! Supplies a room with the current members of its groups, and handles the requests that change its groups.
 
 use vesta_engine::hooks::Context;
+use vesta_engine::shard_request::Encoded;
 use vesta_xmpp::payload::muc::Affiliation;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, StanzaError};
@@ -8,7 +9,7 @@ use vesta_xmpp::{Element, StanzaError};
 use super::module::MucService;
 use crate::groups::{GroupChanged, upgrade_pending_error};
 use crate::xep0045_muc::mucsub;
-use crate::xep0045_muc::room::groups::GroupAffiliation;
+use crate::xep0045_muc::requests::GroupAffiliation;
 use crate::xep0045_muc::room::{Effects, Room};
 
 impl MucService {
@@ -36,7 +37,7 @@ impl MucService {
         room: &mut Room,
         payload: &Element,
     ) -> Result<Option<Effects>, StanzaError> {
-        let grant = match (GroupAffiliation::parse(payload), GroupChanged::parse(payload)) {
+        let grant = match (GroupAffiliation::decode(payload), GroupChanged::parse(payload)) {
             (Some(_), _) if context.has_routers_before_version_7() => return Err(upgrade_pending_error()),
             (Some(grant), _) => grant,
             (_, Some(GroupChanged { name, is_deleted: true })) => {

@@ -5,15 +5,13 @@ use vesta_engine::StoreError;
 use vesta_engine::hooks::Context;
 use vesta_engine::store::Change;
 use vesta_xmpp::payload::muc::Affiliation;
-use vesta_xmpp::{BareJid, Element, Envelope, Jid, StanzaError, ns};
+use vesta_xmpp::{BareJid, Envelope, Jid, ns};
 
-use crate::entity::jid_attribute;
+use crate::xep0045_muc::requests::InInbox;
 use crate::xep0045_muc::room::{Effects, Room};
 use crate::xep0045_muc::subscription::{KEY_PREFIX, Subscription};
 
 pub(crate) const READER_KEY_PREFIX: &str = "inbox-reader:";
-/// The name of the admin request that asks a room whether it belongs in the inbox of a user who has no subscription.
-pub(crate) const ACCESS_REQUEST: &str = "inbox-access";
 
 pub(crate) fn reader_key(account: &str) -> String {
     [READER_KEY_PREFIX, account].concat()
@@ -104,16 +102,15 @@ pub(super) async fn record_join(
     }
 }
 
-/// Answers [`ACCESS_REQUEST`]. The room is in the inbox of occupants, of members, and of users with a bookmark who may read its archive.
+/// The room is in the inbox of occupants, of members, and of users with a bookmark who may read its archive.
 /// Anyone else's position is removed.
-pub(super) fn answer_access(room: &Room, request: &Element) -> Result<(Effects, Option<Element>), StanzaError> {
-    let account = jid_attribute(request, "jid")?;
+pub(super) fn answer_access(room: &Room, account: &Jid, is_bookmarked: bool) -> (Effects, Option<InInbox>) {
     let is_listed = room.occupant_by_account(account.bare_str()).is_some()
-        || room.affiliation(&account) >= Affiliation::Member
-        || (request.attribute("bookmarked") == Some("true") && room.may_read_archive(&account));
+        || room.affiliation(account) >= Affiliation::Member
+        || (is_bookmarked && room.may_read_archive(account));
     let mut effects = Effects::default();
     if !is_listed && room.subscribers.get(&account.to_bare()).is_none() {
         effects.store_changes.push(Change::DataRemove { key: reader_key(account.bare_str()) });
     }
-    Ok((effects, is_listed.then(|| request.clone())))
+    (effects, is_listed.then_some(InInbox {}))
 }

@@ -30,11 +30,14 @@ use async_trait::async_trait;
 use vesta_engine::hooks::{AccountError, Context, IqAnswer};
 use vesta_engine::message_store::StoredId;
 use vesta_engine::service::{Service, is_service_itself};
-use vesta_engine::{SessionKey, StoreError, admin_requests};
-use vesta_xmpp::{Element, Envelope, IqType, Jid, StanzaType};
+use vesta_engine::shard_request::Encoded;
+use vesta_engine::{SessionKey, StoreError};
+use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::{Envelope, IqType, Jid, StanzaType};
 
 use self::effects::{apply_effects, send_answer};
 use crate::xep0045_muc::mucsub::ended;
+use crate::xep0045_muc::requests::{DefaultsSaved, EndedRequest, OccupantCount, RemovalRequest, RoomRequest};
 use crate::xep0045_muc::room::Effects;
 use crate::xep0045_muc::{defaults, removal};
 use module::MucService;
@@ -54,68 +57,46 @@ impl Service for MucService {
 
     /// Handles a request from the service itself, which has all privileges in all rooms. Configuring a room that does not exist creates
     /// it, if the form has a list of owners.
-    async fn administer(&self, context: &mut Context<'_>, request: &Arc<Envelope>) -> IqAnswer {
-        let iq = request.to_element().ok();
-        let payload = |name| iq.as_ref()?.child(admin_requests::NAMESPACE, name);
+    async fn administer(&self, context: &mut Context<'_>, stanza: &Arc<Envelope>) -> IqAnswer {
+        let payload = stanza.payload_element().ok().flatten().ok_or(Condition::BadRequest)?;
+        let is_set = stanza.kind == StanzaType::Iq(IqType::Set);
+        let request = RoomRequest::decode(is_set, &payload);
         if is_service_itself(&context.account.jid) {
-            return match payload(defaults::REQUEST_NAME) {
-                Some(change) => defaults::change(context, change).await.map(Some),
-                None => discovery::all_rooms(context, request).await.map(Some),
+            let Some(RoomRequest::SetDefaults { form }) = request else {
+                return discovery::all_rooms(context, stanza).await.map(Some);
             };
+            return defaults::change(context, form).await.map(|()| Some(DefaultsSaved {}.encode()));
         }
-        if let Some(payload) =
-            iq.as_ref().and_then(|iq| iq.children().next()).filter(|it| it.namespace() == ended::ADMIN_NAMESPACE)
-        {
-            ended::administer(context, payload).await?;
+        if let Some(request) = EndedRequest::decode(is_set, &payload) {
+            ended::administer(context, request).await?;
             return Ok(None);
         }
         // The shard has one record per occupant, so a list of rooms need not load them.
-        if let Some(query) = payload("occupant-count") {
-            return Ok(Some(query.clone().with_text(context.records().len().to_string())));
+        if let Some(RoomRequest::CountOccupants {}) = request {
+            return Ok(Some(OccupantCount { count: context.records().len() as u64 }.encode()));
         }
         let from = Jid::from(context.account.jid.to_domain());
-        let (mut room, is_new) = self.load_or_create(context, &from, request).await?;
-        if let Some(erase) = iq.as_ref().and_then(|iq| iq.child(removal::NAMESPACE, "erase")) {
-            let effects = room.erase_messages(&removal::erased_ids(erase), erase.children().next());
-            return apply_effects(self, context, room, request, effects).await.map(|()| None);
-        }
-        if let Some(account) = removal::requested_account(request, "forget") {
-            // A delayed request may arrive after the name has a new owner.
-            let is_removal_pending = context.store().is_removal_pending(&account).await?;
-            let effects = if is_removal_pending { room.revoke_account(&account) } else { Effects::default() };
-            return apply_effects(self, context, room, request, effects).await.map(|()| None);
-        }
-        if let Some(payload) = iq.as_ref().and_then(|iq| iq.children().next())
-            && let Some(effects) = self.handle_group_request(context, &mut room, payload).await?
-        {
-            return apply_effects(self, context, room, request, effects).await.map(|()| None);
-        }
-        if let Some(query) = payload("real-addresses") {
-            let targets = query.children().filter_map(|it| Jid::parse(it.attribute("jid")?).ok());
-            let real = targets.filter_map(|it| relay::real_address(context, &room, it));
-            let item = |jid: Jid| Element::new(admin_requests::NAMESPACE, "item").with("jid", jid.as_str());
-            let result = Element::new(admin_requests::NAMESPACE, "real-addresses").with_children(real.map(item));
-            return apply_effects(self, context, room, request, Effects::default()).await.map(|()| Some(result));
-        }
-        let subject = payload("subject").map(Element::text);
-        let handled = match subject {
-            Some(text) if request.kind == StanzaType::Iq(IqType::Set) => {
-                room.set_subject(&text, context.now()).map(|it| (it, None))
+        let (mut room, is_new) = self.load_or_create(context, &from, stanza).await?;
+        let handled = match (request, RemovalRequest::decode(is_set, &payload)) {
+            (Some(request), _) => self.handle_request(context, &mut room, request, stanza).await,
+            (_, Some(RemovalRequest::Erase { author, subject })) => {
+                Ok((room.erase_messages(&author.ids, subject.first()), None))
             }
-            Some(_) => Ok((
-                Effects::default(),
-                room.subject().map(|it| Element::new(admin_requests::NAMESPACE, "subject").with_text(it)),
-            )),
-            None => self.handle_iq(context, &mut room, &from, request).await,
+            (_, Some(RemovalRequest::Forget { account })) => {
+                // A delayed request may arrive after the name has a new owner.
+                let is_removal_pending = context.store().is_removal_pending(&account).await?;
+                Ok((if is_removal_pending { room.revoke_account(&account) } else { Effects::default() }, None))
+            }
+            (None, None) => match self.handle_group_request(context, &mut room, &payload).await? {
+                Some(effects) => Ok((effects, None)),
+                None => self.handle_iq(context, &mut room, &from, stanza).await,
+            },
         };
-        match handled {
-            Ok((effects, result)) => apply_effects(self, context, room, request, effects).await.map(|()| result),
-            Err(error) => {
-                apply_effects(self, context, room, request, Effects { destroys_room: is_new, ..Effects::default() })
-                    .await?;
-                Err(error)
-            }
-        }
+        let (effects, answer) = match handled {
+            Ok((effects, result)) => (effects, Ok(result)),
+            Err(error) => (Effects { destroys_room: is_new, ..Effects::default() }, Err(error)),
+        };
+        apply_effects(self, context, room, stanza, effects).await.and(answer)
     }
 
     async fn fill_gap(

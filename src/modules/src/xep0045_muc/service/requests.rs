@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use vesta_engine::admin_requests;
 use vesta_engine::hooks::Context;
 use vesta_engine::message_store::StoredId;
 use vesta_engine::retraction::FASTENING_NAMESPACE;
 use vesta_engine::service::Outgoing;
+use vesta_engine::shard_request::Encoded;
 use vesta_engine::store::Change;
 use vesta_xmpp::payload::archive;
 use vesta_xmpp::payload::command::Command;
@@ -19,9 +19,10 @@ use vesta_xmpp::{Element, Envelope, IqType, Jid, StanzaError, StanzaType, ns};
 
 use super::effects::retract;
 use super::module::MucService;
-use super::{discovery, inbox};
+use super::{discovery, inbox, relay};
 use crate::xep0045_muc::mucsub;
 use crate::xep0045_muc::mucsub::consent;
+use crate::xep0045_muc::requests::{History, Invite, RealAddresses, RoomRequest, Subject, invites_new_members};
 use crate::xep0045_muc::room::{Effects, OWNERS_FIELD, Retraction, Room, VCARD_KEY, avatar_hashes};
 use crate::xep0313_archive::pages;
 
@@ -70,33 +71,11 @@ impl MucService {
                 let retraction = room.moderate(from, &payload, context.stanza_key())?;
                 done(moderate(context, room, &retraction, stanza, self.keeps_retracted).await?)
             }
-            (admin_requests::NAMESPACE, true) if is_from_service && payload.name() == "remove-message" => {
-                let retraction = room.removal(&payload.text(), payload.attribute("reason"), context.stanza_key());
-                done(moderate(context, room, &retraction, stanza, self.keeps_retracted).await?)
-            }
             (ns::MUC_ADMIN, false) => {
                 reply_with(room.list_admin_items(from, &admin::Query::parse(&payload)?)?.to_element())
             }
-            (admin_requests::NAMESPACE, false) if is_from_service && payload.name() == "join-history" => {
-                reply_with(room.join_history(context.now()))
-            }
-            (admin_requests::NAMESPACE, true) if is_from_service && payload.name() == "clear-history" => {
-                room.clear_history(StoredId(payload.text().parse().map_err(|_| Condition::BadRequest)?));
-                let store_changes = Vec::from_iter(self.read_positions.map(|it| it.clear(context)));
-                done(Effects { store_changes, ..Effects::default() })
-            }
-            (admin_requests::NAMESPACE, true) if is_from_service && payload.name() == inbox::ACCESS_REQUEST => {
-                inbox::answer_access(room, &payload)
-            }
-            (admin_requests::NAMESPACE, true) if is_from_service && payload.name() == consent::REVIEW_REQUEST => {
-                let account = crate::entity::jid_attribute(&payload, "jid")?.to_bare();
-                done(Box::pin(consent::review(context, room, &account)).await?)
-            }
-            (admin_requests::NAMESPACE, true) if is_from_service && payload.name() == "invite" => {
-                room.invite_for_service(&payload).map(|(effects, banned)| (effects, Some(banned)))
-            }
             (ns::MUC_ADMIN, true) => {
-                let invites = !is_from_service || payload.attribute("invite") != Some("false");
+                let invites = !is_from_service || invites_new_members(&payload);
                 done(room.apply_changes(from, &admin::Query::parse(&payload)?, invites)?)
             }
             (ns::MUC_OWNER, is_set) => {
@@ -112,6 +91,46 @@ impl MucService {
             }
             _ => Err(Condition::ServiceUnavailable.into()),
         }
+    }
+
+    /// Handles a request that only a command or another shard can send.
+    pub(super) async fn handle_request(
+        &self,
+        context: &mut Context<'_>,
+        room: &mut Room,
+        request: RoomRequest,
+        stanza: &Arc<Envelope>,
+    ) -> IqOutcome {
+        let reply_with = |result: Element| (Effects::default(), Some(result));
+        Ok(match request {
+            RoomRequest::Resolve { targets } => {
+                let addresses = targets.into_iter().filter_map(|it| relay::real_address(context, room, it)).collect();
+                reply_with(RealAddresses { addresses }.encode())
+            }
+            RoomRequest::GetSubject {} => (Effects::default(), room.subject().map(|text| Subject { text }.encode())),
+            RoomRequest::SetSubject { text } => (room.set_subject(&text, context.now())?, None),
+            RoomRequest::GetHistory {} => reply_with(History { items: room.join_history(context.now()) }.encode()),
+            RoomRequest::ClearHistory { newest } => {
+                room.clear_history(StoredId(newest));
+                let store_changes = Vec::from_iter(self.read_positions.map(|it| it.clear(context)));
+                (Effects { store_changes, ..Effects::default() }, None)
+            }
+            RoomRequest::RemoveMessage { id, reason } => {
+                let retraction = room.removal(&id, reason.as_deref(), context.stanza_key());
+                (moderate(context, room, &retraction, stanza, self.keeps_retracted).await?, None)
+            }
+            RoomRequest::Invite { users, reason, with_password } => {
+                let (effects, banned) = room.invite_for_service(Invite { users, reason, with_password });
+                (effects, Some(banned.encode()))
+            }
+            RoomRequest::CheckInbox { account, is_bookmarked } => {
+                let (effects, listed) = inbox::answer_access(room, &account, is_bookmarked);
+                (effects, listed.map(|it| it.encode()))
+            }
+            RoomRequest::ReviewConsent { account } => (Box::pin(consent::review(context, room, &account)).await?, None),
+            // These are answered before a room is loaded.
+            RoomRequest::SetDefaults { .. } | RoomRequest::CountOccupants {} => Err(Condition::ServiceUnavailable)?,
+        })
     }
 
     /// XEP-0313 for rooms: a user who may join may read the archive.

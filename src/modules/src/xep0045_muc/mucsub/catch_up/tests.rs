@@ -8,7 +8,6 @@ use vesta_engine::testing::{Actor, World};
 use vesta_xmpp::{BareJid, Element, ns};
 
 use crate::xep0045_muc::MucService;
-use crate::xep0045_muc::mucsub::ended::ADMIN_NAMESPACE;
 use crate::xep0045_muc::mucsub::{Config, MucSub};
 use crate::xep0191_blocking::Blocking;
 use crate::xep0313_archive::Archive;
@@ -298,13 +297,14 @@ fn destroyed_rooms_messages_are_erased_and_the_rest_expires() {
     juliet.disconnects();
     say(hecate, COVEN, "erased");
     request(hecate, COVEN, DESTROY);
+    let namespace = "urn:vesta:rooms:ended-subscriptions";
     world
-        .send_admin_iq(COVEN, true, &format!("<erase xmlns='{ADMIN_NAMESPACE}' ids='hecate@example.com'/>"))
+        .send_admin_iq(COVEN, true, &format!("<erase xmlns='{namespace}' ids='hecate@example.com'/>"))
         .expect("a result");
     assert_eq!(bodies_and_reasons(log_in(&world, "second")), ["closed"]);
     for is_kept in [true, false] {
         world.advance(20 * 86_400_000);
-        world.send_admin_iq(COVEN, true, &format!("<prune xmlns='{ADMIN_NAMESPACE}'/>")).expect("a result");
+        world.send_admin_iq(COVEN, true, &format!("<prune xmlns='{namespace}'/>")).expect("a result");
         assert_eq!(is_stored(&world, COVEN), is_kept);
     }
 }

@@ -20,18 +20,17 @@ use vesta_engine::message_store::StoredId;
 use vesta_engine::store::Change;
 use vesta_engine::{StoreError, Timestamp};
 use vesta_management::{CommandContext, Declarations};
-use vesta_xmpp::{BareJid, Element};
+use vesta_xmpp::BareJid;
 
 use super::super::room::{Effects, ROOM_KEY};
 use super::super::settings::MODULE_NAME;
+use crate::xep0045_muc::requests::{EndedRequest, Prune};
 use crate::xep0045_muc::subscription::period::{self, Period};
 
 /// The key of a [`Summary`]. Only a room with periods has it.
 const SUMMARY_KEY: &str = "ended-subscriptions";
 /// The signal from an account to a room. Its topic is the id up to which the account needs nothing more.
 const RECEIVED_SIGNAL: &str = "mucsub-received";
-/// The namespace of the admin requests that [`administer`] handles.
-pub(crate) const ADMIN_NAMESPACE: &str = "urn:vesta:rooms:ended-subscriptions";
 /// The most periods per account and room. A further one replaces the oldest.
 const PERIODS_MAX: usize = 16;
 
@@ -136,10 +135,10 @@ async fn release(context: &mut Context<'_>, account: &BareJid, up_to: StoredId) 
 }
 
 /// Handles an admin request, whether or not the room still exists.
-pub(crate) async fn administer(context: &mut Context<'_>, request: &Element) -> Result<(), StoreError> {
-    match request.name() {
-        "erase" => retained::erase(context, &crate::xep0045_muc::removal::erased_ids(request)).await,
-        _ => prune(context).await,
+pub(crate) async fn administer(context: &mut Context<'_>, request: EndedRequest) -> Result<(), StoreError> {
+    match request {
+        EndedRequest::EraseRetained { author } => retained::erase(context, &author.ids).await,
+        EndedRequest::Prune {} => prune(context).await,
     }
 }
 
@@ -167,7 +166,7 @@ async fn prune_expired(call: CommandContext, host: BareJid) -> vesta_management:
     for service in call.services_of(MODULE_NAME, host.as_str())? {
         for (room, value) in crate::entity::stored_values(call.database(), service.as_str(), SUMMARY_KEY).await? {
             if Summary::parse(&value).is_none_or(|it| it.first_expiry <= call.now()) {
-                call.exchange(&room, true, Element::new(ADMIN_NAMESPACE, "prune")).await?;
+                call.request(&room, Prune {}).await?;
             }
         }
     }

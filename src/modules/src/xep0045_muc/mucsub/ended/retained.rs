@@ -13,8 +13,8 @@ use vesta_engine::{Store, StoreError};
 use vesta_management::CommandContext;
 use vesta_xmpp::{BareJid, Element};
 
-use super::ADMIN_NAMESPACE;
 use crate::xep0045_muc::messages::ARCHIVE_QUERY;
+use crate::xep0045_muc::requests::{Author, EraseRetained};
 use crate::xep0045_muc::room::ROOM_KEY;
 use crate::xep0045_muc::room::stored::{is_from_any, secret_of};
 use crate::xep0045_muc::subscription::period::Period;
@@ -105,15 +105,14 @@ pub(super) fn drop_unneeded(periods: &[Period]) -> Vec<Change> {
     }
 }
 
-/// Has every room delete the retained messages that an erase request covers.
-pub(crate) async fn erase_everywhere(call: &CommandContext, request: Element) -> vesta_management::coded::Result<()> {
-    let request = request.with_namespace(ADMIN_NAMESPACE);
+/// Has every room delete the retained messages of an author.
+pub(crate) async fn erase_everywhere(call: &CommandContext, author: &Author) -> vesta_management::coded::Result<()> {
     let mut last = String::new();
     while let Some((name, _)) = call.database().next_owner_with_value(SECRETS_KEY, &last).await? {
         if let Ok(room) = BareJid::from_prepared(&name)
             && call.engine().host_of(room.domain()).is_some()
         {
-            call.exchange(&room, true, request.clone()).await?;
+            call.request(&room, EraseRetained { author: author.clone() }).await?;
         }
         last = name;
     }
