@@ -3,6 +3,7 @@
 use vesta_engine::hooks::Context;
 use vesta_engine::store::Change;
 use vesta_engine::{Store, StoreError};
+use vesta_notice::Notice;
 use vesta_xmpp::payload::data_form::{Form, FormKind};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, StanzaError};
@@ -11,7 +12,10 @@ use super::room::RoomConfig;
 use crate::entity::parse_stored_xml;
 
 const KEY: &str = "room-defaults";
-pub(super) const UPGRADE_PENDING: &str = "this room setting is possible once all routers are upgraded";
+
+pub(super) fn upgrade_pending() -> Notice {
+    notice!("room-setting-needs-upgrade", "this room setting is possible once all routers are upgraded")
+}
 
 pub(super) async fn read(store: &dyn Store, service: &BareJid) -> Result<RoomConfig, StoreError> {
     let Some(value) = store.data(service, KEY).await? else { return Ok(RoomConfig::default()) };
@@ -25,7 +29,7 @@ pub(super) async fn read(store: &dyn Store, service: &BareJid) -> Result<RoomCon
 /// # Errors
 /// A field of the form is invalid.
 pub fn put_room_defaults(form: &Form) -> Result<Change, StanzaError> {
-    Ok(store_change(&RoomConfig::default().with_form(form)?))
+    Ok(store_change(&RoomConfig::default().with_form(form).map_err(|it| it.error)?))
 }
 
 fn store_change(config: &RoomConfig) -> Change {
@@ -37,10 +41,11 @@ pub(super) async fn change(context: &mut Context<'_>, form: Option<Form>) -> Res
     match form {
         None => context.remove_entity().await?,
         Some(_) if context.has_routers_before_version_7() => {
-            return Err(StanzaError::new(Condition::NotAcceptable).with_text(UPGRADE_PENDING));
+            return Err(context.refusal(Condition::NotAcceptable, upgrade_pending()));
         }
         Some(form) => {
-            let config = read(context.store(), &context.account.jid).await?.with_form(&form)?;
+            let config = read(context.store(), &context.account.jid).await?;
+            let config = config.with_form(&form).map_err(|it| it.explain(context))?;
             context.create_entity().await?;
             context.write(vec![store_change(&config)]).await?;
         }

@@ -9,7 +9,7 @@ use vesta_management::{CommandContext, Declarations};
 use vesta_xmpp::BareJid;
 use vesta_xmpp::payload::data_form::{Form, FormKind};
 
-use super::super::defaults::{self, UPGRADE_PENDING};
+use super::super::defaults::{self, upgrade_pending};
 use super::configuration::Configuration;
 use super::service_named;
 use crate::xep0045_muc::requests::SetDefaults;
@@ -61,7 +61,7 @@ pub async fn remove_defaults(call: &CommandContext, service: &BareJid) -> Result
 async fn send(call: &CommandContext, service: &BareJid, form: Option<Form>) -> Result<()> {
     match call.request(service, SetDefaults { form }).await {
         // An older router answers with its list of rooms.
-        Err(error) if error.code() == "response-unreadable" => Err(ErrorKind::Invalid.because(UPGRADE_PENDING)),
+        Err(error) if error.code() == "response-unreadable" => Err(ErrorKind::Invalid.because(upgrade_pending())),
         outcome => outcome.map(drop),
     }
 }

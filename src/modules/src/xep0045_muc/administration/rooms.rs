@@ -11,7 +11,7 @@ use vesta_xmpp::payload::data_form::{Field, Form, FormKind};
 use vesta_xmpp::payload::muc::owner::Destroy;
 use vesta_xmpp::{Jid, ns};
 
-use super::super::defaults::UPGRADE_PENDING;
+use super::super::defaults::upgrade_pending;
 use super::super::room::config::SUBSCRIPTION_FIELD;
 use super::super::room::{OWNERS_FIELD, RoomConfig};
 use super::configuration::{Configuration, Preset};
@@ -96,7 +96,7 @@ fn check_supported(wanted: &Configuration, current: &Configuration) -> Result<()
     }
     let is_ignored = (wanted.announcements == Some(true) && current.announcements.is_none())
         || (wanted.retention_days > Some(0) && current.retention_days.is_none());
-    if is_ignored { Err(ErrorKind::Invalid.because(UPGRADE_PENDING)) } else { Ok(()) }
+    if is_ignored { Err(ErrorKind::Invalid.because(upgrade_pending())) } else { Ok(()) }
 }
 
 /// Builds a configuration form from `NAME=VALUE` lines. [`SUBSCRIPTION_FIELD`] is the only name without a prefix.
@@ -212,7 +212,7 @@ async fn update(
     let form = build_form(&fields, owner.as_deref(), &[])?;
     // Validate the form before writing the subject, so that a refused request changes nothing.
     let checked = RoomConfig::default().with_form(&old_form).and_then(|config| config.with_form(&form));
-    checked.map_err(|error| ErrorKind::Invalid.because(error.to_string()))?;
+    checked.map_err(|error| ErrorKind::Invalid.because(error.into_notice()))?;
     if let Some(subject) = fields.subject.filter(|subject| *subject != old.subject) {
         send_to_room(&call, &room, SetSubject { text: subject }).await?;
     }

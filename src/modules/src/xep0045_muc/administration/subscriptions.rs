@@ -107,7 +107,7 @@ async fn list_subscribers(
     RoomListing { room, listing }: RoomListing,
 ) -> Result<Page<Named<RoomSubscriber>>> {
     let config = RoomConfig::default().with_form(&read_configuration(&call, &room).await?);
-    let config = config.map_err(|error| ErrorKind::Unavailable.because(error.to_string()))?;
+    let config = config.map_err(|error| ErrorKind::Unavailable.because(error.into_notice()))?;
     let stored = call.database().data_with_prefix(&room, KEY_PREFIX).await?;
     let subscriptions = stored.iter().filter_map(|(key, value)| Subscription::parse_entry(key, value));
     let rows = Vec::from_iter(subscriptions.map(|(account, it)| RoomSubscriber {

@@ -14,6 +14,7 @@ use vesta_xmpp::{BareJid, Jid, MessageType, StanzaError};
 use super::broadcast::PresenceUpdate;
 use super::privileges::{AffiliationChange, Privilege, RoleChange, has_privilege, initial_role};
 use super::records::creator_key;
+use super::refusal::Refusal;
 use super::subscriber_list::Audience;
 use super::{Affiliate, Effects, Occupant, Room};
 use crate::xep0045_muc::subscription::Node;
@@ -111,12 +112,7 @@ impl Room {
     /// Those of [`RoleChange::authorize`] and [`AffiliationChange::authorize`]; `item-not-found` for an unknown nick; `conflict` if the room would
     /// lose its last owner, or a user would ban themselves; `bad-request` for an item that requests no change; `policy-violation` for too
     /// many users, or too long a reason.
-    pub(crate) fn apply_changes(
-        &mut self,
-        requester: &Jid,
-        query: &Query,
-        invites: bool,
-    ) -> Result<Effects, StanzaError> {
+    pub(crate) fn apply_changes(&mut self, requester: &Jid, query: &Query, invites: bool) -> Result<Effects, Refusal> {
         if query.items.is_empty() {
             return Err(Condition::BadRequest.into());
         }
@@ -131,11 +127,12 @@ impl Room {
             let text = format!(
                 "The limits are {CHANGES_PER_REQUEST_MAX} changes per request and {AFFILIATIONS_MAX} affiliations per room."
             );
-            return Err(StanzaError::new(Condition::PolicyViolation).with_text(text));
+            return Err(StanzaError::new(Condition::PolicyViolation).with_text(text).into());
         }
         if query.items.iter().filter_map(|item| item.reason.as_ref()).any(|reason| reason.len() > REASON_BYTES_MAX) {
-            let text = format!("The reason is longer than {REASON_BYTES_MAX} bytes.");
-            return Err(StanzaError::new(Condition::PolicyViolation).with_text(text));
+            let notice =
+                notice!("room-reason-too-long", "The reason is longer than {count} bytes.", count = REASON_BYTES_MAX);
+            return Err(Refusal::new(Condition::PolicyViolation, notice.at("reason")));
         }
         let changes: Vec<_> =
             query.items.iter().map(|item| self.authorize_change(requester, item)).collect::<Result<_, _>>()?;
@@ -254,7 +251,7 @@ impl Room {
     }
 
     /// The change that `item` requests, if `requester` may make it.
-    fn authorize_change(&self, requester: &Jid, item: &Item) -> Result<Change, StanzaError> {
+    fn authorize_change(&self, requester: &Jid, item: &Item) -> Result<Change, Refusal> {
         let requester_affiliation = self.affiliation(requester);
         match (item.affiliation, item.role) {
             (None, Some(to)) => {
@@ -276,8 +273,11 @@ impl Room {
                 }
                 // XEP-0045 §9.2: a ban is the only affiliation that a whole domain can have.
                 if user.local().is_none() && to > Affiliation::None {
-                    return Err(StanzaError::new(Condition::NotAcceptable)
-                        .with_text("A domain can be banned, but cannot be a member, admin or owner."));
+                    let notice = notice!(
+                        "affiliation-of-domain",
+                        "A domain can be banned, but cannot be a member, admin or owner."
+                    );
+                    return Err(Refusal::new(Condition::NotAcceptable, notice.at("member")));
                 }
                 AffiliationChange { requester: requester_affiliation, target, new_affiliation: to }.authorize()?;
                 if to == Affiliation::None {
@@ -294,19 +294,21 @@ impl Room {
     }
 
     /// Refuses to remove an affiliation that comes from a group, because that would have no effect.
-    pub(super) fn check_not_only_by_group(&self, user: &BareJid) -> Result<(), StanzaError> {
+    pub(super) fn check_not_only_by_group(&self, user: &BareJid) -> Result<(), Refusal> {
         if self.personal_affiliation(user.as_str()) != self.listed_affiliation(user) {
-            let text = format!(
-                "{user} has this affiliation through a group. Change the group, or give the user another affiliation."
+            let notice = notice!(
+                "affiliation-from-group",
+                "{user} has this affiliation through a group. Change the group, or give the user another affiliation.",
+                user
             );
-            return Err(StanzaError::new(Condition::NotAllowed).with_text(text));
+            return Err(Refusal::new(Condition::NotAllowed, notice.at("member")));
         }
         Ok(())
     }
 
     /// XEP-0045 §10.6: refuses changes that remove the last owner. A room may already have none, if an administrator created it or the
     /// owner's account was removed.
-    fn check_owners(&self, changes: &[Change]) -> Result<(), StanzaError> {
+    fn check_owners(&self, changes: &[Change]) -> Result<(), Refusal> {
         let is_owner =
             |(user, it): (&BareJid, &Affiliate)| (it.affiliation == Affiliation::Owner).then(|| user.clone());
         let mut owners: BTreeSet<BareJid> = self.affiliates.iter().filter_map(is_owner).collect();
@@ -321,7 +323,8 @@ impl Room {
             }
         }
         if needs_owner && owners.is_empty() {
-            return Err(StanzaError::new(Condition::Conflict).with_text("A room needs an owner."));
+            let notice = notice!("room-owner-required", "A room needs an owner.");
+            return Err(Refusal::new(Condition::Conflict, notice.at("affiliation")));
         }
         Ok(())
     }

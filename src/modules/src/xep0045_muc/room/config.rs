@@ -3,12 +3,14 @@
 //! [`FIELDS`] maps each form field to its setting. The configuration is stored as a submitted form, so a field that an older version did
 //! not know gets its default.
 
+use vesta_notice::Notice;
+use vesta_xmpp::ns;
 use vesta_xmpp::payload::data_form::{Field, FieldKind, FieldOption, Form, FormKind};
 use vesta_xmpp::payload::muc::Role;
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{StanzaError, ns};
 
 use super::history::HISTORY_MESSAGES_MAX;
+use super::refusal::Refusal;
 
 /// The maximum size in bytes of a text setting, such as the name, description or password.
 const TEXT_BYTES_MAX: usize = 1_024;
@@ -185,8 +187,8 @@ impl RoomConfig {
     ///
     /// # Errors
     /// `not-acceptable` (§10.2) for an invalid value, or for a password-protected room with an empty password.
-    pub(crate) fn with_form(&self, form: &Form) -> Result<Self, StanzaError> {
-        let refused = |text: String| StanzaError::new(Condition::NotAcceptable).with_text(text);
+    pub(crate) fn with_form(&self, form: &Form) -> Result<Self, Refusal> {
+        let refused = |notice| Refusal::new(Condition::NotAcceptable, notice);
         let mut config = self.clone();
         let mut submitted = Vec::new();
         for (name, _, accessor) in FIELDS {
@@ -194,9 +196,7 @@ impl RoomConfig {
             // XEP-0004 §3.2: a field may have no value, or an empty one.
             let values: Vec<_> = field.values.iter().filter(|value| !value.is_empty()).cloned().collect();
             if !values.is_empty() || accessor.may_be_empty() {
-                accessor
-                    .write(&mut config, &values)
-                    .ok_or_else(|| refused(format!("The value of {name} is invalid.")))?;
+                accessor.write(&mut config, &values).ok_or_else(|| refused(invalid_value(name)))?;
                 submitted.push(*name);
             }
         }
@@ -211,7 +211,8 @@ impl RoomConfig {
             config.has_password = !config.secret.is_empty();
         }
         if config.has_password && config.secret.is_empty() {
-            return Err(refused("A password-protected room needs a password.".into()));
+            let notice = notice!("room-password-missing", "A password-protected room needs a password.");
+            return Err(refused(notice.at("password")));
         }
         Ok(config)
     }
@@ -331,6 +332,19 @@ const MINIMUM_ROLES: [(&str, Role); 4] = [
     ("none", Role::None),
 ];
 
+/// The notice for an invalid value. That of a text setting also names the commands' input field.
+fn invalid_value(setting: &str) -> Notice {
+    let field = match setting {
+        "muc#roomconfig_roomname" => "title",
+        "muc#roomconfig_roomdesc" => "description",
+        "muc#roomconfig_lang" => "language",
+        "muc#roomconfig_pubsub" => "pubsub_node",
+        PASSWORD_FIELD => "password",
+        _ => return notice!("room-setting-invalid", "The value of {setting} is invalid.", setting),
+    };
+    notice!("room-text-too-long", "The value of {setting} is invalid.", setting, field).at(field)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -419,7 +433,7 @@ mod tests {
         ];
         for (name, value) in cases {
             let error = RoomConfig::default().with_form(&submitted_form(&[(name, value)])).err();
-            assert_eq!(error.map(|error| error.condition), Some(Condition::NotAcceptable), "{name}");
+            assert_eq!(error.map(|it| it.error.condition), Some(Condition::NotAcceptable), "{name}");
         }
     }
 }

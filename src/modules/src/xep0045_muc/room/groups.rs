@@ -8,9 +8,10 @@ use vesta_engine::shard_request::Encoded;
 use vesta_engine::store::Change;
 use vesta_xmpp::payload::muc::Affiliation;
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{BareJid, Jid, StanzaError};
+use vesta_xmpp::{BareJid, Jid};
 
 use super::broadcast::PresenceUpdate;
+use super::refusal::Refusal;
 use super::{Effects, Room};
 use crate::groups::reference_key;
 use crate::xep0045_muc::requests::GroupAffiliation;
@@ -41,17 +42,15 @@ pub(crate) struct RoomGroups {
 }
 
 impl RoomGroups {
-    pub(crate) fn set(
-        &mut self,
-        GroupAffiliation { group, affiliation }: &GroupAffiliation,
-    ) -> Result<(), StanzaError> {
+    pub(crate) fn set(&mut self, GroupAffiliation { group, affiliation }: &GroupAffiliation) -> Result<(), Refusal> {
         if *affiliation == Affiliation::None {
             self.affiliations.remove(group);
         } else if self.affiliations.len() < GROUPS_PER_ROOM_MAX || self.affiliations.contains_key(group) {
             self.affiliations.insert(group.clone(), *affiliation);
         } else {
-            return Err(StanzaError::new(Condition::PolicyViolation)
-                .with_text(format!("A room can refer to {GROUPS_PER_ROOM_MAX} groups.")));
+            let notice =
+                notice!("room-groups-full", "A room can refer to {count} groups.", count = GROUPS_PER_ROOM_MAX);
+            return Err(Refusal::new(Condition::PolicyViolation, notice.at("group")));
         }
         Ok(())
     }

@@ -35,6 +35,7 @@ mod presence;
 pub(super) mod privileges;
 mod rate_limits;
 mod records;
+mod refusal;
 mod registration;
 pub(super) mod stored;
 mod subscriber_list;

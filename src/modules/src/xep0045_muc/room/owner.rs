@@ -15,6 +15,7 @@ use vesta_xmpp::{BareJid, Jid, MessageType, StanzaError};
 use super::broadcast::PresenceUpdate;
 use super::config::{RoomConfig, SUBSCRIPTION_FIELD};
 use super::privileges::initial_role;
+use super::refusal::Refusal;
 use super::subscriber_list::Audience;
 use super::{Effects, Room};
 use crate::xep0045_muc::subscription::Node;
@@ -56,7 +57,7 @@ impl Room {
     ///
     /// # Errors
     /// Those of [`RoomConfig::with_form`] and [`Room::apply_changes`]; `bad-request` for a form that is neither submitted nor cancelled.
-    pub(crate) fn configure(&mut self, requester: &Jid, form: &Form) -> Result<Effects, StanzaError> {
+    pub(crate) fn configure(&mut self, requester: &Jid, form: &Form) -> Result<Effects, Refusal> {
         match form.kind {
             FormKind::Cancel if self.is_locked => return Ok(self.destroy(&Destroy::default())),
             FormKind::Cancel => return Ok(Effects::default()),

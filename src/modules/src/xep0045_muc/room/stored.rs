@@ -72,7 +72,7 @@ impl StoredRoom {
     /// # Errors
     /// A message that names the form's invalid field.
     pub fn new(jid: BareJid, form: &Form, secret: String) -> Result<Self, String> {
-        let config = RoomConfig::default().with_form(form).map_err(|error| error.to_string())?;
+        let config = RoomConfig::default().with_form(form).map_err(|it| it.error.to_string())?;
         Ok(Self { jid, config: RoomConfig { is_persistent: true, ..config }, occupant_id_secret: secret })
     }
 

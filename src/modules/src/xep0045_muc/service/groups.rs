@@ -47,11 +47,10 @@ impl MucService {
             (None, change) => return Ok(change.map(|_| Effects::default())),
         };
         if grant.affiliation != Affiliation::None && self.groups.group(context, &grant.group).await?.is_none() {
-            return Err(
-                StanzaError::new(Condition::NotAcceptable).with_text(format!("There is no group {:?}.", grant.group))
-            );
+            let notice = notice!("group-not-found", "There is no group {name:?}.", name = grant.group);
+            return Err(context.refusal(Condition::NotAcceptable, notice.at("group")));
         }
-        room.groups.set(&grant)?;
+        room.groups.set(&grant).map_err(|it| it.explain(context))?;
         let mut effects = self.refresh_groups(context, room).await?;
         effects.store_changes.push(grant.to_store_change());
         Ok(Some(effects))

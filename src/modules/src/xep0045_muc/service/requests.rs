@@ -76,7 +76,8 @@ impl MucService {
             }
             (ns::MUC_ADMIN, true) => {
                 let invites = !is_from_service || invites_new_members(&payload);
-                done(room.apply_changes(from, &admin::Query::parse(&payload)?, invites)?)
+                let query = admin::Query::parse(&payload)?;
+                done(room.apply_changes(from, &query, invites).map_err(|it| it.explain(context))?)
             }
             (ns::MUC_OWNER, is_set) => {
                 room.check_owner(from)?;
@@ -84,7 +85,9 @@ impl MucService {
                     (owner::Query::Configure(None), false) => {
                         reply_with(owner::Query::Configure(Some(room.configuration_form())).to_element())
                     }
-                    (owner::Query::Configure(Some(form)), true) => done(room.configure(from, &form)?),
+                    (owner::Query::Configure(Some(form)), true) => {
+                        done(room.configure(from, &form).map_err(|it| it.explain(context))?)
+                    }
                     (owner::Query::Destroy(destroy), true) => done(room.destroy(&destroy)),
                     _ => Err(Condition::BadRequest.into()),
                 }
