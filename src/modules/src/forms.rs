@@ -43,12 +43,13 @@ pub(crate) fn settings_from_form(form: &Form, prefix: &str, with_password: bool)
 pub(crate) fn parse_setting_lines(form_type: &str, prefix: &str, lines: &[String]) -> Result<Form> {
     let mut fields = BTreeMap::<String, Vec<&str>>::new();
     for line in lines {
-        // Quote only the start of a malformed line: the rest may be a password, and the error goes to the audit log.
-        let safe_prefix =
-            || String::from_iter(line.chars().take_while(|it| it.is_alphanumeric() || "_#".contains(*it)));
-        let (name, value) = line
-            .split_once('=')
-            .ok_or_else(|| invalid!("?", "{name:?} is not in the form NAME=VALUE", name = safe_prefix()))?;
+        let Some((name, value)) = line.split_once('=') else {
+            // Quote only the start of a malformed line: the rest may be a password, and the error goes to the audit log.
+            let name = String::from_iter(line.chars().take_while(|it| it.is_alphanumeric() || "_#".contains(*it)));
+            return Err(
+                invalid!("form-setting-malformed", "{name:?} is not in the form NAME=VALUE", name).at("settings")
+            );
+        };
         fields.entry(if name.contains('#') { name.into() } else { [prefix, name].concat() }).or_default().push(value);
     }
     Ok(fields
@@ -63,18 +64,19 @@ pub(crate) fn setting_lines(name: &str, value: Option<&str>) -> Vec<String> {
 
 /// Rejects submitted field names that are not in the `offered` form, because services would silently ignore them.
 pub(crate) fn check_names(submitted: &Form, offered: &Form, prefix: &str) -> Result<()> {
-    match submitted.fields.iter().filter_map(|field| field.name.as_deref()).find(|name| offered.field(name).is_none()) {
-        Some(name) => {
-            Err(invalid!("?", "there is no setting {value:?}", value = name.strip_prefix(prefix).unwrap_or(name)))
-        }
-        None => Ok(()),
-    }
+    let mut names = submitted.fields.iter().filter_map(|field| field.name.as_deref());
+    let Some(name) = names.find(|name| offered.field(name).is_none()) else { return Ok(()) };
+    let name = name.strip_prefix(prefix).unwrap_or(name);
+    Err(invalid!("form-setting-unknown", "there is no setting {name:?}", name).at("settings"))
 }
 
 /// Adds the `typed` fields to a form that was built from `NAME=VALUE` lines. A field that is in both is an error.
 pub(crate) fn merge_fields(form: Form, typed: Vec<Field>) -> Result<Form> {
     match typed.iter().filter_map(|field| field.name.as_deref()).find(|name| form.field(name).is_some()) {
-        Some(name) => Err(invalid!("?", "{name} is given twice: as a field, and in settings", name)),
+        Some(name) => {
+            Err(invalid!("form-setting-repeated", "{name} is given twice: as a field, and in settings", name)
+                .at("settings"))
+        }
         None => Ok(typed.into_iter().fold(form, Form::with)),
     }
 }

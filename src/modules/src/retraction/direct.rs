@@ -14,6 +14,7 @@ use vesta_management::coded::Error;
 use vesta_management::request::{self, Request, Respond};
 use vesta_management::types::{Account, Done};
 use vesta_management::{CommandContext, Declarations};
+use vesta_notice::Notice;
 use vesta_xmpp::payload::date_time::DateTime;
 use vesta_xmpp::{BareJid, Element, Envelope, Flags, Jid, MessageType, StanzaType, ns};
 
@@ -41,6 +42,14 @@ pub(crate) fn register(hooks: &mut Hooks, policy: RetractedMessages) {
 pub(crate) fn declare(it: &mut Declarations) {
     let text = "Remove message. Removes one chat message from the archives of both participants.";
     it.define("archive.remove-message", "DELETE /users/{account}/messages/{id}", Administrator, text, remove);
+}
+
+pub(crate) fn no_message() -> Error {
+    not_found!("message-not-found", "there is no such message")
+}
+
+pub(crate) fn message_removed() -> Notice {
+    notice!("chat-message-removed", "Removed the message.")
 }
 
 fn conversation(view: View, peer: Option<&BareJid>) -> StoredQuery {
@@ -154,11 +163,7 @@ impl Request for Remove {
 }
 
 /// An entry, its parsed stanza, and the query for its conversation.
-async fn load(
-    store: &dyn Store,
-    account: &BareJid,
-    id: u64,
-) -> vesta_management::coded::Result<(StoredMessage, Element, StoredQuery)> {
+async fn load(store: &dyn Store, account: &BareJid, id: u64) -> Result<(StoredMessage, Element, StoredQuery), Error> {
     for view in VIEWS {
         let query = StoredQuery { ids: Some(vec![StoredId(id)]), ..conversation(view, None) };
         if let Some(stored) = store.log_page(account, &query).await?.pop() {
@@ -169,12 +174,12 @@ async fn load(
             return Ok((stored, message, query));
         }
     }
-    Err(not_found!("?", "there is no such message"))
+    Err(no_message())
 }
 
 #[async_trait]
 impl Respond<Remove, Error> for Retractor {
-    async fn respond(&self, context: &mut Context<'_>, Remove(id): Remove) -> vesta_management::coded::Result<()> {
+    async fn respond(&self, context: &mut Context<'_>, Remove(id): Remove) -> Result<(), Error> {
         let (stored, _, conversation) = load(context.store(), &context.account.jid, id).await?;
         tombstone(context, &context.random_id(), self.0 == RetractedMessages::Keep)
             .store(context, &stored, conversation)
@@ -193,15 +198,12 @@ struct OneMessage {
     reason: String,
 }
 
-async fn remove(
-    call: CommandContext,
-    OneMessage { account, id, reason }: OneMessage,
-) -> vesta_management::coded::Result<Done> {
+async fn remove(call: CommandContext, OneMessage { account, id, reason }: OneMessage) -> Result<Done, Error> {
     call.require_account(&account).await?;
     if reason.trim().is_empty() {
-        return Err(invalid!("?", "a removal needs a reason"));
+        return Err(invalid!("removal-reason-missing", "a removal needs a reason").at("reason"));
     }
-    let id = id.trim().parse().map_err(|_| not_found!("?", "there is no such message"))?;
+    let id = id.trim().parse().map_err(|_| no_message())?;
     let (stored, message, query) = load(call.database(), &account, id).await?;
     let is_managed = |peer: &BareJid| {
         call.require_host(peer.domain()).is_ok() && call.caller_domain().is_none_or(|it| it == peer.domain())
@@ -222,11 +224,10 @@ async fn remove(
         call.send_json(peer, Remove(copy.0)).await?;
     }
     call.send_json(&account, Remove(id)).await?;
-    done!(
-        "?",
-        "{text}",
-        text = if peer.is_some() { "Removed the message." } else { "Removed the message from this archive only." }
-    )
+    match peer {
+        Some(_) => Ok(message_removed().into()),
+        None => done!("chat-message-removed-here", "Removed the message from this archive only."),
+    }
 }
 
 /// The entry in `owner`'s store with the same message as the entry `id` of `peer`. Of equal messages, the closest in time.

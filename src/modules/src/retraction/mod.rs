@@ -24,7 +24,7 @@ use vesta_engine::store::Change;
 use vesta_engine::{StoreError, audit};
 use vesta_xmpp::{Element, ns};
 
-pub(crate) use self::direct::{declare, register};
+pub(crate) use self::direct::{declare, message_removed, no_message, register};
 
 /// How many messages around a retracted one are searched for its other versions, which are retracted too.
 const CORRECTIONS_SCAN_MAX: u32 = 250;

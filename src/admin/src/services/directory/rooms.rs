@@ -45,13 +45,15 @@ impl RoomWriter<'_> {
     }
 
     async fn update_room(&self, address: &str, state: &mut SyncState) -> Result<()> {
-        let room = BareJid::parse(address).map_err(|_| not_found!("?", "there is no such room"))?;
+        let room = BareJid::parse(address)
+            .map_err(|_| not_found!("room-not-found", "there is no such room", room = address))?;
         let (planned, unplanned) = (self.plan.rooms.get(address), PlannedRoom::default());
         let host = self.call.engine().host_of(room.domain()).and_then(|host| BareJid::parse(host).ok());
         let Some((host, existing)) = host.zip(none_if_not_found(rooms::groups_of(self.call, &room).await)?) else {
             state.rooms.remove(address);
             state.references.remove(address);
-            return planned.map_or(Ok(()), |_| Err(not_found!("?", "there is no such room; create it first")));
+            let missing = not_found!("room-not-created", "there is no such room; create it first");
+            return planned.map_or(Ok(()), |_| Err(missing));
         };
         let planned = planned.unwrap_or(&unplanned);
         let references = match host.as_str() == self.host {

@@ -6,9 +6,8 @@ use vesta_management::Role::{Operator, UserManager};
 use vesta_management::coded::Result;
 use vesta_management::types::{Account, Address, Done, Room};
 use vesta_management::{CommandContext, Declarations};
-use vesta_xmpp::payload::muc::Affiliation;
 
-use super::people::affiliation_item;
+use super::people::{affiliation_item, parse_affiliation};
 use super::send_to_room;
 use crate::xep0045_muc::requests::{ChangeItems, Invite};
 
@@ -61,9 +60,9 @@ async fn set_affiliations(
     call: CommandContext,
     NewAffiliations { room, affiliation, users }: NewAffiliations,
 ) -> Result<Done> {
-    let to = Affiliation::from_name(&affiliation)
-        .ok_or_else(|| invalid!("?", "{affiliation:?} is not an affiliation", affiliation))?;
+    let to = parse_affiliation(&affiliation)?;
     let items = users.iter().map(|user| affiliation_item(user, to)).collect();
     send_to_room(&call, &room, ChangeItems { items, invites: false }).await?;
-    done!("?", "The affiliation of {count} users is now {affiliation}.", affiliation, count = users.len())
+    let count = users.len();
+    done!("affiliations-set", "The affiliation of {count} users is now {affiliation}.", affiliation, count)
 }

@@ -47,7 +47,7 @@ async fn set(call: CommandContext, NewDefaults { service, mut configuration }: N
     configuration.keep_archiving(Some(defaults::read(call.database(), &service).await?.is_archived));
     let form = configuration.fields().into_iter().fold(Form::new(FormKind::Submit), Form::with);
     send(&call, &service, Some(form)).await?;
-    done!("?", "Saved the defaults of {service}.", service)
+    done!("room-defaults-saved", "Saved the defaults of {service}.", service)
 }
 
 /// Deletes the defaults of a service that is about to be removed.

@@ -14,7 +14,8 @@ use vesta_xmpp::BareJid;
 use vesta_xmpp::payload::muc::Affiliation;
 
 use super::list::stored_configuration;
-use super::{RoomListing, affiliations_of, check_room, send_to_room, services};
+use super::people::parse_affiliation;
+use super::{RoomListing, affiliations_of, check_room, no_room, send_to_room, services};
 use crate::entity::{parse_stored_xml, stored_values};
 use crate::groups::commands::Group;
 use crate::groups::{REFERENCE_KEY_PREFIX, reference_key};
@@ -34,7 +35,7 @@ pub(super) fn declare(it: &mut Declarations) {
 pub async fn groups_of(call: &CommandContext, room: &BareJid) -> Result<Vec<GroupAffiliation>> {
     check_room(call, room)?;
     if !call.database().account_exists(room).await? {
-        return Err(not_found!("?", "there is no room {room}", room));
+        return Err(no_room(room));
     }
     let mut groups = Vec::new();
     for (_, value) in call.database().data_with_prefix(room, REFERENCE_KEY_PREFIX).await? {
@@ -75,12 +76,10 @@ async fn set_affiliation(
     call: CommandContext,
     NewAffiliation { room, group, affiliation: name }: NewAffiliation,
 ) -> Result<Done> {
-    let affiliation =
-        Affiliation::from_name(&name).ok_or_else(|| invalid!("?", "{name:?} is not an affiliation", name))?;
+    let affiliation = parse_affiliation(&name)?;
     let is_referenced = groups_of(&call, &room).await?.iter().any(|it| it.group == group);
     let host = call.engine().host_of(room.domain()).and_then(|host| BareJid::parse(host).ok());
-    let group =
-        Group { domain: Domain(host.ok_or_else(|| not_found!("?", "there is no room {room}", room))?), name: group };
+    let group = Group { domain: Domain(host.ok_or_else(|| no_room(&room))?), name: group };
     let members = if is_referenced && affiliation == Affiliation::None {
         call.require_unsynchronized(group.domain.as_str(), &group.name, Some(&room)).await?;
         Default::default()
@@ -94,14 +93,17 @@ async fn set_affiliation(
         exempt.extend(others.map(|(user, _)| user.to_string()));
     }
     set_group_affiliation(&call, &room, GroupAffiliation { group: group.name.clone(), affiliation }).await?;
-    let note = match exempt.len() {
-        0 => String::new(),
-        count => format!(
-            " A personal affiliation exempts {count} of its members, including {}.",
-            exempt[..count.min(10)].join(", ")
-        ),
-    };
-    done!("?", "The affiliation of the group {value:?} is now {name}.{note}", name, note, value = group.name)
+    let (group, count, affiliation) = (group.name, exempt.len(), name);
+    let saved =
+        notice!("group-affiliation-set", "The affiliation of the group {group:?} is now {affiliation}.", affiliation);
+    let names = exempt[..count.min(10)].join(", ");
+    let exemptions = notice!(
+        "room-ban-exemptions",
+        "A personal affiliation exempts {count} of its members, including {names}.",
+        count,
+        names
+    );
+    Ok(if count == 0 { saved } else { saved.followed_by(exemptions) }.into())
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -139,7 +141,7 @@ async fn list_rooms(call: CommandContext, RoomsQuery { group, listing }: RoomsQu
     listing.sorted_page(rows, |it| it.room.to_string())
 }
 
-/// A sentence that names the groups through which a user has an affiliation with a room. Empty if there are none.
+/// Lists the groups through which a user has an affiliation with a room. Empty if there are none.
 pub(super) async fn describe_groups_of(call: &CommandContext, room: &BareJid, user: &BareJid) -> Result<String> {
     let (host, mut found) = (call.engine().host_of(room.domain()).unwrap_or_default().to_owned(), Vec::new());
     for GroupAffiliation { group, affiliation } in groups_of(call, room).await? {
@@ -147,9 +149,5 @@ pub(super) async fn describe_groups_of(call: &CommandContext, room: &BareJid, us
             found.push(format!("{group:?} ({})", affiliation.name()));
         }
     }
-    Ok(if found.is_empty() {
-        String::new()
-    } else {
-        format!(" The user keeps the affiliation of a group: {}.", found.join(", "))
-    })
+    Ok(found.join(", "))
 }

@@ -12,6 +12,7 @@ use vesta_management::{CommandContext, Declarations};
 
 use super::senders::{Sender, Senders};
 use super::{OneRoom, send_to_room};
+use crate::retraction::{message_removed, no_message};
 use crate::xep0045_muc::messages::ARCHIVE_QUERY;
 use crate::xep0045_muc::requests::{ClearHistory, GetHistory, HistoryItem, RemoveMessage};
 
@@ -65,9 +66,8 @@ struct OneMessage {
 
 async fn remove(call: CommandContext, OneMessage { room, id, reason }: OneMessage) -> Result<Done> {
     let request = RemoveMessage { id: id.trim().into(), reason };
-    none_if_not_found(send_to_room(&call, &room, request).await)?
-        .ok_or_else(|| not_found!("?", "there is no such message"))?;
-    done!("?", "Removed the message.")
+    none_if_not_found(send_to_room(&call, &room, request).await)?.ok_or_else(no_message)?;
+    Ok(message_removed().into())
 }
 
 /// Messages that are archived during the deletion stay.
@@ -85,5 +85,5 @@ async fn clear(call: CommandContext, OneRoom { room }: OneRoom) -> Result<Done> 
     }
     // The room may have reloaded its history from the archive in the meantime.
     send_to_room(&call, &room, ClearHistory { newest }).await?;
-    done!("?", "Cleared the history of {room}.", room)
+    done!("room-history-cleared", "Cleared the history of {room}.", room)
 }

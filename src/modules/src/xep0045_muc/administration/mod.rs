@@ -29,7 +29,7 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 use vesta_engine::Engine;
 use vesta_engine::shard_request::ShardRequest;
-use vesta_management::coded::{Result, none_if_not_found};
+use vesta_management::coded::{Error, Result, none_if_not_found};
 use vesta_management::list::Listing;
 use vesta_management::types::Room;
 use vesta_management::{CommandContext, Declarations};
@@ -90,7 +90,7 @@ pub fn services(call: &CommandContext, domain: &str) -> Result<Vec<BareJid>> {
 pub fn service_named(call: &CommandContext, host: &str, subdomain: &str) -> Result<BareJid> {
     let address = BareJid::parse(&format!("{subdomain}.{host}")).ok();
     let found = services(call, host)?.into_iter().find(|service| Some(service) == address.as_ref());
-    found.ok_or_else(|| not_found!("?", "there is no room service {subdomain:?}", subdomain))
+    found.ok_or_else(|| not_found!("room-service-not-found", "there is no room service {subdomain:?}", subdomain))
 }
 
 /// The domains at which a host may have stored rooms, whether or not they are served.
@@ -98,17 +98,21 @@ pub fn claimed_domains(engine: &Engine, host: &str) -> Vec<String> {
     engine.hooks(host).into_iter().flat_map(|hooks| hooks.claimed_domains(MODULE_NAME)).map(str::to_owned).collect()
 }
 
+/// The error for a room that does not exist.
+pub(crate) fn no_room(room: impl std::fmt::Display) -> Error {
+    not_found!("room-not-found", "there is no room {room}", room).at("room")
+}
+
 /// Fails unless the address is at a room service.
 pub fn check_room(call: &CommandContext, room: &BareJid) -> Result<()> {
     main_service(call, room.domain())?;
     let is_served = services(call, room.domain())?.contains(&room.to_domain());
-    is_served.then_some(()).ok_or_else(|| not_found!("?", "there is no room {room}", room))
+    is_served.then_some(()).ok_or_else(|| no_room(room))
 }
 
 async fn send_to_room<R: ShardRequest>(call: &CommandContext, room: &BareJid, request: R) -> Result<R::Response> {
     check_room(call, room)?;
-    none_if_not_found(call.request(room, request).await)?
-        .ok_or_else(|| not_found!("?", "there is no room {room}", room))
+    none_if_not_found(call.request(room, request).await)?.ok_or_else(|| no_room(room))
 }
 
 /// Resolves a room's occupant JIDs to real JIDs, and leaves other addresses unchanged. Empty if the room does not exist.

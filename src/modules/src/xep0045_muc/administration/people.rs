@@ -110,6 +110,11 @@ pub async fn members_with_nick(call: &CommandContext, room: &BareJid) -> Result<
     Ok(items.into_iter().filter_map(|item| Some(item.nick.and(item.jid)?.to_bare())).collect())
 }
 
+pub(super) fn parse_affiliation(name: &str) -> Result<Affiliation> {
+    Affiliation::from_name(name)
+        .ok_or_else(|| invalid!("affiliation-unknown", "{name:?} is not an affiliation", name).at("affiliation"))
+}
+
 pub(super) fn affiliation_item(user: &Jid, to: Affiliation) -> Item {
     Item { affiliation: Some(to), jid: Some(user.to_bare().into()), ..Item::default() }
 }
@@ -156,15 +161,21 @@ async fn set_affiliation(
     call: CommandContext,
     NewAffiliation { room, member, affiliation, reason }: NewAffiliation,
 ) -> Result<Done> {
-    let to = Affiliation::from_name(&affiliation)
-        .ok_or_else(|| invalid!("?", "{affiliation:?} is not an affiliation", affiliation))?;
-    let note = match to {
+    let to = parse_affiliation(&affiliation)?;
+    let groups = match to {
         Affiliation::None => super::groups::describe_groups_of(&call, &room, &member.to_bare()).await?,
         _ => String::new(),
     };
     let item = Item { reason, ..affiliation_item(&member, to) };
     send_to_room(&call, &room, ChangeItems { items: vec![item], invites: true }).await?;
-    done!("?", "The affiliation of {member} is now {affiliation}.{note}", member, affiliation, note)
+    if groups.is_empty() {
+        return done!("affiliation-set", "The affiliation of {member} is now {affiliation}.", member, affiliation);
+    }
+    done!(
+        "affiliation-kept",
+        "The affiliation of {member} is now none. The user keeps the affiliation of a group: {groups}.",
+        groups
+    )
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -181,6 +192,6 @@ async fn kick(call: CommandContext, Kick { room, nick, reason }: Kick) -> Result
     read_configuration(&call, &room).await?;
     let item = Item { role: Some(Role::None), nick: Some(nick.clone()), reason, ..Item::default() };
     let kicked = none_if_not_found(send_to_room(&call, &room, ChangeItems { items: vec![item], invites: true }).await)?;
-    kicked.ok_or_else(|| not_found!("?", "there is no occupant {nick:?}", nick))?;
-    done!("?", "Kicked {nick:?}.", nick)
+    kicked.ok_or_else(|| not_found!("occupant-not-found", "there is no occupant {nick:?}", nick).at("nick"))?;
+    done!("occupant-kicked", "Kicked {nick:?}.", nick)
 }

@@ -40,7 +40,7 @@ pub(super) fn declare(it: &mut Declarations) {
 
 pub(super) async fn read_configuration(call: &CommandContext, room: &Room) -> Result<Form> {
     let form = send_to_room(call, room, GetConfiguration {}).await?.form;
-    form.ok_or_else(|| not_found!("?", "there is no configuration of {room}", room))
+    form.ok_or_else(|| not_found!("room-configuration-not-found", "there is no configuration of {room}", room))
 }
 
 async fn submit_configuration(call: &CommandContext, room: &Room, form: Form) -> Result<()> {
@@ -92,7 +92,7 @@ impl EditableFields {
 /// subscriptions.
 fn check_supported(wanted: &Configuration, current: &Configuration) -> Result<()> {
     if wanted.subscriptions == Some(true) && current.subscriptions.is_none() {
-        return Err(ErrorKind::Invalid.because(super::subscriptions::DISABLED));
+        return Err(ErrorKind::Invalid.because(super::subscriptions::disabled().at("subscriptions")));
     }
     let is_ignored = (wanted.announcements == Some(true) && current.announcements.is_none())
         || (wanted.retention_days > Some(0) && current.retention_days.is_none());
@@ -108,11 +108,8 @@ fn parse_settings(lines: &[String]) -> Result<Form> {
         }
     }
     if let Some(name) = RoomConfig::field_with_ignored_value(&form) {
-        return Err(invalid!(
-            "?",
-            "{trim_start_matches} takes exactly one value",
-            trim_start_matches = name.trim_start_matches(FIELD_PREFIX)
-        ));
+        let name = name.trim_start_matches(FIELD_PREFIX);
+        return Err(invalid!("room-setting-not-single", "{name} takes exactly one value", name).at("settings"));
     }
     Ok(form)
 }
@@ -151,7 +148,7 @@ async fn create(
     NewRoom { room, owner, mut fields, mut settings }: NewRoom,
 ) -> Result<Saved<Details>> {
     if none_if_not_found(read_configuration(&call, &room).await)?.is_some() {
-        return Err(failure!(Conflict, "?", "{room} exists already", room));
+        return Err(failure!(Conflict, "room-exists", "{room} exists already", room).at("room"));
     }
     let value_of = |setting: &str, name| setting.trim_start_matches(FIELD_PREFIX).strip_prefix(name).map(str::to_owned);
     let is_persistent =
@@ -159,16 +156,15 @@ async fn create(
     if fields.configuration.persistent.replace(true) == Some(false)
         || settings.iter().any(|it| is_persistent(it) == Some(false))
     {
-        return Err(invalid!("?", "a new room is empty, so it must be persistent"));
+        return Err(invalid!("room-not-persistent", "a new room is empty, so it must be persistent").at("persistent"));
     }
     settings.retain(|setting| is_persistent(setting).is_none());
     fields.apply_preset();
+    let mut notice = notice!("room-created", "Created {room}.", room);
     // A `roomname` setting overrides the `title` field, for compatibility with release 0.1.1.
-    let note =
-        match fields.configuration.title.take_if(|_| settings.iter().any(|it| value_of(it, "roomname=").is_some())) {
-            Some(_) => " The setting roomname has replaced the title.",
-            None => "",
-        };
+    if fields.configuration.title.take_if(|_| settings.iter().any(|it| value_of(it, "roomname=").is_some())).is_some() {
+        notice = notice.followed_by(notice!("room-title-replaced", "The setting roomname has replaced the title."));
+    }
     let form = build_form(&fields, Some(&owner), &settings)?;
     fields.configuration = Configuration::read(&form);
     submit_configuration(&call, &room, form).await?;
@@ -176,7 +172,7 @@ async fn create(
         destroy_room(call, DestroyRoom { room, reason: None, alternate: None }).await?;
         return Err(error);
     }
-    Ok(Saved::new(notice!("?", "Created {room}.{note}", room, note), get(call, OneRoom { room }).await?))
+    Ok(Saved::new(notice, get(call, OneRoom { room }).await?))
 }
 
 async fn finish_creation(call: &CommandContext, room: &Room, fields: EditableFields) -> Result<()> {
@@ -217,16 +213,23 @@ async fn update(
         send_to_room(&call, &room, SetSubject { text: subject }).await?;
     }
     submit_configuration(&call, &room, form).await?;
-    let warning = match fields.configuration.retention_days {
-        days if days == old.configuration.retention_days => String::new(),
-        None | Some(0) => String::new(),
-        Some(1) => " Messages older than 1 day will be deleted.".into(),
-        Some(days) => format!(" Messages older than {days} days will be deleted."),
+    let details = none_if_not_found(get(call, OneRoom { room: room.clone() }).await)?;
+    let saved = notice!("room-saved", "Saved {room}.", room);
+    let notice = match fields.configuration.retention_days {
+        _ if details.is_none() => {
+            notice!("room-destroyed-empty", "Destroyed {room}, because it is empty and not persistent.", room)
+        }
+        Some(count @ 1..) if Some(count) != old.configuration.retention_days => {
+            let days = if count == 1 { "day" } else { "days" };
+            saved.followed_by(notice!(
+                "room-messages-expire",
+                "Messages older than {count} {days} will be deleted.",
+                count
+            ))
+        }
+        _ => saved,
     };
-    match none_if_not_found(get(call, OneRoom { room: room.clone() }).await)? {
-        None => Ok(Saved::new(notice!("?", "Destroyed {room}, because it is empty and not persistent.", room), None)),
-        details => Ok(Saved::new(notice!("?", "Saved {room}.{warning}", room, warning), details)),
-    }
+    Ok(Saved::new(notice, details))
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -243,7 +246,7 @@ async fn show_settings(
     ShowSettings { room, with_password }: ShowSettings,
 ) -> Result<Page<Setting>> {
     if with_password && !call.is_cli_caller() {
-        return Err(failure!(Forbidden, "?", "only vesta ctl can read a room's password"));
+        return Err(failure!(Forbidden, "room-password-hidden", "only vesta ctl can read a room's password"));
     }
     Ok(forms::settings_from_form(&read_configuration(&call, &room).await?, FIELD_PREFIX, with_password))
 }
@@ -261,8 +264,9 @@ async fn configure(call: CommandContext, Settings { room, settings }: Settings) 
     check_supported(&Configuration::read(&form), &Configuration::read(&read_configuration(&call, &room).await?))?;
     submit_configuration(&call, &room, form).await?;
     let is_gone = none_if_not_found(read_configuration(&call, &room).await)?.is_none();
-    let note = if is_gone { " The room was destroyed, because it is empty and not persistent." } else { "" };
-    done!("?", "Configured {room}.{note}", room, note)
+    let configured = notice!("room-configured", "Configured {room}.", room);
+    let gone = notice!("room-gone", "The room was destroyed, because it is empty and not persistent.");
+    Ok(if is_gone { configured.followed_by(gone) } else { configured }.into())
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -305,7 +309,7 @@ struct NewSubject {
 async fn set_subject(call: CommandContext, NewSubject { room, new }: NewSubject) -> Result<Done> {
     read_configuration(&call, &room).await?;
     send_to_room(&call, &room, SetSubject { text: new.subject.unwrap_or_default() }).await?;
-    done!("?", "Set the subject of {room}.", room)
+    done!("room-subject-saved", "Set the subject of {room}.", room)
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -321,5 +325,5 @@ struct DestroyRoom {
 async fn destroy_room(call: CommandContext, DestroyRoom { room, reason, alternate }: DestroyRoom) -> Result<Done> {
     let destroy = Destroy { alternate: alternate.map(|room| room.0.into()), reason, password: None };
     send_to_room(&call, &room, Close { destroy }).await?;
-    done!("?", "Destroyed {room}.", room)
+    done!("room-destroyed", "Destroyed {room}.", room)
 }

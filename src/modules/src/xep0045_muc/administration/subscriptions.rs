@@ -8,6 +8,7 @@ use vesta_management::list::{Listing, Page};
 use vesta_management::people::{Named, Person, page_with_names};
 use vesta_management::types::{Account, Address, Done, Room, Time};
 use vesta_management::{CommandContext, Declarations};
+use vesta_notice::Notice;
 
 use super::rooms::read_configuration;
 use super::{RoomListing, check_room, send_to_room};
@@ -15,7 +16,12 @@ use crate::xep0045_muc::requests::{Subscribe, Unsubscribe};
 use crate::xep0045_muc::room::RoomConfig;
 use crate::xep0045_muc::subscription::{KEY_PREFIX, MODULE_NAME, Node, Nodes, Subscription, subscriptions_of};
 
-pub(super) const DISABLED: &str = "room subscriptions are off for this domain; set modules.mucsub.enabled = true";
+pub(super) fn disabled() -> Notice {
+    notice!(
+        "room-subscriptions-disabled",
+        "room subscriptions are off for this domain; set modules.mucsub.enabled = true"
+    )
+}
 
 pub(super) fn declare(it: &mut Declarations) {
     let text = "Subscribers. Lists the users who get the room's events without joining it.";
@@ -60,31 +66,35 @@ async fn subscribe(
     let (engine, account) = (call.engine(), member.to_bare());
     let hooks = engine.host_of(room.domain()).and_then(|host| engine.hooks(host));
     if !hooks.is_some_and(|hooks| hooks.has_module(MODULE_NAME)) {
-        return Err(ErrorKind::Conflict.because(DISABLED));
+        return Err(ErrorKind::Conflict.because(disabled()));
     }
     if let Some(domain) = call.caller_domain().filter(|domain| *domain != account.domain()) {
-        let text = format!("your role is limited to {domain}; invite users of other domains instead");
-        return Err(ErrorKind::Forbidden.because(text));
+        let notice = notice!(
+            "subscriber-foreign",
+            "your role is limited to {domain}; invite users of other domains instead",
+            domain
+        );
+        return Err(ErrorKind::Forbidden.because(notice.at("member")));
     }
     if engine.routes().is_host(account.domain()) {
-        call.require_account(&account).await?;
+        call.require_account(&account).await.map_err(|error| error.at("member"))?;
     }
     let nodes = events.iter().map(|name| parse_node(name)).collect::<Result<Nodes>>()?;
     let nick = send_to_room(&call, &room, Subscribe { account: account.clone(), nick, nodes }).await?.nick;
-    done!("?", "Subscribed {account} to {room} as {nick:?}.", account, room, nick)
+    done!("room-subscribed", "Subscribed {account} to {room} as {nick:?}.", account, room, nick)
 }
 
 fn parse_node(name: &str) -> Result<Node> {
     Node::parse(name).ok_or_else(|| {
         let known = Vec::from_iter(Node::ALL.iter().map(|node| node.name())).join(", ");
-        invalid!("?", "{name:?} is not an event; use one of {known}", name, known)
+        invalid!("room-event-unknown", "{name:?} is not an event; use one of {known}", name, known).at("events")
     })
 }
 
 async fn unsubscribe(call: CommandContext, OneSubscriber { room, member }: OneSubscriber) -> Result<Done> {
     let account = member.to_bare();
     send_to_room(&call, &room, Unsubscribe { account: account.clone() }).await?;
-    done!("?", "{account} is no longer subscribed to {room}.", account, room)
+    done!("room-unsubscribed", "{account} is no longer subscribed to {room}.", account, room)
 }
 
 #[derive(Serialize, JsonSchema)]

@@ -1,14 +1,61 @@
 affiliation-from-group = { $user } hat diese Berechtigung durch eine Gruppe. Ändern Sie die Gruppe, oder vergeben Sie eine andere Berechtigung.
+affiliation-kept = Entfernt. Die Berechtigung einer Gruppe gilt weiter: { $groups }.
 affiliation-of-domain = Eine Domain kann gesperrt werden, aber nicht Mitglied, Administrator oder Eigentümer sein.
+affiliation-set =
+    { $affiliation ->
+        [outcast] Die Sperre wurde gespeichert.
+       *[other] Die Berechtigungen wurden gespeichert.
+    }
+affiliation-unknown = „{ $name }“ ist keine Berechtigung.
+affiliations-set = { affiliation-set }
+chat-message-removed = Die Nachricht wurde entfernt.
+chat-message-removed-here = Die Nachricht wurde nur aus diesem Archiv entfernt.
+form-setting-malformed = „{ $name }“ hat nicht die Form NAME=WERT.
+form-setting-repeated = { $name } ist doppelt angegeben: als Feld und in settings.
+form-setting-unknown = Es gibt keine Einstellung „{ $name }“.
+group-affiliation-set = { affiliation-set }
+message-not-found = Die Nachricht existiert nicht mehr.
+occupant-kicked = "{ $nick }" wurde hinausgeworfen.
+occupant-not-found = "{ $nick }" ist nicht im Raum.
+removal-reason-missing = Zum Entfernen ist ein Grund nötig.
+room-ban-exemptions = Mitglieder mit persönlicher Berechtigung sind ausgenommen ({ $count }), darunter { $names }.
+room-configuration-not-found = Es gibt keine Konfiguration von { $room }.
+room-configured = { $room } wurde konfiguriert.
+room-created = { $room } wurde erstellt.
+room-defaults-saved = Die Vorgaben von { $service } wurden gespeichert.
+room-destroyed = { $room } wurde gelöscht.
+room-destroyed-empty = { $room } war leer und wurde daher gelöscht.
+room-event-unknown = „{ $name }“ ist kein Ereignis. Möglich sind { $known }.
+room-exists = { $room } gibt es bereits.
+room-gone = Der Raum wurde gelöscht, weil er leer und nicht dauerhaft ist.
 room-groups-full = Ein Raum kann { $count } Gruppen haben.
+room-history-cleared = Der Verlauf von { $room } wurde gelöscht.
+room-messages-expire =
+    { $count ->
+        [one] Nachrichten, die älter als 1 Tag sind, werden gelöscht.
+       *[other] Nachrichten, die älter als { $count } Tage sind, werden gelöscht.
+    }
+room-not-created = Diesen Raum gibt es nicht. Erstellen Sie ihn zuerst.
+room-not-found = Es gibt keinen Raum { $room }.
+room-not-persistent = Ein neuer Raum ist leer und muss daher dauerhaft sein.
 room-owner-required = Ein Raum braucht einen Eigentümer. Fügen Sie zuerst einen weiteren hinzu.
+room-password-hidden = Nur vesta ctl kann das Passwort eines Raums lesen.
 room-password-missing = Ein passwortgeschützter Raum braucht ein Passwort.
 room-reason-too-long = Der Grund ist länger als { $count } Bytes.
+room-saved = { $room } wurde gespeichert.
+room-service-not-found = Es gibt keinen Raumdienst "{ $subdomain }".
 room-setting-invalid = Der Wert von { $setting } ist ungültig.
 room-setting-needs-upgrade = Diese Einstellung ist möglich, sobald alle Router aktualisiert sind.
+room-setting-not-single = { $name } braucht genau einen Wert.
+room-subject-saved = Das Thema wurde gespeichert.
+room-subscribed = { $account } hat { $room } jetzt als "{ $nick }" abonniert.
+room-subscriptions-disabled = Raum-Abonnements sind für diese Domain ausgeschaltet. Setzen Sie modules.mucsub.enabled = true.
 room-text-too-long =
     { $field ->
         [title] Der Titel ist zu lang.
         [description] Die Beschreibung ist zu lang.
        *[other] Der Text ist zu lang.
     }
+room-title-replaced = Die Einstellung roomname hat den Titel ersetzt.
+room-unsubscribed = { $account } hat { $room } nicht mehr abonniert.
+subscriber-foreign = Ihre Rolle gilt nur für { $domain }. Laden Sie Benutzer anderer Domains stattdessen ein.
