@@ -9,6 +9,7 @@ use vesta_xmpp::{BareJid, MessageType};
 
 use super::draft::Draft;
 use super::{NAME, idempotency};
+use crate::xep0045_muc::administration::no_room;
 
 pub(crate) fn declare(declarations: &mut Declarations) {
     let text = "Send as user. The message is filtered, archived and delivered like one from the user's own client.";
@@ -73,7 +74,12 @@ async fn send_direct(call: CommandContext, DirectMessage { account, to, content 
     call.require_host(account.domain())?;
     let host = enabled_host(&call, &account)?;
     if call.engine().routes().kind(to.domain()) == Some(vesta_engine::DomainKind::Service) {
-        return Err(invalid!("?", "{to} is not a user; for a room, use POST /rooms/{{room}}/messages", to));
+        return Err(invalid!(
+            "recipient-not-user",
+            "{to} is not a user; for a room, use POST /rooms/{{room}}/messages",
+            to
+        )
+        .at("to"));
     }
     send(&call, &host, Draft::new(MessageType::Chat, account.0, to.0), content).await
 }
@@ -81,13 +87,15 @@ async fn send_direct(call: CommandContext, DirectMessage { account, to, content 
 async fn send_to_room(call: CommandContext, RoomMessage { room, from, nick, content }: RoomMessage) -> Result<Sent> {
     let host = enabled_host(&call, &room)?;
     if !call.services_of("muc", &host)?.contains(&room.to_domain()) {
-        return Err(not_found!("?", "there is no room {room}", room));
+        return Err(no_room(room));
     }
     if let Some(from) = &from {
         call.require_host(from.domain())?;
         enabled_host(&call, from)?;
     } else if nick.is_some() {
-        return Err(invalid!("?", "nick needs from, because the room itself has no nickname"));
+        return Err(
+            invalid!("nick-without-sender", "nick needs from, because the room itself has no nickname").at("nick")
+        );
     }
     let from = from.map_or_else(|| room.0.clone(), |from| from.0);
     send(&call, &host, Draft { nick, ..Draft::new(MessageType::Groupchat, from, room.0) }, content).await
@@ -98,8 +106,12 @@ fn enabled_host(call: &CommandContext, address: &BareJid) -> Result<String> {
     let (engine, domain) = (call.engine(), address.domain());
     let host = engine.host_of(domain).ok_or_else(|| no_domain(domain))?;
     if !engine.hooks(host).is_some_and(|hooks| hooks.has_module(NAME)) {
-        let text = format!("sending through the API is off at {host}; set modules.{NAME}.enabled = true");
-        return Err(ErrorKind::Conflict.because(text));
+        let notice = notice!(
+            "back-end-disabled",
+            "sending through the API is off at {host}; set modules.{NAME}.enabled = true",
+            host
+        );
+        return Err(ErrorKind::Conflict.because(notice));
     }
     Ok(host.to_owned())
 }

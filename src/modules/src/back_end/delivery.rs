@@ -38,10 +38,11 @@ impl Attempt {
         let (Some(sender), Some(recipient)) = (message.sender_bare_jid(), engine.recipient(&message)) else {
             let domain = message.to.as_ref().map_or("", |to| to.domain());
             return Err(not_found!(
-                "?",
+                "recipient-unroutable",
                 "there is no route to {domain}: it is not served here, and federation with it is off",
                 domain
-            ));
+            )
+            .at("to"));
         };
         let (recipient, is_direct) = (recipient.to_bare(), message.kind == StanzaType::Message(MessageType::Chat));
         let routes = engine.routes();
@@ -66,7 +67,8 @@ impl Attempt {
         }
         let record = RunStep(Step::RecordSent { is_archived }, &message);
         if is_direct && sender != recipient && record.send(call, &sender).await.map_err(unknown_outcome)?.is_some() {
-            return Err(unknown_outcome("the sender's copy could not be stored"));
+            let cause = failure!(Unavailable, "message-copy-not-stored", "the sender's copy could not be stored");
+            return Err(unknown_outcome(cause));
         }
         Ok(())
     }
@@ -122,15 +124,17 @@ async fn apply_rules(engine: &Engine, message: Envelope) -> Result<Envelope> {
         Decision::Stop(Some(bounce)) => {
             Err(explain(Refuser::Rule, &message, &StanzaError::from_element(&submission::refusal(&bounce))))
         }
-        Decision::Stop(None) => Err(failure!(Forbidden, "?", "a rule or plug-in has dropped the message")),
+        Decision::Stop(None) => {
+            Err(failure!(Forbidden, "message-dropped", "a rule or plug-in has dropped the message"))
+        }
     }
 }
 
-fn unknown_outcome(cause: impl std::fmt::Display) -> Error {
+fn unknown_outcome(cause: Error) -> Error {
     failure!(
         Unavailable,
-        "?",
-        "the message may have been sent; repeat the request with the same idempotency key ({cause})",
-        cause
+        "message-outcome-unknown",
+        "the message may have been sent; repeat the request with the same idempotency key ({rest})",
+        rest = cause.notice
     )
 }

@@ -36,9 +36,9 @@ impl Draft {
     }
 
     pub(super) fn to_message(&self, id: &str, engine: &Engine) -> Result<Envelope> {
-        let payload = parse_payload(&self.payload)?;
+        let payload = parse_payload(&self.payload).map_err(|error| error.at("payload"))?;
         if self.body.is_empty() && payload.children().next().is_none() {
-            return Err(invalid!("?", "a message needs a body or a payload"));
+            return Err(invalid!("message-content-missing", "a message needs a body or a payload").at("body"));
         }
         let mut message =
             Envelope::new(StanzaType::Message(self.kind)).with_from(self.from.clone()).with_to(self.to.clone());
@@ -48,7 +48,8 @@ impl Draft {
         }
         if let Some(nick) = &self.nick {
             let occupant = self.to.with_resource(nick).ok().filter(|_| !nick.trim().is_empty());
-            let occupant = occupant.ok_or_else(|| invalid!("?", "nick is not a valid nickname"))?;
+            let occupant =
+                occupant.ok_or_else(|| invalid!("nick-invalid", "nick is not a valid nickname").at("nick"))?;
             message.append(&Element::new(submission::NAMESPACE, "nick").with_text(occupant.resource()));
         }
         message.append(&OriginId { id: id.into() }.to_element());
@@ -81,7 +82,9 @@ fn trimmed(payload: &str) -> &str {
 /// Returns a message element whose children are the payload's elements.
 fn parse_payload(payload: &str) -> Result<Element> {
     // The parser's own error may quote the payload, which must not reach the audit log.
-    let malformed = || invalid!("?", "payload must be well-formed XML elements, without comments or text between them");
+    let malformed = || {
+        invalid!("payload-malformed", "payload must be well-formed XML elements, without comments or text between them")
+    };
     let message =
         Envelope::read_standalone(format!("<message xmlns='jabber:client'>{}</message>", trimmed(payload)).as_bytes());
     let message = message.ok().and_then(|it| it.to_element().ok()).ok_or_else(malformed)?;
@@ -92,7 +95,7 @@ fn parse_payload(payload: &str) -> Result<Element> {
         let (namespace, name) = (child.namespace(), child.name());
         if RESERVED_NAMESPACES.contains(&namespace) || namespace.starts_with("urn:vesta:") {
             return Err(invalid!(
-                "?",
+                "payload-reserved",
                 "payload must not contain <{name}/> of {namespace}, which only the server adds",
                 name,
                 namespace
@@ -102,7 +105,7 @@ fn parse_payload(payload: &str) -> Result<Element> {
             && !child.is(ns::CLIENT, "thread")
         {
             return Err(invalid!(
-                "?",
+                "payload-namespace-missing",
                 "payload's <{name}/> needs a namespace of its own, such as xmlns='urn:example:app'",
                 name
             ));
@@ -112,19 +115,20 @@ fn parse_payload(payload: &str) -> Result<Element> {
 }
 
 /// Reads a message with the limits of a client's stream.
-fn scan(message: &str, stanza_bytes: usize) -> Result<Envelope> {
-    if message.len() > stanza_bytes {
+fn scan(message: &str, limit: usize) -> Result<Envelope> {
+    let count = message.len();
+    if count > limit {
         return Err(invalid!(
-            "?",
-            "the message has {count} bytes, and limits.stanza is {stanza_bytes}",
-            stanza_bytes,
-            count = message.len()
+            "message-too-large",
+            "the message has {count} bytes, and limits.stanza is {limit}",
+            count,
+            limit
         ));
     }
-    let mut scanner = Scanner::new(Limits { stanza_bytes, ..Limits::AUTHENTICATED });
+    let mut scanner = Scanner::new(Limits { stanza_bytes: limit, ..Limits::AUTHENTICATED });
     match scanner.next(&mut STREAM_HEADER.as_bytes()).and_then(|_| scanner.next(&mut message.as_bytes())) {
         Ok(Some(Item::Stanza(message))) => Ok(message),
-        Ok(_) => Err(invalid!("?", "the message is not a valid stanza")),
-        Err(error) => Err(invalid!("?", "the message is not a valid stanza: {error}", error)),
+        Ok(_) => Err(invalid!("message-not-stanza", "the message is not a valid stanza")),
+        Err(cause) => Err(invalid!("message-malformed", "the message is not a valid stanza: {cause}", cause)),
     }
 }

@@ -52,7 +52,12 @@ async fn take_key(
     attempt: &Attempt,
 ) -> Result<KeyedRequest> {
     if key.trim().is_empty() || key.len() > KEY_BYTES_MAX {
-        return Err(invalid!("?", "an idempotency key must have 1 to {count} bytes", count = KEY_BYTES_MAX));
+        let error = invalid!(
+            "idempotency-key-invalid",
+            "an idempotency key must have 1 to {count} bytes",
+            count = KEY_BYTES_MAX
+        );
+        return Err(error.at("idempotency_key"));
     }
     let Draft { from, to, nick, body, payload, .. } = draft;
     let request = KeyedRequest {
@@ -65,7 +70,10 @@ async fn take_key(
         is_complete: false,
     };
     let holder = call.database().begin_keyed_attempt(&request, expiry_cutoff(call)).await?;
-    holder.ok_or_else(|| failure!(Conflict, "?", "this idempotency key was used for a different message"))
+    holder.ok_or_else(|| {
+        failure!(Conflict, "idempotency-key-reused", "this idempotency key was used for a different message")
+            .at("idempotency_key")
+    })
 }
 
 fn digest<const N: usize>(parts: [&str; N]) -> String {

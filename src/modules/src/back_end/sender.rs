@@ -36,14 +36,14 @@ pub(super) async fn check(
     let checked =
         call.send_json(sender, CheckSender { message: to_text(message) }).await.map_err(|error| match error.kind {
             // The message is valid, so the sender's router has not enabled the module yet.
-            ErrorKind::Invalid => ErrorKind::Unavailable.because(error.to_string()),
+            ErrorKind::Invalid => ErrorKind::Unavailable.because(error.notice),
             _ => error,
         })?;
     checked.map(|it| Ok((parse(&it.message)?, it.is_archived))).transpose()
 }
 
 fn parse(message: &str) -> Result<Envelope> {
-    Envelope::read_standalone(message.as_bytes()).map_err(|error| ErrorKind::Invalid.because(error.to_string()))
+    Envelope::read_standalone(message.as_bytes()).map_err(|cause| invalid!("message-malformed", "{cause}", cause))
 }
 
 pub(super) struct SenderChecks;
@@ -54,7 +54,7 @@ impl Respond<CheckSender, Error> for SenderChecks {
         let (sender, message) = (&context.account.jid, parse(&request.message)?);
         let access = context.store().access(sender).await?.ok_or_else(|| no_account(sender))?;
         if access.check_credential(None).is_err() {
-            return Err(failure!(Forbidden, "?", "the account {sender} is locked or disabled", sender));
+            return Err(failure!(Forbidden, "sender-locked", "the account {sender} is locked or disabled", sender));
         }
         let checked = context
             .check_outbound(message.clone())

@@ -49,8 +49,9 @@ async fn check_available(call: &CommandContext, account: &BareJid) -> Result<()>
     call.require_account(account).await?;
     let domain = account.domain();
     if !call.engine().hooks(domain).is_some_and(|hooks| hooks.has_module(NAME)) {
-        let detail = format!("the inbox is disabled at {domain}; set modules.inbox.enabled = true");
-        return Err(ErrorKind::Conflict.because(detail));
+        let notice =
+            notice!("inbox-disabled", "the inbox is disabled at {domain}; set modules.inbox.enabled = true", domain);
+        return Err(ErrorKind::Conflict.because(notice));
     }
     Ok(())
 }
@@ -149,7 +150,9 @@ impl Respond<ListRequest, Error> for Lister {
         let ListRequest { unread_only: is_unread_only, cursor, limit } = request;
         let place = match cursor.as_deref() {
             None | Some("") => Place::Index(0),
-            Some(text) => Place::After(Cursor::parse(text).ok_or_else(|| invalid!("?", "invalid cursor"))?),
+            Some(text) => Place::After(
+                Cursor::parse(text).ok_or_else(|| invalid!("cursor-invalid", "invalid cursor").at("cursor"))?,
+            ),
         };
         let page = read_page(context, PageRequest { is_unread_only, wants_messages: true, place, limit }).await?;
         let (settings, ids) = (xep0492_notification_settings::load(context).await?, context.load_archive_ids().await?);
@@ -192,11 +195,13 @@ async fn mark_read(call: CommandContext, input: MarkRead) -> Result<Saved<Remain
     check_available(&call, &account).await?;
     let (has_changed, unread) = call.send_json(&account, input).await?;
     let message = match (has_changed, unread) {
-        (_, 0) => format!("Marked the conversation with {jid} as read."),
-        (true, _) => format!("Marked the conversation with {jid} as read up to that message."),
-        (false, _) => "Nothing has changed, because no unread message has that id.".into(),
+        (_, 0) => notice!("inbox-marked", "Marked the conversation with {jid} as read.", jid),
+        (true, _) => {
+            notice!("inbox-marked-partly", "Marked the conversation with {jid} as read up to that message.", jid)
+        }
+        (false, _) => notice!("inbox-unchanged", "Nothing has changed, because no unread message has that id."),
     };
-    Ok(Saved::new(notice!("?", "{text}", text = message), Remaining { unread }))
+    Ok(Saved::new(message, Remaining { unread }))
 }
 
 #[async_trait]
@@ -205,7 +210,8 @@ impl Respond<MarkRead, Error> for Markers {
         let MarkRead { account, jid, id } = request;
         let marked = mark(context, &jid, id.as_deref(), self.1).await?;
         let marked = marked.ok_or_else(|| {
-            not_found!("?", "there is no conversation with {jid} in the inbox of {account}", jid, account)
+            not_found!("chat-not-found", "there is no conversation with {jid} in the inbox of {account}", jid, account)
+                .at("jid")
         })?;
         self.synchronize(context, &marked).await;
         Ok((marked.advanced_to.is_some(), marked.unread))

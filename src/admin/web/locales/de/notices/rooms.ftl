@@ -8,15 +8,42 @@ affiliation-set =
     }
 affiliation-unknown = „{ $name }“ ist keine Berechtigung.
 affiliations-set = { affiliation-set }
+back-end-disabled = Das Senden über die API ist für { $host } ausgeschaltet. Setzen Sie modules.back_end.enabled = true.
 chat-message-removed = Die Nachricht wurde entfernt.
 chat-message-removed-here = Die Nachricht wurde nur aus diesem Archiv entfernt.
+chat-not-found = Im Posteingang von { $account } gibt es keine Unterhaltung mit { $jid }.
 form-setting-malformed = „{ $name }“ hat nicht die Form NAME=WERT.
 form-setting-repeated = { $name } ist doppelt angegeben: als Feld und in settings.
 form-setting-unknown = Es gibt keine Einstellung „{ $name }“.
 group-affiliation-set = { affiliation-set }
+idempotency-key-invalid = Ein Idempotenzschlüssel muss 1 bis { $count } Bytes haben.
+idempotency-key-reused = Dieser Idempotenzschlüssel wurde für eine andere Nachricht verwendet.
+inbox-disabled = Der Posteingang ist für { $domain } ausgeschaltet. Setzen Sie modules.inbox.enabled = true.
+inbox-marked = Die Unterhaltung mit { $jid } wurde als gelesen markiert.
+inbox-marked-partly = Die Unterhaltung mit { $jid } wurde bis zu dieser Nachricht als gelesen markiert.
+inbox-unchanged = Nichts wurde geändert, weil keine ungelesene Nachricht diese ID hat.
+message-content-missing = Eine Nachricht braucht einen Text oder Nutzdaten.
+message-copy-not-stored = Die Kopie des Absenders konnte nicht gespeichert werden.
+message-dropped = Eine Regel oder ein Plug-in hat die Nachricht verworfen.
+message-malformed = Die Nachricht ist keine gültige Stanza: { $cause }.
 message-not-found = Die Nachricht existiert nicht mehr.
+message-not-stanza = Die Nachricht ist keine gültige Stanza.
+message-outcome-unknown = Die Nachricht wurde möglicherweise gesendet. Wiederholen Sie die Anfrage mit demselben Idempotenzschlüssel. { $rest }
+message-refused = { $to } hat die Nachricht abgelehnt ({ $cause }).
+message-refused-by-rule = Eine Regel oder ein Plug-in hat die Nachricht abgelehnt ({ $cause }).
+message-too-large = Die Nachricht hat { $count } Bytes, und limits.stanza ist { $limit }.
+nick-invalid = Der Spitzname ist ungültig.
+nick-taken = Ein anderer Benutzer von { $to } hat diesen Spitznamen. Wählen Sie einen mit nick ({ $cause }).
+nick-without-sender = Ein Spitzname braucht einen Absender, weil der Raum selbst keinen hat.
 occupant-kicked = "{ $nick }" wurde hinausgeworfen.
 occupant-not-found = "{ $nick }" ist nicht im Raum.
+payload-malformed = Die Nutzdaten müssen wohlgeformte XML-Elemente sein, ohne Kommentare oder Text dazwischen.
+payload-namespace-missing = <{ $name }/> in den Nutzdaten braucht einen eigenen Namensraum, etwa xmlns='urn:example:app'.
+payload-reserved = Die Nutzdaten dürfen <{ $name }/> aus { $namespace } nicht enthalten, weil nur der Server es hinzufügt.
+recipient-blocked = { $from } hat { $to } blockiert ({ $cause }).
+recipient-not-user = { $to } ist kein Benutzer. Verwenden Sie für einen Raum POST /rooms/{"{"}room{"}"}/messages.
+recipient-unavailable = { $to } hat { $from } blockiert oder ist offline und kann die Nachricht nicht speichern ({ $cause }).
+recipient-unroutable = { $domain } ist nicht erreichbar: Die Domain wird hier nicht betrieben, und die Föderation mit ihr ist ausgeschaltet.
 removal-reason-missing = Zum Entfernen ist ein Grund nötig.
 room-ban-exemptions = Mitglieder mit persönlicher Berechtigung sind ausgenommen ({ $count }), darunter { $names }.
 room-configuration-not-found = Es gibt keine Konfiguration von { $room }.
@@ -58,4 +85,7 @@ room-text-too-long =
     }
 room-title-replaced = Die Einstellung roomname hat den Titel ersetzt.
 room-unsubscribed = { $account } hat { $room } nicht mehr abonniert.
+sender-locked = Das Konto { $sender } ist gesperrt oder deaktiviert.
+sender-refused = { $from } kann diese Nachricht nicht senden ({ $cause }).
+sender-without-voice = { $from } hat in { $to } kein Rederecht ({ $cause }).
 subscriber-foreign = Ihre Rolle gilt nur für { $domain }. Laden Sie Benutzer anderer Domains stattdessen ein.

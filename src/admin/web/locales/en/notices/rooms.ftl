@@ -8,15 +8,42 @@ affiliation-set =
     }
 affiliation-unknown = "{ $name }" is not an affiliation.
 affiliations-set = { affiliation-set }
+back-end-disabled = Sending through the API is off at { $host }; set modules.back_end.enabled = true.
 chat-message-removed = Removed the message.
 chat-message-removed-here = Removed the message from this archive only.
+chat-not-found = There is no conversation with { $jid } in the inbox of { $account }.
 form-setting-malformed = "{ $name }" is not in the form NAME=VALUE.
 form-setting-repeated = { $name } is given twice: as a field, and in settings.
 form-setting-unknown = There is no setting "{ $name }".
 group-affiliation-set = { affiliation-set }
+idempotency-key-invalid = An idempotency key must have 1 to { $count } bytes.
+idempotency-key-reused = This idempotency key was used for a different message.
+inbox-disabled = The inbox is disabled at { $domain }; set modules.inbox.enabled = true.
+inbox-marked = Marked the conversation with { $jid } as read.
+inbox-marked-partly = Marked the conversation with { $jid } as read up to that message.
+inbox-unchanged = Nothing has changed, because no unread message has that id.
+message-content-missing = A message needs a body or a payload.
+message-copy-not-stored = The sender's copy could not be stored.
+message-dropped = A rule or plug-in has dropped the message.
+message-malformed = The message is not a valid stanza: { $cause }.
 message-not-found = The message no longer exists.
+message-not-stanza = The message is not a valid stanza.
+message-outcome-unknown = The message may have been sent; repeat the request with the same idempotency key. { $rest }
+message-refused = { $to } has refused the message ({ $cause }).
+message-refused-by-rule = A rule or plug-in has refused the message ({ $cause }).
+message-too-large = The message has { $count } bytes, and limits.stanza is { $limit }.
+nick-invalid = Nick is not a valid nickname.
+nick-taken = Another user of { $to } has the nickname; choose one with nick ({ $cause }).
+nick-without-sender = Nick needs from, because the room itself has no nickname.
 occupant-kicked = Kicked "{ $nick }".
 occupant-not-found = "{ $nick }" is not in the room.
+payload-malformed = Payload must be well-formed XML elements, without comments or text between them.
+payload-namespace-missing = Payload's <{ $name }/> needs a namespace of its own, such as xmlns='urn:example:app'.
+payload-reserved = Payload must not contain <{ $name }/> of { $namespace }, which only the server adds.
+recipient-blocked = { $from } has blocked { $to } ({ $cause }).
+recipient-not-user = { $to } is not a user; for a room, use POST /rooms/{"{"}room{"}"}/messages.
+recipient-unavailable = { $to } has blocked { $from }, or is offline and cannot store the message ({ $cause }).
+recipient-unroutable = There is no route to { $domain }: it is not served here, and federation with it is off.
 removal-reason-missing = A removal needs a reason.
 room-ban-exemptions = Members with a personal permission are exempt ({ $count }), including { $names }.
 room-configuration-not-found = There is no configuration of { $room }.
@@ -58,4 +85,7 @@ room-text-too-long =
     }
 room-title-replaced = The setting roomname has replaced the title.
 room-unsubscribed = { $account } is no longer subscribed to { $room }.
+sender-locked = The account { $sender } is locked or disabled.
+sender-refused = { $from } cannot send this message ({ $cause }).
+sender-without-voice = { $from } has no voice in { $to } ({ $cause }).
 subscriber-foreign = Your role is limited to { $domain }; invite users of other domains instead.

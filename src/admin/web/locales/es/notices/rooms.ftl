@@ -8,15 +8,42 @@ affiliation-set =
     }
 affiliation-unknown = «{ $name }» no es un permiso.
 affiliations-set = { affiliation-set }
+back-end-disabled = El envío por la API está desactivado en { $host }. Configure modules.back_end.enabled = true.
 chat-message-removed = Se quitó el mensaje.
 chat-message-removed-here = Se quitó el mensaje solo de este archivo.
+chat-not-found = No hay ninguna conversación con { $jid } en la bandeja de { $account }.
 form-setting-malformed = «{ $name }» no tiene la forma NOMBRE=VALOR.
 form-setting-repeated = { $name } aparece dos veces: como campo y en settings.
 form-setting-unknown = No existe el ajuste «{ $name }».
 group-affiliation-set = { affiliation-set }
+idempotency-key-invalid = Una clave de idempotencia debe tener de 1 a { $count } bytes.
+idempotency-key-reused = Esta clave de idempotencia se usó para otro mensaje.
+inbox-disabled = La bandeja de entrada está desactivada en { $domain }. Configure modules.inbox.enabled = true.
+inbox-marked = Se marcó como leída la conversación con { $jid }.
+inbox-marked-partly = Se marcó como leída la conversación con { $jid } hasta ese mensaje.
+inbox-unchanged = Nada ha cambiado, porque ningún mensaje sin leer tiene ese identificador.
+message-content-missing = Un mensaje necesita un texto o una carga útil.
+message-copy-not-stored = No se pudo guardar la copia del remitente.
+message-dropped = Una regla o un complemento descartó el mensaje.
+message-malformed = El mensaje no es una stanza válida: { $cause }.
 message-not-found = El mensaje ya no existe.
+message-not-stanza = El mensaje no es una stanza válida.
+message-outcome-unknown = Puede que el mensaje se haya enviado. Repita la solicitud con la misma clave de idempotencia. { $rest }
+message-refused = { $to } rechazó el mensaje ({ $cause }).
+message-refused-by-rule = Una regla o un complemento rechazó el mensaje ({ $cause }).
+message-too-large = El mensaje tiene { $count } bytes y limits.stanza es { $limit }.
+nick-invalid = El apodo no es válido.
+nick-taken = Otro usuario de { $to } tiene ese apodo. Elija uno con nick ({ $cause }).
+nick-without-sender = Un apodo necesita un remitente, porque la sala no tiene apodo.
 occupant-kicked = Se expulsó a "{ $nick }".
 occupant-not-found = "{ $nick }" no está en la sala.
+payload-malformed = La carga útil debe constar de elementos XML bien formados, sin comentarios ni texto entre ellos.
+payload-namespace-missing = El elemento <{ $name }/> necesita un espacio de nombres propio, como xmlns='urn:example:app'.
+payload-reserved = La carga útil no puede contener <{ $name }/> de { $namespace }, que solo añade el servidor.
+recipient-blocked = { $from } ha bloqueado a { $to } ({ $cause }).
+recipient-not-user = { $to } no es un usuario. Para una sala, use POST /rooms/{"{"}room{"}"}/messages.
+recipient-unavailable = { $to } ha bloqueado a { $from }, o está sin conexión y no puede guardar el mensaje ({ $cause }).
+recipient-unroutable = No hay ruta a { $domain }: no se sirve aquí y la federación con ese dominio está desactivada.
 removal-reason-missing = Para quitarlo hace falta un motivo.
 room-ban-exemptions = Quedan exentos los miembros con permiso personal ({ $count }), como { $names }.
 room-configuration-not-found = No existe la configuración de { $room }.
@@ -58,4 +85,7 @@ room-text-too-long =
     }
 room-title-replaced = El ajuste roomname ha sustituido al título.
 room-unsubscribed = { $account } ya no tiene suscripción a { $room }.
+sender-locked = La cuenta { $sender } está bloqueada o desactivada.
+sender-refused = { $from } no puede enviar este mensaje ({ $cause }).
+sender-without-voice = { $from } no tiene voz en { $to } ({ $cause }).
 subscriber-foreign = Su rol está limitado a { $domain }. Invite a los usuarios de otros dominios.
