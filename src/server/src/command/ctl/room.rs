@@ -5,7 +5,6 @@ use std::io::IsTerminal;
 use clap::Subcommand;
 use serde_json::{Value, json};
 use vesta_admin::registry::text_of;
-use vesta_admin::{Error, ErrorKind};
 use vesta_wire::grpc::AdministrationClient;
 
 use super::request::{call_command, format_setting, list_all_pages, parse_address, print_rows};
@@ -103,12 +102,9 @@ pub async fn run(server: &AdministrationClient, action: &Action) -> Result<(), F
         Action::Show { room } => show_room(server, room).await?,
         Action::Create { room, owner, settings } => {
             owner.iter().try_for_each(|owner| parse_account(owner).map(drop))?;
-            match call_command(server, "room.create", json!({ "room": room, "owner": owner, "settings": settings }))
-                .await
-            {
-                Err(Failure::Refused(Error { kind: ErrorKind::Conflict, detail }))
-                    if detail.ends_with("exists already") =>
-                {
+            let input = json!({ "room": room, "owner": owner, "settings": settings });
+            match call_command(server, "room.create", input).await {
+                Err(Failure::Refused(error)) if is_existing_room(server, room, error.code()).await => {
                     return Err(Failure::Usage(format!("{} already exists", parse_address(room)?)));
                 }
                 outcome => drop(outcome?),
@@ -122,12 +118,8 @@ pub async fn run(server: &AdministrationClient, action: &Action) -> Result<(), F
         }
         Action::Affiliation { room, account, affiliation, reason } => {
             let (member, to) = (parse_address(account)?.to_string(), affiliation.to_ascii_lowercase());
-            let answer = call_command(
-                server,
-                "room.affiliation",
-                json!({ "room": room, "member": member, "affiliation": to, "reason": reason }),
-            )
-            .await?;
+            let input = json!({ "room": room, "member": member, "affiliation": to, "reason": reason });
+            let answer = call_command(server, "room.affiliation", input).await?;
             output::print_line(format_args!("{account} is {affiliation} of {room} from now on."));
             print_note(&answer);
         }
@@ -144,6 +136,12 @@ pub async fn run(server: &AdministrationClient, action: &Action) -> Result<(), F
     Ok(())
 }
 
+/// Whether `room.create` has failed because the room exists. An earlier release names only the kind of an error.
+async fn is_existing_room(server: &AdministrationClient, room: &str, code: &str) -> bool {
+    code == "room-exists"
+        || (code == "conflict" && call_command(server, "room.show", json!({ "room": room })).await.is_ok())
+}
+
 /// Prints the sentences after the first of the server's message to standard error.
 fn print_note(answer: &Value) {
     if let Some((_, note)) = answer["message"].as_str().and_then(|message| message.split_once(". ")) {
@@ -154,7 +152,7 @@ fn print_note(answer: &Value) {
 async fn show_room(server: &AdministrationClient, room: &str) -> Result<(), Failure> {
     let settings = match list_all_pages(server, "room.show", json!({ "room": room, "with_password": true })).await {
         // A server of release 0.1.1 rejects `with_password`, so retry without it.
-        Err(Failure::Refused(error)) if error.detail.contains("with_password") => {
+        Err(Failure::Refused(error)) if error.code() == "invalid" => {
             list_all_pages(server, "room.show", json!({ "room": room })).await?
         }
         settings => settings?,
