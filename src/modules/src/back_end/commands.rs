@@ -74,12 +74,9 @@ async fn send_direct(call: CommandContext, DirectMessage { account, to, content 
     call.require_host(account.domain())?;
     let host = enabled_host(&call, &account)?;
     if call.engine().routes().kind(to.domain()) == Some(vesta_engine::DomainKind::Service) {
-        return Err(invalid!(
-            "recipient-not-user",
-            "{to} is not a user; for a room, use POST /rooms/{{room}}/messages",
-            to
-        )
-        .at("to"));
+        let error =
+            invalid!("recipient-not-user", "{to} is not a user; for a room, use POST /rooms/{{room}}/messages", to);
+        return Err(error.at("to"));
     }
     send(&call, &host, Draft::new(MessageType::Chat, account.0, to.0), content).await
 }
@@ -93,9 +90,8 @@ async fn send_to_room(call: CommandContext, RoomMessage { room, from, nick, cont
         call.require_host(from.domain())?;
         enabled_host(&call, from)?;
     } else if nick.is_some() {
-        return Err(
-            invalid!("nick-without-sender", "nick needs from, because the room itself has no nickname").at("nick")
-        );
+        let error = invalid!("nick-without-sender", "nick needs from, because the room itself has no nickname");
+        return Err(error.at("nick"));
     }
     let from = from.map_or_else(|| room.0.clone(), |from| from.0);
     send(&call, &host, Draft { nick, ..Draft::new(MessageType::Groupchat, from, room.0) }, content).await

@@ -118,12 +118,9 @@ fn parse_payload(payload: &str) -> Result<Element> {
 fn scan(message: &str, limit: usize) -> Result<Envelope> {
     let count = message.len();
     if count > limit {
-        return Err(invalid!(
-            "message-too-large",
-            "the message has {count} bytes, and limits.stanza is {limit}",
-            count,
-            limit
-        ));
+        let error =
+            invalid!("message-too-large", "the message has {count} bytes, and limits.stanza is {limit}", count, limit);
+        return Err(error);
     }
     let mut scanner = Scanner::new(Limits { stanza_bytes: limit, ..Limits::AUTHENTICATED });
     match scanner.next(&mut STREAM_HEADER.as_bytes()).and_then(|_| scanner.next(&mut message.as_bytes())) {

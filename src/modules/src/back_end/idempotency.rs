@@ -52,11 +52,8 @@ async fn take_key(
     attempt: &Attempt,
 ) -> Result<KeyedRequest> {
     if key.trim().is_empty() || key.len() > KEY_BYTES_MAX {
-        let error = invalid!(
-            "idempotency-key-invalid",
-            "an idempotency key must have 1 to {count} bytes",
-            count = KEY_BYTES_MAX
-        );
+        let count = KEY_BYTES_MAX;
+        let error = invalid!("idempotency-key-invalid", "an idempotency key must have 1 to {count} bytes", count);
         return Err(error.at("idempotency_key"));
     }
     let Draft { from, to, nick, body, payload, .. } = draft;

@@ -254,11 +254,8 @@ async fn find_copy(
             && let Some(oldest) = page.first()
         {
             query.before = Some(oldest.id);
-            copies.extend(
-                page.iter()
-                    .filter(|it| Element::parse(&it.stanza).is_ok_and(|it| identity(&it) == identity(message)))
-                    .map(|it| it.id),
-            );
+            let is_copy = |it: Element| identity(&it) == identity(message);
+            copies.extend(page.iter().filter(|it| Element::parse(&it.stanza).is_ok_and(is_copy)).map(|it| it.id));
         }
     }
     Ok(copies.into_iter().min_by_key(|it| it.0.abs_diff(id.0)))

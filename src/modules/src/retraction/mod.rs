@@ -94,12 +94,8 @@ impl Tombstone {
             ..conversation
         };
         for stored in context.store().log_page(&context.account.jid, &later).await? {
-            replaced.extend(
-                Element::parse(&stored.stanza)
-                    .ok()
-                    .filter(|it| corrections.include(it))
-                    .map(|it| self.replace(&stored, &it)),
-            );
+            let correction = Element::parse(&stored.stanza).ok().filter(|it| corrections.include(it));
+            replaced.extend(correction.map(|it| self.replace(&stored, &it)));
         }
         context
             .write(replaced.iter().map(|it| Change::LogReplace { id: it.id, stanza: it.stanza.clone() }).collect())

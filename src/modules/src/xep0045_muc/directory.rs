@@ -46,11 +46,9 @@ pub(crate) async fn find_public_channels(
         let page =
             context.store().data_by_account(context.account.jid.domain(), ROOM_KEY, after.as_ref(), PAGE_SIZE).await?;
         after = page.last().filter(|_| page.len() == PAGE_SIZE as usize).map(|(last, _)| last.clone());
-        found.extend(
-            page.into_iter()
-                .filter_map(|(address, value)| parse_public_room(address, &value, context.raft_generation()))
-                .filter(&matches),
-        );
+        let generation = context.raft_generation();
+        let rooms = page.into_iter().filter_map(|(address, value)| parse_public_room(address, &value, generation));
+        found.extend(rooms.filter(&matches));
         if after.is_none() {
             return Ok(found);
         }

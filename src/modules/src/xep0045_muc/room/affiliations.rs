@@ -371,10 +371,8 @@ impl Room {
             reason: update.reason.clone(),
             ..Item::default()
         };
-        let message = self.message_from_room(
-            MessageType::Normal,
-            &User { items: vec![item], versions: update.affiliation_versions.clone(), ..User::default() },
-        );
+        let user = User { items: vec![item], versions: update.affiliation_versions.clone(), ..User::default() };
+        let message = self.message_from_room(MessageType::Normal, &user);
         effects.notifications.extend(self.notification(Node::Affiliations, Audience::WithRealJids, || message.clone()));
         let to: Vec<Jid> =
             self.occupants().filter(|it| self.sees_real_jids(it)).flat_map(Occupant::session_jids).collect();

@@ -205,12 +205,8 @@ impl Room {
             statuses.push(Status::OwnPresence);
             statuses.sort();
         }
-        let versions = update
-            .self_affiliation_versions
-            .as_ref()
-            .filter(|_| is_own)
-            .or(update.affiliation_versions.as_ref())
-            .cloned();
+        let own_versions = update.self_affiliation_versions.as_ref().filter(|_| is_own);
+        let versions = own_versions.or(update.affiliation_versions.as_ref()).cloned();
         let user = User { items: vec![item], statuses, destroy: update.destroy.clone(), versions, ..User::default() };
         let kind = if update.is_unavailable { PresenceType::Unavailable } else { PresenceType::Available };
         let mut stanza = Envelope::new(StanzaType::Presence(kind)).with_from(occupant.address.clone());

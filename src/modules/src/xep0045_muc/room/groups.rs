@@ -70,11 +70,8 @@ impl RoomGroups {
 }
 
 fn affiliation_in(groups: &[(Affiliation, Arc<Group>)], user: &Jid) -> Affiliation {
-    groups
-        .iter()
-        .find(|(_, group)| group.members.contains(user.bare_str()))
-        .map(|(affiliation, _)| *affiliation)
-        .unwrap_or_default()
+    let first = groups.iter().find(|(_, group)| group.members.contains(user.bare_str()));
+    first.map(|(affiliation, _)| *affiliation).unwrap_or_default()
 }
 
 impl Room {
@@ -104,12 +101,8 @@ impl Room {
         let groups = self.groups.resolved.iter().flatten().rev();
         let mut all = BTreeMap::new();
         all.extend(groups.flat_map(|(affiliation, group)| group.members.iter().map(|it| (it.to_bare(), *affiliation))));
-        all.extend(
-            self.affiliates
-                .iter()
-                .map(|(user, it)| (user.clone(), it.affiliation))
-                .filter(|it| it.1 != Affiliation::None),
-        );
+        let personal = self.affiliates.iter().map(|(user, it)| (user.clone(), it.affiliation));
+        all.extend(personal.filter(|it| it.1 != Affiliation::None));
         all
     }
 
@@ -148,12 +141,8 @@ impl Room {
                 .broadcast_statuses(vec![vesta_xmpp::payload::muc::status::Status::ConfigurationChanged], effects);
         }
         for user in users {
-            self.announce_non_occupant_affiliation(
-                &user.to_bare(),
-                self.groups.affiliation(user),
-                &PresenceUpdate::default(),
-                effects,
-            );
+            let to = self.groups.affiliation(user);
+            self.announce_non_occupant_affiliation(&user.to_bare(), to, &PresenceUpdate::default(), effects);
         }
     }
 

@@ -150,11 +150,8 @@ impl Room {
 
     /// Executes `assign`, `unassign` or `destroy`.
     fn change_hat_assignment(&mut self, name: &str, form: &Form, effects: &mut Effects) -> Result<(), StanzaError> {
-        let uri = form
-            .value(URI_FIELD)
-            .or(form.value(URI_FIELD_ALIAS))
-            .filter(|uri| self.hats.contains_key(*uri))
-            .ok_or(Condition::ItemNotFound)?;
+        let uri = form.value(URI_FIELD).or(form.value(URI_FIELD_ALIAS));
+        let uri = uri.filter(|uri| self.hats.contains_key(*uri)).ok_or(Condition::ItemNotFound)?;
         let people = match name {
             "destroy" => self.users_with_hat(uri),
             _ => vec![

@@ -94,10 +94,7 @@ impl Room {
     pub(super) fn invite_member(&self, person: &BareJid, inviter: &Jid, effects: &mut Effects) {
         if self.config.is_members_only && self.occupant_by_account(person.as_str()).is_none() {
             let from = if inviter.as_str() == self.jid.domain() { self.jid.clone() } else { inviter.to_bare() }.into();
-            effects.send_to(
-                &person.clone().into(),
-                self.invitation_message(&from, &Invitation::default(), self.config.password()),
-            );
+            effects.send_to(person, self.invitation_message(&from, &Invitation::default(), self.config.password()));
         }
     }
 
@@ -123,11 +120,8 @@ impl Room {
     /// (T35).
     fn decline(&self, stanza: &Envelope, decline: &Invitation) -> Result<Effects, StanzaError> {
         let (Some(from), Some(to)) = (&stanza.from, &decline.to) else { return Err(Condition::BadRequest.into()) };
-        let mut sessions = Vec::from_iter(
-            self.occupants()
-                .filter(|it| it.address.as_str() == to.as_str() || it.jid.as_str() == to.bare_str())
-                .flat_map(Occupant::session_jids),
-        );
+        let is_addressed = |it: &&Occupant| it.address.as_str() == to.as_str() || it.jid.as_str() == to.bare_str();
+        let mut sessions = Vec::from_iter(self.occupants().filter(is_addressed).flat_map(Occupant::session_jids));
         if sessions.is_empty()
             && (self.subscribers.get(to).is_some() || self.affiliation(to) >= Affiliation::Member)
             && to.local().is_some()

@@ -129,16 +129,8 @@ impl Room {
         }
         let is_stored = is_stored(stanza);
         let archive_copy = self.with_sender_real_jid(&message, &sender);
-        Ok((
-            AcceptedMessage {
-                message,
-                archive_copy,
-                author: Some(sender.account_id),
-                recipients: self.all_sessions(),
-                is_stored,
-            },
-            effects,
-        ))
+        let (author, recipients) = (Some(sender.account_id), self.all_sessions());
+        Ok((AcceptedMessage { message, archive_copy, author, recipients, is_stored }, effects))
     }
 
     /// Whether a message is only a read marker from a subscriber without voice. The subscriber's account has a use for it, so it is dropped

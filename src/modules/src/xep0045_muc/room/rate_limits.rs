@@ -70,11 +70,8 @@ impl LeakyBucket {
     }
 
     fn take_many(&mut self, count: u64, per_minute: u32, now: Timestamp) -> Result<(), StanzaError> {
-        match self.try_add(
-            count * MICROS_PER_MINUTE.checked_div(per_minute.into()).unwrap_or(0),
-            MICROS_PER_MINUTE,
-            now,
-        ) {
+        let cost = count * MICROS_PER_MINUTE.checked_div(per_minute.into()).unwrap_or(0);
+        match self.try_add(cost, MICROS_PER_MINUTE, now) {
             true => Ok(()),
             false => Err(rate_limit_error(format!("Rate limit exceeded ({per_minute} per minute). Try again later."))),
         }

@@ -289,10 +289,8 @@ impl Occupant {
         let head =
             head.with_optional("account-id", Some(self.account_id.as_str()).filter(|id| *id != self.jid.as_str()));
         let head = head.with_optional("unheard", (!self.is_presence_broadcast).then_some("true"));
-        let head = head.with_optional(
-            "by-group",
-            (self.group_affiliation != Affiliation::None).then(|| self.group_affiliation.name()),
-        );
+        let by_group = (self.group_affiliation != Affiliation::None).then(|| self.group_affiliation.name());
+        let head = head.with_optional("by-group", by_group);
         // The presence is copied as raw bytes, because parsing it would cost more than building the rest of the occupant's record.
         let head = head.to_bytes("");
         value.extend_from_slice(head.strip_suffix(b"/>").unwrap_or(&head));

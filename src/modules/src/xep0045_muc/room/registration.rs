@@ -85,13 +85,8 @@ impl Room {
         if affiliation >= Affiliation::Member {
             self.reserve_nick(&person, Some(nick.to_owned()), &mut effects);
         } else if is_open {
-            self.set_affiliation(
-                &person,
-                Affiliation::Member,
-                Some(nick.to_owned()),
-                &PresenceUpdate::default(),
-                &mut effects,
-            );
+            let update = PresenceUpdate::default();
+            self.set_affiliation(&person, Affiliation::Member, Some(nick.to_owned()), &update, &mut effects);
         } else {
             effects.outgoing_stanzas.push(self.approval_request(&person, nick));
         }

@@ -76,10 +76,8 @@ impl MucService {
         if request.to.as_ref().is_some_and(Jid::is_full) {
             return Err(Condition::ItemNotFound.into());
         }
-        mucsub::protocol::subscriber_address(
-            &context.account.jid,
-            mucsub::protocol::Request::parse(from, &payload)?.nick,
-        )?;
+        let nick = mucsub::protocol::Request::parse(from, &payload)?.nick;
+        mucsub::protocol::subscriber_address(&context.account.jid, nick)?;
         // The first subscription stores both changes.
         let mut room = self.create_for(context, from).await?;
         room.is_locked = false;

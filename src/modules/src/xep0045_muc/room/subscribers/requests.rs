@@ -142,12 +142,8 @@ impl Room {
         let with_jids = is_moderator || self.config.is_non_anonymous;
         // The list is in the order of the nicks, because the order of hidden JIDs would hint at them.
         let items = self.subscribers.accounts_by_nick.iter().filter_map(|(nick, account)| {
-            Some(element(
-                "subscription",
-                with_jids.then_some(account),
-                Some(nick),
-                self.subscribers.get(account)?.nodes,
-            ))
+            let nodes = self.subscribers.get(account)?.nodes;
+            Some(element("subscription", with_jids.then_some(account), Some(nick), nodes))
         });
         Ok(Element::new(NAMESPACE, "subscriptions").with_children(items))
     }
