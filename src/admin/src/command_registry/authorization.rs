@@ -4,7 +4,7 @@ use vesta_engine::hooks::Privilege;
 use vesta_xmpp::{BareJid, Jid};
 
 use super::{Caller, Command, Grant, Input, Role, SCOPE_FIELDS};
-use crate::error::{ErrorKind, Result};
+use crate::error::{Error, ErrorKind, Result};
 use crate::state::{Admin, account_lists};
 
 impl Command {
@@ -13,25 +13,18 @@ impl Command {
         if self.is_permitted_for(caller) {
             return Ok(());
         }
+        let (command, role) = (self.name, self.role.name());
         if caller.is_back_end {
-            return Err(failure!(Forbidden, "?", "a back-end token may not run {name}", name = self.name));
+            return Err(failure!(Forbidden, "back-end-not-allowed", "a back-end token may not run {command}", command));
         }
         let scope = if caller.grant.role >= self.role { " for all domains" } else { "" };
-        Err(failure!(
-            Forbidden,
-            "?",
-            "{name} needs the role {value}{scope}",
-            scope,
-            name = self.name,
-            value = self.role.name()
-        ))
+        Err(failure!(Forbidden, "role-too-low", "{command} needs the role {role}{scope}", command, role))
     }
 }
 
 impl Admin {
     /// Checks the caller's role and domain, and fills in an omitted domain. Returns the virtual host that the call acts on.
     pub(super) async fn authorize(&self, caller: &Caller, command: &Command, input: &mut Input) -> Result<String> {
-        let forbidden = |text: String| Err(ErrorKind::Forbidden.because(text));
         let own_domain = caller.grant.domain.as_ref();
         command.check_permitted_for(caller)?;
         if let Some(field) = command.input("domain")
@@ -48,8 +41,8 @@ impl Admin {
             let is_account = declared_scope.is_some() || ["account", "session"].contains(&name.as_str());
             let address = value.as_str().and_then(|text| Jid::parse(text.trim()).ok());
             let host = address.as_ref().and_then(|address| self.host_of(address.domain()));
-            if let Some(own_domain) = own_domain.filter(|own_domain| host.as_ref() != Some(own_domain)) {
-                return forbidden(format!("your role is limited to {own_domain}"));
+            if let Some(domain) = own_domain.filter(|own_domain| host.as_ref() != Some(own_domain)) {
+                return Err(failure!(Forbidden, "role-limited-to-domain", "your role is limited to {domain}", domain));
             }
             if let Some(address) = address.filter(|_| is_account && (caller.is_back_end || !command.is_read())) {
                 self.check_may_manage(caller, &address.to_bare()).await?;
@@ -85,8 +78,9 @@ impl Admin {
     pub(crate) async fn check_may_manage(&self, caller: &Caller, account: &BareJid) -> Result<()> {
         if caller.is_back_end {
             let refusal =
-                || failure!(Forbidden, "?", "a back-end token cannot act on {account}, who has a role", account);
-            return self.effective_grants(account).await?.is_empty().then_some(()).ok_or_else(refusal);
+                notice!("account-has-role", "a back-end token cannot act on {account}, who has a role", account);
+            let has_role = !self.effective_grants(account).await?.is_empty();
+            return if has_role { Err(ErrorKind::Forbidden.because(refusal)) } else { Ok(()) };
         }
         if caller.grant == Grant::UNRESTRICTED {
             return Ok(());
@@ -95,7 +89,7 @@ impl Admin {
         let is_own = caller.account.as_ref() == Some(account) && caller.token.is_none();
         match is_own || self.effective_grants(account).await?.iter().all(|grant| caller.grant.covers(grant)) {
             true => Ok(()),
-            false => Err(failure!(Forbidden, "?", "{account} has more rights than you", account)),
+            false => Err(has_more_rights(account)),
         }
     }
 
@@ -104,8 +98,12 @@ impl Admin {
         let is_notified =
             || self.configuration.plugins().rules.iter().any(|it| account_lists::contains(&it.notify, account));
         match caller.grant.role < Role::Administrator && caller.account.as_ref() != Some(account) && is_notified() {
-            true => Err(failure!(Forbidden, "?", "{account} has more rights than you", account)),
+            true => Err(has_more_rights(account)),
             false => Ok(()),
         }
     }
+}
+
+fn has_more_rights(account: &BareJid) -> Error {
+    failure!(Forbidden, "account-has-more-rights", "{account} has more rights than you", account)
 }

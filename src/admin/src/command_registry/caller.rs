@@ -43,7 +43,7 @@ impl Grant {
 
 fn parse_role<T: serde::de::DeserializeOwned>(stored: &StoredRole) -> Result<T> {
     serde_json::from_value(stored.role.as_str().into())
-        .map_err(|error| failure!(Unavailable, "?", "a stored role is unknown: {error}", error))
+        .map_err(|cause| failure!(Unavailable, "role-unreadable", "a stored role is unknown: {cause}", cause))
 }
 
 /// The authenticated identity that runs an administration command.

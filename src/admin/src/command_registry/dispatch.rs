@@ -6,9 +6,10 @@ use futures_util::future::BoxFuture;
 use serde_json::Value;
 use vesta_management::Declarations;
 use vesta_management::command::{Effect, Input};
+use vesta_notice::in_english;
 
-use super::{Call, Caller, Command, fields};
-use crate::error::{Notice, Result};
+use super::{Call, Caller, Command, validation};
+use crate::error::{Error, Notice, Result};
 use crate::state::Admin;
 
 static CATALOG: OnceLock<Catalog> = OnceLock::new();
@@ -32,14 +33,30 @@ impl Catalog {
     }
 
     pub(crate) fn command(&self, name: &str) -> Result<&Command> {
-        self.commands
-            .iter()
-            .find(|it| it.name == name)
-            .ok_or_else(|| not_found!("?", "there is no command {name:?}", name))
+        let found = self.commands.iter().find(|it| it.name == name);
+        found.ok_or_else(|| not_found!("command-not-found", "there is no command {name:?}", name))
     }
 }
 
+impl Command {
+    /// Runs the handler with an authorized and validated input.
+    pub(crate) async fn execute(&self, call: Call, input: Input) -> Result<Value> {
+        (self.handler)(call, input.clone()).await.map_err(|error| validation::locate_error(&self.inputs, &input, error))
+    }
+}
+
+pub(crate) fn router_stopping() -> Error {
+    failure!(Unavailable, "router-stopping", "the router is stopping")
+}
+
 impl Admin {
+    /// Runs `work` in a task, so that a caller's disconnect cannot cancel it halfway.
+    pub(crate) async fn run_to_completion<T: Send + 'static>(&self, work: BoxFuture<'static, T>) -> Result<T> {
+        let (sender, outcome) = tokio::sync::oneshot::channel();
+        self.router.spawn(async move { drop(sender.send(work.await)) });
+        outcome.await.map_err(|_| router_stopping())
+    }
+
     /// Runs a command. The notices in its output are still values.
     ///
     /// # Errors
@@ -47,21 +64,20 @@ impl Admin {
     pub async fn run(self: &Arc<Self>, caller: &Caller, name: &str, mut input: Input) -> Result<Value> {
         let command = Catalog::get().command(name)?;
         input.retain(|_, value| !value.is_null());
+        // REST adds the message's `code` to an object, which a script may write back.
+        if command.name.ends_with(".update") && command.input("code").is_none() {
+            input.shift_remove("code");
+        }
         let ignored = Vec::from_iter(
             command.read_only_fields.iter().filter(|name| input.shift_remove(*name).is_some()).map(String::as_str),
         );
         let domain = self.authorize(caller, command, &mut input).await?;
-        fields::validate_input(&command.inputs, &input)?;
+        validation::validate_input(&command.inputs, &input)?;
         let call = Call { admin: self.clone(), caller: caller.clone() };
         if command.effect == Effect::Read {
-            return (command.handler)(call, input).await;
+            return command.execute(call, input).await;
         }
-        // Run in a task, so that a disconnect cannot cancel the command halfway. The command runs only if its audit entry is written.
-        let (sender, outcome) = tokio::sync::oneshot::channel();
-        self.router.spawn(async move {
-            let _ = sender.send((Catalog::get().run_audited)(command, call, domain, input).await);
-        });
-        let mut output = outcome.await.map_err(|_| failure!(Unavailable, "?", "the router is stopping"))??;
+        let mut output = self.run_to_completion((Catalog::get().run_audited)(command, call, domain, input)).await??;
         if let Some(message) = output.get_mut("message").filter(|_| !ignored.is_empty())
             && let Ok(notice) = serde_json::from_value::<Notice>(message.clone())
         {
@@ -74,12 +90,22 @@ impl Admin {
 
     /// [`Admin::run`] with a JSON object, and the output in English.
     pub(crate) async fn call_with_json(self: &Arc<Self>, caller: &Caller, name: &str, input: Value) -> Result<Value> {
-        let input = if let Value::Object(input) = input { input } else { Input::new() };
-        self.run(caller, name, input).await.map(vesta_notice::in_english)
+        self.run(caller, name, into_input(input)).await.map(in_english)
+    }
+
+    /// [`Admin::run_list`] with the items in English.
+    pub(crate) async fn call_list_command(
+        self: &Arc<Self>,
+        caller: &Caller,
+        name: &str,
+        input: Value,
+        limit: usize,
+    ) -> Result<Vec<Value>> {
+        Ok(self.run_list(caller, name, input, limit).await?.into_iter().map(in_english).collect())
     }
 
     /// The items of all pages of a list, up to `limit`.
-    pub(crate) async fn call_list_command(
+    pub(crate) async fn run_list(
         self: &Arc<Self>,
         caller: &Caller,
         name: &str,
@@ -91,7 +117,7 @@ impl Admin {
             input["limit"] = limit.min(1000).into();
         }
         loop {
-            let mut page = self.call_with_json(caller, name, input.clone()).await?;
+            let mut page = self.run(caller, name, into_input(input.clone())).await?;
             items.append(page["items"].as_array_mut().unwrap_or(&mut Vec::new()));
             input["cursor"] = page["next"].take();
             if input["cursor"].is_null() || items.len() >= limit {
@@ -100,4 +126,8 @@ impl Admin {
             }
         }
     }
+}
+
+fn into_input(object: Value) -> Input {
+    if let Value::Object(input) = object { input } else { Input::new() }
 }

@@ -1,11 +1,11 @@
 //! The fields of an administration command's input or output, as read from its JSON schema.
 
+use serde::Deserialize;
 use serde_json::Value;
 
 use super::Input;
-use crate::error::Result;
+use crate::error::Notice;
 
-const TEXT_BYTES_MAX: usize = 64 * 1024;
 /// The largest file in an input.
 pub const FILE_BYTES_MAX: usize = 512 * 1024;
 
@@ -40,12 +40,13 @@ pub struct Field {
     pub(crate) schema: Value,
 }
 
-/// Formats a JSON value as text. An array becomes one line per item, and null becomes the empty string.
+/// Formats a JSON value as text. An array becomes one line per item, a notice its English, and null the empty string.
 pub fn text_of(value: &Value) -> String {
     match value {
         Value::Null => String::new(),
         Value::String(text) => text.clone(),
         Value::Array(items) => items.iter().map(text_of).collect::<Vec<_>>().join("\n"),
+        Value::Object(_) => Notice::deserialize(value).map_or_else(|_| value.to_string(), String::from),
         other => other.to_string(),
     }
 }
@@ -110,6 +111,11 @@ impl Field {
         self.schema["items"]["format"].as_str().unwrap_or(&self.format)
     }
 
+    /// The allowed values of the items if the field is a list, and otherwise the field's own.
+    pub(super) fn item_choices(&self) -> Vec<String> {
+        choices(self.schema.get("items").unwrap_or(&self.schema))
+    }
+
     /// The field's name as a label, such as `Base DN` for `base_dn`.
     pub fn label(&self) -> String {
         let spell = |word| match word {
@@ -155,41 +161,4 @@ impl Field {
         };
         input.insert(self.name.clone(), value);
     }
-}
-
-fn is_forbidden(character: char) -> bool {
-    (character < ' ' && !matches!(character, '\t' | '\n' | '\r')) || matches!(character, '\u{fffe}' | '\u{ffff}')
-}
-
-/// Whether a command accepts this text as a field's value.
-pub(crate) fn is_storable_text(text: &str) -> bool {
-    text.len() <= TEXT_BYTES_MAX && !text.contains(is_forbidden)
-}
-
-/// Refuses unknown and missing fields, values of the wrong type, and text that XML or SQL cannot hold.
-pub(super) fn validate_input(fields: &[Field], input: &Input) -> Result<()> {
-    if let Some(field) = fields.iter().find(|field| field.is_required && !input.contains_key(&field.name)) {
-        return Err(invalid!("?", "{name} is required", name = field.name));
-    }
-    for (name, value) in input {
-        let field = fields.iter().find(|field| field.name == *name);
-        let field = field.ok_or_else(|| invalid!("?", "there is no field {name:?}", name))?;
-        if field.is_file() && value.as_str().is_some_and(|text| text.len() > FILE_BYTES_MAX.div_ceil(3) * 4) {
-            return Err(invalid!("?", "{name} must be at most 512 KiB", name));
-        }
-        let expected = match (field.kind, value) {
-            (Kind::Text, Value::String(_)) | (Kind::Number, Value::Number(_)) | (Kind::Flag, Value::Bool(_)) => None,
-            (Kind::List, Value::Array(items)) if items.iter().all(Value::is_string) => None,
-            (Kind::Text, _) => Some("text"),
-            (Kind::Number, _) => Some("a whole number"),
-            (Kind::Flag, _) => Some("true or false"),
-            (Kind::List, _) => Some("a list of strings"),
-        };
-        let text = text_of(value);
-        let is_storable = (field.is_file() || text.len() <= TEXT_BYTES_MAX) && !text.contains(is_forbidden);
-        if let Some(expected) = expected.or((!is_storable).then_some("at most 64 KiB, without control characters")) {
-            return Err(invalid!("?", "{name} must be {expected}", name, expected));
-        }
-    }
-    Ok(())
 }

@@ -89,7 +89,9 @@ fn spellings(text: &str) -> Vec<String> {
 /// One term per word. It must begin a word of a sentence, so that "locked" does not find "unlocked".
 fn sentence_terms(search: &str, language: Language) -> Result<Vec<SearchTerm<'_>>> {
     if search.split_whitespace().count() > SEARCH_TERMS_MAX {
-        return Err(invalid!("?", "the audit log can be searched for at most {count} words", count = SEARCH_TERMS_MAX));
+        let count = SEARCH_TERMS_MAX;
+        let error = invalid!("search-too-many-words", "the audit log can be searched for at most {count} words", count);
+        return Err(error.at("search"));
     }
     let sentence = |name: &str| fold(&language.searchable_text(&format!("audited-{}", name.replace('.', "-"))));
     let sentences = Vec::from_iter(audited_names().map(|name| (name, format!(" {}", sentence(name)))));
@@ -110,10 +112,11 @@ async fn list_entries(call: Call, input: AuditSearch) -> Result<Page<Entry>> {
     let List { domain, paging } = list;
     let [text, command, outcome] = [&search, &command, &outcome].map(|it| it.as_deref().unwrap_or_default().trim());
     if range.milliseconds().is_empty() {
-        return Err(invalid!("?", "the period ends before it begins"));
+        return Err(invalid!("period-reversed", "the period ends before it begins").at("end"));
     }
     if !["", "done", "failed", "started"].contains(&outcome) {
-        return Err(invalid!("?", "outcome must be done, failed or started"));
+        let choices = "done, failed, started";
+        return Err(invalid!("choice-unknown", "outcome must be done, failed or started", choices).at("outcome"));
     }
     let mut terms = match language {
         _ if text.is_empty() => Vec::new(),

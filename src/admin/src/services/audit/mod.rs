@@ -36,11 +36,11 @@ pub(crate) fn run_command(command: &Command, call: Call, domain: String, input: 
         let admin = call.admin.clone();
         let repeat_key = repeats::key(&call.caller, command, &input, now());
         if repeat_key.is_some_and(|key| admin.audited_calls.contains(key)) {
-            return (command.handler)(call, input).await;
+            return command.execute(call, input).await;
         }
         let recorded = redacted_input(command, &input);
         let entry = begin_entry(&admin, &call.caller, command.name, &domain, &recorded).await?;
-        let outcome = (command.handler)(call, input).await;
+        let outcome = command.execute(call, input).await;
         finish_entry(&admin, entry, outcome.as_ref().err().map(ToString::to_string)).await;
         if let Some(key) = repeat_key.filter(|_| outcome.is_ok()) {
             admin.audited_calls.insert(key);

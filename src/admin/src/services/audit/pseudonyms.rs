@@ -11,6 +11,7 @@ use super::subjects::{self, Subject, strings_mut};
 use crate::command_registry::{Caller, Input};
 use crate::error::Result;
 use crate::state::Admin;
+use crate::support::crypto::{digest, random_secret};
 use crate::support::mentions::{self, PSEUDONYM_PREFIX};
 use crate::types::now;
 
@@ -55,9 +56,7 @@ impl<'a> ErasureScope<'a> {
 
 /// Pseudonymizes an account in the entries within `scope`. Returns how many entries outside the scope still name it.
 pub(crate) async fn pseudonymize_account(admin: &Admin, account: &BareJid, scope: ErasureScope<'_>) -> Result<u64> {
-    let mut random = [0; 8];
-    aws_lc_rs::rand::fill(&mut random).map_err(|_| failure!(Unavailable, "?", "no randomness is available"))?;
-    let new_pseudonym = format!("{PSEUDONYM_PREFIX}{:016x}@{}", u64::from_be_bytes(random), account.domain());
+    let new_pseudonym = format!("{PSEUDONYM_PREFIX}{}@{}", &digest(random_secret()?)[..16], account.domain());
     let pseudonym = admin.store.begin_erasure(account, &new_pseudonym, now()).await?;
     let erasure = Erasure { account, pseudonym: &pseudonym, default_domain: &admin.config.default_domain };
     let (mut next, mut remaining) = (Some(0), 0);
@@ -93,7 +92,11 @@ async fn pseudonymize_batch(
             return Ok((skipped, next));
         }
     }
-    Err(failure!(Conflict, "?", "other commands keep changing the account's audit entries; run the command again"))
+    Err(failure!(
+        Conflict,
+        "audit-log-busy",
+        "other commands keep changing the account's audit entries; run the command again"
+    ))
 }
 
 struct Erasure<'a> {

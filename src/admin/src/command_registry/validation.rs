@@ -1,0 +1,118 @@
+//! Checks a command's input, and finds the field that an error is about.
+
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+use vesta_management::command::Input;
+use vesta_management::types::{Account, Address, Day, Domain, File, Password, Period, Room, Time};
+
+use super::fields::{FILE_BYTES_MAX, Field, Kind, text_of};
+use crate::error::{Error, Result};
+
+const TEXT_BYTES_MAX: usize = 64 * 1024;
+
+fn is_forbidden(character: char) -> bool {
+    (character < ' ' && !matches!(character, '\t' | '\n' | '\r')) || matches!(character, '\u{fffe}' | '\u{ffff}')
+}
+
+/// Whether a command accepts this text as a field's value.
+pub(crate) fn is_storable_text(text: &str) -> bool {
+    text.len() <= TEXT_BYTES_MAX && !text.contains(is_forbidden)
+}
+
+pub(crate) fn unstorable_text(name: &str) -> Error {
+    invalid!("text-invalid", "{name} must be at most 64 KiB, without control characters").at(name)
+}
+
+pub(crate) fn missing_field(name: &str) -> Error {
+    invalid!("field-required", "{name} is required", name).at(name)
+}
+
+pub(crate) fn wrong_type(name: &str, expected: Kind) -> Error {
+    let error = match expected {
+        Kind::Text => invalid!("field-not-text", "{name} must be text", name),
+        Kind::Number => invalid!("field-not-integer", "{name} must be a whole number", name),
+        Kind::Flag => invalid!("field-not-boolean", "{name} must be true or false", name),
+        Kind::List => invalid!("field-not-list", "{name} must be a list of strings", name),
+    };
+    error.at(name)
+}
+
+/// Refuses unknown and missing fields, values of the wrong type, and text that XML or SQL cannot hold.
+pub(super) fn validate_input(fields: &[Field], input: &Input) -> Result<()> {
+    if let Some(field) = fields.iter().find(|field| field.is_required && !input.contains_key(&field.name)) {
+        return Err(missing_field(&field.name));
+    }
+    for (name, value) in input {
+        let field = fields.iter().find(|field| field.name == *name);
+        let field = field.ok_or_else(|| invalid!("field-unknown", "there is no field {name:?}", name).at(name))?;
+        if field.is_file() && value.as_str().is_some_and(|text| text.len() > FILE_BYTES_MAX.div_ceil(3) * 4) {
+            return Err(invalid!("file-too-large", "{name} must be at most 512 KiB").at(name));
+        }
+        match (field.kind, value) {
+            (Kind::Text, Value::String(_)) | (Kind::Number, Value::Number(_)) | (Kind::Flag, Value::Bool(_)) => {}
+            (Kind::List, Value::Array(items)) if items.iter().all(Value::is_string) => {}
+            (expected, _) => return Err(wrong_type(name, expected)),
+        }
+        let text = text_of(value);
+        if (!field.is_file() && text.len() > TEXT_BYTES_MAX) || text.contains(is_forbidden) {
+            return Err(unstorable_text(name));
+        }
+    }
+    Ok(())
+}
+
+/// Adds the field to a handler's error about a missing object. Serde's error gets a specific code too, and keeps its English.
+pub(super) fn locate_error(fields: &[Field], input: &Input, error: Error) -> Error {
+    let given = input.iter().filter_map(|(name, value)| Some((fields.iter().find(|it| it.name == *name)?, value)));
+    let mut values = given.flat_map(|(field, value)| {
+        value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice).iter().map(move |item| (field, item))
+    });
+    let located = match error.code() {
+        _ if error.notice.field().is_some() => None,
+        "input-invalid" => {
+            let candidates = values.filter_map(|(field, value)| Some(format_error(field, value)?.at(&field.name)));
+            // Serde reads flattened fields last, so it has not always stopped at the first of several bad values.
+            let found = candidates.min_by_key(|it| it.notice.english() != error.notice.english());
+            found.map(|it| error.kind.because(it.notice.reworded(|_| error.to_string())))
+        }
+        "account-not-found" | "domain-not-found" | "group-not-found" | "room-not-found" => {
+            let missing = ["account", "room", "name", "domain"].into_iter().find_map(|it| error.notice.argument(it));
+            let is_missing = |text: &str| missing.is_some_and(|it| it.to_lowercase() == text.trim().to_lowercase());
+            values.find(|(_, value)| is_missing(&text_of(value))).map(|(field, _)| error.clone().at(&field.name))
+        }
+        _ => None,
+    };
+    located.unwrap_or(error)
+}
+
+/// Checks a value, or one item of a list, against the field's format or choices.
+fn format_error(field: &Field, value: &Value) -> Option<Error> {
+    fn error_as<T: DeserializeOwned>(value: &Value) -> Option<serde_json::Error> {
+        T::deserialize(value).err()
+    }
+    let (text, choices) = (text_of(value), field.item_choices());
+    let out_of_range = |cause| invalid!("number-out-of-range", "{cause}", text);
+    match field.item_format() {
+        "account" => error_as::<Account>(value).map(|cause| invalid!("account-invalid", "{cause}", text)),
+        "room" => error_as::<Room>(value).map(|cause| invalid!("room-invalid", "{cause}", text)),
+        "address" => error_as::<Address>(value).map(|cause| invalid!("address-invalid", "{cause}", text)),
+        "domain" => error_as::<Domain>(value).map(|cause| invalid!("domain-invalid", "{cause}", text)),
+        "date-time" => error_as::<Time>(value).map(|cause| invalid!("time-invalid", "{cause}", text)),
+        "date" => error_as::<Day>(value).map(|cause| invalid!("date-invalid", "{cause}", text)),
+        "period" => error_as::<Period>(value).map(|cause| invalid!("duration-invalid", "{cause}", text)),
+        "password" => error_as::<Password>(value).map(|cause| invalid!("password-missing", "{cause}")),
+        "byte" => error_as::<File>(value).map(|cause| invalid!("file-not-base64", "{cause}")),
+        "uint8" => error_as::<u8>(value).map(out_of_range),
+        "uint16" => error_as::<u16>(value).map(out_of_range),
+        "uint32" => error_as::<u32>(value).map(out_of_range),
+        "uint64" | "uint" => error_as::<u64>(value).map(out_of_range),
+        "int32" => error_as::<i32>(value).map(out_of_range),
+        "int64" => error_as::<i64>(value).map(out_of_range),
+        _ if choices.is_empty() || choices.contains(&text) => None,
+        _ => Some(unknown_choice(&field.name, &choices.join(", "))),
+    }
+}
+
+pub(crate) fn unknown_choice(name: &str, choices: &str) -> Error {
+    invalid!("choice-unknown", "{name} must be one of {choices}", choices).at(name)
+}
