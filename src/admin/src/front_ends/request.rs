@@ -43,7 +43,6 @@ pub(crate) fn credentials<'a>(headers: &'a HeaderMap, scheme: &str) -> Option<&'
 
 /// Reads a request's body.
 pub(crate) async fn read_body(body: Body) -> crate::error::Result<bytes::Bytes> {
-    axum::body::to_bytes(body, 1024 * 1024)
-        .await
-        .map_err(|_| invalid!("?", "the body is incomplete or larger than 1 MiB"))
+    let content = axum::body::to_bytes(body, 1024 * 1024).await;
+    content.map_err(|_| invalid!("body-too-large", "the body is incomplete or larger than 1 MiB"))
 }

@@ -11,6 +11,7 @@ pub(crate) fn digest(bytes: impl AsRef<[u8]>) -> String {
 
 pub(crate) fn random_secret() -> Result<String> {
     let mut random = [0; 32];
-    aws_lc_rs::rand::fill(&mut random).map_err(|_| failure!(Unavailable, "?", "no randomness is available"))?;
+    aws_lc_rs::rand::fill(&mut random)
+        .map_err(|_| failure!(Unavailable, "randomness-unavailable", "no randomness is available"))?;
     Ok(format!("vesta_{}", digest(random)))
 }

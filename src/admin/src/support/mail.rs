@@ -125,7 +125,8 @@ impl Smtp {
 
     /// Sends a plain-text email. The error is `Unavailable` if another attempt may succeed.
     pub(crate) async fn send(&self, to: &Address, subject: &str, body: &str) -> Result<()> {
-        let misconfigured = |(key, reason): InvalidKey| failure!(Conflict, "?", "{key}: {reason}", key, reason);
+        let misconfigured =
+            |(key, cause): InvalidKey| failure!(Conflict, "mail-misconfigured", "{key}: {cause}", key, cause);
         let (sender, config) = (self.sender().map_err(misconfigured)?, self.clone());
         let message = Message::builder()
             .message_id(Some(format!("<{}@{}>", &digest(random_secret()?)[..32], sender.email.domain())))
@@ -138,13 +139,13 @@ impl Smtp {
         let transport = tokio::task::spawn_blocking(move || config.transport()).await;
         let transport =
             transport.map_err(|error| ErrorKind::Unavailable.because(error.to_string()))?.map_err(misconfigured)?;
-        let (kind, reason) = match tokio::time::timeout(SEND_TIMEOUT, transport.send(message)).await {
+        let (kind, cause) = match tokio::time::timeout(SEND_TIMEOUT, transport.send(message)).await {
             Ok(Ok(_)) => return Ok(()),
             Ok(Err(error)) if error.is_permanent() => (ErrorKind::Conflict, error.to_string()),
             Ok(Err(error)) => (ErrorKind::Unavailable, vesta_common::tls::with_remedy(error)),
             Err(_) => (ErrorKind::Unavailable, "timed out".into()),
         };
-        Err(kind.because(format!("the mail server has not accepted the email: {reason}")))
+        Err(kind.because(notice!("mail-refused", "the mail server has not accepted the email: {cause}", cause)))
     }
 }
 

@@ -116,5 +116,5 @@ async fn global_search_and_bulk_actions_are_bounded() {
     let page = get(&format!("/search?domain=vesta.example&q=zebra{}ignored", "+".repeat(250))).await;
     assert!(page.contains("zebra7") && !page.contains("zebra8") && page.contains("callout domain"), "{page}");
     let page = get(&format!("/run/user.lock?_field=account{}", "&_each=a".repeat(1_001))).await;
-    assert!(page.contains("at most 1000 rows"), "{page}");
+    assert!(page.contains("at most 1,000 rows"), "{page}");
 }

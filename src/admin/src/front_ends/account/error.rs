@@ -19,7 +19,7 @@ pub(super) struct PageError {
 enum Text {
     /// An attribute of the Fluent message `account-error`.
     Attribute(&'static str),
-    /// A command's English error.
+    /// A command's error.
     Command(vesta_notice::Notice),
 }
 

@@ -40,7 +40,11 @@ async fn respond(admin: &Arc<Admin>, request: Bytes) -> Result<PageResponse> {
     let (request, pages) =
         (PageRequest::decode(request).map_err(|it| ErrorKind::Invalid.because(it.to_string()))?, &admin.account_pages);
     if let Some(key) = &request.continuation {
-        return pages.downloads.next_part(key).await.ok_or_else(|| invalid!("?", "a download has failed or timed out"));
+        return pages
+            .downloads
+            .next_part(key)
+            .await
+            .ok_or_else(|| invalid!("download-failed", "a download has failed or timed out"));
     }
     let visit = Visit::new(admin.clone(), request)?;
     let response = match pages.requests.try_take(visit.limited_network(), 1) {

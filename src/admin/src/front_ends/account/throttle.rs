@@ -35,7 +35,7 @@ impl Limit {
     async fn charge(self, admin: &Admin, party: String) -> Result<String> {
         let counter = format!("account-{} {party}", self.name);
         match admin.increment_counter(&counter, self.seconds).await? > self.count {
-            true => Err(failure!(Throttled, "?", "too many attempts")),
+            true => Err(failure!(Throttled, "attempts-exceeded", "too many attempts")),
             false => Ok(counter),
         }
     }

@@ -42,7 +42,10 @@ pub(super) fn redirect_with_notice(page: &str, notice: &str) -> Response {
 
 impl Visit {
     pub(super) fn new(admin: Arc<Admin>, request: PageRequest) -> Result<Self> {
-        let client = request.client.parse().map_err(|_| invalid!("?", "the client's address is malformed"))?;
+        let client = request
+            .client
+            .parse()
+            .map_err(|_| invalid!("client-address-invalid", "the client's address is malformed"))?;
         let query = parse_urlencoded(request.query.as_bytes()).into_iter().collect();
         let (language, domain, form, error) = Default::default();
         let mut visit = Self { admin, request, client, language, domain, query, form, error };

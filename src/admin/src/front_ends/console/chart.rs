@@ -22,7 +22,7 @@ pub(super) fn chart(rows: Vec<Value>, field: &str, seconds: Option<u32>) -> Resu
     let top = axis_maximum(samples.iter().map(|(_, value)| *value).fold(0.0, f64::max));
     let position = |(time, value): &(u64, f64)| (time.saturating_sub(start) as f64 / length as f64, value / top);
     let svg = draw(&Vec::from_iter(samples.iter().map(position)), if seconds.is_some() { GAP_MIN } else { 1.0 })
-        .map_err(|error| template_error(failure!(Unavailable, "?", "cannot draw a chart: {error}", error)))?;
+        .map_err(|cause| template_error(failure!(Unavailable, "page-failed", "cannot draw a chart: {cause}", cause)))?;
     Ok(Value::from_pairs([
         // The markup contains only numbers.
         ("svg", Value::from_safe_string(svg)),

@@ -5,23 +5,18 @@ use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use serde_json::Value;
 
-use super::list::row_matches;
+use super::list::read_whole;
 use super::request::ConsoleRequest;
-use crate::command_registry::text_of;
+use crate::command_registry::{Field, text_of};
 use crate::commands::catalog::command;
 use crate::error::Result;
-
-const EXPORT_ROWS_MAX: usize = 100_000;
 
 pub(super) async fn download(Path(name): Path<String>, request: ConsoleRequest) -> Response {
     match export(&request, &name).await {
         Ok(bytes) => {
             let attachment = format!("attachment; filename=\"vesta-{}.csv\"", name.replace('.', "-"));
-            (
-                [(header::CONTENT_TYPE, "text/csv; charset=utf-8".into()), (header::CONTENT_DISPOSITION, attachment)],
-                bytes,
-            )
-                .into_response()
+            let content_type = [(header::CONTENT_TYPE, "text/csv; charset=utf-8")];
+            (content_type, [(header::CONTENT_DISPOSITION, attachment)], bytes).into_response()
         }
         Err(error) => request.error_page(&error),
     }
@@ -30,28 +25,22 @@ pub(super) async fn download(Path(name): Path<String>, request: ConsoleRequest) 
 async fn export(request: &ConsoleRequest, name: &str) -> Result<Vec<u8>> {
     let command = Some(command(name)?)
         .filter(|it| it.is_read() && it.is_list)
-        .ok_or_else(|| invalid!("?", "only lists can be exported"))?;
+        .ok_or_else(|| invalid!("command-not-list", "only lists can be exported"))?;
     let input = command.input_from_text(request.query.iter().filter(|(name, _)| name != "_search").cloned());
-    let rows = request.admin.call_list_command(&request.caller, name, input.into(), EXPORT_ROWS_MAX + 1).await?;
-    if rows.len() > EXPORT_ROWS_MAX {
-        return Err(invalid!(
-            "?",
-            "the list has more than {count} rows; narrow the search, or use vesta ctl",
-            count = EXPORT_ROWS_MAX
-        ));
-    }
-    let write_error =
-        |error: &dyn std::fmt::Display| failure!(Unavailable, "?", "cannot write the file: {error}", error);
+    let rows = read_whole(request, name, input, request.parameter("_search")).await?;
+    to_csv(&command.outputs, rows)
+        .map_err(|cause| failure!(Unavailable, "csv-not-written", "cannot write the file: {cause}", cause))
+}
+
+fn to_csv(fields: &[Field], rows: Vec<Value>) -> std::io::Result<Vec<u8>> {
     // Spreadsheets need the byte order mark to recognize UTF-8.
     let mut writer =
         csv::WriterBuilder::new().quote_style(csv::QuoteStyle::NonNumeric).from_writer(Vec::from("\u{feff}"));
-    writer.write_record(command.outputs.iter().map(|field| &field.name)).map_err(|error| write_error(&error))?;
-    for row in rows.iter().filter(|row| row_matches(request.parameter("_search"), row)) {
-        writer
-            .write_record(command.outputs.iter().map(|field| escape_formula(&row[&field.name])))
-            .map_err(|error| write_error(&error))?;
+    writer.write_record(fields.iter().map(|field| &field.name))?;
+    for row in rows.into_iter().map(vesta_notice::in_english) {
+        writer.write_record(fields.iter().map(|field| escape_formula(&row[&field.name])))?;
     }
-    writer.into_inner().map_err(|error| write_error(&error))
+    writer.into_inner().map_err(csv::IntoInnerError::into_error)
 }
 
 /// Prefixes an apostrophe to text that a spreadsheet would evaluate as a formula.

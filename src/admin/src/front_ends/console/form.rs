@@ -1,21 +1,20 @@
 //! Serves a command's form, and runs the command when it is submitted. A command without `forms/NAME.html` gets a generated form.
 
-use std::collections::BTreeSet;
-
 use axum::extract::Path;
 use axum::http::StatusCode;
 use axum::response::Response;
 use fluent_bundle::FluentArgs;
+use serde::Deserialize;
 use serde_json::{Value, json};
 use vesta_xmpp::BareJid;
 
 use super::login::redirect_with_notice;
 use super::request::{ConsoleRequest, parameter_values};
-use super::submission::{Submission, SubmittedField};
+use super::submission::Submission;
 use super::view::Variables;
 use crate::command_registry::{Command, Input, text_of};
 use crate::commands::catalog::command;
-use crate::error::{Error, Result};
+use crate::error::{Error, Notice, Result};
 use crate::support::pages::{template_exists, to_value, url};
 
 /// The maximum number of rows in one bulk action.
@@ -24,11 +23,13 @@ const BULK_ROWS_MAX: usize = 1_000;
 fn permitted_command(request: &ConsoleRequest, name: &str, selected: &[&str]) -> Result<&'static Command> {
     let command = command(name)?;
     if !command.is_permitted_for(&request.caller) {
-        return Err(failure!(Forbidden, "?", "your role does not allow this command"));
+        return Err(failure!(Forbidden, "role-too-low", "your role does not allow this command"));
     }
     match selected.len() {
-        0 if request.parameter("_field").is_some() => Err(invalid!("?", "select at least one row first")),
-        count if count > BULK_ROWS_MAX => Err(invalid!("?", "select at most {count} rows", count = BULK_ROWS_MAX)),
+        0 if request.parameter("_field").is_some() => Err(invalid!("selection-empty", "select at least one row first")),
+        count if count > BULK_ROWS_MAX => {
+            Err(invalid!("selection-too-large", "select at most {count} rows", count = BULK_ROWS_MAX))
+        }
         _ => Ok(command),
     }
 }
@@ -77,13 +78,17 @@ pub(super) async fn submit(Path(name): Path<String>, request: ConsoleRequest) ->
 
 /// Catches mistyped user names for the commands that accept any address.
 async fn check_accounts(request: &ConsoleRequest, submission: &Submission) -> Result<()> {
-    let addresses = BTreeSet::from_iter(submission.fields.values().flat_map(SubmittedField::required_accounts));
-    for address in addresses {
+    for (address, field) in submission.required_accounts() {
         if let Ok(account) = BareJid::parse(&address)
             && request.caller.grant.domain.as_ref().is_none_or(|own| own == account.domain())
             && request.admin.store.user(&account).await?.is_none()
         {
-            return Err(invalid!("?", "{address} has no account; to use it anyway, enter the whole address", address));
+            let error = invalid!(
+                "user-name-unknown",
+                "{address} has no account; to use it anyway, enter the whole address",
+                address
+            );
+            return Err(error.at(field));
         }
     }
     Ok(())
@@ -92,17 +97,15 @@ async fn check_accounts(request: &ConsoleRequest, submission: &Submission) -> Re
 async fn run(request: &ConsoleRequest, command: &Command, input: Input) -> Result<Response> {
     let output = request.admin.run(&request.caller, command.name, input.clone()).await?;
     if let Some(download) = command.download {
-        return Ok(download(request.admin.clone(), output));
+        return Ok(download(request.admin.clone(), vesta_notice::in_english(output)));
     }
-    Ok(match output["message"].as_str().filter(|_| !template_exists(&format!("results/{}.html", command.name))) {
-        Some(message) => {
-            finish(request, &next_path(request, &input, &output), &request.language.render(&message.into()))
-        }
-        None => {
-            let variables = vec![("input", to_value(&input)), ("output", to_value(&output))];
-            respond(request, StatusCode::OK, command, "results", variables).await
-        }
-    })
+    if let Ok(message) = Notice::deserialize(&output["message"])
+        && !template_exists(&format!("results/{}.html", command.name))
+    {
+        return Ok(finish(request, &next_path(request, &input, &output), &request.language.render(&message)));
+    }
+    let variables = vec![("input", to_value(&input)), ("output", to_value(&request.language.render_all(output)))];
+    Ok(respond(request, StatusCode::OK, command, "results", variables).await)
 }
 
 /// The page after a success. In `_next`, a parameter's value `{NAME}` stands for that field of the output or the input.
@@ -132,11 +135,14 @@ async fn run_for_each(
 ) -> Result<Response> {
     let count = selected.len();
     for done in 0..count {
-        input.extend(command.input_from_text([(field, selected[0])]));
+        let name = selected[0];
+        input.extend(command.input_from_text([(field, name)]));
         let outcome = request.admin.run(&request.caller, command.name, input.clone()).await;
-        outcome.map_err(|error| {
-            error.kind.because(format!("{done} of {count} succeeded; {} failed: {error}", selected[0]))
-        })?;
+        if let Err(Error { kind, notice: rest }) = outcome {
+            let notice =
+                notice!("bulk-failed", "{done} of {count} succeeded; {name} failed: {rest}", done, count, name, rest);
+            return Err(kind.because(notice));
+        }
         selected.remove(0);
     }
     let notice = request.language.text("form-bulk-done", &FluentArgs::from_iter([("count", count)]));
@@ -159,9 +165,7 @@ async fn show_error(
     selected: &[&str],
     error: &Error,
 ) -> Response {
-    let (text, fields) =
-        (request.language.render(&error.notice), Vec::from_iter(error.notice.field().map(String::from)));
-    let field = submission.field_of_error(&error.to_string(), &fields);
+    let (text, field) = (request.language.render(&error.notice), submission.field_of_error(&error.notice));
     let entered = submission.fields.iter().map(|(name, field)| (name.clone(), field.text.clone()));
     let pairs = submission.fields.iter().map(|(name, field)| (name.clone(), to_value(&field.pairs)));
     let variables = vec![

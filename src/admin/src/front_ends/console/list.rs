@@ -5,12 +5,12 @@ use serde_json::Value;
 use vesta_management::list::{fold, matches_words};
 
 use super::request::{ConsoleRequest, Parameters, parameter_value, parameter_values};
-use crate::command_registry::{Command, Effect, text_of};
+use crate::command_registry::{Command, Effect, Input, text_of};
 use crate::error::Result;
 use crate::support::pages::url;
 
 const PAGE_LENGTH: usize = 50;
-/// The longest list that the console searches and sorts itself.
+/// The longest list that the console searches, sorts or exports itself.
 const WHOLE_LIST_ROWS_MAX: usize = 100_000;
 /// A cursor leads only forward, so the URL carries the cursors of the previous pages, up to this many bytes.
 const TRAIL_BYTES_MAX: usize = 1_500;
@@ -192,17 +192,8 @@ impl<'a> List<'a> {
     }
 
     async fn load_whole(&mut self) -> Result<()> {
-        let (request, input) = (self.request, self.command.input_from_text(self.input.iter().cloned()).into());
-        let mut rows =
-            request.admin.call_list_command(&request.caller, self.command.name, input, WHOLE_LIST_ROWS_MAX + 1).await?;
-        if rows.len() > WHOLE_LIST_ROWS_MAX {
-            return Err(invalid!(
-                "?",
-                "the list has more than {count} rows; narrow the search, or use vesta ctl",
-                count = WHOLE_LIST_ROWS_MAX
-            ));
-        }
-        rows.retain(|row| row_matches(self.own_search(), row));
+        let input = self.command.input_from_text(self.input.iter().cloned());
+        let mut rows = read_whole(self.request, self.command.name, input, self.own_search()).await?;
         if self.command.input("sort").is_none() && !self.sort.is_empty() {
             // The bits of a non-negative float are in the same order as its value.
             rows.sort_by_cached_key(|row| {
@@ -221,7 +212,24 @@ impl<'a> List<'a> {
     }
 }
 
-/// Whether any of a row's fields matches the search term.
-pub(super) fn row_matches(search: Option<&str>, row: &Value) -> bool {
-    search.is_none() || row.as_object().into_iter().flatten().any(|(_, it)| matches_words(search, &text_of(it)))
+/// Reads all rows of a list in which any field matches the search term.
+pub(super) async fn read_whole(
+    request: &ConsoleRequest,
+    command: &str,
+    input: Input,
+    search: Option<&str>,
+) -> Result<Vec<Value>> {
+    let count = WHOLE_LIST_ROWS_MAX;
+    let mut rows = request.admin.run_list(&request.caller, command, input.into(), count + 1).await?;
+    if rows.len() > count {
+        return Err(invalid!(
+            "list-too-long",
+            "the list has more than {count} rows; narrow the search, or use vesta ctl",
+            count
+        ));
+    }
+    if search.is_some() {
+        rows.retain(|row| row.as_object().into_iter().flatten().any(|(_, it)| matches_words(search, &text_of(it))));
+    }
+    Ok(rows)
 }

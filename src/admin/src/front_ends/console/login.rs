@@ -42,13 +42,13 @@ async fn read_same_origin_form(
         && origin != admin.config.console_url
         && origin.split_once("://").is_none_or(|(_, name)| name != host)
     {
-        return Err(failure!(Forbidden, "?", "the request came from another site"));
+        return Err(failure!(Forbidden, "origin-refused", "the request came from another site"));
     }
     let content = read_body(content).await?;
     match multer::parse_boundary(header_text(&head.headers, header::CONTENT_TYPE)) {
         Ok(boundary) => parse_multipart(content, boundary)
             .await
-            .map_err(|error| invalid!("?", "the form is malformed: {error}", error)),
+            .map_err(|cause| invalid!("form-malformed", "the form is malformed: {cause}", cause)),
         Err(_) => Ok(parse_urlencoded(&content)),
     }
 }
@@ -58,27 +58,17 @@ impl FromRequest<Arc<Admin>> for ConsoleRequest {
 
     async fn from_request(request: Request, admin: &Arc<Admin>) -> std::result::Result<Self, Response> {
         let (head, content) = request.into_parts();
-        let (session_secret, path_and_query) = (
-            cookie(&head.headers, SESSION_COOKIE).to_owned(),
-            head.uri.path_and_query().map_or("/", |it| it.as_str()).to_owned(),
-        );
-        let caller =
-            admin.caller_for_session(&session_secret, !path_and_query.starts_with("/live")).await.map_err(|error| {
-                let text = if error.kind == ErrorKind::Unauthenticated && head.method.is_safe() {
-                    String::new()
-                } else {
-                    error.to_string()
-                };
-                let next = if head.method == Method::GET && head.uri.path() != "/login" {
-                    path_and_query.clone()
-                } else {
-                    "/".into()
-                };
-                render(
-                    error.kind.http_status(),
-                    &LoginView { next, error: text, ..LoginView::new(admin, &head.headers) },
-                )
-            })?;
+        let session_secret = cookie(&head.headers, SESSION_COOKIE).to_owned();
+        let path_and_query = head.uri.path_and_query().map_or("/", |it| it.as_str());
+        let caller = admin.caller_for_session(&session_secret, !path_and_query.starts_with("/live")).await;
+        let caller = caller.map_err(|error| {
+            let next = if head.method == Method::GET && head.uri.path() != "/login" { path_and_query } else { "/" };
+            let view = LoginView { next: next.into(), ..LoginView::new(admin, &head.headers) };
+            match error.kind {
+                ErrorKind::Unauthenticated if head.method.is_safe() => render(StatusCode::UNAUTHORIZED, &view),
+                _ => login_error_page(&error, view),
+            }
+        })?;
         let mut console_request = Self {
             admin: admin.clone(),
             caller,
@@ -96,11 +86,8 @@ impl FromRequest<Arc<Admin>> for ConsoleRequest {
             if !Secret::from(console_request.csrf_token().as_str())
                 .matches(parameter_value(&console_request.form, "_csrf").as_bytes())
             {
-                return Err(console_request.error_page(&failure!(
-                    Forbidden,
-                    "?",
-                    "the form belongs to an earlier login; open it again"
-                )));
+                let error = failure!(Forbidden, "form-stale", "the form belongs to an earlier login; open it again");
+                return Err(console_request.error_page(&error));
             }
         }
         Ok(console_request)
@@ -146,7 +133,7 @@ fn render(status: StatusCode, view: &LoginView) -> Response {
 }
 
 pub(super) fn login_error_page(error: &Error, view: LoginView) -> Response {
-    render(error.kind.http_status(), &LoginView { error: error.to_string(), ..view })
+    render(error.kind.http_status(), &LoginView { error: view.language.render(&error.notice), ..view })
 }
 
 /// Returns the session cookie's attributes. The cookie is `Secure` unless the browser uses loopback or a configured `http://` URL. The
@@ -159,7 +146,7 @@ pub(super) fn cookie_attributes(admin: &Admin, headers: &HeaderMap) -> Result<&'
     match origin {
         _ if is_plain_http_allowed && !origin.starts_with("https:") => Ok("Path=/; HttpOnly; SameSite=Strict"),
         _ if origin.starts_with("http:") => Err(invalid!(
-            "?",
+            "https-required",
             "the console needs HTTPS; set console.https, or to allow plain HTTP, set console.public_url to this address"
         )),
         _ => Ok("Path=/; HttpOnly; SameSite=Strict; Secure"),
@@ -189,15 +176,8 @@ pub(super) async fn start_session(
     attributes: &str,
 ) -> Result<String> {
     let cookie = format!("{SESSION_COOKIE}={}; {attributes}", admin.begin_session(caller, is_role_external).await?);
-    audit::record_entry(
-        admin,
-        caller,
-        "console.login",
-        caller.grant.domain.as_deref().unwrap_or_default(),
-        &json!({ "address": client }),
-        None,
-    )
-    .await;
+    let domain = caller.grant.domain.as_deref().unwrap_or_default();
+    audit::record_entry(admin, caller, "console.login", domain, &json!({ "address": client }), None).await;
     Ok(cookie)
 }
 
@@ -209,14 +189,8 @@ pub(super) async fn log_in(
     let (head, content) = request.into_parts();
     match read_same_origin_form(&admin, &head, content).await {
         Ok(form) => log_in_with_password(&admin, &head, client, &form).await.unwrap_or_else(|error| {
-            login_error_page(
-                &error,
-                LoginView {
-                    account: parameter_value(&form, "account").into(),
-                    next: parameter_value(&form, "next").into(),
-                    ..LoginView::new(&admin, &head.headers)
-                },
-            )
+            let [account, next] = ["account", "next"].map(|name| parameter_value(&form, name).to_owned());
+            login_error_page(&error, LoginView { account, next, ..LoginView::new(&admin, &head.headers) })
         }),
         Err(error) => login_error_page(&error, LoginView::new(&admin, &head.headers)),
     }
@@ -232,24 +206,24 @@ pub(super) async fn log_out(console_request: ConsoleRequest) -> Response {
 }
 
 fn expired_link_error() -> Error {
-    failure!(Unauthenticated, "?", "the set-up link was used or has expired; log in, or run `vesta ctl console setup`")
+    failure!(
+        Unauthenticated,
+        "setup-link-expired",
+        "the set-up link was used or has expired; log in, or run `vesta ctl console setup`"
+    )
+}
+
+async fn check_setup_link(admin: &Admin, token: &str) -> Result<()> {
+    let outcome = admin.check_setup_token(token).await;
+    outcome.map_err(|error| if error.kind == ErrorKind::Unauthenticated { expired_link_error() } else { error })
 }
 
 pub(super) async fn show_setup(State(admin): State<Arc<Admin>>, RawQuery(query): RawQuery, head: Parts) -> Response {
     let token = parameter_value(&parse_urlencoded(query.unwrap_or_default().as_bytes()), "token").to_owned();
-    match admin.check_setup_token(&token).await {
-        Ok(()) => render(
-            StatusCode::OK,
-            &LoginView {
-                token,
-                account: format!("admin@{}", admin.config.default_domain),
-                ..LoginView::new(&admin, &head.headers)
-            },
-        ),
-        Err(error) if error.kind == ErrorKind::Unauthenticated => {
-            login_error_page(&expired_link_error(), LoginView::new(&admin, &head.headers))
-        }
-        Err(error) => login_error_page(&error, LoginView::new(&admin, &head.headers)),
+    let (account, view) = (format!("admin@{}", admin.config.default_domain), LoginView::new(&admin, &head.headers));
+    match check_setup_link(&admin, &token).await {
+        Ok(()) => render(StatusCode::OK, &LoginView { token, account, ..view }),
+        Err(error) => login_error_page(&error, view),
     }
 }
 
@@ -266,13 +240,10 @@ pub(super) async fn submit_setup(
     let [token, account, password, repeated] =
         ["token", "account", "password", "repeated"].map(|name| parameter_value(&form, name));
     let outcome = async {
-        admin
-            .check_setup_token(token)
-            .await
-            .map_err(|error| if error.kind == ErrorKind::Unauthenticated { expired_link_error() } else { error })?;
+        check_setup_link(&admin, token).await?;
         cookie_attributes(&admin, &head.headers)?;
         if password != repeated {
-            return Err(invalid!("?", "the two passwords differ"));
+            return Err(invalid!("passwords-differ", "the two passwords differ"));
         }
         // As at the login, a name needs no domain. `user.add` explains what is wrong with an invalid one.
         let parsed = crate::services::access::parse_login_name(account, &admin.config.default_domain);
@@ -286,10 +257,6 @@ pub(super) async fn submit_setup(
         admin.call_with_json(&caller, "role.grant", json!({ "account": account, "role": "administrator" })).await?;
         log_in_with_password(&admin, &head, client, &form).await
     };
-    outcome.await.unwrap_or_else(|error| {
-        login_error_page(
-            &error,
-            LoginView { token: token.into(), account: account.into(), ..LoginView::new(&admin, &head.headers) },
-        )
-    })
+    let view = LoginView { token: token.into(), account: account.into(), ..LoginView::new(&admin, &head.headers) };
+    outcome.await.unwrap_or_else(|error| login_error_page(&error, view))
 }

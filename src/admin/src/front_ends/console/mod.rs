@@ -49,5 +49,7 @@ pub(crate) fn routes() -> Router<Arc<Admin>> {
         .route("/logout", post(login::log_out))
         .route("/run/{command}", get(form::show).post(form::submit))
         .route("/export/{command}", get(export::download))
-        .fallback(async |request: ConsoleRequest| request.error_page(&not_found!("?", "there is no such page")))
+        .fallback(async |request: ConsoleRequest| {
+            request.error_page(&not_found!("page-not-found", "there is no such page"))
+        })
 }

@@ -29,7 +29,7 @@ async fn show(request: ConsoleRequest, page: &'static str) -> Response {
     if !navigation::is_permitted(&request, page) {
         return match navigation::menu(&request).iter().flat_map(|it| &it.pages).next() {
             Some(first) if request.path == "/" => Redirect::to(&first.href).into_response(),
-            _ => request.error_page(&failure!(Forbidden, "?", "your role does not allow this page")),
+            _ => request.error_page(&failure!(Forbidden, "role-too-low", "your role does not allow this page")),
         };
     }
     let mut response = request.respond(StatusCode::OK, format!("pages/{page}.html"), Vec::new()).await;

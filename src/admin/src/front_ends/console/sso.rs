@@ -29,7 +29,7 @@ fn login_error(failure: Failure) -> Error {
         Failure::Refused(reason) => ErrorKind::Unauthenticated.because(reason),
         Failure::Unavailable(cause) => {
             tracing::warn!(cause, "a console login has failed; run `vesta ctl oidc test`");
-            failure!(Unavailable, "?", "the identity provider is unavailable; try again later")
+            failure!(Unavailable, "provider-unavailable", "the identity provider is unavailable; try again later")
         }
     }
 }
@@ -37,7 +37,10 @@ fn login_error(failure: Failure) -> Error {
 async fn oidc_provider(admin: &Admin, domain: &str, ClientAddress(client): ClientAddress) -> Result<Oidc> {
     admin.throttle_sso(client).await?;
     if !admin.hosts_with_provider(oidc::PROVIDER_NAME).iter().any(|host| host == domain) {
-        return Err(not_found!("?", "there is no single sign-on for this domain, or the login has expired"));
+        return Err(not_found!(
+            "sso-not-found",
+            "there is no single sign-on for this domain, or the login has expired"
+        ));
     }
     Oidc::new(&admin.identity_settings(domain)?.oidc, domain).map_err(|cause| ErrorKind::Invalid.because(cause))
 }
@@ -51,20 +54,14 @@ pub(super) async fn begin_login(
     let query = parse_urlencoded(query.unwrap_or_default().as_bytes());
     let outcome = async {
         let (domain, secret) = (parameter_value(&query, "domain"), random_secret()?);
-        let target = oidc_provider(&admin, domain, client)
-            .await?
-            .authorization_url(&redirect_uri(&admin), &secret)
-            .await
-            .map_err(login_error)?;
+        let provider = oidc_provider(&admin, domain, client).await?;
+        let target = provider.authorization_url(&redirect_uri(&admin), &secret).await.map_err(login_error)?;
         let pending =
             url("", [("secret", secret.as_str()), ("domain", domain), ("next", parameter_value(&query, "next"))]);
         // The browser returns from the provider's site, so it would not send a `SameSite=Strict` cookie.
         let attributes = cookie_attributes(&admin, &headers)?.replace("Strict", "Lax");
-        Ok((
-            [(header::SET_COOKIE, format!("{PENDING_LOGIN_COOKIE}={}; Max-Age=600; {attributes}", &pending[1..]))],
-            Redirect::to(&target),
-        )
-            .into_response())
+        let cookie = format!("{PENDING_LOGIN_COOKIE}={}; Max-Age=600; {attributes}", &pending[1..]);
+        Ok(([(header::SET_COOKIE, cookie)], Redirect::to(&target)).into_response())
     };
     outcome.await.unwrap_or_else(|error| login_error_page(&error, LoginView::new(&admin, &headers)))
 }
@@ -80,11 +77,11 @@ async fn caller_for_user(admin: &Admin, domain: &str, user: &User) -> Result<(Ca
     let role = user.role.clone().unwrap_or_default().and_then(|role| serde_json::from_value(role.into()).ok());
     let group_grant = role.map(|role| Grant { role, domain: admin.role_scope(domain).map(Into::into) });
     let stored_role = admin.store.sso_role(account).await?;
-    let no_role = || {
-        ErrorKind::Forbidden.because(match &user.role {
-            Ok(_) => format!("{account} has no role in this console"),
-            Err(cause) => format!("the role of {account} is unknown: {cause}"),
-        })
+    let no_role = || match &user.role {
+        Ok(_) => failure!(Forbidden, "sso-no-role", "{account} has no role in this console", account),
+        Err(cause) => {
+            failure!(Forbidden, "sso-role-unknown", "the role of {account} is unknown: {cause}", account, cause)
+        }
     };
     // Unknown groups end a role too. They stay unknown at every later login, so a removal from the group would never take effect.
     if let Err(cause) = &user.role {
@@ -94,8 +91,9 @@ async fn caller_for_user(admin: &Admin, domain: &str, user: &User) -> Result<(Ca
     if group_grant.is_none() && stored_role.is_none() && admin.grant_of(account).await?.is_none() {
         return Err(no_role());
     }
-    let lookup =
-        engine.login_policy(domain).ok_or_else(|| not_found!("?", "there is no such domain"))?.look_up(account).await;
+    let policy =
+        engine.login_policy(domain).ok_or_else(|| not_found!("domain-not-found", "there is no such domain", domain))?;
+    let lookup = policy.look_up(account).await;
     let mut generation = admin.provision_account(&user.identity, lookup.as_ref()).await?;
     let role = group_grant.as_ref().map(Grant::to_stored);
     if role != stored_role {
@@ -111,10 +109,8 @@ async fn caller_for_user(admin: &Admin, domain: &str, user: &User) -> Result<(Ca
     let group_grant =
         group_grant.filter(|group_grant| own_grant.as_ref().is_none_or(|own_grant| !own_grant.covers(group_grant)));
     let is_role_external = group_grant.is_some();
-    Ok((
-        Caller::for_account(account, group_grant.or(own_grant).ok_or_else(no_role)?, Some(generation), "console"),
-        is_role_external,
-    ))
+    let grant = group_grant.or(own_grant).ok_or_else(no_role)?;
+    Ok((Caller::for_account(account, grant, Some(generation), "console"), is_role_external))
 }
 
 pub(super) async fn finish_login(
@@ -123,28 +119,24 @@ pub(super) async fn finish_login(
     RawQuery(query): RawQuery,
     headers: HeaderMap,
 ) -> Response {
-    let (query, pending) = (
-        parse_urlencoded(query.unwrap_or_default().as_bytes()),
-        parse_urlencoded(cookie(&headers, PENDING_LOGIN_COOKIE).as_bytes()),
-    );
+    let query = parse_urlencoded(query.unwrap_or_default().as_bytes());
+    let pending = parse_urlencoded(cookie(&headers, PENDING_LOGIN_COOKIE).as_bytes());
     let outcome = async {
         let domain = parameter_value(&pending, "domain");
         let provider = oidc_provider(&admin, domain, client).await?;
-        if parameter_value(&query, "code").is_empty() {
+        let [state, code] = ["state", "code"].map(|name| parameter_value(&query, name));
+        if code.is_empty() {
             let [error, description] =
                 ["error", "error_description"].map(|name| format!("{:.300}", parameter_value(&query, name)));
             tracing::info!(?error, ?description, "the OpenID provider has not completed a console login");
-            return Err(failure!(Unauthenticated, "?", "the identity provider has not completed the login"));
+            return Err(failure!(
+                Unauthenticated,
+                "sso-incomplete",
+                "the identity provider has not completed the login"
+            ));
         }
-        let user = provider
-            .finish_login(
-                &redirect_uri(&admin),
-                parameter_value(&pending, "secret"),
-                parameter_value(&query, "state"),
-                parameter_value(&query, "code"),
-            )
-            .await
-            .map_err(login_error)?;
+        let secret = parameter_value(&pending, "secret");
+        let user = provider.finish_login(&redirect_uri(&admin), secret, state, code).await.map_err(login_error)?;
         let (account, caller) = (&user.identity.account, caller_for_user(&admin, domain, &user).await);
         let outcome = match &caller {
             Ok(_) => LoginOutcome::Success,

@@ -14,7 +14,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::command_registry::{Command, Field, Input};
-use crate::error::Result;
+use crate::error::{Notice, Result};
 
 #[derive(Default)]
 pub(super) struct SubmittedField {
@@ -45,7 +45,7 @@ impl SubmittedField {
     }
 
     /// The addresses that must have an account. A full address is exempt, so that one can name an account before it is created.
-    pub(super) fn required_accounts(&self) -> Vec<String> {
+    fn required_accounts(&self) -> Vec<String> {
         if !self.must_exist {
             return Vec::new();
         }
@@ -118,10 +118,10 @@ impl Submission {
     /// Omits the untouched fields that the command keeps, so that the form does not undo somebody else's change to them.
     pub(super) fn input_for(&self, command: &Command) -> Result<Input> {
         if let Some(name) = &self.field_with_bad_key {
-            return Err(invalid!("?", "{name} must have a name without \"=\" in each row", name));
+            return Err(invalid!("row-name-invalid", "{name} must have a name without \"=\" in each row").at(name));
         }
         if let Some((name, _)) = self.fields.iter().find(|(_, field)| field.is_bad_email()) {
-            return Err(invalid!("?", "{name} is not an email address", name));
+            return Err(invalid!("email-invalid", "{name} is not an email address").at(name));
         }
         let is_given = |(name, field): &(&String, &SubmittedField)| {
             let may_be_omitted = (self.is_edit && field.was.is_some()) || field.text.trim().is_empty();
@@ -143,17 +143,21 @@ impl Submission {
         Ok(input)
     }
 
-    /// The visible field that an error is about: one of `candidates`, the one that it names first, or the one whose value it quotes.
-    pub(super) fn field_of_error(&self, detail: &str, candidates: &[String]) -> Option<&str> {
+    /// The addresses that must have an account, each with the first field that names it.
+    pub(super) fn required_accounts(&self) -> BTreeMap<String, &str> {
+        let fields = self.fields.iter().rev();
+        fields.flat_map(|(name, field)| field.required_accounts().into_iter().map(|it| (it, name.as_str()))).collect()
+    }
+
+    /// The visible field that an error is about. Where the form's fields are not the command's, that is the setting in the argument `key`,
+    /// or the changed field that holds an argument's value.
+    pub(super) fn field_of_error(&self, error: &Notice) -> Option<&str> {
         let visible = || self.fields.iter().filter(|(_, field)| field.was.is_some());
-        let subject = detail.trim_start_matches("the ").split([' ', ':']).next().unwrap_or_default();
-        let words = BTreeSet::from_iter(detail.split('"').chain(detail.split([' ', ',', ';'])));
-        let is_quoted = |field: &SubmittedField| field.value().lines().any(|it| !it.is_empty() && words.contains(it));
-        let mut names = candidates.iter().map(String::as_str).chain([subject]);
-        let named = names.find_map(|wanted| visible().find(|(name, _)| *name == wanted));
-        named
-            .or_else(|| visible().find(|(_, field)| field.is_changed() && is_quoted(field)))
-            .map(|(name, _)| name.as_str())
+        let named = |wanted: &str| visible().find(|(name, _)| *name == wanted);
+        let is_argument = |line: &str| !line.is_empty() && error.arguments().values().any(|it| it.english() == line);
+        let found = [error.field(), error.argument("key")].into_iter().flatten().find_map(named);
+        let found = found.or_else(|| visible().find(|(_, it)| it.is_changed() && it.value().lines().any(is_argument)));
+        found.map(|(name, _)| name.as_str()).or_else(|| self.field_of_error(error.arguments().get("rest")?))
     }
 }
 
@@ -185,9 +189,10 @@ mod tests {
     }
 
     #[test]
-    fn an_error_belongs_to_the_field_that_it_names_or_quotes() {
+    fn an_error_belongs_to_the_field_that_it_names_or_has_the_value_of() {
         let form = parse("account=a+b&_suffix.account=@x&_was.account=&password=p&_was.password=");
-        let errors = ["\"a b@x\" is not an account", "the password is too short", "no leader"];
-        assert_eq!(errors.map(|it| form.field_of_error(it, &[])), [Some("account"), Some("password"), None]);
+        let text = || Notice::from("the password is too short");
+        let errors = [text().with("text", "a b@x"), text().at("password"), text()];
+        assert_eq!(errors.map(|it| form.field_of_error(&it)), [Some("account"), Some("password"), None]);
     }
 }

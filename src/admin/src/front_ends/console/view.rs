@@ -15,7 +15,7 @@ use tokio::time::{Instant, timeout_at};
 
 use super::request::{ConsoleRequest, Parameters, parameter_values};
 use super::{list, navigation};
-use crate::command_registry::{Command, Effect, Field};
+use crate::command_registry::{Command, Effect, Field, router_stopping};
 use crate::commands::catalog::{command, commands};
 use crate::error::{Error, ErrorKind, Result};
 use crate::support::pages::{self, query_arguments, template_error, to_value};
@@ -70,7 +70,7 @@ impl ConsoleRequest {
             let _permit = permit;
             view.render(&template, variables)
         });
-        rendering.await.map_err(|error| failure!(Unavailable, "?", "cannot render the page: {error}", error))?
+        rendering.await.map_err(pages::rendering_failed)?
     }
 
     pub(super) async fn respond(&self, status: StatusCode, template: String, variables: Variables) -> Response {
@@ -81,7 +81,8 @@ impl ConsoleRequest {
     }
 
     pub(super) fn error_page(&self, error: &Error) -> Response {
-        let variables = [self.variables(), vec![("error", to_value(error))]].concat();
+        let shown = json!({ "kind": error.kind, "text": self.language.render(&error.notice) });
+        let variables = [self.variables(), vec![("error", to_value(&shown))]].concat();
         (error.kind.http_status(), pages::render("error.html", self.language, variables).map(Html)).into_response()
     }
 }
@@ -120,8 +121,8 @@ impl View {
         let stop = self.request.admin.stop_token();
         match Handle::current().block_on(stop.run_until_cancelled(timeout_at(self.deadline, reading))) {
             Some(Ok(outcome)) => outcome,
-            Some(Err(_)) => Err(failure!(Unavailable, "?", "the page took too long to load")),
-            None => Err(failure!(Unavailable, "?", "the router is stopping")),
+            Some(Err(_)) => Err(failure!(Unavailable, "page-timed-out", "the page took too long to load")),
+            None => Err(router_stopping()),
         }
     }
 
@@ -148,7 +149,8 @@ impl View {
 
     fn read(&self, name: &str, input: Parameters) -> Result<Value> {
         let input = read_only_command(name)?.input_from_text(input);
-        self.wait(self.request.admin.run(&self.request.caller, name, input)).map(|output| to_value(&output))
+        let output = self.wait(self.request.admin.run(&self.request.caller, name, input))?;
+        Ok(to_value(&self.request.language.render_all(output)))
     }
 
     /// A list shows its own failure, so that the rest of the page and its filters stay usable.
@@ -156,7 +158,7 @@ impl View {
         let mut list = list::List::new(&self.request, read_only_command(name)?, input);
         let error = self.wait(list.load()).err();
         list.error = error.map(|error| self.request.language.render(&error.notice));
-        Ok(to_value(&list))
+        Ok(to_value(&self.request.language.render_all(json!(list))))
     }
 
     fn error_as_value(&self, outcome: Result<Value>) -> Value {
@@ -180,7 +182,8 @@ impl View {
 }
 
 fn read_only_command(name: &str) -> Result<&'static Command> {
-    Some(command(name)?).filter(|it| it.is_read()).ok_or_else(|| invalid!("?", "a page cannot run {name}", name))
+    let command = Some(command(name)?).filter(|it| it.is_read());
+    command.ok_or_else(|| invalid!("command-not-read-only", "a page cannot run {name}", name))
 }
 
 fn describe(command: &Command) -> Value {

@@ -15,4 +15,6 @@ mod qr_code;
 mod templates;
 
 pub(crate) use self::language::Language;
-pub(crate) use self::templates::{query_arguments, render, template_error, template_exists, to_value, url};
+pub(crate) use self::templates::{
+    query_arguments, render, rendering_failed, template_error, template_exists, to_value, url,
+};

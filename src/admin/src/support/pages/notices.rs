@@ -1,6 +1,7 @@
 //! Renders the errors and confirmations of commands in a viewer's language.
 
 use fluent_bundle::FluentArgs;
+use serde_json::Value;
 use vesta_notice::Notice;
 
 use super::Language;
@@ -20,6 +21,17 @@ impl Language {
         let text = notice.code().and_then(|code| self.optional_text(code, &arguments));
         text.map_or_else(|| as_sentence(notice.english().trim()), |text| text + &next)
     }
+
+    /// Renders all notices in a command's output.
+    pub(crate) fn render_all(self, mut output: Value) -> Value {
+        vesta_notice::render_all(&mut output, &|notice| self.render(notice));
+        output
+    }
+}
+
+/// Turns a text without a code into a sentence. A rendered notice, which may be a label without a full stop, stays as it is.
+pub(super) fn complete_sentence(text: &str) -> String {
+    if text.starts_with(char::is_lowercase) && !text.ends_with(['.', '?']) { as_sentence(text) } else { text.into() }
 }
 
 /// Adds a capital letter and a full stop. A leading address or key keeps its case.
@@ -33,6 +45,12 @@ fn as_sentence(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn rendered_notices_are_not_completed_again() {
+        let texts = ["timed out", "Ein Standby", "localhost fehlt.", ""];
+        assert_eq!(texts.map(complete_sentence), ["Timed out.", "Ein Standby", "localhost fehlt.", ""]);
+    }
 
     #[test]
     fn the_code_and_not_the_wording_selects_the_translation() {

@@ -27,7 +27,7 @@ static ENVIRONMENT: LazyLock<Environment<'static>> = LazyLock::new(|| {
     });
     engine.add_function("url", |path: &str, arguments: Kwargs| url(path, query_arguments(&arguments)));
     engine.add_filter("text", |value: Value| to_text(&value));
-    engine.add_filter("translated", |state: &State, text: Value| language(state).render(&to_text(&text).into()));
+    engine.add_filter("sentence", |text: Value| super::notices::complete_sentence(to_text(&text).trim()));
     engine.add_filter("number", |state: &State, value: Value| {
         f64::try_from(value).map(|number| language(state).format_number(number)).unwrap_or_default()
     });
@@ -114,15 +114,19 @@ pub(crate) fn template_error(error: Error) -> minijinja::Error {
     minijinja::Error::from(minijinja::ErrorKind::InvalidOperation).with_source(error)
 }
 
+pub(crate) fn rendering_failed(cause: impl std::fmt::Display) -> Error {
+    failure!(Unavailable, "page-failed", "cannot render the page: {cause}", cause)
+}
+
 /// Renders a template with these variables. A later variable replaces an earlier one of the same name.
 pub(crate) fn render(name: &str, language: Language, mut variables: Vec<(&'static str, Value)>) -> Result<String> {
     variables.push(("language", language.tag().into()));
     ENVIRONMENT.get_template(name).and_then(|it| it.render(Value::from_pairs(variables))).map_err(|error| {
         let causes = || std::iter::successors(Some(&error as &dyn std::error::Error), |it| it.source());
-        causes().find_map(|it| it.downcast_ref::<Error>()).cloned().unwrap_or_else(|| {
-            let causes = Vec::from_iter(causes().map(ToString::to_string)).join(": ");
-            failure!(Unavailable, "?", "cannot render the page: {causes}", causes)
-        })
+        causes()
+            .find_map(|it| it.downcast_ref::<Error>())
+            .cloned()
+            .unwrap_or_else(|| rendering_failed(Vec::from_iter(causes().map(ToString::to_string)).join(": ")))
     })
 }
 
