@@ -149,10 +149,10 @@ impl Affiliations {
             new.0.retain(|_, it| is_kept || it != affiliation);
             for holder in holders {
                 if let Some(other) = given.insert(holder.clone(), affiliation.to_owned()) {
-                    return Err(Failure::conflict(format!(
-                        "{} cannot be both {other} and {affiliation}",
-                        holder.name()
-                    )));
+                    let name = holder.name();
+                    let notice =
+                        notice!("affiliation-ambiguous", "{name} cannot be both {other} and {affiliation}", name);
+                    return Err(Failure::conflict(notice));
                 }
             }
         }
@@ -163,7 +163,8 @@ impl Affiliations {
 
     fn check_owner_remains(&self, new: &Self) -> Outcome<()> {
         let loses_owners = new.holders("owner").is_empty() && !self.holders("owner").is_empty();
-        if loses_owners { Err(Failure::conflict("a room needs an owner")) } else { Ok(()) }
+        let refusal = Failure::conflict(notice!("room-owner-required", "a room needs an owner"));
+        if loses_owners { Err(refusal) } else { Ok(()) }
     }
 
     /// The holders that have this affiliation in `new`, and another one now.
@@ -259,7 +260,9 @@ pub(super) async fn remove(call: &Call) -> Outcome<()> {
     let mut new = old.clone();
     for holder in old.named_holders(call).await? {
         if new.0.remove(&holder).as_deref() != Some(affiliation) {
-            return Err(Failure::conflict(format!("{} is not in the room's list of {affiliation}s", holder.name())));
+            let name = holder.name();
+            let notice = notice!("affiliation-not-held", "{name} is not in the room's list of {affiliation}s", name);
+            return Err(Failure::conflict(notice));
         }
     }
     old.change_to(&new, call, &room).await

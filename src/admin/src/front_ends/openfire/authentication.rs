@@ -18,7 +18,7 @@ pub(super) async fn by_headers(admin: &Admin, headers: &HeaderMap, client: IpAdd
     if headers.contains_key(header::ORIGIN)
         || header_text(headers, header::HeaderName::from_static("sec-fetch-site")) == "cross-site"
     {
-        return Err(failure!(Forbidden, "?", "this API cannot be called from a web page"));
+        return Err(failure!(Forbidden, "origin-refused", "this API cannot be called from a web page"));
     }
     if let Some(basic) = credentials(headers, "Basic") {
         let decoded = base64::engine::general_purpose::STANDARD.decode(basic).unwrap_or_default();

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use serde_json::Value;
 use vesta_xmpp::{BareJid, Jid};
 
+use crate::command_registry::validation::missing_field;
 use crate::command_registry::{Caller, text_of};
 use crate::error::{Result, none_if_not_found};
 use crate::state::Admin;
@@ -36,7 +37,7 @@ impl Query {
 
     pub(super) fn number(&self, name: &str) -> Result<Option<u64>> {
         let parsed = self.text(name).map(str::parse).transpose();
-        parsed.map_err(|_| invalid!("?", "{name} must be a whole number that is not negative", name))
+        parsed.map_err(|_| invalid!("number-out-of-range", "{name} must be a whole number that is not negative", name))
     }
 }
 
@@ -71,10 +72,11 @@ impl Call {
     pub(super) async fn list(&self, command: &str, input: Value) -> Result<Vec<Value>> {
         let items = Box::pin(self.admin.call_list_command(&self.caller, command, input, LIST_ITEMS_MAX + 1)).await?;
         if items.len() > LIST_ITEMS_MAX {
+            let count = LIST_ITEMS_MAX;
             return Err(invalid!(
-                "?",
+                "list-too-long",
                 "there are more than {count} items; use /api/v1, which has paging",
-                count = LIST_ITEMS_MAX
+                count
             ));
         }
         Ok(items)
@@ -105,7 +107,9 @@ impl Call {
             name => BareJid::parse(&format!("{name}@{}", self.domain)).ok(),
         };
         let account = jid.filter(|jid| jid.local().is_some()).map(|jid| jid.to_string());
-        account.ok_or_else(|| invalid!("?", "{name:?} is neither a user name nor a user's address", name))
+        account.ok_or_else(|| {
+            invalid!("account-invalid", "{name:?} is neither a user name nor a user's address", text = name)
+        })
     }
 
     pub(super) async fn account_exists(&self, account: &str) -> Result<bool> {
@@ -126,7 +130,7 @@ pub(super) fn batches<T: AsRef<str>>(addresses: &[T]) -> std::slice::Chunks<'_, 
 
 /// A text field that must not be empty.
 pub(super) fn required<'a>(fields: &'a Value, name: &str) -> Result<&'a str> {
-    fields[name].as_str().filter(|text| !text.is_empty()).ok_or_else(|| invalid!("?", "{name} is required", name))
+    fields[name].as_str().filter(|text| !text.is_empty()).ok_or_else(|| missing_field(name))
 }
 
 /// The items of a list. Null has none.
@@ -143,7 +147,8 @@ pub(super) fn localpart(address: &str) -> &str {
 }
 
 /// Normalizes an address that may be a whole domain.
-pub(super) fn bare_jid(address: &str) -> Result<String> {
-    let jid = Jid::parse(address.trim()).map_err(|_| invalid!("?", "{address:?} is not an XMPP address", address))?;
+pub(super) fn bare_jid(text: &str) -> Result<String> {
+    let jid =
+        Jid::parse(text.trim()).map_err(|_| invalid!("address-invalid", "{text:?} is not an XMPP address", text))?;
     Ok(jid.bare_str().to_owned())
 }

@@ -56,7 +56,7 @@ pub(super) async fn list_nodes(call: &Call) -> Outcome<Value> {
 pub(super) async fn show_node(call: &Call) -> Outcome<Value> {
     let id = call.path("nodeId");
     let node = nodes(call).await?.into_iter().find(|node| node["nodeID"] == id);
-    Ok(node.ok_or_else(|| not_found!("?", "there is no cluster node {id:?}", id))?)
+    Ok(node.ok_or_else(|| not_found!("cluster-node-not-found", "there is no cluster node {id:?}", id))?)
 }
 
 fn probe_response(passes: bool) -> Response {

@@ -7,7 +7,6 @@ use axum::extract::{Request, State};
 use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
-use futures_util::future::BoxFuture;
 use serde_json::{Value, json};
 
 use super::call::{Call, PublicCall, Query};
@@ -17,7 +16,7 @@ use super::routes::{Body, Handler, ROUTES, Route};
 use super::{BASE_PATH, authentication, format};
 use crate::command_registry;
 use crate::commands::catalog;
-use crate::error::{ErrorKind, Result};
+use crate::error::ErrorKind;
 use crate::front_ends::request::{ClientAddress, header_text, parse_urlencoded, read_body};
 use crate::state::Admin;
 
@@ -43,7 +42,7 @@ pub(super) async fn handle_request(
 fn list_allowed_methods(method: &Method, path: &[String]) -> Outcome<Response> {
     let allowed = Vec::from_iter(ROUTES.iter().filter(|it| it.match_path(path).is_some()).map(|it| it.method));
     if allowed.is_empty() {
-        return Err(Failure::new("NotFoundException", not_found!("?", "there is no such route")));
+        return Err(Failure::new("NotFoundException", not_found!("route-not-found", "there is no such route")));
     }
     let status = if method == Method::OPTIONS { StatusCode::OK } else { StatusCode::METHOD_NOT_ALLOWED };
     Ok((status, [(header::ALLOW, allowed.join(", "))]).into_response())
@@ -64,13 +63,13 @@ async fn run_route(
             if route.method == "POST" && admin.config.openfire_userservice {
                 query.0.extend(parse_urlencoded(&read_body(content).await?));
             }
-            return Ok(run_to_completion(&admin, handler(PublicCall { admin: admin.clone(), client, query })).await?);
+            return Ok(admin.run_to_completion(handler(PublicCall { admin: admin.clone(), client, query })).await?);
         }
     };
     let caller = authentication::by_headers(&admin, &head.headers, client).await?;
     catalog::command(command)?.check_permitted_for(&caller)?;
-    let text =
-        String::from_utf8(read_body(content).await?.into()).map_err(|_| invalid!("?", "the body is not UTF-8"))?;
+    let text = String::from_utf8(read_body(content).await?.into())
+        .map_err(|_| invalid!("request-not-utf8", "the body is not UTF-8"))?;
     let mut call = Call { path_parameters, ..Call::new(admin.clone(), caller, query) };
     call.body = match (&route.request, route.request.entity(call.path("affiliation"))) {
         (_, Some(entity)) => format::parse_body(entity, &text)?,
@@ -78,24 +77,17 @@ async fn run_route(
         _ => Value::Null,
     };
     if route.method == "PUT" && call.body.is_null() {
-        return Err(invalid!("?", "the request needs a body").into());
+        return Err(invalid!("body-empty", "the request needs a body").into());
     }
     let entity = route.response.entity(call.path("affiliation"));
     let output =
-        if route.method == "GET" { handler(call).await? } else { run_to_completion(&admin, handler(call)).await?? };
+        if route.method == "GET" { handler(call).await? } else { admin.run_to_completion(handler(call)).await?? };
     Ok(match (entity, &route.response, output) {
         (Some(entity), _, output) => entity_response(entity, &output, accepts_json(&head.headers) == Some(true)),
         (_, Body::Xml, Value::String(text)) => xml_response(text),
         (_, Body::Xml, _) => StatusCode::NO_CONTENT.into_response(),
         _ => StatusCode::from_u16(route.status).expect("the table has valid statuses").into_response(),
     })
-}
-
-/// Runs a handler in a task, so that a disconnect cannot cancel it between two commands.
-async fn run_to_completion<T: Send + 'static>(admin: &Admin, handler: BoxFuture<'static, T>) -> Result<T> {
-    let (sender, outcome) = tokio::sync::oneshot::channel();
-    admin.router.spawn(async move { drop(sender.send(handler.await)) });
-    outcome.await.map_err(|_| failure!(Unavailable, "?", "the router is stopping"))
 }
 
 /// Whether `Accept` gives JSON at least the weight of XML. `None` if it names neither.

@@ -1,6 +1,6 @@
 //! A failed request, with the name of the exception from which client libraries choose their error type.
 
-use crate::error::{Error, ErrorKind};
+use crate::error::{Error, ErrorKind, Notice};
 
 pub(super) type Outcome<T> = Result<T, Failure>;
 
@@ -21,16 +21,14 @@ impl Failure {
     }
 
     /// A request that the current state does not allow.
-    pub(super) fn conflict(detail: impl Into<vesta_notice::Notice>) -> Self {
-        Self::new("NotAllowedException", ErrorKind::Conflict.because(detail))
+    pub(super) fn conflict(notice: Notice) -> Self {
+        Self::new("NotAllowedException", ErrorKind::Conflict.because(notice))
     }
 
     /// The exception's name. `subject` is the first segment of the route's path.
     pub(super) fn exception(&self, subject: &str) -> &'static str {
         self.exception.unwrap_or(match (self.error.kind, subject) {
-            (ErrorKind::NotFound, _) if self.error.to_string().starts_with("there is no group") => {
-                "GroupNotFoundException"
-            }
+            (ErrorKind::NotFound, _) if self.error.code() == "group-not-found" => "GroupNotFoundException",
             (ErrorKind::NotFound, "chatrooms") => "RoomNotFoundException",
             (ErrorKind::NotFound, "system") => "PropertyNotFoundException",
             (ErrorKind::NotFound, "clustering") => "ClusterNodeNotFoundException",
@@ -47,11 +45,8 @@ impl Failure {
     /// Adds the outcome of undoing the request's earlier steps.
     pub(super) fn after_rollback<T>(mut self, rollback: Result<T, Error>) -> Self {
         if let Err(cause) = rollback {
-            self.error.notice = self
-                .error
-                .notice
-                .clone()
-                .reworded(|it| format!("{it}; the earlier steps could not be undone: {cause}"));
+            self.error.notice =
+                self.error.notice.reworded(|it| format!("{it}; the earlier steps could not be undone: {cause}"));
         }
         self
     }

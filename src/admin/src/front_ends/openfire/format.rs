@@ -5,7 +5,8 @@ use vesta_xmpp::Element;
 
 use super::call::items;
 use super::entities::{Entity, Type};
-use crate::command_registry::{is_storable_text, text_of};
+use crate::command_registry::validation::{unstorable_text, wrong_type};
+use crate::command_registry::{Kind, is_storable_text, text_of};
 use crate::error::Result;
 use crate::types::{self, Time};
 
@@ -56,7 +57,7 @@ pub(super) fn parse_body(entity: &'static Entity, text: &str) -> Result<Value> {
     let value = match text.trim_start_matches('\u{feff}').trim() {
         "" => Value::Null,
         xml if xml.starts_with('<') => from_xml(&parse_xml(xml)?),
-        json => serde_json::from_str(json).map_err(|error| invalid!("?", "invalid JSON: {error}", error))?,
+        json => serde_json::from_str(json).map_err(|cause| invalid!("json-invalid", "invalid JSON: {cause}", cause))?,
     };
     decode(entity.0, &Type::Object(entity), &value)
 }
@@ -92,14 +93,13 @@ fn from_xml(element: &Element) -> Value {
 
 /// Converts a value to its declared type. It may come from XML, or from either of the plug-in's two generations of JSON.
 fn decode(name: &str, kind: &Type, value: &Value) -> Result<Value> {
-    let expected = |text: &str| invalid!("?", "{name} must be {text}", name, text);
     let is_blank = value.as_str().is_some_and(|text| text.trim().is_empty()) || *value == json!({});
     match (kind, value) {
         // Dates are read-only.
         (_, Value::Null) | (Type::Date, _) => Ok(Value::Null),
         (Type::Object(_), _) if is_blank => Ok(json!({})),
         (Type::Object(entity), Value::Object(given)) => decode_object(entity, given),
-        (Type::Object(_), _) => Err(expected("an object")),
+        (Type::Object(_), _) => Err(invalid!("field-not-object", "{name} must be an object", name)),
         (Type::List(item_name, item) | Type::Repeated(item_name, item), _) => match (value.get(item_name), value) {
             _ if is_blank => Ok(json!([])),
             (Some(Value::Null), _) => Ok(json!([])),
@@ -107,19 +107,21 @@ fn decode(name: &str, kind: &Type, value: &Value) -> Result<Value> {
             (None, Value::Array(items)) => items.iter().map(|it| decode(item_name, item, it)).collect(),
             (None, single) => Ok(json!([decode(item_name, item, single)?])),
         },
-        (_, Value::Array(_) | Value::Object(_)) => Err(expected("a single value")),
+        (_, Value::Array(_) | Value::Object(_)) => {
+            Err(invalid!("field-not-scalar", "{name} must be a single value", name))
+        }
         (Type::Flag | Type::Number, _) if is_blank => Ok(Value::Null),
         (Type::Flag, _) => match text_of(value).trim().to_lowercase().as_str() {
             "true" | "1" => Ok(true.into()),
             "false" | "0" => Ok(false.into()),
-            _ => Err(expected("true or false")),
+            _ => Err(wrong_type(name, Kind::Flag)),
         },
         (Type::Number, _) => {
-            text_of(value).trim().parse::<i32>().map(Value::from).map_err(|_| expected("a whole number"))
+            text_of(value).trim().parse::<i32>().map(Value::from).map_err(|_| wrong_type(name, Kind::Number))
         }
         (Type::Text | Type::Attribute, _) => {
             let text = Some(text_of(value)).filter(|text| is_storable_text(text));
-            text.map(Value::from).ok_or_else(|| expected("at most 64 KiB, without control characters"))
+            text.map(Value::from).ok_or_else(|| unstorable_text(name))
         }
     }
 }
@@ -138,7 +140,7 @@ fn decode_object(Entity(entity, fields): &Entity, given: &Map<String, Value>) ->
     }
     // Another route's entity must not read as an empty one, which could clear a list.
     if decoded.is_empty() {
-        return Err(invalid!("?", "the body has none of the fields of {entity}", entity));
+        return Err(invalid!("body-empty", "the body has none of the fields of {entity}", entity));
     }
     Ok(decoded.into())
 }

@@ -193,7 +193,7 @@ pub(super) async fn create(call: &Call) -> Outcome<()> {
 pub(super) async fn update(call: &Call) -> Outcome<()> {
     let name = call.path("groupName");
     if required(&call.body, "name").is_ok_and(|new| new != name) {
-        return Err(invalid!("?", "groups cannot be renamed").into());
+        return Err(invalid!("name-immutable", "groups cannot be renamed").into());
     }
     let (old_sharing, old) = (call.run("group.get", input(call, name)).await?, Group::load(call, name).await?);
     let Err(error) = old.change_to(&old.with_body(call)?, call, name).await else { return Ok(()) };

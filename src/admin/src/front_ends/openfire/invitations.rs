@@ -7,7 +7,7 @@ use serde_json::json;
 use super::call::{Call, batches, strings};
 use super::failure::Outcome;
 use super::{groups, services};
-use crate::error::{ErrorKind, Result};
+use crate::error::Result;
 
 pub(super) async fn invite(call: &Call) -> Outcome<()> {
     let room = services::requested_room(call)?;
@@ -23,8 +23,10 @@ pub(super) async fn invite(call: &Call) -> Outcome<()> {
     let mut banned = send(call, &room, &named | &in_groups, call.body["reason"].as_str()).await?;
     banned.retain(|user| named.contains(user));
     if !banned.is_empty() {
-        let detail = format!("all were invited except these banned users: {}", banned.join(", "));
-        return Err(ErrorKind::Forbidden.because(detail).into());
+        let users = banned.join(", ");
+        let error =
+            failure!(Forbidden, "invitees-banned", "all were invited except these banned users: {users}", users);
+        return Err(error.into());
     }
     Ok(())
 }

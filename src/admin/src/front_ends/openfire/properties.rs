@@ -77,8 +77,10 @@ pub(super) async fn list(call: &Call) -> Outcome<Value> {
 
 pub(super) async fn show(call: &Call) -> Outcome<Value> {
     let key = call.path("propertyKey");
-    let value =
-        load_all(call).await?.remove(key).ok_or_else(|| not_found!("?", "there is no property {key:?}", key))?;
+    let value = load_all(call)
+        .await?
+        .remove(key)
+        .ok_or_else(|| not_found!("property-not-found", "there is no property {key:?}", key))?;
     Ok(json!({ "key": key, "value": value }))
 }
 
@@ -89,7 +91,7 @@ pub(super) async fn set(call: &Call) -> Outcome<()> {
         return Ok(());
     }
     if value == Some(HIDDEN) {
-        return Err(invalid!("?", "{count} stands for a secret, and is not a value", count = HIDDEN).into());
+        return Err(invalid!("value-is-placeholder", "{HIDDEN} stands for a secret, and is not a value").into());
     }
     // In Openfire, -1 turns a limit off. Vesta always reads a directory in pages, so it uses its default size.
     let value = match (key, value.map(str::trim)) {
@@ -100,14 +102,11 @@ pub(super) async fn set(call: &Call) -> Outcome<()> {
     };
     write(call, key, value).await.map_err(|mut failure| {
         if failure.error.kind == ErrorKind::Invalid {
-            // The configuration's parser names the Rust type of a number.
-            let is_bad_number = ["u16", "u32", "u64"].iter().any(|name| failure.error.to_string().contains(name));
-            let cause = if is_bad_number {
-                "it must be a whole number within the setting's range"
-            } else {
-                &failure.error.to_string()
+            let cause = match failure.error.code() {
+                "setting-not-integer" => "it must be a whole number within the setting's range".into(),
+                _ => failure.error.to_string(),
             };
-            failure.error.notice = failure.error.notice.clone().reworded(|_| format!("{key} is invalid: {cause}"));
+            failure.error.notice = failure.error.notice.reworded(|_| format!("{key} is invalid: {cause}"));
         }
         failure
     })
@@ -115,7 +114,7 @@ pub(super) async fn set(call: &Call) -> Outcome<()> {
 
 pub(super) async fn update(call: &Call) -> Outcome<()> {
     if show(call).await?["key"] != call.body["key"] {
-        return Err(invalid!("?", "the key in the body differs from that in the path").into());
+        return Err(invalid!("path-differs", "the key in the body differs from that in the path", name = "key").into());
     }
     set(call).await
 }
@@ -129,7 +128,7 @@ pub(super) async fn delete(call: &Call) -> Outcome<()> {
 async fn write(call: &Call, key: &str, value: Option<&str>) -> Outcome<()> {
     let find = |table: &[(&str, &'static str)]| table.iter().find(|(property, _)| *property == key).map(|it| it.1);
     match (find(&DOMAIN_SETTINGS), find(&GLOBAL_SETTINGS)) {
-        _ if key == DOMAIN_PROPERTY => Err(Failure::conflict("a domain cannot be renamed")),
+        _ if key == DOMAIN_PROPERTY => Err(Failure::conflict(notice!("name-immutable", "a domain cannot be renamed"))),
         (Some(setting), _) => {
             if key == SIGN_UP_PROPERTY && value.is_none_or(|value| value.eq_ignore_ascii_case("true")) {
                 setting_change(call, Some(&call.domain), setting, value).await?;
@@ -157,13 +156,14 @@ async fn write_setting(call: &Call, domain: Option<&str>, key: &str, value: Opti
 async fn setting_change(call: &Call, domain: Option<&str>, key: &str, value: Option<&str>) -> Outcome<Option<Value>> {
     let rows = call.list("setting.list", json!({ "domain": domain, "search": key })).await?;
     let Some(current) = rows.into_iter().find(|row| row["key"] == key) else {
-        return Err(failure!(Forbidden, "?", "{key} needs a role for all domains", key).into());
+        return Err(failure!(Forbidden, "role-too-low", "{key} needs a role for all domains", key).into());
     };
     let is_flag = current["value"] == "true" || current["value"] == "false";
     let value = value.map(|value| if is_flag { value.to_lowercase() } else { value.to_owned() });
     let is_in_file = current["source"] == "file";
     if is_in_file && current["value"].as_str() != value.as_deref() {
-        return Err(Failure::conflict(format!("{key} is set in the configuration file, which takes precedence")));
+        let notice = notice!("setting-in-file", "{key} is set in the configuration file, which takes precedence", key);
+        return Err(Failure::conflict(notice));
     }
     Ok((!is_in_file).then(|| json!({ "domain": domain, "key": key, "value": value })))
 }

@@ -9,6 +9,7 @@ use super::call::{CONCURRENT_COMMANDS, Call, items, localpart, required, strings
 use super::failure::{Failure, Outcome};
 use super::services::{self, requested_room, room_address};
 use crate::command_registry::text_of;
+use crate::command_registry::validation::unknown_choice;
 use crate::error::{Result, none_if_not_found};
 use crate::types::matches;
 
@@ -70,7 +71,7 @@ async fn exists(call: &Call, room: &str) -> Result<bool> {
 
 pub(super) async fn show(call: &Call) -> Outcome<Value> {
     let room = requested_room(call)?;
-    let row = find(call, &room).await?.ok_or_else(|| not_found!("?", "there is no room {room}", room))?;
+    let row = find(call, &room).await?.ok_or_else(|| not_found!("room-not-found", "there is no room {room}", room))?;
     Ok(details(call, &row).await?)
 }
 
@@ -94,13 +95,13 @@ async fn details(call: &Call, row: &Value) -> Result<Value> {
 /// Normalizes a field's value, which must be one of `choices` in any case.
 fn parse_choice(field: &str, value: &str, choices: &[&'static str]) -> Result<&'static str> {
     let choice = choices.iter().copied().find(|choice| choice.eq_ignore_ascii_case(value.trim()));
-    choice.ok_or_else(|| invalid!("?", "{field} must be one of {name}", field, name = choices.join(", ")))
+    choice.ok_or_else(|| unknown_choice(field, &choices.join(", ")))
 }
 
 /// The input of `room.create` or `room.update` for a room entity.
 fn command_input(room: &str, fields: &Value, default_flag: Option<bool>) -> Result<Value> {
     if fields["maxUsers"].as_i64().is_some_and(i64::is_negative) {
-        return Err(invalid!("?", "maxUsers must not be negative; 0 means the service's limit"));
+        return Err(invalid!("number-out-of-range", "maxUsers must not be negative; 0 means the service's limit"));
     }
     let mut input = json!({ "room": room });
     // Clients send an empty list of roles when their caller gives none.
@@ -131,7 +132,7 @@ fn command_input(room: &str, fields: &Value, default_flag: Option<bool>) -> Resu
 async fn save(call: &Call, command: &str, input: Value) -> Result<Value> {
     call.run(command, input).await.map_err(|mut error| {
         for (name, field) in FORM_FIELDS {
-            error.notice = error.notice.clone().reworded(|_| error.to_string().replace(name, field));
+            error.notice = error.notice.reworded(|it| it.replace(name, field));
         }
         error
     })
@@ -182,7 +183,7 @@ pub(super) async fn create_many(call: &Call) -> Outcome<Value> {
 pub(super) async fn update(call: &Call) -> Outcome<()> {
     let (room, fields) = (room_address(call, call.path("roomName"))?, &call.body);
     if required(fields, "roomName").is_ok_and(|name| room_address(call, name).as_ref() != Ok(&room)) {
-        return Err(invalid!("?", "rooms cannot be renamed").into());
+        return Err(invalid!("name-immutable", "rooms cannot be renamed").into());
     }
     if !exists(call, &room).await? {
         return create_room(call, &room, fields).await;

@@ -29,14 +29,16 @@ async fn find(call: &Call, contact: &str) -> Result<Option<Value>> {
 pub(super) async fn add(call: &Call) -> Outcome<()> {
     let contact = bare_jid(required(&call.body, "jid")?)?;
     if find(call, &contact).await?.is_some() {
-        return Err(failure!(Conflict, "?", "{contact} is in the roster already", contact).into());
+        return Err(failure!(Conflict, "contact-exists", "{contact} is in the roster already", contact).into());
     }
     save(call, &contact, &Value::Null).await
 }
 
 pub(super) async fn update(call: &Call) -> Outcome<()> {
     let contact = bare_jid(call.path("rosterJid"))?;
-    let old = find(call, &contact).await?.ok_or_else(|| not_found!("?", "there is no contact {contact}", contact))?;
+    let old = find(call, &contact)
+        .await?
+        .ok_or_else(|| not_found!("contact-not-found", "there is no contact {contact}", contact))?;
     if call.body["subscriptionType"] == REMOVE { delete(call).await } else { save(call, &contact, &old).await }
 }
 
@@ -44,8 +46,10 @@ async fn save(call: &Call, contact: &str, old: &Value) -> Outcome<()> {
     let mut input = json!({ "account": call.account()?, "contact": contact });
     if let Some(number) = call.body["subscriptionType"].as_i64() {
         let state = usize::try_from(number).ok().and_then(|index| SUBSCRIPTION_STATES.get(index));
-        input["subscription"] =
-            json!(state.ok_or_else(|| invalid!("?", "subscriptionType must be 0 to 3, or -1 to remove a contact"))?);
+        input["subscription"] = json!(state.ok_or_else(|| invalid!(
+            "number-out-of-range",
+            "subscriptionType must be 0 to 3, or -1 to remove a contact"
+        ))?);
     }
     for (field, name) in [("nickname", "name"), ("groups", "groups")] {
         input[name] = if call.body[field].is_null() { old[name].clone() } else { call.body[field].clone() };
@@ -57,7 +61,10 @@ async fn save(call: &Call, contact: &str, old: &Value) -> Outcome<()> {
 pub(super) async fn delete(call: &Call) -> Outcome<()> {
     let contact = bare_jid(call.path("rosterJid"))?;
     if find(call, &contact).await?.is_none() {
-        return Err(Failure::new(ITEM_NOT_FOUND, not_found!("?", "there is no contact {contact}", contact)));
+        return Err(Failure::new(
+            ITEM_NOT_FOUND,
+            not_found!("contact-not-found", "there is no contact {contact}", contact),
+        ));
     }
     match call.run("user.remove-contact", json!({ "account": call.account()?, "contact": contact })).await {
         // A roster refuses to remove a contact only if a shared group provides it.

@@ -46,9 +46,8 @@ pub(super) async fn list(call: &Call) -> Outcome<Value> {
             }
         }
         if logs.len() > LIST_ITEMS_MAX {
-            return Err(
-                invalid!("?", "there are more than {count} entries; lower the limit", count = LIST_ITEMS_MAX).into()
-            );
+            let count = LIST_ITEMS_MAX;
+            return Err(invalid!("list-too-long", "there are more than {count} entries; lower the limit", count).into());
         }
         cursor = page["next"].take();
         if cursor.is_null() {

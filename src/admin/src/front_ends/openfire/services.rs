@@ -32,7 +32,10 @@ fn requested_name(call: &Call) -> &str {
 pub(super) fn requested(call: &Call) -> Outcome<BareJid> {
     let name = requested_name(call);
     find(call, name)?.ok_or_else(|| {
-        Failure::new("MUCServiceNotFoundException", not_found!("?", "there is no room service {name:?}", name))
+        Failure::new(
+            "MUCServiceNotFoundException",
+            not_found!("room-service-not-found", "there is no room service {name:?}", subdomain = name),
+        )
     })
 }
 
@@ -40,7 +43,8 @@ pub(super) fn requested(call: &Call) -> Outcome<BareJid> {
 pub(super) fn room_address(call: &Call, name: &str) -> Result<String> {
     let service = find(call, requested_name(call))?.unwrap_or(address(&call.domain, requested_name(call))?);
     let room = BareJid::parse(&format!("{name}@{service}")).ok().filter(|room| room.domain() == service.as_str());
-    room.map(|room| room.to_string()).ok_or_else(|| invalid!("?", "{name:?} is not a valid room name", name))
+    room.map(|room| room.to_string())
+        .ok_or_else(|| invalid!("room-invalid", "{name:?} is not a valid room name", text = name))
 }
 
 /// The address of the room that the path names, at an existing service.
@@ -60,7 +64,7 @@ pub(super) async fn list(call: &Call) -> Outcome<Value> {
 pub(super) async fn create(call: &Call) -> Outcome<()> {
     let name = required(&call.body, "serviceName")?;
     if find(call, name)?.is_some() {
-        let error = failure!(Conflict, "?", "the room service {name:?} exists already", name);
+        let error = failure!(Conflict, "room-service-exists", "the room service {name:?} exists already", name);
         return Err(Failure::new("AlreadyExistsException", error));
     }
     add(call, name, call.body["description"].as_str(), call.body["hidden"] == true).await

@@ -43,12 +43,14 @@ pub(super) async fn list(call: &Call) -> Outcome<Value> {
 fn property_lines(body: &Value) -> Result<Option<Vec<String>>> {
     let Some(properties) = body["properties"].as_array() else { return Ok(None) };
     let line = |property: &Value| match required(property, "key")? {
-        key if key.contains('=') => Err(invalid!("?", "the property key {key:?} contains an equals sign", key)),
+        key if key.contains('=') => {
+            Err(invalid!("row-name-invalid", "the property key {key:?} contains an equals sign", key))
+        }
         key => Ok(format!("{key}={}", text_of(&property["value"]))),
     };
     let lines = properties.iter().map(line).collect::<Result<Vec<_>>>()?;
     if !is_storable_text(&lines.join("\n")) {
-        return Err(invalid!("?", "properties must be at most 64 KiB"));
+        return Err(invalid!("text-invalid", "properties must be at most 64 KiB"));
     }
     Ok(Some(lines))
 }
@@ -82,7 +84,7 @@ pub(super) async fn update(call: &Call) -> Outcome<()> {
         name => call.account_jid(&format!("{name}@{domain}"))?,
     };
     if new.rsplit('@').next() != Some(domain) {
-        return Err(invalid!("?", "a user cannot move to another domain").into());
+        return Err(invalid!("domain-immutable", "a user cannot move to another domain").into());
     }
     if new != old {
         check_password(call, &old).await?;
@@ -101,7 +103,7 @@ pub(super) async fn check_password(call: &Call, account: &str) -> Result<()> {
         Some(policy) if is_internal && policy.has(INTERNAL_PROVIDER) => {
             policy.passwords.check_usable(&Secret::from(password)).map_err(|cause| ErrorKind::Invalid.because(cause))
         }
-        _ => Err(invalid!("?", "an identity provider manages the password of {account}", account)),
+        _ => Err(invalid!("password-external", "an identity provider manages the password of {account}", account)),
     }
 }
 

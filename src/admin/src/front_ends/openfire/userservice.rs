@@ -10,6 +10,7 @@ use super::failure::Outcome;
 use super::format::xml_text;
 use super::{authentication, groups, memberships, rosters, users};
 use crate::command_registry::is_storable_text;
+use crate::command_registry::validation::unstorable_text;
 use crate::error::{ErrorKind, Result};
 
 pub(super) async fn handle(call: PublicCall) -> Response {
@@ -53,7 +54,7 @@ fn group_names(call: &Call) -> Vec<String> {
 fn convert_parameters(call: &mut Call) -> Result<()> {
     let query = &call.query;
     if !query.0.iter().all(|(_, value)| is_storable_text(value)) {
-        return Err(invalid!("?", "a parameter must be at most 64 KiB, without control characters"));
+        return Err(unstorable_text("a parameter"));
     }
     let username = escape_username(query.raw("username").unwrap_or_default());
     let contact = query.raw("item_jid").unwrap_or_default();
@@ -65,7 +66,7 @@ fn convert_parameters(call: &mut Call) -> Result<()> {
         "email": query.raw("email"),
         "jid": contact,
         "nickname": query.raw("name").unwrap_or_default(),
-        "subscriptionType": subscription.map_err(|_| invalid!("?", "subscription must be a number"))?,
+        "subscriptionType": subscription.map_err(|_| invalid!("field-not-integer", "subscription must be a number"))?,
         "groups": group_names(call),
     });
     call.path_parameters = vec![("username", username), ("rosterJid", contact.to_owned())];
@@ -88,7 +89,7 @@ async fn run(PublicCall { admin, client, query }: PublicCall) -> Outcome<Element
         "add_roster" => rosters::add(call).await?,
         "update_roster" => rosters::update(call).await?,
         "delete_roster" => rosters::delete(call).await?,
-        _ => return Err(invalid!("?", "the type is unknown").into()),
+        _ => return Err(invalid!("command-not-found", "the type is unknown").into()),
     }
     Ok(success())
 }

@@ -120,7 +120,7 @@ impl Execution<'_> {
         let given = [self.field_values("accountjids"), self.field_values("accountjid")]
             .into_iter()
             .find(|values| !values.is_empty());
-        given.ok_or_else(|| invalid!("?", "specify an account"))
+        given.ok_or_else(|| invalid!("account-required", "specify an account"))
     }
 
     async fn setting(&self, key: &str) -> Result<String> {
@@ -244,7 +244,7 @@ impl Execution<'_> {
                     .field_text("password-verify")
                     .is_some_and(|repeated| Some(repeated) != self.field_text("password")) =>
             {
-                return Err(invalid!("?", "the two passwords differ"));
+                return Err(invalid!("passwords-differ", "the two passwords differ"));
             }
             "add-user" => {
                 let name = [self.field_text("given_name"), self.field_text("surname")]
@@ -304,7 +304,7 @@ impl Execution<'_> {
         let delay = self
             .field_text("delay")
             .map_or(Ok(0), |text| text.parse::<u16>())
-            .map_err(|_| invalid!("?", "the delay must be a number of seconds"))?;
+            .map_err(|_| invalid!("field-not-integer", "the delay must be a number of seconds"))?;
         if let Some(body) = self.field_text("announcement") {
             self.run_command("message.broadcast", json!({ "body": body })).await?;
         }

@@ -6,7 +6,7 @@ use std::sync::{Arc, OnceLock, Weak};
 
 use async_trait::async_trait;
 use vesta_common::pool::{Budget, Pool};
-use vesta_engine::admin_requests;
+use vesta_engine::admin_requests::Respond;
 use vesta_engine::hooks::{Context, DeferredIq, DiscoNodes, Hooks, IqAnswer, IqRequest, Scope};
 use vesta_engine::module::{Module, Spec};
 use vesta_xmpp::payload::command::{Action, Command, Status};
@@ -122,9 +122,9 @@ impl DeferredIq for ServiceAdministration {
                 Ok(answer) => Some(stanza.result(Some(&answer))),
                 Err(error) => stanza.error(&error.into()),
             };
-            let respond = Element::new(admin_requests::NAMESPACE, "respond")
-                .with_children(response.and_then(|it| it.to_element().ok()));
-            if let Err(error) = admin.exchange(&account, true, respond).await {
+            if let Some(response) = response.and_then(|it| it.to_element().ok())
+                && let Err(error) = admin.request(&account, Respond { response }).await
+            {
                 tracing::debug!(%account, %error, "cannot answer an ad-hoc command");
             }
             drop(permit);
@@ -139,10 +139,10 @@ async fn execute(
     stanza: &Envelope,
     command: &Command,
 ) -> Result<Element, Error> {
-    let forbidden = || failure!(Forbidden, "?", "your role does not allow this command");
+    let forbidden = || failure!(Forbidden, "role-too-low", "your role does not allow this command");
     let caller = admin.caller_for_account(account, FRONT_END_NAME).await?.ok_or_else(forbidden)?;
     let definition = COMMANDS.iter().find(|it| command_name(&command.node) == Some(it.name));
-    let definition = definition.ok_or_else(|| not_found!("?", "there is no such command"))?;
+    let definition = definition.ok_or_else(|| not_found!("command-not-found", "there is no such command"))?;
     permitted_commands(&caller).find(|(name, _)| *name == definition.name).ok_or_else(forbidden)?;
     let domain = stanza.to.as_ref().map_or(account.domain(), |to| to.domain());
     let submitted = command.form.as_ref().filter(|form| form.kind == FormKind::Submit);
