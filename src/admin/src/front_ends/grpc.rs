@@ -15,7 +15,7 @@ use vesta_wire::administration::{
 };
 use vesta_xmpp::{BareJid, Element};
 
-use crate::command_registry::{Caller, Input};
+use crate::command_registry::{Caller, Input, router_stopping};
 use crate::services::audit;
 use crate::state::Admin;
 
@@ -56,7 +56,7 @@ impl Service {
             } else {
                 entry.as_mut().await;
                 if let Some(Err(error)) = entry.as_mut().output_mut() {
-                    return drop(sender.send(Err(AdministrationError::Unavailable(error.to_string().into()))));
+                    return drop(sender.send(Err(AdministrationError::Unavailable(error.notice.clone()))));
                 }
             }
             let outcome = action.await;
@@ -72,7 +72,7 @@ impl Service {
             drop(sender.send(outcome));
             finish.await;
         });
-        outcome.await.map_err(|_| AdministrationError::Unavailable("the router is stopping".into()))?
+        outcome.await.map_err(|_| AdministrationError::Unavailable(router_stopping().notice))?
     }
 }
 
@@ -134,6 +134,7 @@ impl Administration for Service {
     async fn run_json_command(&self, request: Bytes) -> Result<Bytes> {
         let request: Request =
             serde_json::from_slice(&request).map_err(|error| AdministrationError::Invalid(error.to_string().into()))?;
-        Ok(json!(self.0.call(&Caller::ctl(), &request.command, request.input).await).to_string().into())
+        let outcome = self.0.call_with_json(&Caller::ctl(), &request.command, request.input.into()).await;
+        Ok(json!(outcome).to_string().into())
     }
 }

@@ -3,6 +3,8 @@
 use std::path::Path;
 use std::process::ExitCode;
 
+use vesta_management::coded::{Error, ErrorKind};
+
 use super::output;
 use crate::compose::ComposeError;
 use crate::config::ConfigError;
@@ -38,7 +40,7 @@ pub enum Failure {
     Administration(#[from] vesta_wire::administration::AdministrationError),
     /// The server refused an administration command.
     #[error(transparent)]
-    Refused(#[from] vesta_admin::Error),
+    Refused(#[from] Error),
     /// A call to the Kubernetes API has failed.
     #[error(transparent)]
     Kubernetes(#[from] crate::kubernetes::ApiError),
@@ -59,14 +61,20 @@ pub enum Failure {
     Interrupted,
 }
 
+impl From<vesta_admin::Error> for Failure {
+    fn from(error: vesta_admin::Error) -> Self {
+        Self::Refused(error.into())
+    }
+}
+
 impl Failure {
     /// Prints the failure to standard error as one line. A parser's multi-line report on the operator's own input keeps its layout.
     pub(crate) fn print(&self) {
         let has_layout = match self {
             Failure::Config(_) | Failure::Compose(ComposeError::Config(_)) => true,
             // The reports of the TOML and regular expression parsers, on a setting or a rule.
-            Failure::Refused(vesta_admin::Error { kind: vesta_admin::ErrorKind::Invalid, detail }) => {
-                detail.ends_with("`\n") || detail.contains("regex parse error:\n")
+            Failure::Refused(Error { kind: ErrorKind::Invalid, notice }) => {
+                notice.english().ends_with("`\n") || notice.english().contains("regex parse error:\n")
             }
             _ => false,
         };
@@ -80,9 +88,7 @@ impl Failure {
             Failure::Config(_) | Failure::Compose(ComposeError::Setting { .. } | ComposeError::Config(_)) => {
                 ExitCode::from(78)
             }
-            Failure::Usage(_) | Failure::Refused(vesta_admin::Error { kind: vesta_admin::ErrorKind::Invalid, .. }) => {
-                ExitCode::from(64)
-            }
+            Failure::Usage(_) | Failure::Refused(Error { kind: ErrorKind::Invalid, .. }) => ExitCode::from(64),
             _ => ExitCode::FAILURE,
         }
     }

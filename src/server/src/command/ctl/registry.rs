@@ -179,7 +179,7 @@ pub(super) async fn call(
 ) -> Result<Value, Failure> {
     let answer = send_command(server, name, input).await?;
     if let Some(error) = answer.as_ref().err().filter(|_| is_json) {
-        output::print_json(&json!({ "error": error }));
+        output::print_json(&json!({ "error": { "kind": error.kind, "detail": error.to_string() } }));
     }
     Ok(answer?)
 }

@@ -5,11 +5,10 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use vesta_admin::grpc::Request;
 use vesta_admin::registry::{Input, command, text_of};
-use vesta_admin::{Error, ErrorKind};
-use vesta_wire::administration::Administration;
+use vesta_management::coded::{Error, ErrorKind};
+use vesta_wire::administration::{Administration, notice_from_text};
 use vesta_wire::grpc::AdministrationClient;
 use vesta_xmpp::BareJid;
-use vesta_xmpp::stanza_error::Condition;
 
 use crate::command::common::{Failure, output};
 
@@ -20,17 +19,22 @@ pub(super) async fn send_command(
     input: Input,
 ) -> Result<Result<Value, Error>, Failure> {
     let request = json!(Request { command: name.into(), input }).to_string();
-    serde_json::from_slice(&with_wait_notice(server.run_json_command(request.into())).await?)
-        .map_err(|error| Failure::Unreachable(format!("cannot read the server's answer: {error}")))
+    let reply = with_wait_notice(server.run_json_command(request.into())).await?;
+    let outcome: Result<Value, Error> = serde_json::from_slice(&reply)
+        .map_err(|error| Failure::Unreachable(format!("cannot read the server's answer: {error}")))?;
+    Ok(outcome.map_err(|error| match error.notice.code() {
+        Some(_) => error,
+        None => error.kind.because(notice_from_text(error.notice.english())),
+    }))
 }
 
 /// Runs an administration command with a JSON object as its input, and returns its result.
 pub(super) async fn call_command(server: &AdministrationClient, name: &str, input: Value) -> Result<Value, Failure> {
     // These subcommands exit with 1, not 64, if a room, group or node has refused a value.
-    let is_refusal = |error: &Error| error.detail.split(':').next().and_then(Condition::from_name).is_some();
+    let is_refusal = |error: &Error| error.notice.argument("condition").is_some();
     send_command(server, name, input.as_object().cloned().unwrap_or_default()).await?.map_err(|error| {
         match error.kind {
-            ErrorKind::Invalid if is_refusal(&error) => Failure::Unreachable(error.detail),
+            ErrorKind::Invalid if is_refusal(&error) => Failure::Unreachable(error.to_string()),
             _ => error.into(),
         }
     })

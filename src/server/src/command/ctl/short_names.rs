@@ -10,7 +10,7 @@ use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Command, FromArgMatches};
 use serde_json::json;
 use vesta_admin::registry::{self, text_of};
-use vesta_admin::{Error, ErrorKind};
+use vesta_management::coded::{Error, ErrorKind};
 use vesta_wire::grpc::AdministrationClient;
 
 use super::options::Options;
