@@ -11,6 +11,7 @@ mod clients;
 mod contacts;
 mod databases;
 mod disks;
+mod error_codes;
 mod faults;
 mod federation;
 mod first_events;

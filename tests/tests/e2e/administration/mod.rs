@@ -31,7 +31,7 @@ use crate::fixtures::ctl_json;
 
 const OTHER_DOMAIN: &str = "other.example";
 
-fn server_options(overrides: &str) -> Options {
+pub fn server_options(overrides: &str) -> Options {
     Options {
         hosts: vec![OTHER_DOMAIN.into()],
         ..Options::with_overrides(&format!("console.http = '127.0.0.1:0'\n{overrides}"))

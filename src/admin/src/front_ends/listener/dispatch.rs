@@ -14,7 +14,7 @@ use tower::ServiceExt;
 use vesta_common::client_address::{from_forwarded_for, is_in_ranges};
 
 use super::admission::{Admission, ConnectionSlot};
-use crate::error::ErrorKind;
+use crate::error::Error;
 use crate::front_ends::request::ClientAddress;
 use crate::front_ends::{console, openfire, rest};
 use crate::state::Admin;
@@ -66,20 +66,22 @@ impl Dispatcher {
         let client = from_forwarded_for(peer, hops, |hop| self.is_trusted_proxy(hop));
         if !self.admin.limits.admits(client) {
             let reason = "console.allowed_networks or console.blocked_networks excludes this address";
-            return refusal_response(ErrorKind::Forbidden, reason);
+            return refusal_response(failure!(Forbidden, "client-not-allowed", "{reason}"));
         }
         if self.admin.is_banned(client) && !is_ban_route(request.uri().path()) {
-            return refusal_response(ErrorKind::Forbidden, "this address is banned");
+            return refusal_response(failure!(Forbidden, "client-banned", "this address is banned"));
         }
         let admitted =
             if self.is_trusted_proxy(peer) { self.admission.admit_forwarded_request(client) } else { Ok(None) };
         let Ok(slot) = admitted else {
-            return refusal_response(ErrorKind::Throttled, "this address has too many requests in progress");
+            let error = failure!(Throttled, "client-throttled", "this address has too many requests in progress");
+            return refusal_response(error);
         };
         request.extensions_mut().insert(ClientAddress(client));
         match tokio::time::timeout(REQUEST_TIMEOUT, self.routes.clone().oneshot(request.map(Body::new))).await {
             Ok(Ok(response)) => response.map(|body| hold_slot_until_sent(slot, body)),
-            Err(_) => StatusCode::REQUEST_TIMEOUT.into_response(),
+            Err(_) => failure!(Unavailable, "request-timed-out", "the request took too long")
+                .into_response_with(StatusCode::REQUEST_TIMEOUT),
         }
     }
 }
@@ -90,8 +92,8 @@ fn is_ban_route(path: &str) -> bool {
     path.strip_prefix("/api/v1/bans").is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
 }
 
-fn refusal_response(kind: ErrorKind, reason: &str) -> Response {
-    ([(header::CONNECTION, "close")], kind.because(reason)).into_response()
+fn refusal_response(error: Error) -> Response {
+    ([(header::CONNECTION, "close")], error).into_response()
 }
 
 /// Keeps the request counted against its client's connection limit until the response body is sent, which takes hours for server-sent

@@ -10,8 +10,9 @@ use axum::http::{HeaderMap, Method, StatusCode};
 use axum::response::IntoResponse;
 use axum::routing::{MethodFilter, any, get, on};
 use axum::{Json, Router};
+use serde::Deserialize;
 use serde_json::Value;
-use vesta_management::front_ends::problem_response;
+use vesta_notice::{Notice, in_english};
 
 use super::request::{credentials, parse_urlencoded, read_body};
 use crate::command_registry::{Command, Input, text_of};
@@ -34,8 +35,11 @@ pub(crate) fn routes() -> Router<Arc<Admin>> {
         };
         routes = routes.route(command.path, on(method.expect("commands use standard methods"), handler));
     }
-    let wrong_method = async || problem_response(StatusCode::METHOD_NOT_ALLOWED, "this path does not take that method");
-    let unknown = any(async || not_found!("?", "there is no such route; see /api/v1/openapi.json"));
+    let wrong_method = async || {
+        invalid!("method-not-allowed", "this path does not take that method")
+            .into_response_with(StatusCode::METHOD_NOT_ALLOWED)
+    };
+    let unknown = any(async || not_found!("route-not-found", "there is no such route; see /api/v1/openapi.json"));
     Router::new().nest(BASE_PATH, routes.method_not_allowed_fallback(wrong_method).fallback(unknown))
 }
 
@@ -50,31 +54,42 @@ async fn handle_command_request(
     let mut input = match read_body(content).await? {
         bytes if bytes.is_empty() => Input::new(),
         bytes => serde_json::from_slice(&bytes)
-            .map_err(|error| invalid!("?", "the body is not a JSON object: {error}", error))?,
+            .map_err(|cause| invalid!("json-invalid", "the body is not a JSON object: {cause}", cause))?,
     };
     input.extend(command.input_from_text(parse_urlencoded(head.uri.query().unwrap_or_default().as_bytes())));
-    for (name, value) in command.input_from_text(&path.map_err(|_| invalid!("?", "the path is not UTF-8"))?) {
+    for (name, value) in
+        command.input_from_text(&path.map_err(|_| invalid!("request-not-utf8", "the path is not UTF-8"))?)
+    {
         let differs =
             |other: &Value| !other.is_null() && text_of(other).to_lowercase() != text_of(&value).to_lowercase();
         // Only `.update` commands refuse a body field that differs from the same parameter in the URL path. Routes from earlier releases
         // ignore the body's value.
         if command.name.ends_with(".update") && input.get(&name).is_some_and(differs) {
-            return Err(invalid!("?", "{name} differs from the path, and cannot be changed", name));
+            return Err(invalid!("path-differs", "{name} differs from the path, and cannot be changed", name).at(&name));
         }
         input.insert(name, value);
     }
     add_header_fields(command, &head.headers, &mut input)?;
-    admin.run(&caller, command.name, input).await
+    let mut output = admin.run(&caller, command.name, input).await?;
+    if openapi::gains_code(command)
+        && let Ok(message) = Notice::deserialize(&output["message"])
+    {
+        output["code"] = message.code().unwrap_or("done").into();
+    }
+    Ok(in_english(output))
 }
 
 /// Adds the fields that a header carries. A header's value may be in double quotes, as a string of RFC 8941 is.
 fn add_header_fields(command: &Command, headers: &HeaderMap, input: &mut Input) -> Result<()> {
     for (name, header) in command.inputs.iter().filter_map(|field| Some((&field.name, field.header()?))) {
         for value in headers.get_all(header) {
-            let text = str::from_utf8(value.as_bytes()).map_err(|_| invalid!("?", "{header} is not UTF-8", header))?;
+            let text = str::from_utf8(value.as_bytes())
+                .map_err(|_| invalid!("request-not-utf8", "{header} is not UTF-8").at(name))?;
             let text = text.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')).unwrap_or(text);
             if input.insert(name.clone(), text.into()).is_some_and(|other| !other.is_null() && other != text) {
-                return Err(invalid!("?", "the request has different values for {header} or {name}", header, name));
+                let error =
+                    invalid!("header-differs", "the request has different values for {header} or {name}", header);
+                return Err(error.at(name));
             }
         }
     }

@@ -14,8 +14,13 @@ pub(super) fn openapi_document() -> Value {
     let text = json!({ "type": "string" });
     let problem = json!({
         "type": "object",
-        "required": ["title", "status", "detail"],
-        "properties": { "type": text, "title": text, "status": { "type": "integer" }, "detail": text },
+        "required": ["title", "status", "detail", "code", "field", "arguments"],
+        "properties": {
+            "type": text, "title": text, "status": { "type": "integer" }, "detail": text,
+            "code": { "type": "string", "description": "The error's stable name, such as account-not-found." },
+            "field": { "type": ["string", "null"], "description": "The input field that the error is about." },
+            "arguments": { "type": "object", "additionalProperties": text, "description": "The error's values, by name." },
+        },
     });
     json!({
         "openapi": "3.1.0",
@@ -33,6 +38,12 @@ pub(super) fn openapi_document() -> Value {
             },
         },
     })
+}
+
+/// Whether REST adds the `code` of the output's `message`. An extension's own field of that name takes precedence.
+pub(super) fn gains_code(command: &Command) -> bool {
+    let has_field = |name| command.outputs.iter().any(|field| field.name == name);
+    !command.is_list && has_field("message") && !has_field("code")
 }
 
 fn openapi_operation(command: &Command) -> Value {
@@ -62,6 +73,10 @@ fn openapi_operation(command: &Command) -> Value {
             "default": { "$ref": "#/components/responses/Problem" },
         },
     });
+    if gains_code(command) {
+        operation["responses"]["200"]["content"]["application/json"]["schema"]["properties"]["code"] =
+            json!({ "type": "string", "description": "The message's stable name." });
+    }
     if command.download.is_some() {
         operation["responses"]["200"]["content"] = json!({ "application/zip": {} });
     }
