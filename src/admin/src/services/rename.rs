@@ -15,7 +15,7 @@ use vesta_engine::rename::{PendingRename, Rename, RenameStep};
 use vesta_engine::{Store, admin_requests};
 use vesta_management::CommandContext;
 use vesta_storage::traces::MessageCursor;
-use vesta_xmpp::{BareJid, Element};
+use vesta_xmpp::BareJid;
 
 use crate::command_registry::Catalog;
 use crate::error::{Error, Result};
@@ -121,7 +121,7 @@ async fn update_holders(admin: &Admin, call: &CommandContext, rename: &Rename) -
 }
 
 pub(crate) async fn finish_removal(admin: &Admin, name: &BareJid) -> Result<()> {
-    admin.exchange(name, true, Element::new(admin_requests::NAMESPACE, "finish-removal")).await.map(drop)
+    admin.request(name, admin_requests::FinishRemoval {}).await
 }
 
 /// Completes the renames of this router's accounts that have been pending for a whole interval. Runs until the router stops.

@@ -8,6 +8,7 @@ use vesta_engine::shard_request::{Encoded, ShardRequest};
 use vesta_router::router::Router;
 use vesta_storage::SqlStore;
 use vesta_wire::administration::{AccountAction, AccountCommand, Administration, CommandOutcome};
+use vesta_xmpp::payload::roster::{Item, Roster};
 use vesta_xmpp::{BareJid, Element, Jid, Secret};
 
 use super::configuration::Configuration;
@@ -82,13 +83,8 @@ impl Admin {
     /// The virtual hosts that have enabled the authentication provider `provider`.
     pub(crate) fn hosts_with_provider(&self, provider: &str) -> Vec<String> {
         let engine = self.router.engine();
-        engine
-            .settings()
-            .logins
-            .iter()
-            .filter(|(_, policy)| policy.has(provider))
-            .map(|(host, _)| host.clone())
-            .collect()
+        let logins = engine.settings().logins.iter();
+        logins.filter(|(_, policy)| policy.has(provider)).map(|(host, _)| host.clone()).collect()
     }
 
     pub(crate) fn identity_settings(&self, host: &str) -> Result<super::configuration::IdentitySettings> {
@@ -132,6 +128,12 @@ impl Admin {
         let (is_set, payload) = request.to_iq();
         let response = self.exchange(to, is_set, payload).await?;
         Encoded::decode(&response).ok_or_else(|| unreadable_response(response.name()))
+    }
+
+    /// Adds, changes or removes a contact, as if the account's owner had done so.
+    pub(crate) async fn set_roster_item(&self, account: &BareJid, item: Item) -> Result<()> {
+        let query = Roster { version: None, items: vec![item] }.to_element();
+        self.request(account, admin_requests::SetAsOwner { query }).await
     }
 
     /// Sends a message from a virtual host.

@@ -3,13 +3,12 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use vesta_engine::Store;
-use vesta_engine::admin_requests::NAMESPACE;
+use vesta_engine::admin_requests::SetProvider;
 use vesta_engine::login::{INTERNAL_PROVIDER, RevocationCause};
 use vesta_modules::xep0054_vcard::commands as profiles;
 use vesta_modules::xep0054_vcard::commands::Profile;
 use vesta_storage::administration::users::StoredUser;
 use vesta_wire::administration::AccountAction;
-use vesta_xmpp::Element;
 
 use crate::command_registry::Role::{self, Administrator, UserManager, Viewer};
 use crate::command_registry::{Call, Effect, Grant, Registry};
@@ -337,12 +336,11 @@ async fn set_provider(call: Call, NewProvider { account, provider, password }: N
     }
     let password = match (provider, password) {
         (INTERNAL_PROVIDER, None) => return Err(invalid!("?", "an internal account needs a new password")),
-        (INTERNAL_PROVIDER, Some(password)) => vesta_xmpp::sasl::encode_base64(password.expose()),
-        (_, None) => String::new(),
+        (INTERNAL_PROVIDER, Some(password)) => password.0,
+        (_, None) => "".into(),
         (_, Some(_)) => return Err(invalid!("?", "{provider} manages the password, so leave it out", provider)),
     };
-    let request = Element::new(NAMESPACE, "set-provider").with("provider", provider).with_text(password);
-    call.exchange(&account, true, request).await?;
+    call.request(&account, SetProvider { provider: provider.into(), password }).await?;
     // Revoke the roles that came from the previous provider's groups.
     call.store.set_sso_role(&account, None).await?;
     if call.store.roles(Some(&account), "").await?.iter().any(|(.., source)| !source.is_empty() && source != provider) {

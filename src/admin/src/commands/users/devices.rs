@@ -2,12 +2,11 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use vesta_engine::admin_requests::NAMESPACE;
-use vesta_xmpp::Element;
+use vesta_engine::admin_requests::{DeviceSummary, ListDevices, RevokeDevice};
 
 use crate::command_registry::Role::{UserManager, Viewer};
 use crate::command_registry::{Call, Registry};
-use crate::commands::common::{attribute_or_empty, require_account};
+use crate::commands::common::require_account;
 use crate::error::{Result, none_if_not_found};
 use crate::types::{Account, Done, OneAccount, Page, Time};
 
@@ -32,15 +31,12 @@ struct Client {
 
 async fn list_devices(call: Call, OneAccount { account }: OneAccount) -> Result<Page<Client>> {
     require_account(&call, &account).await?;
-    let client = |it: &Element| {
-        let [id, software, device, provider] =
-            ["id", "software", "name", "provider"].map(|name| attribute_or_empty(it, name));
-        let [connected, has_token] = ["connected", "token"].map(|name| it.attribute(name) == Some("true"));
-        let [first_seen, last_seen] =
-            ["first", "last"].map(|name| Time(attribute_or_empty(it, name).parse().unwrap_or(0)));
-        Client { id, software, device, connected, has_token, provider, first_seen, last_seen }
-    };
-    Ok(call.exchange(&account, false, Element::new(NAMESPACE, "devices")).await?.children().map(client).collect())
+    let client =
+        |DeviceSummary { id, software, name: device, provider, first_seen, last_seen, connected, has_token }| {
+            let (first_seen, last_seen) = (Time(first_seen.0), Time(last_seen.0));
+            Client { id, software, device, connected, has_token, provider, first_seen, last_seen }
+        };
+    Ok(call.request(&account, ListDevices {}).await?.devices.into_iter().map(client).collect())
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -52,8 +48,7 @@ struct OneClient {
 }
 
 async fn revoke_device(call: Call, OneClient { account, id }: OneClient) -> Result<Done> {
-    let revoked =
-        none_if_not_found(call.exchange(&account, true, Element::new(NAMESPACE, "revoke").with("id", &id)).await)?;
+    let revoked = none_if_not_found(call.request(&account, RevokeDevice { id: id.clone() }).await)?;
     revoked.ok_or_else(|| not_found!("?", "there is no device {id:?} of {account}", id, account))?;
     done!("?", "Revoked the device {id}.", id)
 }

@@ -2,13 +2,13 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use vesta_engine::admin_requests;
-use vesta_engine::admin_requests::{GetAsOwner, SetAsOwner};
-use vesta_xmpp::{Element, ns};
+use vesta_engine::admin_requests::{GetAsOwner, SetSubscription};
+use vesta_engine::shard_request::Scalar;
+use vesta_xmpp::payload::roster::{Item, Roster, Subscription};
 
 use crate::command_registry::Role::UserManager;
 use crate::command_registry::{Call, Registry};
-use crate::commands::common::{attribute_or_empty, require_account};
+use crate::commands::common::require_account;
 use crate::error::Result;
 use crate::types::{Account, Address, Done, Listing, Page};
 
@@ -54,12 +54,9 @@ struct Contact {
 
 async fn list_contacts(call: Call, RosterSearch { account, listing }: RosterSearch) -> Result<Page<Contact>> {
     require_account(&call, &account).await?;
-    let roster = call.request(&account, GetAsOwner { query: Element::new(ns::ROSTER, "query") }).await?;
-    let contacts = roster.children().map(|item| Contact {
-        contact: attribute_or_empty(item, "jid"),
-        name: item.attribute("name").map(str::to_owned),
-        subscription: item.attribute("subscription").unwrap_or("none").into(),
-        groups: item.children().map(Element::text).collect(),
+    let roster = call.request(&account, GetAsOwner { query: Roster::default().to_element() }).await?;
+    let contacts = Roster::parse(&roster)?.items.into_iter().map(|Item { jid, name, subscription, groups, .. }| {
+        Contact { contact: jid.to_string(), name, subscription: subscription.name().into(), groups }
     });
     let is_match = |it: &Contact| [&it.contact].into_iter().chain(&it.name).any(|text| listing.matches_search(text));
     listing.sorted_page(contacts.filter(is_match), |it| it.contact.clone())
@@ -87,26 +84,18 @@ struct NewContact {
     groups: Vec<String>,
 }
 
-async fn change_roster(call: &Call, OneContact { account, contact }: &OneContact, item: Element) -> Result<()> {
-    let query = Element::new(ns::ROSTER, "query").with_child(item.with("jid", contact.as_str()));
-    call.request(account, SetAsOwner { query }).await
-}
-
 async fn set_contact(call: Call, NewContact { target, name, subscription, groups }: NewContact) -> Result<Done> {
-    if subscription.as_deref().is_some_and(|it| !["none", "to", "from", "both"].contains(&it)) {
-        return Err(invalid!("?", "subscription must be none, to, from or both"));
+    let OneContact { account, contact } = target;
+    let subscription: Option<_> = Scalar::from_text(subscription.as_deref())
+        .ok_or_else(|| invalid!("?", "subscription must be none, to, from or both"))?;
+    call.set_roster_item(&account, Item { name, groups, ..Item::new(contact.0.clone()) }).await?;
+    if let Some(subscription) = subscription {
+        call.request(&account, SetSubscription { contact: contact.0.clone(), subscription }).await?;
     }
-    let groups = groups.into_iter().map(|group| Element::new(ns::ROSTER, "group").with_text(group));
-    change_roster(&call, &target, Element::new(ns::ROSTER, "item").with_optional("name", name).with_children(groups))
-        .await?;
-    if let Some(value) = subscription {
-        let request = Element::new(admin_requests::NAMESPACE, "subscription").with("jid", target.contact.as_str());
-        call.exchange(&target.account, true, request.with("value", value)).await?;
-    }
-    done!("?", "Saved the contact {contact}.", contact = target.contact)
+    done!("?", "Saved the contact {contact}.", contact)
 }
 
-async fn remove_contact(call: Call, target: OneContact) -> Result<Done> {
-    change_roster(&call, &target, Element::new(ns::ROSTER, "item").with("subscription", "remove")).await?;
-    done!("?", "Removed the contact {contact}.", contact = target.contact)
+async fn remove_contact(call: Call, OneContact { account, contact }: OneContact) -> Result<Done> {
+    call.set_roster_item(&account, Item { subscription: Subscription::Remove, ..Item::new(contact.0.clone()) }).await?;
+    done!("?", "Removed the contact {contact}.", contact)
 }

@@ -3,6 +3,7 @@
 use std::net::IpAddr;
 
 use vesta_common::logins::LoginOutcome;
+use vesta_engine::admin_requests::Provision;
 use vesta_engine::login::{CredentialGeneration, DirectoryLookup, Identity, Outcome};
 use vesta_engine::store::Verifier;
 use vesta_engine::{Store, verify_password};
@@ -119,13 +120,12 @@ impl Admin {
         if let Some(DirectoryLookup { outcome: Outcome::Accepted(Some(listed)), .. }) = lookup {
             // A conflict means that the LDAP directory does not own the account. Ignore it, because the provider that authenticated this
             // login may still be allowed to open the account.
-            match self.exchange(account, true, listed.to_request()).await {
+            match self.request(account, Provision(listed, None)).await {
                 Err(error) if error.kind != ErrorKind::Conflict => return Err(error),
                 _ => {}
             }
         }
-        let request = lookup.iter().fold(identity.to_request(), |request, lookup| lookup.add_to(request));
-        self.exchange(account, true, request).await.map_err(|error| match error.kind {
+        self.request(account, Provision(identity, lookup)).await.map_err(|error| match error.kind {
             ErrorKind::Conflict => {
                 let reason = error.notice.argument("rest").unwrap_or_default();
                 tracing::warn!(%account, provider = identity.provider, reason, "refused a console login; if the account is this user's, run `vesta ctl user set-provider`");

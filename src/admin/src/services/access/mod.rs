@@ -10,9 +10,10 @@ pub(crate) mod tokens;
 pub(crate) mod user_tokens;
 
 use vesta_engine::Store;
+use vesta_engine::admin_requests::Revoke;
 use vesta_engine::login::{CredentialGeneration, RevocationCause};
 pub use vesta_management::Role;
-use vesta_xmpp::{BareJid, Element};
+use vesta_xmpp::BareJid;
 
 pub use self::first_administrator::FirstAdministrator;
 pub(crate) use self::login::parse_login_name;
@@ -50,8 +51,7 @@ impl Admin {
     /// Increments an account's credential generation, and has its shard leader end the sessions and tokens of earlier generations.
     pub(crate) async fn revoke_logins(&self, account: &BareJid, cause: RevocationCause) -> Result<()> {
         self.store.revoke_derived_credentials(account).await?;
-        let request = Element::new(vesta_engine::admin_requests::NAMESPACE, "revoke").with("cause", cause.name());
-        self.exchange(account, true, request).await.map(drop)
+        self.request(account, Revoke { cause: Some(cause) }).await
     }
 
     /// Increments the database counter `name` and returns its new value. The counter resets after `seconds`.

@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use futures_util::{StreamExt, stream};
-use vesta_engine::admin_requests;
+use vesta_engine::admin_requests::{Disable, Provision};
 use vesta_engine::login::Identity;
 use vesta_identity::ldap::{self, DirectoryListing};
-use vesta_xmpp::{BareJid, Element};
+use vesta_xmpp::BareJid;
 
 use super::state::Report;
 use crate::error::{ErrorKind, Result};
@@ -25,13 +25,8 @@ pub(super) async fn read_accounts(admin: &Admin, host: &str) -> Result<IdentityR
         let page = admin.store.access_by_account(host, after.as_ref(), PAGE_SIZE).await?;
         after = page.get(PAGE_SIZE as usize - 1).map(|(account, _)| account.clone());
         for (account, access) in page {
-            accounts.insert(
-                account,
-                access
-                    .provider_link(ldap::PROVIDER_NAME)
-                    .filter(|_| access.owning_provider() == Some(ldap::PROVIDER_NAME))
-                    .cloned(),
-            );
+            let is_owned = access.owning_provider() == Some(ldap::PROVIDER_NAME);
+            accounts.insert(account, access.provider_link(ldap::PROVIDER_NAME).filter(|_| is_owned).cloned());
         }
         if after.is_none() {
             return Ok(accounts);
@@ -83,10 +78,13 @@ async fn update_account<'a>(
     account: &'a BareJid,
     identity: Option<&Identity>,
 ) -> (&'a BareJid, Result<bool>) {
-    let disable = || Element::new(admin_requests::NAMESPACE, "disable").with("provider", ldap::PROVIDER_NAME);
-    let outcome = match admin.exchange(account, true, identity.map_or_else(disable, Identity::to_request)).await {
-        Ok(_) if identity.is_some() => Ok(true),
-        Ok(_) => {
+    let response = match identity {
+        Some(identity) => admin.request(account, Provision(identity, None)).await,
+        None => admin.request(account, Disable { provider: ldap::PROVIDER_NAME.into() }).await,
+    };
+    let outcome = match response {
+        Ok(()) if identity.is_some() => Ok(true),
+        Ok(()) => {
             tracing::info!(%account, "ended the access of a user who is disabled or missing in the directory");
             Ok(false)
         }
