@@ -6,7 +6,7 @@ use vesta_storage::administration::users::StoredUser;
 use vesta_xmpp::Element;
 
 use crate::command_registry::Call;
-use crate::error::{Result, no_account};
+use crate::error::{Error, ErrorKind, Notice, Result, no_account};
 use crate::types::{Account, Domain};
 
 pub(super) fn attribute_or_empty(element: &Element, name: &str) -> String {
@@ -22,17 +22,21 @@ pub(super) fn domain_or_empty(domain: &Option<Domain>) -> &str {
 /// same table as accounts.
 pub(super) async fn require_account(call: &Call, account: &Account) -> Result<StoredUser> {
     let stored = call.store.user(account).await?;
-    stored.filter(|_| call.require_host(account.domain()).is_ok()).ok_or_else(|| no_account(account))
+    stored.filter(|_| call.require_host(account.domain()).is_ok()).ok_or_else(|| no_account(account).at("account"))
+}
+
+/// Attributes the errors whose code begins with `subject` to an input field, which a shard does not know.
+pub(super) fn attribute_to(field: &str, subject: &str) -> impl Fn(Error) -> Error {
+    move |error| if error.code().starts_with(subject) { error.at(field) } else { error }
 }
 
 /// Refuses a caller whose role is limited to one domain. Identity settings decide where secrets are sent and who gets a role (threat T47).
 pub(super) fn require_all_domains(call: &Call) -> Result<()> {
-    match call.caller.grant.domain {
-        Some(_) => {
-            Err(failure!(Forbidden, "?", "only an administrator of all domains can change or test how users log in"))
-        }
-        None => Ok(()),
-    }
+    let refusal = notice!(
+        "identity-needs-all-domains",
+        "only an administrator of all domains can change or test how users log in"
+    );
+    if call.caller.grant.domain.is_some() { Err(ErrorKind::Forbidden.because(refusal)) } else { Ok(()) }
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -40,15 +44,14 @@ pub(super) struct Step {
     step: usize,
     /// `done`, or `failed`.
     outcome: &'static str,
-    description: String,
+    description: Notice,
 }
 
 impl Step {
     pub(super) fn new((step, outcome): (usize, std::result::Result<String, String>)) -> Self {
-        Self {
-            step,
-            outcome: if outcome.is_ok() { "done" } else { "failed" },
-            description: outcome.unwrap_or_else(|cause| cause),
+        match outcome {
+            Ok(text) => Self { step, outcome: "done", description: text.into() },
+            Err(cause) => Self { step, outcome: "failed", description: cause.into() },
         }
     }
 }

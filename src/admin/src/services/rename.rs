@@ -27,7 +27,7 @@ const DRAIN_INTERVAL: Duration = Duration::from_millis(50);
 const DRAIN_ATTEMPTS: usize = 100;
 
 pub(crate) fn name_taken_error(name: &BareJid) -> Error {
-    failure!(Conflict, "?", "the account {name} exists already", name)
+    failure!(Conflict, "account-exists", "the account {name} exists already").at("new_name")
 }
 
 async fn read_pending(admin: &Admin, rename: &Rename) -> Result<Option<PendingRename>> {
@@ -112,7 +112,9 @@ async fn update_holders(admin: &Admin, call: &CommandContext, rename: &Rename) -
     while !holders.is_empty() {
         for holder in holders {
             let outcome = call.update_renamed_address(&holder, rename).await;
-            outcome.map_err(|error| error.kind.because(format!("{holder}: {error}")))?;
+            outcome.map_err(|error| {
+                error.kind.because(notice!("rename-step-failed", "{holder}: {rest}", holder, rest = error.detail))
+            })?;
             updated.insert(holder);
         }
         holders = &admin.store.holders_of_address(&rename.old, &keys).await? - &updated;

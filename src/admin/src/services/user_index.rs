@@ -45,9 +45,16 @@ pub(crate) async fn update(admin: &Admin, domain: &str, time_limit: Duration) ->
         after.clone_from(&last.account);
         let entries = tokio::task::spawn_blocking(move || Vec::from_iter(stale.into_iter().map(with_profile)))
             .await
-            .map_err(|error| failure!(Unavailable, "?", "cannot read the vCards: {error}", error))?;
+            .map_err(|cause| failure!(Unavailable, "user-index-failed", "cannot read the vCards: {cause}", cause))?;
         admin.store.update_user_entries(&entries).await?;
     }
+}
+
+/// Like [`update`], but fails if entries remain.
+pub(crate) async fn complete(admin: &Admin, domain: &str, time_limit: Duration) -> Result<()> {
+    update(admin, domain, time_limit).await?.then_some(()).ok_or_else(|| {
+        failure!(Unavailable, "user-index-incomplete", "the users' names are still being indexed; try again shortly")
+    })
 }
 
 /// The full names of those accounts that have one. Names are missing if the database fails, so that sessions and occupants can be listed
@@ -58,7 +65,8 @@ pub(crate) async fn names(admin: &Admin, accounts: BTreeSet<&str>) -> BTreeMap<S
     let accounts = Vec::from_iter(accounts);
     for batch in accounts.chunks(LOOKUP_BATCH_SIZE) {
         let outcome = tokio::time::timeout(LOOKUP_TIMEOUT, look_up(admin, batch, indexing_deadline)).await;
-        match outcome.unwrap_or_else(|_| Err(failure!(Unavailable, "?", "the database timed out"))) {
+        let timed_out = |_| Err(failure!(Unavailable, "database-failed", "{rest}", rest = *"the database timed out"));
+        match outcome.unwrap_or_else(timed_out) {
             Ok(found) => names.extend(found),
             Err(error) => {
                 tracing::warn!(%error, "listing users without their full names");

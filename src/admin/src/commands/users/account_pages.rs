@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::recovery::{self, require_access};
 use crate::command_registry::Role::{Administrator, UserManager, Viewer};
 use crate::command_registry::{Call, Registry};
-use crate::error::Result;
+use crate::error::{ErrorKind, Notice, Result};
 use crate::services::access::sso::CALLBACK_PAGE;
 use crate::services::access::user_tokens::ResetOrigin;
 use crate::services::account_pages::link_url;
@@ -36,18 +36,19 @@ struct Link {
 }
 
 async fn create_reset_link(call: Call, OneAccount { account }: OneAccount) -> Result<Link> {
-    let refused = |reason: &str| failure!(Conflict, "?", "cannot create a reset link: {reason}", reason);
+    let refused =
+        |reason: Notice| ErrorKind::Conflict.because(reason.reworded(|it| format!("cannot create a reset link: {it}")));
     let access = require_access(&call, &account).await?;
     if !call.manages_password(&account, &access) {
-        return Err(refused("an identity provider manages the password"));
+        return Err(refused(notice!("reset-link-external", "an identity provider manages the password")));
     }
     if access.is_locked {
-        return Err(refused("the account is locked"));
+        return Err(refused(notice!("reset-link-locked", "the account is locked")));
     }
     let config = &call.account_pages.config;
     let url = call.configuration.account_policy(account.domain()).url;
-    let url =
-        url.ok_or_else(|| refused(if config.is_enabled { "set web.public_url" } else { "set account_pages.enabled" }))?;
+    let key = if config.is_enabled { "web.public_url" } else { "account_pages.enabled" };
+    let url = url.ok_or_else(|| refused(notice!("reset-link-needs-setting", "set {key}", key)))?;
     let (origin, lifetime_ms) =
         (ResetOrigin::Administrator(&call.caller), config.reset_link_lifetime.as_millis() as u64);
     let (secret, expires_at) = call.issue_reset_link(&account, access.generation, origin, lifetime_ms).await?;
@@ -94,13 +95,17 @@ struct TestEmail {
 
 async fn send_test_email(call: Call, TestEmail { recipient }: TestEmail) -> Result<Done> {
     let pages = &call.account_pages;
-    let address = recipient.trim().parse().map_err(|_| invalid!("?", "the recipient is not an email address"))?;
+    let address = recipient
+        .trim()
+        .parse()
+        .map_err(|_| invalid!("mail-recipient-invalid", "the recipient is not an email address").at("recipient"))?;
     let smtp = pages.config.smtp.as_ref();
-    let smtp =
-        smtp.ok_or_else(|| failure!(Conflict, "?", "no mail server is configured; set smtp.host and smtp.from"))?;
+    let smtp = smtp.ok_or_else(|| {
+        failure!(Conflict, "mail-server-unset", "no mail server is configured; set smtp.host and smtp.from")
+    })?;
     let [subject, body] = ["mail-test-email.subject", "mail-test-email"].map(|id| {
         Language::ENGLISH.text(id, &FluentArgs::from_iter([("name", pages.operator_name(&call.config.default_domain))]))
     });
     smtp.send(&address, &subject, &body).await?;
-    done!("?", "The mail server has accepted an email to {address}.", address)
+    done!("mail-test-sent", "The mail server has accepted an email to {address}.", address)
 }

@@ -12,9 +12,9 @@ use vesta_wire::administration::AccountAction;
 
 use crate::command_registry::Role::{self, Administrator, UserManager, Viewer};
 use crate::command_registry::{Call, Effect, Grant, Registry};
-use crate::commands::common::require_account;
+use crate::commands::common::{attribute_to, require_account};
 use crate::commands::connections::sessions;
-use crate::error::Result;
+use crate::error::{ErrorKind, Result};
 use crate::services::peers::session_query::Filter;
 use crate::types::{
     Account, Done, OneAccount, OneDomain, Password, Properties, Saved, Time, mark_fields_unchanged_if_omitted,
@@ -198,19 +198,26 @@ struct NewUser {
 async fn add(call: Call, NewUser { account, password, name, email, locked }: NewUser) -> Result<Saved<Details>> {
     let profile = Profile { name, email, ..Profile::default() };
     if profile != Profile::default() {
-        profiles::check_enabled(&call.to_module_call(), account.domain())?;
+        profiles::check_enabled(&call.to_module_call(), account.domain()).map_err(|error| error.at("name"))?;
     }
-    call.check_may_assign_name(&call.caller, &account).await?;
-    call.run_account_action(&account, AccountAction::Create { password: password.0 }).await?;
+    let allowed = call.check_may_assign_name(&call.caller, &account).await;
+    allowed.map_err(|error| if error.kind == ErrorKind::Forbidden { error.at("account") } else { error })?;
+    let created = call.run_account_action(&account, AccountAction::Create { password: password.0 }).await;
+    created.map_err(attribute_to("account", "domain-"))?;
     if let Err(error) = set_up_account(&call, &account, profile, locked).await {
         call.run_account_action(&account, AccountAction::Remove).await.map_err(|cause| {
-            cause
-                .kind
-                .with_detail(format!("{account} is incomplete ({error}), and could not be removed again: {cause}"))
+            cause.kind.because(notice!(
+                "account-incomplete",
+                "{account} is incomplete ({error}), and could not be removed again: {cause}",
+                account,
+                cause,
+                rest = error.notice
+            ))
         })?;
         return Err(error);
     }
-    Ok(Saved::new(notice!("?", "Created {account}.", account), show_user(call, OneAccount { account }).await?))
+    let message = notice!("account-created", "Created {account}.", account);
+    Ok(Saved::new(message, show_user(call, OneAccount { account }).await?))
 }
 
 async fn set_up_account(call: &Call, account: &Account, profile: Profile, locked: bool) -> Result<()> {
@@ -260,7 +267,8 @@ async fn update(
     if new != old {
         profiles::save_profile(&call.to_module_call(), &account, new).await?;
     }
-    Ok(Saved::new(notice!("?", "Saved {account}.", account), show_user(call, OneAccount { account }).await?))
+    let message = notice!("account-saved", "Saved {account}.", account);
+    Ok(Saved::new(message, show_user(call, OneAccount { account }).await?))
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -273,7 +281,7 @@ struct NewPassword {
 
 async fn set_password(call: Call, NewPassword { account, password }: NewPassword) -> Result<Done> {
     call.run_account_action(&account, AccountAction::SetPassword { password: password.0 }).await?;
-    done!("?", "{account} has a new password.", account)
+    done!("password-changed", "{account} has a new password.", account)
 }
 
 /// A provider that an account can be handed to.
@@ -323,36 +331,37 @@ struct NewProvider {
 async fn set_provider(call: Call, NewProvider { account, provider, password }: NewProvider) -> Result<Done> {
     require_account(&call, &account).await?;
     if call.caller.account.as_ref() == Some(&account) {
-        return Err(invalid!("?", "you cannot change the provider of your own account"));
+        return Err(invalid!("own-provider-change", "you cannot change the provider of your own account"));
     }
-    let provider = provider.name();
-    if !providers_of(&call, account.domain()).contains(&provider) {
-        return Err(invalid!(
-            "?",
-            "{provider} is not among the providers of {domain}",
-            provider,
-            domain = account.domain()
-        ));
+    let (provider, domain) = (provider.name(), account.domain());
+    if !providers_of(&call, domain).contains(&provider) {
+        let error = invalid!("provider-not-enabled", "{provider} is not among the providers of {domain}", domain);
+        return Err(error.at("provider"));
     }
     let password = match (provider, password) {
-        (INTERNAL_PROVIDER, None) => return Err(invalid!("?", "an internal account needs a new password")),
+        (INTERNAL_PROVIDER, None) => {
+            return Err(invalid!("password-required", "an internal account needs a new password").at("password"));
+        }
         (INTERNAL_PROVIDER, Some(password)) => password.0,
         (_, None) => "".into(),
-        (_, Some(_)) => return Err(invalid!("?", "{provider} manages the password, so leave it out", provider)),
+        (_, Some(_)) => {
+            return Err(invalid!("password-unneeded", "{provider} manages the password, so leave it out").at("provider"));
+        }
     };
-    call.request(&account, SetProvider { provider: provider.into(), password }).await?;
+    let request = SetProvider { provider: provider.into(), password };
+    call.request(&account, request).await.map_err(attribute_to("password", "password-"))?;
     // Revoke the roles that came from the previous provider's groups.
     call.store.set_sso_role(&account, None).await?;
     if call.store.roles(Some(&account), "").await?.iter().any(|(.., source)| !source.is_empty() && source != provider) {
         call.store.set_role(&account, None, "").await?;
     }
-    done!("?", "{account} belongs to the provider {provider}.", account, provider)
+    done!("provider-changed", "{account} belongs to the provider {provider}.", account, provider)
 }
 
 async fn set_locked(call: &Call, account: &Account, locked: bool) -> Result<()> {
     if locked {
         if call.caller.account.as_ref() == Some(account) {
-            return Err(invalid!("?", "you cannot lock your own account"));
+            return Err(invalid!("own-account-lock", "you cannot lock your own account"));
         }
         call.store_lock(&call.caller, account).await?;
         call.revoke_logins(account, RevocationCause::Lock).await?;
@@ -370,23 +379,23 @@ async fn set_locked(call: &Call, account: &Account, locked: bool) -> Result<()> 
 async fn lock(call: Call, OneAccount { account }: OneAccount) -> Result<Done> {
     require_account(&call, &account).await?;
     set_locked(&call, &account, true).await?;
-    done!("?", "Locked {account}.", account)
+    done!("account-locked", "Locked {account}.", account)
 }
 
 async fn unlock(call: Call, OneAccount { account }: OneAccount) -> Result<Done> {
     require_account(&call, &account).await?;
     set_locked(&call, &account, false).await?;
-    done!("?", "Unlocked {account}.", account)
+    done!("account-unlocked", "Unlocked {account}.", account)
 }
 
 async fn remove(call: Call, OneAccount { account }: OneAccount) -> Result<Done> {
     // In the console, "select all" includes the viewer.
     if call.caller.front_end == "console" && call.caller.account.as_ref() == Some(&account) {
-        return Err(invalid!("?", "you cannot remove your own account; ask another administrator"));
+        return Err(invalid!("own-account-removal", "you cannot remove your own account; ask another administrator"));
     }
     call.check_may_unlock(&call.caller, &account).await?;
     call.run_account_action(&account, AccountAction::Remove).await?;
-    done!("?", "Removed {account}.", account)
+    done!("account-removed", "Removed {account}.", account)
 }
 
 async fn show_properties(call: Call, OneAccount { account }: OneAccount) -> Result<Properties> {
@@ -405,5 +414,5 @@ struct NewProperties {
 async fn set_properties(call: Call, NewProperties { account, properties }: NewProperties) -> Result<Done> {
     require_account(&call, &account).await?;
     call.to_module_call().save_properties(&account, &properties).await?;
-    done!("?", "Saved the properties of {account}.", account)
+    done!("account-properties-saved", "Saved the properties of {account}.", account)
 }

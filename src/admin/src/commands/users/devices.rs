@@ -49,6 +49,6 @@ struct OneClient {
 
 async fn revoke_device(call: Call, OneClient { account, id }: OneClient) -> Result<Done> {
     let revoked = none_if_not_found(call.request(&account, RevokeDevice { id: id.clone() }).await)?;
-    revoked.ok_or_else(|| not_found!("?", "there is no device {id:?} of {account}", id, account))?;
-    done!("?", "Revoked the device {id}.", id)
+    revoked.ok_or_else(|| not_found!("device-not-found", "there is no device {id:?} of {account}", id, account))?;
+    done!("device-revoked", "Revoked the device {id}.", id)
 }

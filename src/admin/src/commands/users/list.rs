@@ -56,10 +56,14 @@ async fn list(call: Call, ListUsers { domain, locked, online, listing }: ListUse
     let (domain, search) = (domain.as_str(), listing.search.as_deref().unwrap_or_default().trim());
     call.require_host(domain)?;
     if search.len() > SEARCH_BYTES_MAX {
-        return Err(invalid!("?", "search must be at most {count} bytes", count = SEARCH_BYTES_MAX));
+        return Err(invalid!("user-search-too-long", "search must be at most {SEARCH_BYTES_MAX} bytes").at("search"));
     }
     let sort = listing.sorted_field::<ListedUser>()?.unwrap_or("account");
-    update_index(&call, domain, !search.is_empty() || matches!(sort, "name" | "email")).await?;
+    if !search.is_empty() || matches!(sort, "name" | "email") {
+        user_index::complete(&call, domain, SEARCH_INDEXING_TIME).await?;
+    } else {
+        user_index::update(&call, domain, LIST_INDEXING_TIME).await?;
+    }
     let online_accounts =
         if online.is_some() || sort == "online" { online_users::in_domain(&call, domain).await? } else { Vec::new() };
     let query = UserQuery { domain, search, only_locked: locked, online, online_accounts: &online_accounts };
@@ -80,14 +84,6 @@ async fn list(call: Call, ListUsers { domain, locked, online, listing }: ListUse
             .await?
     };
     Ok(Page { items: with_online_state(&call, items).await?, next, total: Some(total) })
-}
-
-async fn update_index(call: &Call, domain: &str, must_be_complete: bool) -> Result<()> {
-    let time_limit = if must_be_complete { SEARCH_INDEXING_TIME } else { LIST_INDEXING_TIME };
-    match user_index::update(call, domain, time_limit).await? || !must_be_complete {
-        true => Ok(()),
-        false => Err(failure!(Unavailable, "?", "the users' names are still being indexed; try again shortly")),
-    }
 }
 
 async fn with_online_state(call: &Call, found: Vec<FoundUser>) -> Result<Vec<ListedUser>> {

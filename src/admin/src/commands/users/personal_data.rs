@@ -18,7 +18,7 @@ use vesta_xmpp::BareJid;
 use crate::command_registry::Role::Administrator;
 use crate::command_registry::{Call, Catalog, Effect, Registry, text_of};
 use crate::commands::common::require_account;
-use crate::error::Result;
+use crate::error::{Notice, Result};
 use crate::services::audit::pseudonyms::ErasureScope;
 use crate::services::erasure::{self, Options, Report};
 use crate::state::Admin;
@@ -53,7 +53,8 @@ impl Write for BodyWriter {
 
 fn export_download_response(admin: Arc<Admin>, output: Value) -> Response {
     let Ok(account) = BareJid::parse(&text_of(&output["account"])) else {
-        return not_found!("?", "there is no such account").into_response();
+        return not_found!("account-not-found", "there is no such account", account = output["account"])
+            .into_response();
     };
     let name = account.as_str().replace(|it: char| !it.is_ascii_alphanumeric() && !".@-".contains(it), "_");
     let ((sender, mut parts), runtime) = (mpsc::channel(4), tokio::runtime::Handle::current());
@@ -98,47 +99,49 @@ async fn erase(call: Call, EraseAccount { account, keep_conversations }: EraseAc
     call.require_host(account.domain())?;
     // Erasing the caller would remove their name from the audit log, including the entry for this erasure.
     if call.caller.account.as_ref() == Some(&account) {
-        return Err(invalid!("?", "you cannot erase your own account; ask another administrator"));
+        return Err(invalid!("own-account-erasure", "you cannot erase your own account; ask another administrator"));
     }
     let options = Options { keep_conversations, audit_scope: ErasureScope::for_caller(&call.caller) };
-    done!("?", "{text}", text = describe_erasure(&account, &erasure::erase(&call, &account, options).await?))
+    Ok(describe_erasure(&account, &erasure::erase(&call, &account, options).await?).into())
 }
 
-fn describe_erasure(account: &BareJid, report: &Report) -> String {
-    let Report {
-        erasure:
-            Erasure {
-                deleted_file_count: files,
-                remaining_file_count: files_left,
-                deleted_message_count: messages,
-                refused_request_count: refused,
-                ..
-            },
-        roster_entry_count: roster_entries,
-        remaining_audit_entry_count: audit_entries_left,
-        ..
-    } = report;
-    let start = match report.account_existed {
-        true => format!("Erased {account}"),
-        false => format!("There is no account {account}. Erased what was left"),
+fn describe_erasure(account: &BareJid, report: &Report) -> Notice {
+    let Erasure { deleted_file_count: files, deleted_message_count: messages, .. } = report.erasure;
+    let entries = report.roster_entry_count;
+    let counts = format!("{files} files, {entries} roster entries, and {messages} messages elsewhere");
+    let mut text = match report.account_existed {
+        true => notice!("account-erased", "Erased {account}: {counts}.", account, files, entries, messages),
+        false => notice!(
+            "account-remains-erased",
+            "There is no account {account}. Erased what was left: {counts}.",
+            account,
+            files,
+            entries,
+            messages
+        ),
     };
-    let mut text =
-        format!("{start}: {files} files, {roster_entries} roster entries, and {messages} messages elsewhere.");
-    if *files_left > 0 {
-        text += &format!(" A connection manager deletes {files_left} more files at its next sweep.");
+    if let count @ 1.. = report.erasure.remaining_file_count {
+        let next =
+            notice!("erasure-files-left", "A connection manager deletes {count} more files at its next sweep.", count);
+        text = text.followed_by(next);
     }
-    if *refused > 0 {
-        text += &format!(
-            " {refused} deletions were refused: enable the modules or finish the upgrade, and run the command again."
-        );
+    if let count @ 1.. = report.erasure.refused_request_count {
+        let remedy = "enable the modules or finish the upgrade, and run the command again";
+        text = text.followed_by(notice!("erasure-partly-refused", "{count} deletions were refused: {remedy}.", count));
     }
-    if *audit_entries_left > 0 {
-        text += &format!(
-            " {audit_entries_left} audit entries keep the name until `vesta ctl user erase` runs, because they record the account's own actions or are outside your domain."
-        );
+    if let count @ 1.. = report.remaining_audit_entry_count {
+        let cause = "they record the account's own actions or are outside your domain";
+        text = text.followed_by(notice!(
+            "erasure-audit-entries-left",
+            "{count} audit entries keep the name until `vesta ctl user erase` runs, because {cause}.",
+            count
+        ));
     }
     if !report.is_purged_from_disk {
-        text += " SQLite's write-ahead log is in use and still has the data: run the command again.";
+        text = text.followed_by(notice!(
+            "erasure-log-in-use",
+            "SQLite's write-ahead log is in use and still has the data: run the command again."
+        ));
     }
     text
 }

@@ -64,19 +64,17 @@ async fn set(call: Call, NewRecoveryEmail { account, email }: NewRecoveryEmail) 
     require_access(&call, &account).await?;
     let email = email.map(|it| it.trim().to_owned()).filter(|it| !it.is_empty());
     if email.as_ref().is_some_and(|it| it.parse::<lettre::Address>().is_err()) {
-        return Err(invalid!("?", "the recovery email is not an email address"));
+        return Err(invalid!("recovery-email-invalid", "the recovery email is not an email address").at("email"));
     }
     if email != call.store.recovery_email(&account).await?.map(|it| it.email) {
         call.replace_recovery_email(&account, email.map(|email| RecoveryEmail { email, is_confirmed: false })).await?;
     }
-    done!("?", "Saved the recovery email of {account}.", account)
+    done!("recovery-email-saved", "Saved the recovery email of {account}.", account)
 }
 
 async fn adopt(call: Call, OneDomain { domain }: OneDomain) -> Result<Done> {
     call.require_host(domain.as_str())?;
-    if !user_index::update(&call, domain.as_str(), INDEXING_TIME).await? {
-        return Err(failure!(Unavailable, "?", "the users' names are still being indexed; try again shortly"));
-    }
+    user_index::complete(&call, domain.as_str(), INDEXING_TIME).await?;
     let (mut count, mut after) = (0, String::new());
     loop {
         let accounts = call.store.adopt_profile_emails(domain.as_str(), &after).await?;
@@ -84,5 +82,5 @@ async fn adopt(call: Call, OneDomain { domain }: OneDomain) -> Result<Done> {
         let Some(last) = accounts.into_iter().max() else { break };
         after = last;
     }
-    done!("?", "Users with a new recovery email: {count}.", count)
+    done!("recovery-emails-adopted", "Users with a new recovery email: {count}.", count)
 }

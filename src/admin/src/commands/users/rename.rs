@@ -11,7 +11,7 @@ use vesta_xmpp::Jid;
 use crate::command_registry::Role::UserManager;
 use crate::command_registry::{Call, Registry};
 use crate::commands::common::require_account;
-use crate::error::{ErrorKind, Result};
+use crate::error::Result;
 use crate::services::rename;
 use crate::state::account_lists;
 use crate::types::{Account, Saved};
@@ -43,14 +43,15 @@ struct Renamed {
 }
 
 async fn rename_user(call: Call, NewName { account, new_name }: NewName) -> Result<Saved<Renamed>> {
-    let new = Jid::from_parts(Some(new_name.trim()), account.domain(), None)
-        .map_err(|error| invalid!("?", "{new_name:?} is not a user name without a domain: {error}", new_name, error))?;
+    let new = Jid::from_parts(Some(new_name.trim()), account.domain(), None).map_err(|cause| {
+        invalid!("user-name-invalid", "{new_name:?} is not a user name without a domain: {cause}").at("new_name")
+    })?;
     let rename = Rename { old: account.0.clone(), new: new.to_bare() };
     call.check_may_manage(&call.caller, &rename.new).await?;
     if !rename::is_pending(&call, &rename).await? {
         require_account(&call, &account).await?;
         if rename.old == rename.new {
-            return Ok(Saved::new(notice!("?", "{account} has this name already.", account), Renamed { account }));
+            return Ok(Saved::new(notice!("rename-unneeded", "{account} has this name already."), Renamed { account }));
         }
         call.check_may_unlock(&call.caller, &account).await?;
         check_names(&call, &rename).await?;
@@ -59,10 +60,18 @@ async fn rename_user(call: Call, NewName { account, new_name }: NewName) -> Resu
         rename::begin(&call, &rename).await?;
     }
     rename::complete(&call.admin, &rename).await.map_err(|error| {
-        let text = format!("{account} is now {new}, but the rename is incomplete and continues by itself: {error}");
-        ErrorKind::Unavailable.because(text)
+        let Rename { old, new } = &rename;
+        failure!(
+            Unavailable,
+            "rename-incomplete",
+            "{old} is now {new}, but the rename is incomplete and continues by itself: {rest}",
+            old,
+            new,
+            rest = error.notice
+        )
     })?;
-    Ok(Saved::new(notice!("?", "Renamed {account} to {new}.", account, new), Renamed { account: Account(rename.new) }))
+    let message = notice!("account-renamed", "Renamed {old} to {new}.", old = account, new);
+    Ok(Saved::new(message, Renamed { account: Account(rename.new) }))
 }
 
 async fn check_names(call: &Call, Rename { old, new }: &Rename) -> Result<()> {
@@ -73,8 +82,12 @@ async fn check_names(call: &Call, Rename { old, new }: &Rename) -> Result<()> {
     let privileges_follow = !call.is_listed_in_file(old) && call.is_listed_at_run_time(old).await?;
     for (name, is_exempt) in [(old, privileges_follow), (new, false)] {
         if call.config.admins.contains(name) || (!is_exempt && call.router.engine().is_privileged(name)) {
-            let text = format!("the configuration gives {name} privileges; remove the name there before the rename");
-            return Err(ErrorKind::Forbidden.because(text));
+            return Err(failure!(
+                Forbidden,
+                "rename-privileged",
+                "the configuration gives {name} privileges; remove the name there before the rename",
+                name
+            ));
         }
     }
     Ok(())
@@ -83,21 +96,17 @@ async fn check_names(call: &Call, Rename { old, new }: &Rename) -> Result<()> {
 /// Refuses a rename that would take the account out of a filter rule, or out of the configuration file's blocked addresses.
 fn check_rules(call: &Call, Rename { old, new }: &Rename) -> Result<()> {
     let loses_account = |list: &[String]| account_lists::contains(list, old) && !account_lists::contains(list, new);
+    let refusal = |rule: &str| {
+        invalid!("rename-leaves-rule", "the rule {rule} names {old}; add {new} to it before the rename", rule, old, new)
+    };
     if loses_account(&call.configuration.file_items(account_lists::BLOCKED_KEY)) {
-        let key = account_lists::BLOCKED_KEY;
-        return Err(invalid!("?", "the rule {key} names {old}; add {new} to it before the rename", key, old, new));
+        return Err(refusal(account_lists::BLOCKED_KEY));
     }
     for rule in call.configuration.plugins().rules {
         let is_in_file = call.configuration.file_plugins().is_some_and(|file| file.rules.contains(&rule));
         let follows = account_lists::is_permissive(&rule) && !is_in_file;
         if !follows && (loses_account(&rule.senders) || loses_account(&rule.recipients)) {
-            return Err(invalid!(
-                "?",
-                "the rule {name} names {old}; add {new} to it before the rename",
-                old,
-                new,
-                name = rule.name
-            ));
+            return Err(refusal(&rule.name));
         }
     }
     Ok(())
@@ -108,10 +117,9 @@ async fn check_account(call: &Call, account: &Account) -> Result<()> {
     if access.is_external() || !access.has_password {
         let provider = access.owning_provider().unwrap_or("its identity provider");
         return Err(invalid!(
-            "?",
+            "rename-external",
             "{account} gets its name from {provider}; make it internal with `user set-provider` before the rename",
-            account,
-            provider
+            account
         ));
     }
     let unfinished = if call.router.feature_level() < levels::RENAME {
@@ -123,5 +131,5 @@ async fn check_account(call: &Call, account: &Account) -> Result<()> {
     } else {
         return Ok(());
     };
-    Err(failure!(Unavailable, "?", "{account} cannot be renamed until {unfinished} is complete", account, unfinished))
+    Err(failure!(Unavailable, "rename-blocked", "{account} cannot be renamed until {unfinished} is complete", account))
 }

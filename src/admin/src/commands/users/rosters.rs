@@ -8,7 +8,7 @@ use vesta_xmpp::payload::roster::{Item, Roster, Subscription};
 
 use crate::command_registry::Role::UserManager;
 use crate::command_registry::{Call, Registry};
-use crate::commands::common::require_account;
+use crate::commands::common::{attribute_to, require_account};
 use crate::error::Result;
 use crate::types::{Account, Address, Done, Listing, Page};
 
@@ -86,16 +86,18 @@ struct NewContact {
 
 async fn set_contact(call: Call, NewContact { target, name, subscription, groups }: NewContact) -> Result<Done> {
     let OneContact { account, contact } = target;
-    let subscription: Option<_> = Scalar::from_text(subscription.as_deref())
-        .ok_or_else(|| invalid!("?", "subscription must be none, to, from or both"))?;
-    call.set_roster_item(&account, Item { name, groups, ..Item::new(contact.0.clone()) }).await?;
+    let subscription: Option<_> = Scalar::from_text(subscription.as_deref()).ok_or_else(|| {
+        invalid!("contact-subscription-invalid", "subscription must be none, to, from or both").at("subscription")
+    })?;
+    let item = Item { name, groups, ..Item::new(contact.0.clone()) };
+    call.set_roster_item(&account, item).await.map_err(attribute_to("contact", "contact-"))?;
     if let Some(subscription) = subscription {
         call.request(&account, SetSubscription { contact: contact.0.clone(), subscription }).await?;
     }
-    done!("?", "Saved the contact {contact}.", contact)
+    done!("contact-saved", "Saved the contact {contact}.", contact)
 }
 
 async fn remove_contact(call: Call, OneContact { account, contact }: OneContact) -> Result<Done> {
     call.set_roster_item(&account, Item { subscription: Subscription::Remove, ..Item::new(contact.0.clone()) }).await?;
-    done!("?", "Removed the contact {contact}.", contact)
+    done!("contact-removed", "Removed the contact {contact}.", contact)
 }
