@@ -68,8 +68,9 @@ pub(crate) fn granting_fields<'a>(rule: &'a Rule, account: &BareJid) -> Vec<(&'s
 /// The value of a settings row with `new`, or nobody, in place of `old`. `None` if the row stays as it is.
 pub(crate) fn rewrite(entry: &Entry, old: &BareJid, new: Option<&BareJid>) -> Result<Option<String>> {
     if entry.key == "rules" {
-        return rewrite_rule(&entry.value, old, new)
-            .map_err(|error| invalid!("?", "{scope} is corrupt: {error}", error, scope = entry.scope));
+        return rewrite_rule(&entry.value, old, new).map_err(|cause| {
+            invalid!("stored-rule-corrupt", "{scope} is corrupt: {cause}", cause, scope = entry.scope)
+        });
     }
     let moves_block = entry.key == BLOCKED_KEY && new.is_some();
     if !moves_block && !GRANTING_KEYS.contains(&entry.key.as_str()) {

@@ -12,7 +12,7 @@ use crate::command_registry::Role::{self, Administrator};
 use crate::command_registry::back_end::TokenRole;
 use crate::command_registry::{Call, Effect, Grant, Registry};
 use crate::commands::common::{domain_or_empty, require_account};
-use crate::error::{ErrorKind, Result};
+use crate::error::{Error, Result};
 use crate::state::settings::Source;
 use crate::support::crypto::digest;
 use crate::types::{Account, DAY_MS, Domain, Done, Listing, Nothing, OneAccount, Page, Paging, Period, Saved, Time};
@@ -149,13 +149,24 @@ async fn list_roles(call: Call, RoleList { domain, listing }: RoleList) -> Resul
     page_with_names(&call.to_module_call(), &listing, holders).await
 }
 
+fn no_role(account: &Account) -> Error {
+    not_found!("role-not-found", "there is no role of {account}", account)
+}
+
+fn saved(holder: Holder) -> Saved<Holder> {
+    let (account, role) = (&holder.account, holder.role.name());
+    Saved::new(notice!("role-granted", "{account} has the role {role}.", account, role), holder)
+}
+
 /// Returns the account's highest role among those that the caller may see.
-async fn get_role(call: Call, OneAccount { account }: OneAccount) -> Result<Holder> {
+async fn highest_role(call: &Call, account: &Account) -> Result<Holder> {
     let is_visible = |it: &Holder| call.caller.grant.domain.is_none() || it.domain == call.caller.grant.domain;
-    let holders = list_role_assignments(&call, Some(&account), &None).await?.into_iter().filter(is_visible);
-    holders
-        .max_by_key(|it| (it.role, it.domain.is_none()))
-        .ok_or_else(|| not_found!("?", "there is no role of {account}", account))
+    let holders = list_role_assignments(call, Some(account), &None).await?.into_iter().filter(is_visible);
+    holders.max_by_key(|it| (it.role, it.domain.is_none())).ok_or_else(|| no_role(account))
+}
+
+async fn get_role(call: Call, OneAccount { account }: OneAccount) -> Result<Holder> {
+    highest_role(&call, &account).await
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -170,10 +181,16 @@ struct NewRole {
 
 fn check_role_changeable(call: &Call, account: &Account) -> Result<()> {
     if call.config.admins.contains(account) {
-        return Err(failure!(Conflict, "?", "{account} is in administration.admins, which takes precedence", account));
+        let error = failure!(
+            Conflict,
+            "role-configured",
+            "{account} is in administration.admins, which takes precedence",
+            account
+        );
+        return Err(error.at("account"));
     }
     if call.caller.account.as_ref() == Some(account) {
-        Err(invalid!("?", "you cannot change your own role"))
+        Err(invalid!("own-role-change", "you cannot change your own role").at("account"))
     } else {
         Ok(())
     }
@@ -182,11 +199,10 @@ fn check_role_changeable(call: &Call, account: &Account) -> Result<()> {
 async fn grant_role(call: Call, NewRole { account, role, domain }: NewRole) -> Result<Saved<Holder>> {
     require_account(&call, &account).await?;
     check_role_changeable(&call, &account)?;
-    domain.iter().try_for_each(|domain| call.require_host(domain.as_str()))?;
+    domain.iter().try_for_each(|domain| call.require_host(domain.as_str())).map_err(|error| error.at("domain"))?;
     let domain = domain.map(|it| it.to_string());
     call.change_role(&account, Some(&Grant { role, domain: domain.clone() }), "").await?;
-    let holder = Holder { account: account.to_string(), role, domain, source: Source::Database, provider: None };
-    Ok(Saved::new(notice!("?", "{account} has the role {name}.", account, name = role.name()), holder))
+    Ok(saved(Holder { account: account.to_string(), role, domain, source: Source::Database, provider: None }))
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -202,17 +218,13 @@ struct RoleUpdate {
 }
 
 async fn update_role(call: Call, RoleUpdate { account, role, domain }: RoleUpdate) -> Result<Saved<Holder>> {
-    let old = get_role(
-        Call { admin: call.admin.clone(), caller: call.caller.clone() },
-        OneAccount { account: account.clone() },
-    )
-    .await?;
+    let old = highest_role(&call, &account).await?;
     let domain = domain.or(old.domain.clone()).filter(|domain| !domain.trim().is_empty());
-    let domain: Option<Domain> =
-        serde_json::from_value(domain.into()).map_err(|error| ErrorKind::Invalid.because(error.to_string()))?;
+    let domain: Option<Domain> = serde_json::from_value(domain.clone().into())
+        .map_err(|error| invalid!("role-domain-invalid", "{error}", text = domain.unwrap_or_default()).at("domain"))?;
     let role = role.unwrap_or(old.role);
     if role == old.role && domain.as_ref().map(|it| it.as_str()) == old.domain.as_deref() {
-        return Ok(Saved::new(notice!("?", "{account} has the role {name}.", account, name = role.name()), old));
+        return Ok(saved(old));
     }
     grant_role(call, NewRole { account, role, domain }).await
 }
@@ -221,7 +233,7 @@ async fn revoke_role(call: Call, OneAccount { account }: OneAccount) -> Result<D
     check_role_changeable(&call, &account)?;
     let roles = call.store.roles(Some(&account), "").await?;
     if roles.is_empty() {
-        return Err(not_found!("?", "there is no role of {account}", account));
+        return Err(no_role(&account));
     }
     // Revoke logins first, so that a failure cannot leave a console session with a role that is no longer listed.
     if call.store.sso_role(&account).await?.is_some() {
@@ -229,15 +241,14 @@ async fn revoke_role(call: Call, OneAccount { account }: OneAccount) -> Result<D
         call.store.set_sso_role(&account, None).await?;
     }
     call.change_role(&account, None, "").await?;
+    let Some((.., provider)) = roles.iter().find(|(.., provider)| !provider.is_empty()) else {
+        return done!("role-revoked", "{account} has no role.", account);
+    };
     done!(
-        "?",
-        "{text}",
-        text = match roles.iter().map(|(.., provider)| provider).find(|it| !it.is_empty()) {
-            Some(provider) => format!(
-                "{account} has no role. It comes back unless the user leaves their group at the provider {provider}."
-            ),
-            None => format!("{account} has no role."),
-        }
+        "role-revoked-for-now",
+        "{account} has no role. It comes back unless the user leaves their group at the provider {provider}.",
+        account,
+        provider
     )
 }
 
@@ -292,9 +303,11 @@ struct Issued {
 }
 
 async fn create_token(call: Call, NewToken { name, role, domain, lifetime }: NewToken) -> Result<Issued> {
-    domain.iter().try_for_each(|domain| call.require_host(domain.as_str()))?;
+    domain.iter().try_for_each(|domain| call.require_host(domain.as_str())).map_err(|error| error.at("domain"))?;
     if !(1..=100).contains(&name.trim().chars().count()) {
-        return Err(invalid!("?", "the name must have 1 to 100 characters"));
+        return Err(
+            invalid!("token-name-invalid", "the name must have 1 to {count} characters", count = 100).at("name")
+        );
     }
     let grant = Grant { role: role.required_role(), domain: domain.map(|domain| domain.to_string()) };
     // A token with more rights than its account's granted role would be refused at its first use.
@@ -303,7 +316,7 @@ async fn create_token(call: Call, NewToken { name, role, domain, lifetime }: New
     {
         return Err(failure!(
             Forbidden,
-            "?",
+            "token-needs-granted-role",
             "a role from single sign-on does not apply to tokens; you need a granted role"
         ));
     }
@@ -324,11 +337,8 @@ struct OneToken {
 async fn revoke_token(call: Call, OneToken { id, domain }: OneToken) -> Result<Done> {
     let name = call.store.delete_api_token(&id, domain_or_empty(&domain)).await?;
     call.store.delete_orphaned_tokens().await?;
-    done!(
-        "?",
-        "Revoked the token {value:?}.",
-        value = name.ok_or_else(|| not_found!("?", "there is no token {id:?}", id))?
-    )
+    let name = name.ok_or_else(|| not_found!("token-not-found", "there is no token {id:?}", id))?;
+    done!("token-revoked", "Revoked the token {name:?}.", name)
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -338,6 +348,7 @@ struct SetupLink {
 }
 
 async fn create_setup_link(call: Call, _: Nothing) -> Result<SetupLink> {
-    let text = "there is an administrator already; to add one, run `vesta ctl user add` and `vesta ctl role grant`";
-    Ok(SetupLink { link: call.setup_link_for(&call.caller).await?.ok_or_else(|| ErrorKind::Conflict.because(text))? })
+    let remedy = "to add one, run `vesta ctl user add` and `vesta ctl role grant`";
+    let refusal = || failure!(Conflict, "administrator-exists", "there is an administrator already; {remedy}");
+    Ok(SetupLink { link: call.setup_link_for(&call.caller).await?.ok_or_else(refusal)? })
 }

@@ -94,7 +94,7 @@ impl FirstAdministrator {
         }
         let outcome = match admin.increment_counter(MARKER, LOCK_SECONDS).await? {
             1 => self.complete(admin).await,
-            _ => Err(failure!(Unavailable, "?", "another router holds the lock")),
+            _ => Err(failure!(Unavailable, "first-administrator-pending", "another router holds the lock")),
         };
         admin.store.decrement_counter(MARKER).await?;
         outcome
@@ -114,12 +114,9 @@ impl FirstAdministrator {
         } else if marker.as_deref() == Some(STARTED) && self.has_configured_password(admin).await? {
             self.grant_role(admin).await?;
         } else {
-            return Err(failure!(
-                Conflict,
-                "?",
-                "{account} exists already; choose another name, or if it is yours, run `vesta ctl role grant {account} administrator`",
-                account
-            ));
+            let remedy =
+                format!("choose another name, or if it is yours, run `vesta ctl role grant {account} administrator`");
+            return Err(failure!(Conflict, "account-exists", "{account} exists already; {remedy}"));
         }
         Ok(admin.store.set_deployment_secret(MARKER, DONE).await?)
     }

@@ -28,7 +28,9 @@ pub(crate) fn parse_login_name(name: &str, default_domain: &str) -> std::result:
 impl Admin {
     /// Logs an administrator in. The error is the same for a missing account, a wrong password and an account without a role.
     pub(crate) async fn log_in(&self, name: &str, password: &str, client: IpAddr, via: &'static str) -> Result<Caller> {
-        let refused = || failure!(Unauthenticated, "?", "the account or password is wrong, or the account has no role");
+        let refused = || {
+            failure!(Unauthenticated, "login-failed", "the account or password is wrong, or the account has no role")
+        };
         let account = parse_login_name(name, &self.config.default_domain).map_err(|_| refused())?;
         let (attempt, generation) = self.attempt_login(&account, password, client, via).await?;
         let Some((generation, grant)) = generation.zip(self.grant_of(&account).await?) else {
@@ -80,7 +82,7 @@ impl Admin {
     pub(crate) async fn check_secret(&self, expected: &Secret, given: &str, client: IpAddr) -> Result<()> {
         let attempt = self.begin_login(client, None).await?;
         if !expected.matches(given.as_bytes()) {
-            return Err(failure!(Unauthenticated, "?", "the secret is wrong"));
+            return Err(failure!(Unauthenticated, "secret-wrong", "the secret is wrong"));
         }
         self.record_login_success(attempt).await
     }
@@ -101,9 +103,11 @@ impl Admin {
                 admitted => admitted.map(Some),
             },
             Outcome::Rejected | Outcome::Unknown => Ok(None),
-            Outcome::Unavailable => {
-                Err(failure!(Unavailable, "?", "the identity provider is unavailable; try again later"))
-            }
+            Outcome::Unavailable => Err(failure!(
+                Unavailable,
+                "provider-unavailable",
+                "the identity provider is unavailable; try again later"
+            )),
         }
     }
 
@@ -115,7 +119,7 @@ impl Admin {
     ) -> Result<CredentialGeneration> {
         let account = &identity.account;
         if self.store.is_locked(account).await? {
-            return Err(failure!(Forbidden, "?", "{account} is locked", account));
+            return Err(failure!(Forbidden, "login-account-locked", "{account} is locked", account));
         }
         if let Some(DirectoryLookup { outcome: Outcome::Accepted(Some(listed)), .. }) = lookup {
             // A conflict means that the LDAP directory does not own the account. Ignore it, because the provider that authenticated this
@@ -129,13 +133,13 @@ impl Admin {
             ErrorKind::Conflict => {
                 let reason = error.notice.argument("rest").unwrap_or_default();
                 tracing::warn!(%account, provider = identity.provider, reason, "refused a console login; if the account is this user's, run `vesta ctl user set-provider`");
-                failure!(Forbidden, "?", "you cannot log in as {account}: {reason}", account, reason)
+                failure!(Forbidden, "login-account-foreign", "you cannot log in as {account}: {cause}", account, cause = reason)
             }
             _ => error,
         })?;
         self.validate_credential_generation(account, None)
             .await?
-            .ok_or_else(|| failure!(Forbidden, "?", "{account} is disabled", account))
+            .ok_or_else(|| failure!(Forbidden, "login-account-disabled", "{account} is disabled", account))
     }
 
     /// Returns any SCRAM verifier of the account; an imported account may have only one. It reads the verifiers of all hash functions, so

@@ -34,7 +34,11 @@ impl Admin {
         let mut counter_names = Vec::new();
         for (counter, limit) in address_counter.into_iter().chain(account_counter) {
             if self.increment_counter(&counter, THROTTLE_WINDOW_SECONDS).await? > limit {
-                return Err(failure!(Throttled, "?", "too many failed logins; try again in five minutes"));
+                return Err(failure!(
+                    Throttled,
+                    "login-throttled",
+                    "too many failed logins; try again in five minutes"
+                ));
             }
             counter_names.push(counter);
         }
@@ -49,7 +53,7 @@ impl Admin {
         match self.increment_counter(&format!("sso {}", network_of(client)), THROTTLE_WINDOW_SECONDS).await?
             > SSO_REQUESTS_PER_ADDRESS_MAX
         {
-            true => Err(failure!(Throttled, "?", "too many logins; try again in five minutes")),
+            true => Err(failure!(Throttled, "sso-throttled", "too many logins; try again in five minutes")),
             false => Ok(()),
         }
     }

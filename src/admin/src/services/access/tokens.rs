@@ -26,7 +26,7 @@ const LAST_USED_UPDATE_INTERVAL_MS: u64 = 60 * 1000;
 const TOKEN_CHAIN_DEPTH_MAX: usize = 8;
 
 pub(super) fn expired_error() -> crate::error::Error {
-    failure!(Unauthenticated, "?", "the token or session is missing, invalid or expired")
+    failure!(Unauthenticated, "authentication-required", "the token or session is missing, invalid or expired")
 }
 
 impl Admin {
@@ -55,7 +55,7 @@ impl Admin {
         let (secret, now, parent) = (random_secret()?, now(), caller.token.as_ref());
         if parent.is_some_and(|parent| parent.depth >= TOKEN_CHAIN_DEPTH_MAX) {
             return Err(invalid!(
-                "?",
+                "token-chain-too-long",
                 "at most {count} tokens can descend from one another; use the console or `vesta ctl`",
                 count = TOKEN_CHAIN_DEPTH_MAX
             ));
@@ -106,7 +106,7 @@ impl Admin {
         let ((role, grant), mut credential_generation) = (Grant::of_api_token(&token.role)?, None);
         let is_back_end = role == TokenRole::BackEnd;
         if is_back_end && front_end != "rest" {
-            return Err(failure!(Forbidden, "?", "a back-end token is valid only for /api/v1"));
+            return Err(failure!(Forbidden, "token-only-for-rest", "a back-end token is valid only for /api/v1"));
         }
         if let Some(account) = &token.account {
             self.grant_of(account).await?.filter(|own| own.covers(&grant)).ok_or_else(expired_error)?;
@@ -117,15 +117,8 @@ impl Admin {
         let StoredToken { hash, name, account, expires_at, .. } = token;
         let owner = account.as_ref().map(|account| format!(" of {account}")).unwrap_or_default();
         let token = Some(ParentToken { hash, expires_at, depth });
-        Ok(Caller {
-            name: format!("token {name:?}{owner}"),
-            account,
-            grant,
-            front_end,
-            credential_generation,
-            token,
-            is_back_end,
-        })
+        let name = format!("token {name:?}{owner}");
+        Ok(Caller { name, account, grant, front_end, credential_generation, token, is_back_end })
     }
 
     /// Creates a console session and returns its secret. `is_role_external` means that the role comes from an OpenID provider's groups.

@@ -37,7 +37,10 @@ impl GroupWriter<'_> {
             let outcome = match planned.selection {
                 _ if is_possible => self.claim_group(name, planned, state).await,
                 Selection::Room => continue,
-                _ => Err(invalid!("?", "unshared_groups needs modules.groups, and all routers upgraded")),
+                _ => Err(invalid!(
+                    "directory-group-unsupported",
+                    "unshared_groups needs modules.groups, and all routers upgraded"
+                )),
             };
             claimed.extend(report.record_failure(format!("the group {name:?}"), outcome).map(|()| name.clone()));
         }
@@ -164,8 +167,9 @@ fn check_takeover(planned: &PlannedGroup<'_>, members: &BTreeSet<Jid>, sharing: 
         Selection::Wildcard => !members.is_empty() && *members == wanted,
         Selection::Room => *sharing == Sharing::Nobody && (members.is_empty() || *members == wanted),
     };
-    is_harmless.then_some(()).ok_or_else(|| {
-        failure!(Conflict, "?", "a local group has this name, and is left alone. Delete it, or give it to the directory: remove its members, and name \
-             it in shared_groups or unshared_groups")
-    })
+    let remedy =
+        "Delete it, or give it to the directory: remove its members, and name it in shared_groups or unshared_groups";
+    let refusal =
+        || failure!(Conflict, "directory-group-taken", "a local group has this name, and is left alone. {remedy}");
+    is_harmless.then_some(()).ok_or_else(refusal)
 }

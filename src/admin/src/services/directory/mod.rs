@@ -33,7 +33,7 @@ use self::removal::PendingRemoval;
 use self::rooms::{RoomWriter, has_groups_module};
 pub(crate) use self::state::{Report, load_state};
 use self::state::{SyncState, save_state};
-use crate::error::{ErrorKind, Result, no_domain};
+use crate::error::{Result, no_domain};
 use crate::state::Admin;
 use crate::types::{Domain, Time, now};
 
@@ -93,9 +93,7 @@ pub(crate) async fn synchronize(admin: &Arc<Admin>, host: &str, confirmed: Optio
     // Read the accounts before the directory, so that a user created after the listing is not mistaken for a removed one.
     let existing = accounts::read_accounts(admin, host).await?;
     let names = Vec::from_iter(existing.keys().cloned());
-    let listing = async { Ldap::new(config, host)?.list_including(&names).await }
-        .await
-        .map_err(|cause| ErrorKind::Unavailable.because(cause));
+    let listing = async { Ldap::new(config, host)?.list_including(&names).await }.await;
     let (mut state, mut report) = (load_state(admin, host).await?, Report::default());
     let mut pending = state.report.pending_removal.take();
     if let Some(listing) = &report.record_failure("the directory", listing) {
@@ -167,26 +165,31 @@ pub(crate) async fn check_not_synchronized(
     admin: &Admin,
     host: &str,
     group: &str,
-    room: Option<&vesta_xmpp::BareJid>,
+    room: Option<&BareJid>,
 ) -> Result<()> {
     if !admin.hosts_with_provider(ldap::PROVIDER_NAME).iter().any(|it| it == host) {
         return Ok(());
     }
     let state = load_state(admin, host).await?;
-    let text = match room {
+    match room {
         None if state.groups.contains(group) => {
-            format!("the directory decides the members of {group:?}; change them there")
+            let error =
+                invalid!("group-synchronized", "the directory decides the members of {group:?}; change them there");
+            Err(error.at("name"))
         }
         Some(room) if state.references.get(room.as_str()).is_some_and(|groups| groups.contains(group)) => {
-            format!("authentication.ldap.room_members puts {group:?} into {room}; remove it there")
+            Err(invalid!(
+                "room-group-synchronized",
+                "authentication.ldap.room_members puts {group:?} into {room}; remove it there",
+                group
+            ))
         }
-        _ => return Ok(()),
-    };
-    Err(ErrorKind::Invalid.because(text))
+        _ => Ok(()),
+    }
 }
 
 /// The names of a host's groups whose members the directory decides.
-pub(crate) async fn synchronized_groups(admin: &Admin, host: &str) -> Result<std::collections::BTreeSet<String>> {
+pub(crate) async fn synchronized_groups(admin: &Admin, host: &str) -> Result<BTreeSet<String>> {
     let has_directory = admin.hosts_with_provider(ldap::PROVIDER_NAME).iter().any(|it| it == host);
     Ok(if has_directory { load_state(admin, host).await?.groups } else { Default::default() })
 }

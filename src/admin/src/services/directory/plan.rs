@@ -6,7 +6,6 @@ use vesta_identity::ldap::{Config, DirectoryListing, normalize_dn};
 use vesta_xmpp::BareJid;
 
 use super::state::{Report, SyncState};
-use crate::error::ErrorKind;
 
 pub(super) type Members<'a> = BTreeSet<&'a BareJid>;
 
@@ -72,10 +71,7 @@ impl<'a> Plan<'a> {
         }
         let mut plan = planner.plan;
         for (role, groups) in config.roles.groups_by_role() {
-            let members = |name: &String| {
-                report
-                    .record_failure("a group", listing.members(name).map_err(|cause| ErrorKind::Invalid.because(cause)))
-            };
+            let members = |name: &String| report.record_failure("a group", listing.members(name));
             for account in groups.iter().filter_map(members).flatten() {
                 plan.roles.entry(account).or_insert(role);
             }
@@ -125,9 +121,7 @@ impl<'a, 'b> Planner<'a, 'b> {
         let spelling = self.listing.display_name(entry);
         let name = self.known_names_by_lowercase.get(&spelling.to_lowercase()).copied().unwrap_or(spelling);
         let previous_dn = self.state.sources.get(name).map(|source| source.dn.as_str());
-        let found = self
-            .report
-            .record_failure("a group", self.listing.group(entry).map_err(|cause| ErrorKind::Invalid.because(cause)));
+        let found = self.report.record_failure("a group", self.listing.group(entry));
         // A name that has become ambiguous keeps its meaning.
         let Some((dn, members)) = found.or_else(|| self.listing.group(previous_dn?).ok()) else {
             self.plan.may_miss_groups = true;

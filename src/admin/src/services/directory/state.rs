@@ -1,12 +1,13 @@
 //! The report of a synchronization, and the state that the next one needs.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Display;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::removal::PendingRemoval;
-use crate::error::Result;
+use crate::error::Error;
 use crate::state::Admin;
 use crate::types::Time;
 
@@ -37,7 +38,7 @@ pub(crate) struct Report {
 
 impl Report {
     /// Adds an error to `problems` and returns `None`, so that the synchronization can continue.
-    pub(super) fn record_failure<T>(&mut self, subject: impl std::fmt::Display, outcome: Result<T>) -> Option<T> {
+    pub(super) fn record_failure<T>(&mut self, subject: impl Display, outcome: Result<T, impl Display>) -> Option<T> {
         outcome.map_err(|error| self.record_problem(format!("{subject}: {error}"))).ok()
     }
 
@@ -81,12 +82,13 @@ pub(super) struct GroupSource {
     pub(super) was_shared: Option<bool>,
 }
 
-pub(crate) async fn load_state(admin: &Admin, host: &str) -> Result<SyncState> {
+pub(crate) async fn load_state(admin: &Admin, host: &str) -> Result<SyncState, Error> {
     let text = admin.store.directory_sync_state(host).await?.unwrap_or_else(|| "{}".into());
-    serde_json::from_str(&text)
-        .map_err(|error| invalid!("?", "the stored state of the directory is corrupt: {error}", error))
+    serde_json::from_str(&text).map_err(|cause| {
+        invalid!("directory-state-corrupt", "the stored state of the directory is corrupt: {cause}", cause)
+    })
 }
 
-pub(super) async fn save_state(admin: &Admin, host: &str, state: &SyncState) -> Result<()> {
+pub(super) async fn save_state(admin: &Admin, host: &str, state: &SyncState) -> Result<(), Error> {
     Ok(admin.store.put_directory_sync_state(host, &serde_json::json!(state).to_string()).await?)
 }

@@ -77,11 +77,6 @@ pub(crate) async fn erase(admin: &Call, account: &BareJid, options: Options<'_>)
     admin.store.delete_erased_ids(account).await?;
     let remaining_audit_entry_count =
         audit::pseudonyms::pseudonymize_account(admin, account, options.audit_scope).await?;
-    Ok(Report {
-        account_existed,
-        erasure,
-        roster_entry_count,
-        remaining_audit_entry_count,
-        is_purged_from_disk: admin.store.purge_deleted().await?,
-    })
+    let is_purged_from_disk = admin.store.purge_deleted().await?;
+    Ok(Report { account_existed, erasure, roster_entry_count, remaining_audit_entry_count, is_purged_from_disk })
 }

@@ -51,7 +51,11 @@ async fn erase_from_documents(admin: &Admin, table: DocumentTable, account: &Bar
                 && remove_mentions(&mut document, account)
                 && !admin.store.replace_document(table, key, old, &document.to_string()).await?
             {
-                let text = format!("the data of {key} has changed during the erasure; run the command again");
+                let text = notice!(
+                    "erasure-interrupted",
+                    "the data of {key} has changed during the erasure; run the command again",
+                    key
+                );
                 return Err(ErrorKind::Conflict.because(text));
             }
         }
