@@ -21,29 +21,14 @@ use crate::types::{Account, DAY_MS, Domain, Done, Listing, Nothing, OneAccount, 
 const TOKEN_ID_DIGITS: usize = 12;
 
 pub(crate) fn register(registry: &mut Registry) {
+    let text = "Roles. Lists the accounts that have an administrative role.";
     registry
-        .define(
-            "role.list",
-            "GET /roles",
-            Administrator,
-            "Roles. Lists the accounts that have an administrative role.",
-            list_roles,
-        )
+        .define("role.list", "GET /roles", Administrator, text, list_roles)
         .describe_group("Manage administrators' roles");
-    registry.define(
-        "role.grant",
-        "PUT /roles/{account}",
-        Administrator,
-        "Grant role. It replaces the account's current one, and the account must log in again.",
-        grant_role,
-    );
-    registry.define(
-        "role.get",
-        "GET /roles/{account}",
-        Administrator,
-        "Role. Shows one account's administrative role.",
-        get_role,
-    );
+    let text = "Grant role. It replaces the account's current one, and the account must log in again.";
+    registry.define("role.grant", "PUT /roles/{account}", Administrator, text, grant_role);
+    let text = "Role. Shows one account's administrative role.";
+    registry.define("role.get", "GET /roles/{account}", Administrator, text, get_role);
     let text = "Edit role. Omitted fields keep their values. After a change, the account must log in again.";
     registry.define("role.update", "PATCH /roles/{account}", Administrator, text, update_role);
     registry.define("role.revoke", "DELETE /roles/{account}", Administrator, "Revoke role", revoke_role).effect =
@@ -51,29 +36,14 @@ pub(crate) fn register(registry: &mut Registry) {
     registry
         .define("token.list", "GET /tokens", Administrator, "API tokens", list_tokens)
         .describe_group("Manage API tokens");
-    registry.define(
-        "token.create",
-        "POST /tokens",
-        Administrator,
-        "Create token. Its secret is shown only once.",
-        create_token,
-    );
-    registry.define(
-        "token.revoke",
-        "DELETE /tokens/{id}",
-        Administrator,
-        "Revoke token. The tokens that it has created end with it.",
-        revoke_token,
-    );
+    let text = "Create token. Its secret is shown only once.";
+    registry.define("token.create", "POST /tokens", Administrator, text, create_token);
+    let text = "Revoke token. The tokens that it has created end with it.";
+    registry.define("token.revoke", "DELETE /tokens/{id}", Administrator, text, revoke_token);
     super::audit::register(registry);
+    let text = "Create set-up link. It creates the first administrator, and works once within a day.";
     registry
-        .define(
-            "console.setup",
-            "POST /setup-links",
-            Administrator,
-            "Create set-up link. It creates the first administrator, and works once within a day.",
-            create_setup_link,
-        )
+        .define("console.setup", "POST /setup-links", Administrator, text, create_setup_link)
         .describe_group("Set up the web console");
 }
 

@@ -26,69 +26,23 @@ pub(crate) fn register(registry: &mut Registry) {
     registry
         .define("user.show", "GET /users/{account}", Viewer, "Account. Shows one account's details.", show_user)
         .allow_back_end();
-    registry.define(
-        "user.update",
-        "PATCH /users/{account}",
-        UserManager,
-        "Edit user. Omitted fields keep their values.",
-        update,
-    );
-    registry.define(
-        "user.properties",
-        "GET /users/{account}/properties",
-        Viewer,
-        "Properties. Shows the account's custom key-value pairs.",
-        show_properties,
-    );
-    registry.define(
-        "user.set-properties",
-        "PUT /users/{account}/properties",
-        UserManager,
-        "Edit properties. They are notes for administrators and scripts, and have no effect.",
-        set_properties,
-    );
-    registry.define(
-        "user.passwd",
-        "PUT /users/{account}/password",
-        UserManager,
-        "Set password. The account's sessions and tokens end.",
-        set_password,
-    );
-    registry
-        .define(
-            "user.lock",
-            "PUT /users/{account}/lock",
-            UserManager,
-            "Lock. The account's sessions and tokens end, and it cannot log in.",
-            lock,
-        )
-        .allow_back_end();
-    registry.define(
-        "user.set-provider",
-        "PUT /users/{account}/provider",
-        Administrator,
-        "Change provider. The account keeps its data. Its earlier password, sessions and tokens end.",
-        set_provider,
-    );
-    registry
-        .define(
-            "user.unlock",
-            "DELETE /users/{account}/lock",
-            UserManager,
-            "Unlock. Lets the account log in again.",
-            unlock,
-        )
-        .allow_back_end()
-        .effect = Effect::Change;
-    registry
-        .define(
-            "user.remove",
-            "DELETE /users/{account}",
-            UserManager,
-            "Remove. Deletes the account with its contacts, messages and files.",
-            remove,
-        )
-        .allow_back_end();
+    let text = "Edit user. Omitted fields keep their values.";
+    registry.define("user.update", "PATCH /users/{account}", UserManager, text, update);
+    let text = "Properties. Shows the account's custom key-value pairs.";
+    registry.define("user.properties", "GET /users/{account}/properties", Viewer, text, show_properties);
+    let text = "Edit properties. They are notes for administrators and scripts, and have no effect.";
+    registry.define("user.set-properties", "PUT /users/{account}/properties", UserManager, text, set_properties);
+    let text = "Set password. The account's sessions and tokens end.";
+    registry.define("user.passwd", "PUT /users/{account}/password", UserManager, text, set_password);
+    let text = "Lock. The account's sessions and tokens end, and it cannot log in.";
+    registry.define("user.lock", "PUT /users/{account}/lock", UserManager, text, lock).allow_back_end();
+    let text = "Change provider. The account keeps its data. Its earlier password, sessions and tokens end.";
+    registry.define("user.set-provider", "PUT /users/{account}/provider", Administrator, text, set_provider);
+    let text = "Unlock. Lets the account log in again.";
+    registry.define("user.unlock", "DELETE /users/{account}/lock", UserManager, text, unlock).allow_back_end().effect =
+        Effect::Change;
+    let text = "Remove. Deletes the account with its contacts, messages and files.";
+    registry.define("user.remove", "DELETE /users/{account}", UserManager, text, remove).allow_back_end();
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -345,7 +299,9 @@ async fn set_provider(call: Call, NewProvider { account, provider, password }: N
         (INTERNAL_PROVIDER, Some(password)) => password.0,
         (_, None) => "".into(),
         (_, Some(_)) => {
-            return Err(invalid!("password-unneeded", "{provider} manages the password, so leave it out").at("provider"));
+            return Err(
+                invalid!("password-unneeded", "{provider} manages the password, so leave it out").at("provider")
+            );
         }
     };
     let request = SetProvider { provider: provider.into(), password };

@@ -17,13 +17,8 @@ use crate::state::account_lists;
 use crate::types::{Account, Saved};
 
 pub(crate) fn register(registry: &mut Registry) {
-    let command = registry.define(
-        "user.rename",
-        "POST /users/{account}/rename",
-        UserManager,
-        "Rename. The account keeps its password, contacts, rooms and messages. Its sessions and tokens end.",
-        rename_user,
-    );
+    let text = "Rename. The account keeps its password, contacts, rooms and messages. Its sessions and tokens end.";
+    let command = registry.define("user.rename", "POST /users/{account}/rename", UserManager, text, rename_user);
     // The rules follow a rename, and it gives no login.
     command.allows_notified_account = true;
 }

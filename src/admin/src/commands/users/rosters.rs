@@ -13,25 +13,16 @@ use crate::error::Result;
 use crate::types::{Account, Address, Done, Listing, Page};
 
 pub(crate) fn register(registry: &mut Registry) {
-    registry.define(
-        "user.roster",
-        "GET /users/{account}/roster",
-        UserManager,
-        "Contacts. Lists the contacts in the account's roster.",
-        list_contacts,
-    );
-    registry.define(
-        "user.set-contact",
-        "PUT /users/{account}/roster/{contact}",
-        UserManager,
-        "Set contact",
-        set_contact,
-    );
+    let text = "Contacts. Lists the contacts in the account's roster.";
+    registry.define("user.roster", "GET /users/{account}/roster", UserManager, text, list_contacts);
+    let text = "Set contact";
+    registry.define("user.set-contact", "PUT /users/{account}/roster/{contact}", UserManager, text, set_contact);
+    let text = "Remove contact. Subscriptions in both directions end.";
     registry.define(
         "user.remove-contact",
         "DELETE /users/{account}/roster/{contact}",
         UserManager,
-        "Remove contact. Subscriptions in both directions end.",
+        text,
         remove_contact,
     );
 }
