@@ -6,35 +6,38 @@ use std::borrow::Cow;
 
 use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE, WINDOWS_1252};
 
-use crate::{Error, Report, Result};
+use crate::{Notice, Outcome, Report};
 
 /// The maximum size of a CSV file.
 pub const FILE_BYTES_MAX: usize = 64 << 20;
 pub(crate) const SEPARATORS: [char; 4] = [',', ';', '\t', '|'];
-pub(crate) const UNCLOSED_QUOTE: &str =
-    "a quotation mark is not closed, so the following lines would be part of one field";
-pub(crate) const STRAY_QUOTE: &str =
-    "text follows a closing quotation mark; write a quotation mark inside a field twice";
 /// The most columns that spreadsheet programs allow.
 const CELLS_MAX: usize = 16_384;
 
-const SPREADSHEET: &str = "this is a spreadsheet file; save it as CSV";
-const BINARY_FORMATS: [(&[u8], &str); 3] = [
-    (b"PK\x03\x04", SPREADSHEET),
-    (b"\xd0\xcf\x11\xe0", SPREADSHEET),
-    (b"\x1f\x8b", "the file is compressed; unpack it with gunzip"),
-];
-
-pub(crate) fn line_error(line: usize, reason: impl std::fmt::Display) -> Error {
-    Error::Input(format!("line {line}: {reason}"))
+pub(crate) fn line_error(line: usize, reason: impl Into<Notice>) -> Notice {
+    notice!("csv-line-invalid", "line {line}: {rest}", line, rest = reason.into())
 }
 
-fn decode_bytes<'a>(bytes: &'a [u8], report: &mut Report) -> Result<Cow<'a, str>> {
+/// Names a line in the report.
+pub(crate) fn line_label(place: impl std::fmt::Display) -> Notice {
+    notice!("csv-line", "line {place}", place)
+}
+
+pub(crate) fn unclosed_quote(line: usize) -> Notice {
+    let reason = notice!(
+        "csv-quote-unclosed",
+        "a quotation mark is not closed, so the following lines would be part of one field"
+    );
+    line_error(line, reason)
+}
+
+fn decode_bytes<'a>(bytes: &'a [u8], report: &mut Report) -> Result<Cow<'a, str>, Notice> {
     if bytes.len() > FILE_BYTES_MAX {
-        return Err(Error::Input("the file is larger than 64 MiB; split it".into()));
-    }
-    if let Some((_, remedy)) = BINARY_FORMATS.iter().find(|(magic, _)| bytes.starts_with(magic)) {
-        return Err(Error::Input((*remedy).into()));
+        return Err(notice!("csv-too-large", "the file is larger than 64 MiB; split it"));
+    } else if bytes.starts_with(b"PK\x03\x04") || bytes.starts_with(b"\xd0\xcf\x11\xe0") {
+        return Err(notice!("csv-is-spreadsheet", "this is a spreadsheet file; save it as CSV"));
+    } else if bytes.starts_with(b"\x1f\x8b") {
+        return Err(notice!("csv-is-compressed", "the file is compressed; unpack it with gunzip"));
     }
     let (encoding, start) = Encoding::for_bom(bytes).unwrap_or(match bytes {
         [0, _, ..] => (UTF_16BE, 0),
@@ -47,21 +50,18 @@ fn decode_bytes<'a>(bytes: &'a [u8], report: &mut Report) -> Result<Cow<'a, str>
     }
     let line = text.split('\u{fffd}').next().unwrap_or_default().matches('\n').count() + 1;
     if start > 0 || encoding != UTF_8 || text.contains(|it: char| !it.is_ascii() && it != '\u{fffd}') {
-        return Err(line_error(
-            line,
-            format_args!("the file is partly {}, and partly not; save it as UTF-8", encoding.name()),
-        ));
+        let encoding = encoding.name();
+        let reason =
+            notice!("csv-encoding-mixed", "the file is partly {encoding}, and partly not; save it as UTF-8", encoding);
+        return Err(line_error(line, reason));
     }
-    report.record_changed(
-        "files",
-        format_args!("line {line}"),
-        "not UTF-8, so it was read as Windows-1252 (Western European)",
-    );
+    let reason = notice!("csv-encoding-guessed", "not UTF-8, so it was read as Windows-1252 (Western European)");
+    report.record(Outcome::Changed, "files", line_label(line), reason);
     Ok(WINDOWS_1252.decode_without_bom_handling(bytes).0)
 }
 
 /// Returns the file's text, with `\n` as the line ending.
-pub(crate) fn decode(bytes: &[u8], report: &mut Report) -> Result<String> {
+pub(crate) fn decode(bytes: &[u8], report: &mut Report) -> Result<String, Notice> {
     let text = decode_bytes(bytes, report)?;
     // `copy a.csv+b.csv` on Windows keeps each file's byte order mark, and appends U+001A.
     let text = text.trim_start_matches('\u{feff}').trim_end_matches('\u{1a}');
@@ -101,7 +101,7 @@ impl<'a> Records<'a> {
         Self { rest: text, separator, line: first_line }
     }
 
-    fn read_record(&mut self) -> Result<Record<'a>> {
+    fn read_record(&mut self) -> Result<Record<'a>, Notice> {
         let mut record = Record { line: self.line, cells: Vec::new(), has_stray_quote: false };
         while record.cells.len() < CELLS_MAX {
             self.read_cell(&mut record)?;
@@ -112,21 +112,21 @@ impl<'a> Records<'a> {
             };
             self.rest = rest;
         }
-        Err(line_error(record.line, format_args!("more than {CELLS_MAX} fields")))
+        Err(line_error(record.line, notice!("csv-too-wide", "more than {limit} fields", limit = CELLS_MAX)))
     }
 
-    fn read_cell(&mut self, record: &mut Record<'a>) -> Result<()> {
+    fn read_cell(&mut self, record: &mut Record<'a>) -> Result<(), Notice> {
         let is_padding = |it: char| it.is_whitespace() && it != '\n' && it != self.separator;
         let Some(quoted) = self.rest.trim_start_matches(is_padding).strip_prefix('"') else {
             record.cells.push(Cell { text: self.read_to_separator().into(), is_quoted: false });
             return Ok(());
         };
-        let end = closing_quote(quoted).ok_or_else(|| line_error(self.line, UNCLOSED_QUOTE))?;
+        let end = closing_quote(quoted).ok_or_else(|| unclosed_quote(self.line))?;
         let text = &quoted[..end];
         self.rest = &quoted[end + 1..];
         if !self.read_to_separator().trim().is_empty() {
             if text.contains('\n') {
-                return Err(line_error(self.line, UNCLOSED_QUOTE));
+                return Err(unclosed_quote(self.line));
             }
             record.has_stray_quote = true;
         }
@@ -143,7 +143,7 @@ impl<'a> Records<'a> {
 }
 
 impl<'a> Iterator for Records<'a> {
-    type Item = Result<Record<'a>>;
+    type Item = Result<Record<'a>, Notice>;
 
     fn next(&mut self) -> Option<Self::Item> {
         while !self.rest.is_empty() {

@@ -21,6 +21,9 @@
 // The remaining imports use only a part of the shared code.
 #![cfg_attr(not(feature = "importers"), allow(dead_code, unused_imports))]
 
+#[macro_use]
+extern crate vesta_notice;
+
 pub mod backup;
 mod delimited;
 mod duplicates;
@@ -43,6 +46,7 @@ use std::path::Path;
 pub use importer::{HostServices, Importer, Options, Progress};
 pub use rename::RenameMap;
 pub use report::{Line, Outcome, Report};
+use vesta_notice::Notice;
 
 /// Why an import or export has stopped.
 #[derive(Debug, thiserror::Error)]
@@ -58,8 +62,14 @@ pub enum Error {
     Output(#[from] std::io::Error),
 }
 
+impl From<Notice> for Error {
+    fn from(reason: Notice) -> Self {
+        Self::Input(reason.into())
+    }
+}
+
 /// The result of an import or export.
-pub type Result<T> = std::result::Result<T, Error>;
+pub type Result<T, E = Error> = std::result::Result<T, E>;
 
 fn input_error(path: &Path, reason: impl std::fmt::Display) -> Error {
     Error::Input(format!("{}: {reason}", path.display()))

@@ -10,6 +10,7 @@ use parking_lot::Mutex;
 use schemars::JsonSchema;
 use serde::Serialize;
 
+use crate::Notice;
 use crate::report_file::ReportFile;
 
 /// The maximum number of items that the report names for each reason. Further ones are only counted.
@@ -52,9 +53,9 @@ pub struct Line {
     /// The number of items.
     pub count: u64,
     /// Why the items were changed or skipped.
-    pub reason: String,
+    pub reason: Notice,
     /// The names of the first 100 changed or skipped items. Settings, columns and renames are all named.
-    pub subjects: Vec<String>,
+    pub subjects: Vec<Notice>,
 }
 
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -66,8 +67,10 @@ struct Key {
 
 #[derive(Debug, Default)]
 struct Items {
+    /// The key's reason, with its code.
+    reason: Notice,
     count: u64,
-    subjects: Vec<String>,
+    subjects: Vec<Notice>,
     is_truncated: bool,
 }
 
@@ -95,13 +98,8 @@ impl Report {
     fn write_to_file(&self, key: &Key, count: u64, subject: &str) {
         if let Some(file) = &self.file {
             let outcome = format!("{:?}", key.outcome).to_lowercase();
-            file.lock().write([
-                &outcome,
-                key.kind,
-                &count.to_string(),
-                &to_printable(subject),
-                &to_printable(&key.reason),
-            ]);
+            let [subject, reason] = [subject, &key.reason].map(to_printable);
+            file.lock().write([&outcome, key.kind, &count.to_string(), &subject, &reason]);
         }
     }
 
@@ -114,33 +112,33 @@ impl Report {
     }
 
     /// Records an item that was imported with changes.
-    pub fn record_changed(&mut self, kind: &'static str, subject: impl Display, reason: impl Into<String>) {
-        self.record(Outcome::Changed, kind, &subject, reason.into());
+    pub fn record_changed(&mut self, kind: &'static str, subject: impl Display, reason: impl Into<Notice>) {
+        self.record(Outcome::Changed, kind, subject.to_string().into(), reason.into());
     }
 
     /// Records an item that was not imported.
-    pub fn record_skipped(&mut self, kind: &'static str, subject: impl Display, reason: impl Into<String>) {
-        self.record(Outcome::Skipped, kind, &subject, reason.into());
+    pub fn record_skipped(&mut self, kind: &'static str, subject: impl Display, reason: impl Into<Notice>) {
+        self.record(Outcome::Skipped, kind, subject.to_string().into(), reason.into());
     }
 
-    fn record(&mut self, outcome: Outcome, kind: &'static str, subject: &dyn Display, reason: String) {
-        let key = Key { outcome, kind, reason };
-        let subject = subject.to_string();
-        self.write_to_file(&key, 1, &subject);
-        self.add(
-            key,
-            Items { count: 1, subjects: vec![subject.chars().take(SUBJECT_CHARS_MAX).collect()], is_truncated: false },
-        );
+    /// Records a changed or skipped item whose name has a translation.
+    pub fn record(&mut self, outcome: Outcome, kind: &'static str, subject: Notice, reason: Notice) {
+        let key = Key { outcome, kind, reason: reason.to_string() };
+        self.write_to_file(&key, 1, subject.english());
+        let subjects = vec![subject.reworded(|it| it.chars().take(SUBJECT_CHARS_MAX).collect())];
+        self.add(key, Items { reason, count: 1, subjects, is_truncated: false });
     }
 
-    fn add(&mut self, mut key: Key, new: Items) {
+    fn add(&mut self, mut key: Key, mut new: Items) {
         let is_fully_listed = FULLY_LISTED_KINDS.contains(&key.kind);
         let reasons_max = if is_fully_listed { FULL_LIST_MAX } else { REASONS_MAX };
         let subjects_max = if is_fully_listed { FULL_LIST_MAX } else { SUBJECTS_PER_REASON_MAX };
         if self.items.len() >= reasons_max && key.outcome != Outcome::Imported && !self.items.contains_key(&key) {
-            key.reason = "other reasons".into();
+            new.reason = notice!("import-other-reasons", "other reasons");
+            key.reason = new.reason.to_string();
         }
         let items = self.items.entry(key).or_default();
+        items.reason = new.reason;
         items.count += new.count;
         items.is_truncated |= new.is_truncated;
         for subject in new.subjects {
@@ -159,11 +157,11 @@ impl Report {
         } else {
             format!("{key} = {value} at {domain}")
         };
-        let key =
-            Key { outcome: Outcome::Changed, kind: "run-time settings", reason: "the imported data needs them".into() };
-        if !self.items.get(&key).is_some_and(|items| items.subjects.contains(&text)) {
+        let reason = Notice::from("the imported data needs them");
+        let key = Key { outcome: Outcome::Changed, kind: "run-time settings", reason: reason.to_string() };
+        if !self.items.get(&key).is_some_and(|items| items.subjects.iter().any(|it| it.english() == text)) {
             self.write_to_file(&key, 1, &text);
-            self.add(key, Items { count: 1, subjects: vec![text], is_truncated: false });
+            self.add(key, Items { reason, count: 1, subjects: vec![text.into()], is_truncated: false });
         }
     }
 
@@ -204,7 +202,7 @@ impl Report {
             outcome: key.outcome,
             kind: key.kind,
             count: items.count,
-            reason: key.reason.clone(),
+            reason: items.reason.clone(),
             subjects: items.subjects.clone(),
         })
     }
@@ -221,12 +219,12 @@ impl Display for Report {
             writeln!(out, "Imported: nothing")?;
         }
         let mut heading = None;
-        for (Key { outcome, kind, reason }, Items { count, subjects, is_truncated }) in &self.items {
+        for (Key { outcome, kind, reason }, Items { count, subjects, is_truncated, .. }) in &self.items {
             if heading.replace(outcome) != Some(outcome) {
                 writeln!(out, "{outcome:?}:")?;
             }
             writeln!(out, "{count:>9} {kind}{}{}", if reason.is_empty() { "" } else { ": " }, to_printable(reason))?;
-            subjects.iter().try_for_each(|subject| writeln!(out, "{:12}{}", "", to_printable(subject)))?;
+            subjects.iter().try_for_each(|subject| writeln!(out, "{:12}{}", "", to_printable(subject.english())))?;
             if *is_truncated {
                 writeln!(out, "{:12}and more", "")?;
             }
@@ -247,6 +245,6 @@ mod tests {
         part.record_skipped("rows", "two", "bad");
         report.merge(part);
         let line = report.lines().next().unwrap();
-        assert_eq!((line.count, line.subjects.join(" ").as_str()), (2, "one two"));
+        assert_eq!((line.count, line.subjects), (2, vec!["one".into(), "two".into()]));
     }
 }

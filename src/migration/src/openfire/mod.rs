@@ -51,8 +51,7 @@ use self::providers::{Provider, Providers, Subject};
 use self::secrets::SecurityConfig;
 pub use self::settings::{Configuration, CurrentSetting, Installation, SettingSource};
 use self::tables::{Row, Tables};
-use crate::xml::SkipReason;
-use crate::{Error, Importer, Result};
+use crate::{Error, Importer, Notice, Result};
 
 /// The tables whose rows count towards the progress display.
 const LARGE_TABLES: [&str; 10] = [
@@ -82,19 +81,13 @@ pub struct Source {
 /// Why a row was not imported.
 enum RowError {
     /// The row is skipped.
-    Row(SkipReason),
+    Row(Notice),
     /// The import stops.
     Import(Error),
 }
 
-impl From<SkipReason> for RowError {
-    fn from(reason: SkipReason) -> Self {
-        Self::Row(reason)
-    }
-}
-
-impl From<&str> for RowError {
-    fn from(reason: &str) -> Self {
+impl<T: Into<Notice>> From<T> for RowError {
+    fn from(reason: T) -> Self {
         Self::Row(reason.into())
     }
 }

@@ -45,10 +45,8 @@ impl RenameMap {
             } else if let Some([old, new]) = header.as_ref().map_or_else(|| split_pair(text), |it| it.select(text)) {
                 map.insert(line, &old, &new).map_err(|reason| line_error(line, reason))?;
             } else if !text.starts_with('#') {
-                return Err(line_error(
-                    line,
-                    "expected an old and a new name, such as `ann lee,ann.lee`; further columns need a header with `old` and `new`",
-                ));
+                let reason = "expected an old and a new name, such as `ann lee,ann.lee`; further columns need a header with `old` and `new`";
+                return Err(line_error(line, reason).into());
             }
         }
         if map.entries.is_empty() {

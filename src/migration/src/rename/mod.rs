@@ -15,15 +15,16 @@ use vesta_xmpp::{BareJid, Jid};
 
 pub use self::map::RenameMap;
 pub(crate) use self::plan::Renames;
-use crate::xml::SkipReason;
+use crate::Notice;
 
 /// The address of an account or room. For a refused name, the error has the character and the remedy.
-pub(crate) fn address(name: &str, domain: &str) -> Result<BareJid, SkipReason> {
+pub(crate) fn address(name: &str, domain: &str) -> Result<BareJid, Notice> {
     Jid::from_parts(Some(name), domain, None).map(|jid| jid.to_bare()).map_err(|error| match error {
         JidError::Forbidden(Part::Local) | JidError::TooLong(Part::Local) => {
-            format!("invalid address: {}; give it a new name with --rename-map", describe_refusal(name, &error))
+            let cause = describe_refusal(name, &error);
+            notice!("import-name-invalid", "invalid address: {cause}; give it a new name with --rename-map", cause)
         }
-        _ => format!("invalid address: {error}"),
+        cause => notice!("import-address-invalid", "invalid address: {cause}", cause),
     })
 }
 

@@ -11,8 +11,7 @@ use vesta_xmpp::BareJid;
 use vesta_xmpp::hash::digest128;
 
 use super::map::{Entry, RenameMap, fold, fold_domain};
-use crate::xml::SkipReason;
-use crate::{Error, Importer, Result};
+use crate::{Error, Importer, Notice, Result};
 
 const KIND: &str = "renames";
 /// A renamed account or room has a hash of its old address under this key. A later import can thus tell it from a namesake.
@@ -102,7 +101,7 @@ impl Renames {
     }
 
     /// The address that one of the input's own accounts or rooms gets, whether or not it is renamed.
-    pub(crate) fn new_address(&self, name: &str, domain: &str) -> std::result::Result<BareJid, SkipReason> {
+    pub(crate) fn new_address(&self, name: &str, domain: &str) -> std::result::Result<BareJid, Notice> {
         super::address(self.name(name, domain).as_deref().unwrap_or(name), domain)
     }
 

@@ -4,6 +4,8 @@ use std::sync::LazyLock;
 
 use regex::RegexSet;
 
+use crate::Notice;
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Artifact {
     /// A database's mark for a missing value.
@@ -63,17 +65,23 @@ impl Artifact {
     }
 
     /// The cause and the remedy.
-    pub(super) fn reason(self) -> &'static str {
+    pub(super) fn reason(self) -> Notice {
+        let remedy = "format the column as text, and enter it again";
         match self {
-            Self::Null | Self::NullWord => "it stands for a missing value; fill in the cell",
+            Self::Null | Self::NullWord => notice!("csv-cell-null", "it stands for a missing value; fill in the cell"),
             Self::SpreadsheetError => {
-                "it is a spreadsheet's error or formula; format the column as text, and enter it again"
+                notice!("csv-cell-formula", "it is a spreadsheet's error or formula; {remedy}")
             }
             Self::RewrittenNumber | Self::RewrittenText => {
-                "a spreadsheet has rewritten it as a number or date; format the column as text, and enter it again"
+                notice!("csv-cell-rewritten", "a spreadsheet has rewritten it as a number or date; {remedy}")
             }
-            Self::Mask => "the export has masked it; fill in the cell, or remove the column",
-            Self::Hash => "it looks like a hash; if it is the password itself, name the column \"verbatim password\"",
+            Self::Mask => {
+                notice!("csv-cell-masked", "the export has masked it; fill in the cell, or remove the column")
+            }
+            Self::Hash => notice!(
+                "csv-cell-hashed",
+                "it looks like a hash; if it is the password itself, name the column \"verbatim password\""
+            ),
         }
     }
 }

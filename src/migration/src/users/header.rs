@@ -1,7 +1,7 @@
 //! Finds a user list's header, and decides what each column means.
 
 use crate::delimited::{Records, SEPARATORS, line_error};
-use crate::{Error, Report, Result};
+use crate::{Notice, Report};
 
 /// How many non-empty lines are searched for the header.
 const HEADER_LINES_MAX: usize = 30;
@@ -110,12 +110,12 @@ pub(super) struct Header {
 }
 
 impl Header {
-    pub(super) fn find(text: &str, report: &mut Report) -> Result<Self> {
+    pub(super) fn find(text: &str, report: &mut Report) -> Result<Self, Notice> {
         let lines = (1..).zip(text.lines()).filter(|(_, line)| line.contains(char::is_alphanumeric));
         let lines = Vec::from_iter(lines.take(HEADER_LINES_MAX));
-        let (first_line, _) = *lines.first().ok_or_else(|| Error::Input("the file is empty".into()))?;
+        let (first_line, _) = *lines.first().ok_or_else(|| notice!("csv-empty", "the file is empty"))?;
         if let Some(remedy) = other_format(text) {
-            return Err(Error::Input(remedy.into()));
+            return Err(remedy);
         }
         let candidates =
             || lines.iter().flat_map(|(number, line)| SEPARATORS.map(|it| Self::parse(*number, line, it))).flatten();
@@ -125,10 +125,11 @@ impl Header {
             .or_else(|| candidates().find(|it| it.headings.iter().filter_map(|it| it.column).count() > 1))
             .or_else(|| candidates().find(|it| is_name_list && it.line == first_line));
         let mut header = found.ok_or_else(|| {
-            line_error(
-                first_line,
-                "expected a header with the columns \"username\" and \"password\" here or in the next lines",
-            )
+            let reason = notice!(
+                "csv-header-missing",
+                "expected a header with the columns \"username\" and \"password\" here or in the next lines"
+            );
+            line_error(first_line, reason)
         })?;
         header.choose_columns(report)?;
         Ok(header)
@@ -145,9 +146,9 @@ impl Header {
     }
 
     /// Keeps the best heading for each column, and reports the others.
-    fn choose_columns(&mut self, report: &mut Report) -> Result<()> {
+    fn choose_columns(&mut self, report: &mut Report) -> Result<(), Notice> {
         self.headings.iter().filter(|it| it.column.is_none() && !it.text.trim().is_empty()).for_each(|heading| {
-            report.record_skipped("columns", heading.text.trim(), "unknown");
+            report.record_skipped("columns", heading.text.trim(), notice!("csv-column-unknown", "unknown"));
         });
         let mut ranked = Vec::from_iter(self.headings.iter_mut().filter(|it| {
             // Each of these columns can close an account, so all of them count.
@@ -158,14 +159,18 @@ impl Header {
             let [best, others @ ..] = rivals else { continue };
             for other in others {
                 if rank_of(&other.key) == rank_of(&best.key) {
-                    let reason = format!("the columns {:?} and {:?} mean the same; keep one", best.text, other.text);
+                    let (first, second) = (&best.text, &other.text);
+                    let reason = notice!(
+                        "csv-columns-ambiguous",
+                        "the columns {first:?} and {second:?} mean the same; keep one",
+                        first,
+                        second
+                    );
                     return Err(line_error(self.line, reason));
                 }
-                report.record_skipped(
-                    "columns",
-                    other.text.trim(),
-                    format!("the column {:?} is used instead", best.text.trim()),
-                );
+                let reason =
+                    notice!("csv-column-unused", "the column {column:?} is used instead", column = best.text.trim());
+                report.record_skipped("columns", other.text.trim(), reason);
                 other.column = None;
             }
         }
@@ -206,21 +211,21 @@ impl Header {
 }
 
 /// Recognizes the text formats that users have in place of a user list, and returns the remedy.
-fn other_format(text: &str) -> Option<&'static str> {
+fn other_format(text: &str) -> Option<Notice> {
     let is_preamble = |line: &str| line.is_empty() || line.starts_with('#') || line.starts_with("version:");
     let first = text.lines().map(str::trim).find(|line| !is_preamble(line))?;
     if first.starts_with("dn:") {
-        Some(
-            "this is an LDIF file; export CSV with `csvde -f users.csv -r objectCategory=user`, or connect the directory by LDAP",
-        )
+        let remedy = "export CSV with `csvde -f users.csv -r objectCategory=user`, or connect the directory by LDAP";
+        Some(notice!("csv-is-ldif", "this is an LDIF file; {remedy}"))
     } else if first.starts_with('<') && !first.contains(SEPARATORS) {
-        Some("this is XML or HTML; save a spreadsheet as CSV, or read a server's export with `vesta import xep0227`")
+        let remedy = "save a spreadsheet as CSV, or read a server's export with `vesta import xep0227`";
+        Some(notice!("csv-is-xml", "this is XML or HTML; {remedy}"))
     } else if first == "[" || first.trim_start_matches(['[', ' ']).starts_with('{') {
-        Some("this is JSON; convert it to CSV with a header, for example with the filter @csv of jq")
+        let remedy = "convert it to CSV with a header, for example with the filter @csv of jq";
+        Some(notice!("csv-is-json", "this is JSON; {remedy}"))
     } else if normalize(first) == "nametypedescription" {
-        Some(
-            "this list has no logon names; add the column \"Pre-Windows 2000 Logon Name\" to the view, and export it again",
-        )
+        let remedy = "add the column \"Pre-Windows 2000 Logon Name\" to the view, and export it again";
+        Some(notice!("csv-logon-names-missing", "this list has no logon names; {remedy}"))
     } else {
         None
     }

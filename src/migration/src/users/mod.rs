@@ -24,17 +24,22 @@ use vesta_xmpp::{Element, Secret, ns};
 pub use self::user::{Target, User};
 pub use crate::delimited::FILE_BYTES_MAX;
 use crate::rename::Renames;
-use crate::{Importer, Report, Result};
+use crate::{Importer, Notice, Report, Result};
 
 /// Parses a CSV file. Bad rows go to the report.
 ///
 /// # Errors
 /// The file is ambiguous or has no header.
-pub fn read(bytes: &[u8], target: &Target<'_>, report: &mut Report) -> Result<Vec<User>> {
+pub fn read(bytes: &[u8], target: &Target<'_>, report: &mut Report) -> Result<Vec<User>, Notice> {
     read_renamed(bytes, target, &Renames::default(), report)
 }
 
-fn read_renamed(bytes: &[u8], target: &Target<'_>, renames: &Renames, report: &mut Report) -> Result<Vec<User>> {
+fn read_renamed(
+    bytes: &[u8],
+    target: &Target<'_>,
+    renames: &Renames,
+    report: &mut Report,
+) -> Result<Vec<User>, Notice> {
     let mut users: Vec<User> = Vec::new();
     let mut first_rows = HashMap::new();
     table::read(bytes, report, &mut |row| {
@@ -48,7 +53,7 @@ fn read_renamed(bytes: &[u8], target: &Target<'_>, renames: &Renames, report: &m
             first.is_locked = true;
             first.notes.extend(state::State::Closed.note());
         }
-        Err(format!("the account is also in line {line}"))
+        Err(notice!("csv-user-duplicate", "the account is also in line {line}", line))
     })?;
     Ok(users)
 }
@@ -61,7 +66,7 @@ pub fn import(
     rules: &dyn Fn(&str) -> Option<PasswordRules>,
 ) -> Result<()> {
     let target = Target { domain, rules, now: importer.options.now };
-    importer.plan_renames(|survey| read_renamed(bytes, &target, survey, &mut Report::default()).map(drop))?;
+    importer.plan_renames(|survey| Ok(read_renamed(bytes, &target, survey, &mut Report::default()).map(drop)?))?;
     let mut report = importer.report.new_part();
     let users = read_renamed(bytes, &target, &importer.renames, &mut report)?;
     importer.report.merge(report);
@@ -71,11 +76,11 @@ pub fn import(
 
 fn import_user(importer: &mut Importer, user: &User) -> Result<()> {
     importer.progress.advance(1);
-    let account = &user.account;
+    let (account, label) = (&user.account, user.report_label.english());
     let is_update = importer.options.overwrite && importer.exists(account);
     if is_update {
         update_existing(importer, user)?;
-    } else if importer.create_account_or_entity("accounts", account, &user.report_label, importer.options.now)? {
+    } else if importer.create_account_or_entity("accounts", account, label, importer.options.now)? {
         importer.add_changes(account, user.vcard(None).map(|card| stored::put_element(stored::VCARD_KEY, &card)))?;
     } else {
         return Ok(());

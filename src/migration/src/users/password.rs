@@ -3,19 +3,20 @@
 use super::artifacts::Artifact;
 use super::header::Column;
 use super::table::Row;
-use crate::xml::SkipReason;
+use crate::Notice;
 
 const QUOTATION_MARKS: [char; 10] = ['"', '\'', '“', '”', '„', '‘', '’', '‚', '«', '»'];
 
 /// Returns `None` if the file is not expected to have the password.
-pub(super) fn read(row: &Row<'_>) -> Result<Option<String>, SkipReason> {
+pub(super) fn read(row: &Row<'_>) -> Result<Option<String>, Notice> {
     let header = row.header;
     if !header.has(Column::Password) {
         return Ok(None);
     }
     check_is_used_by_source(row)?;
-    let Some(cell) = row.cell(Column::Password) else {
-        return if header.is_from_directory() { Ok(None) } else { Err("the password is empty".into()) };
+    let cell = match row.cell(Column::Password) {
+        None if header.is_from_directory() => return Ok(None),
+        cell => cell.ok_or_else(|| notice!("csv-password-empty", "the password is empty"))?,
     };
     let text = if header.is_padded() && !cell.is_quoted { cell.text.trim() } else { &cell.text };
     if header.has_heading("verbatimpassword") {
@@ -23,25 +24,30 @@ pub(super) fn read(row: &Row<'_>) -> Result<Option<String>, SkipReason> {
     }
     match Artifact::find(text) {
         Some(Artifact::Mask) if header.is_from_directory() => Ok(None),
-        Some(artifact) => Err(format!("the password cannot be used: {}", artifact.reason())),
-        None if !cell.is_quoted && has_outer_quote(text.trim()) => {
-            Err("the password has unpaired, single or typographic quotation marks; enclose it in straight double ones"
-                .into())
+        Some(artifact) => {
+            Err(notice!("csv-password-unusable", "the password cannot be used: {rest}", rest = artifact.reason()))
         }
+        None if !cell.is_quoted && has_outer_quote(text.trim()) => Err(notice!(
+            "csv-password-quoted",
+            "the password has unpaired, single or typographic quotation marks; enclose it in straight double ones"
+        )),
         None => Ok(Some(text.into())),
     }
 }
 
-fn check_is_used_by_source(row: &Row<'_>) -> Result<(), &'static str> {
+fn check_is_used_by_source(row: &Row<'_>) -> Result<(), Notice> {
     let value = |column| row.get(column).filter(|text| Artifact::find(text) != Some(Artifact::Null));
     let is_openfire = row.header.has_heading("plainpassword encryptedpassword");
     let is_encoded = value(Column::PasswordEncoding).is_some();
     if is_openfire && (is_encoded || value(Column::Password).is_none()) {
-        Err("Openfire keeps this password encrypted or hashed; use `vesta import openfire`")
+        Err(notice!(
+            "csv-password-encrypted",
+            "Openfire keeps this password encrypted or hashed; use `vesta import openfire`"
+        ))
     } else if is_openfire && [Column::Account, Column::Password].map(value) == [Some("admin"); 2] {
-        Err("this is Openfire's initial account, whose password everybody knows")
+        Err(notice!("csv-initial-account", "this is Openfire's initial account, whose password everybody knows"))
     } else if is_encoded {
-        Err("the file has only a hash of the password; remove the password column")
+        Err(notice!("csv-password-hashed", "the file has only a hash of the password; remove the password column"))
     } else {
         Ok(())
     }

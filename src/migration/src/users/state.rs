@@ -5,6 +5,7 @@ use vesta_engine::Timestamp;
 
 use super::header::{Column, is_among, normalize};
 use super::table::Row;
+use crate::Notice;
 
 const YES: &str = "true t yes y 1 x on wahr ja vrai oui verdadero sí si vero waar verdadeiro sim истина да";
 const NO: &str = "false f no n 0 off falsch nein faux non falso onwaar nee não ложь нет";
@@ -93,14 +94,18 @@ impl State {
     }
 
     /// The report's line for an account in this state.
-    pub(super) fn note(&self) -> Option<String> {
+    pub(super) fn note(&self) -> Option<Notice> {
         match self {
             Self::Open => None,
-            Self::ExpiresLater => Some("the account no longer expires; lock it at that time".into()),
-            Self::Unknown(heading) => Some(format!(
-                "locked, because the value in the column {heading:?} is not understood; unlock it if it is in use"
+            Self::ExpiresLater => {
+                Some(notice!("csv-expiry-dropped", "the account no longer expires; lock it at that time"))
+            }
+            Self::Unknown(column) => Some(notice!(
+                "csv-state-unknown",
+                "locked, because the value in the column {column:?} is not understood; unlock it if it is in use",
+                column
             )),
-            Self::Closed => Some("locked, because it is disabled or expired in the file".into()),
+            Self::Closed => Some(notice!("csv-user-disabled", "locked, because it is disabled or expired in the file")),
         }
     }
 }
@@ -110,18 +115,18 @@ fn parse_flags(value: &str) -> Option<u32> {
 }
 
 /// Fails for the other objects in a directory's export.
-pub(super) fn check_is_user(row: &Row<'_>) -> Result<(), &'static str> {
+pub(super) fn check_is_user(row: &Row<'_>) -> Result<(), Notice> {
     let name = row.get(Column::Account).unwrap_or_default().to_lowercase();
     let class = row.get(Column::ObjectClass).unwrap_or_default().to_lowercase();
     let flags = row.get(Column::AccountControl).and_then(parse_flags).unwrap_or_default();
     let is_other_object = class.split([' ', ';']).any(|word| is_among(word, OTHER_OBJECTS));
     let is_service = flags & MACHINE_FLAGS != 0 || name.ends_with('$') || name == "krbtgt";
     if (is_other_object || is_service) && (row.header.is_from_directory() || row.header.has_heading("objectclass")) {
-        Err("not a user, but a computer, group or other object of the directory")
+        Err(notice!("csv-row-not-user", "not a user, but a computer, group or other object of the directory"))
     } else if name.contains("#ext#@") {
-        Err("a guest from another organization")
+        Err(notice!("csv-row-guest", "a guest from another organization"))
     } else if row.header.has_heading("passwordprofile") && name == "chris@contoso.com" {
-        Err("the template's example row")
+        Err(notice!("csv-row-example", "the template's example row"))
     } else {
         Ok(())
     }

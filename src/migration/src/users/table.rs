@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::header::{Column, Header, Heading};
-use crate::delimited::{self, Cell, Record, Records, STRAY_QUOTE, UNCLOSED_QUOTE, line_error};
-use crate::{Report, Result};
+use crate::delimited::{self, Cell, Record, Records, line_label, unclosed_quote};
+use crate::{Notice, Outcome, Report};
 
 pub(super) struct Row<'a> {
     pub(super) line: usize,
@@ -42,7 +42,7 @@ struct Width {
 
 impl Width {
     /// Allows for ignored last columns that no row has, and for trailing separators that most rows have.
-    fn measure(header: &Header, records: Records<'_>) -> Result<Self> {
+    fn measure(header: &Header, records: Records<'_>) -> Result<Self, Notice> {
         let mut rows_by_width = BTreeMap::<usize, usize>::new();
         for record in records {
             *rows_by_width.entry(record?.cells.len()).or_default() += 1;
@@ -55,16 +55,22 @@ impl Width {
         Ok(Self { min: named.min(widest).max(used), max: header.headings.len().max(usual) })
     }
 
-    fn check(&self, row: &Row<'_>) -> std::result::Result<(), String> {
-        let separator = row.header.separator;
+    fn check(&self, row: &Row<'_>) -> Result<(), Notice> {
+        let separator = format!("{:?}", row.header.separator);
         let has_extra_values = !row.cells.iter().skip(row.header.headings.len()).all(Cell::is_blank);
         match row.cells.len() {
-            count if count > self.max || has_extra_values => {
-                Err(format!("more fields than the header; put a field with {separator:?} in quotation marks"))
-            }
+            count if count > self.max || has_extra_values => Err(notice!(
+                "csv-row-too-long",
+                "more fields than the header; put a field with {separator} in quotation marks",
+                separator
+            )),
             count if count >= self.min => Ok(()),
-            1 => Err(format!("only one field; the header's separator is {separator:?}")),
-            _ => Err(format!("fewer fields than the header; write {separator:?} also for an empty field")),
+            1 => Err(notice!("csv-row-one-field", "only one field; the header's separator is {separator}", separator)),
+            _ => Err(notice!(
+                "csv-row-too-short",
+                "fewer fields than the header; write {separator} also for an empty field",
+                separator
+            )),
         }
     }
 }
@@ -74,20 +80,17 @@ fn report_rows_above(header: &Header, text: &str, report: &mut Report) {
     for (line, content) in (1..header.line).zip(text.lines()) {
         let Some(Ok(record)) = Records::new(content, header.separator, line).next() else { continue };
         if record.cells.iter().filter(|cell| !cell.is_blank()).count() > 1 {
-            report.record_skipped(
-                "rows",
-                format_args!("line {line}"),
-                "above the header; if it is a user, move it below",
-            );
+            let reason = notice!("csv-row-above-header", "above the header; if it is a user, move it below");
+            report.record(Outcome::Skipped, "rows", line_label(line), reason);
         }
     }
 }
 
 /// Receives a row, and may return the reason to skip it.
-type RowCallback<'a> = dyn FnMut(&Row<'_>) -> std::result::Result<(), String> + 'a;
+type RowCallback<'a> = dyn FnMut(&Row<'_>) -> Result<(), Notice> + 'a;
 
 /// Calls `each` with every row that fits the header, and reports the others.
-pub(super) fn read(bytes: &[u8], report: &mut Report, each: &mut RowCallback<'_>) -> Result<()> {
+pub(super) fn read(bytes: &[u8], report: &mut Report, each: &mut RowCallback<'_>) -> Result<(), Notice> {
     let text = delimited::decode(bytes, report)?;
     let header = Header::find(&text, report)?;
     report_rows_above(&header, &text, report);
@@ -95,29 +98,33 @@ pub(super) fn read(bytes: &[u8], report: &mut Report, each: &mut RowCallback<'_>
     let records = Records::new(body, header.separator, header.line + 1);
     let width = Width::measure(&header, records.clone())?;
     if records.clone().next().is_none() {
-        report.record_skipped("files", format_args!("line {}", header.line), "no rows follow the header");
+        let reason = notice!("csv-rows-missing", "no rows follow the header");
+        report.record(Outcome::Skipped, "files", line_label(header.line), reason);
     }
     let mut unnamed_columns = BTreeSet::new();
     for record in records {
         let Record { line, cells, has_stray_quote } = record?;
         for (number, (heading, cell)) in (1..).zip(header.headings.iter().zip(&cells)) {
             if heading.column.is_some() && cell.text.contains('\n') {
-                return Err(line_error(line, UNCLOSED_QUOTE));
+                return Err(unclosed_quote(line));
             }
             if heading.text.trim().is_empty() && !cell.is_blank() && unnamed_columns.insert(number) {
-                report.record_skipped("columns", number, "the column has no heading");
+                report.record_skipped("columns", number, notice!("csv-column-unnamed", "the column has no heading"));
             }
         }
         let row = Row { line, header: &header, cells: &cells };
         let outcome = if has_stray_quote {
-            Err(STRAY_QUOTE.into())
+            Err(notice!(
+                "csv-quote-stray",
+                "text follows a closing quotation mark; write a quotation mark inside a field twice"
+            ))
         } else if row.repeats_header() {
-            Err("repeats the header".into())
+            Err(notice!("csv-header-repeated", "repeats the header"))
         } else {
             width.check(&row).and_then(|()| each(&row))
         };
         if let Err(reason) = outcome {
-            report.record_skipped("rows", format_args!("line {line}"), reason);
+            report.record(Outcome::Skipped, "rows", line_label(line), reason);
         }
     }
     Ok(())

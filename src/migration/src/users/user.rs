@@ -11,9 +11,9 @@ use super::header::{Column, is_among};
 use super::password;
 use super::state::{self, State};
 use super::table::Row;
-use crate::Report;
+use crate::delimited::line_label;
 use crate::rename::{self, Renames};
-use crate::xml::{self, SkipReason};
+use crate::{Notice, Outcome, Report, xml};
 
 /// The codes that follow a backslash in an escaped localpart (XEP-0106).
 const ESCAPE_CODES: &str = "20 22 26 27 2f 3a 3c 3e 40 5c";
@@ -32,7 +32,7 @@ pub struct Target<'a> {
 #[derive(Debug)]
 pub struct User {
     /// Identifies the row in the report.
-    pub report_label: String,
+    pub report_label: Notice,
     /// The account.
     pub account: BareJid,
     /// The password. A directory's export has none.
@@ -44,54 +44,54 @@ pub struct User {
     /// Whether the account must be locked.
     pub is_locked: bool,
     /// How the account differs from its row.
-    pub(super) notes: Vec<String>,
+    pub(super) notes: Vec<Notice>,
 }
 
 impl User {
-    pub(super) fn parse(row: &Row<'_>, target: &Target<'_>, renames: &Renames) -> Result<Self, SkipReason> {
+    pub(super) fn parse(row: &Row<'_>, target: &Target<'_>, renames: &Renames) -> Result<Self, Notice> {
         state::check_is_user(row)?;
         let mut notes = Vec::new();
         let account = read_account(row, target, renames, &mut notes)?;
-        let rules = (target.rules)(account.domain())
-            .ok_or_else(|| format!("{} is not a domain with passwords here", account.domain()))?;
+        let domain = account.domain();
+        let rules = (target.rules)(domain)
+            .ok_or_else(|| notice!("csv-domain-refused", "{domain} is not a domain with passwords here", domain))?;
         let password = password::read(row)?;
         if let Some(password) = password.as_deref() {
-            rules
-                .check_usable(&Secret::from(password))
-                .map_err(|reason| format!("the password is refused: {reason}"))?;
+            let usable = rules.require_usable(&Secret::from(password));
+            usable.map_err(|reason| reason.reworded(|it| format!("the password is refused: {it}")))?;
             if password != password.trim() {
-                notes.push("the spaces before or after the password are part of it".into());
+                notes.push(notice!("csv-password-padded", "the spaces before or after the password are part of it"));
             }
         }
         let state = State::of(row, target.now);
         notes.extend(state.as_ref().and_then(State::note));
         if state.is_none() && password.is_none() && row.header.is_from_directory() {
-            notes.push("not locked, because the file does not say which accounts are disabled".into());
+            notes.push(notice!(
+                "csv-state-missing",
+                "not locked, because the file does not say which accounts are disabled"
+            ));
         }
         let name = read_name(row, &mut notes);
         let email = read_profile_field(row, Column::Email, &mut notes);
         notes.dedup();
-        Ok(Self {
-            report_label: format!("line {}: {account}", row.line),
-            account,
-            password,
-            name,
-            email,
-            is_locked: state.is_some_and(|it| it.is_locked()),
-            notes,
-        })
+        let report_label = line_label(format_args!("{}: {account}", row.line));
+        let is_locked = state.is_some_and(|it| it.is_locked());
+        Ok(Self { report_label, account, password, name, email, is_locked, notes })
     }
 
     /// Reports how the new or updated account differs from its row, or from before.
     pub fn report_changes(&self, is_new: bool, report: &mut Report) {
         let change = match (is_new, &self.password) {
             (true, Some(_)) => None,
-            (true, None) => Some("no password in the input; it needs a new one, or an external provider"),
-            (false, Some(_)) => Some("got the new password and profile"),
-            (false, None) => Some("got the new profile, and keeps its password"),
+            (true, None) => Some(notice!(
+                "csv-password-missing",
+                "no password in the input; it needs a new one, or an external provider"
+            )),
+            (false, Some(_)) => Some(notice!("csv-user-updated", "got the new password and profile")),
+            (false, None) => Some(notice!("csv-profile-updated", "got the new profile, and keeps its password")),
         };
-        for reason in self.notes.iter().map(String::as_str).chain(change) {
-            report.record_changed("accounts", &self.report_label, reason);
+        for reason in self.notes.iter().cloned().chain(change) {
+            report.record(Outcome::Changed, "accounts", self.report_label.clone(), reason);
         }
     }
 
@@ -107,11 +107,11 @@ fn read_account(
     row: &Row<'_>,
     target: &Target<'_>,
     renames: &Renames,
-    notes: &mut Vec<String>,
-) -> Result<BareJid, SkipReason> {
-    let text = decode_hex(row.get(Column::Account).ok_or("the user name is empty")?);
+    notes: &mut Vec<Notice>,
+) -> Result<BareJid, Notice> {
+    let text = decode_hex(row.get(Column::Account).ok_or_else(|| notice!("csv-name-empty", "the user name is empty"))?);
     if let Some(artifact) = Artifact::find_in_name(&text) {
-        return Err(format!("the user name is refused: {}", artifact.reason()));
+        return Err(notice!("csv-name-unusable", "the user name is refused: {rest}", rest = artifact.reason()));
     }
     let default_domain = row.get(Column::Domain).unwrap_or(target.domain);
     let (mut name, mut domain) = text.rsplit_once('@').unwrap_or((&text, default_domain));
@@ -121,14 +121,17 @@ fn read_account(
     if !is_address && let Some(new_name) = renames.name(&text, default_domain) {
         return rename::address(&new_name, default_domain);
     }
+    let replaced = |old: &str, new: &str| {
+        notice!("csv-domain-replaced", "the sign-in domain {old} is replaced by {new}", old, new)
+    };
     if !is_served && domain != default_domain && has_sign_in_names(row) {
-        notes.push(format!("the sign-in domain {domain} is replaced by {default_domain}"));
+        notes.push(replaced(domain, default_domain));
         domain = default_domain;
     }
     if let Some((windows_domain, rest)) = name.split_once('\\')
         && !rest.get(..2).is_some_and(|code| is_among(code, ESCAPE_CODES))
     {
-        notes.push(format!("the sign-in domain {windows_domain} is replaced by {domain}"));
+        notes.push(replaced(windows_domain, domain));
         name = rest;
     }
     renames.new_address(name, domain)
@@ -141,22 +144,26 @@ fn has_sign_in_names(row: &Row<'_>) -> bool {
     !header.has_heading("jid") && (header.is_from_directory() || is_okta || !header.has(Column::Password))
 }
 
-fn read_name(row: &Row<'_>, notes: &mut Vec<String>) -> Option<String> {
+fn read_name(row: &Row<'_>, notes: &mut Vec<Notice>) -> Option<String> {
     read_profile_field(row, Column::Name, notes).or_else(|| {
         let parts = [Column::GivenName, Column::FamilyName].map(|column| read_profile_field(row, column, notes));
         parts.into_iter().flatten().reduce(|given, family| format!("{given} {family}"))
     })
 }
 
-fn read_profile_field(row: &Row<'_>, column: Column, notes: &mut Vec<String>) -> Option<String> {
+fn read_profile_field(row: &Row<'_>, column: Column, notes: &mut Vec<Notice>) -> Option<String> {
     let text = decode_hex(row.get(column)?);
     if let Some(artifact) = Artifact::find_in_name(&text) {
-        notes.push(format!("a name or email address is left out: {}", artifact.reason()));
+        notes.push(notice!(
+            "csv-profile-unusable",
+            "a name or email address is left out: {rest}",
+            rest = artifact.reason()
+        ));
         return None;
     }
     let clean = xml::sanitize(&text);
     if clean != text {
-        notes.push("control characters in the name or email address are replaced".into());
+        notes.push(notice!("csv-profile-sanitized", "control characters in the name or email address are replaced"));
     }
     Some(clean)
 }

@@ -7,7 +7,7 @@ use serde_json::json;
 use vesta_engine::admin_requests::SetAsOwner;
 use vesta_engine::{Store, Timestamp};
 use vesta_migration::users::{self, Target, User};
-use vesta_migration::{Line, Report};
+use vesta_migration::{Line, Outcome, Report};
 use vesta_modules::xep0054_vcard::commands::{check_enabled, fetch_vcard};
 
 use crate::command_registry::Role::UserManager;
@@ -46,26 +46,20 @@ async fn import(call: Call, input: Import) -> Result<Page<Line>> {
         call.caller.grant.domain.as_ref().is_none_or(|own| own == domain) && call.require_host(domain).is_ok()
     };
     let rules = |domain: &str| {
-        Some(
-            engine
-                .login_policy(domain)
-                .filter(|policy| is_allowed(domain) && policy.has("internal"))?
-                .passwords
-                .clone(),
-        )
+        let policy = engine.login_policy(domain).filter(|policy| is_allowed(domain) && policy.has("internal"))?;
+        Some(policy.passwords.clone())
     };
-    let users = users::read(
-        &input.file,
-        &Target { domain: input.domain.as_str(), rules: &rules, now: Timestamp(now()) },
-        &mut report,
-    )
-    .map_err(|error| ErrorKind::Invalid.because(error.to_string()))?;
-    if users.len() > USERS_PER_IMPORT_MAX {
-        return Err(invalid!(
-            "?",
+    let (domain, now) = (input.domain.as_str(), Timestamp(now()));
+    let users = users::read(&input.file, &Target { domain, rules: &rules, now }, &mut report)
+        .map_err(|reason| ErrorKind::Invalid.because(reason).at("file"))?;
+    let count = users.len();
+    if count > USERS_PER_IMPORT_MAX {
+        let error = invalid!(
+            "csv-too-many-users",
             "the file has {count} users, and the limit is 2,000; use `vesta import csv`",
-            count = users.len()
-        ));
+            count
+        );
+        return Err(error.at("file"));
     }
     let (call, input) = (&call, &input);
     let mut outcomes = stream::iter(users)
@@ -77,7 +71,7 @@ async fn import(call: Call, input: Import) -> Result<Page<Line>> {
                 report.record_imported("accounts", is_new.into());
                 user.report_changes(is_new, &mut report);
             }
-            Err(error) => report.record_skipped("accounts", user.report_label, error.to_string()),
+            Err(error) => report.record(Outcome::Skipped, "accounts", user.report_label, error.notice),
         }
     }
     Ok(report.lines().collect())
@@ -87,7 +81,7 @@ async fn import(call: Call, input: Import) -> Result<Page<Line>> {
 async fn import_user(call: &Call, input: &Import, user: &User) -> Result<bool> {
     let is_new = !call.store.account_exists(&user.account).await?;
     if !is_new && !input.overwrite {
-        return Err(failure!(Conflict, "?", "already there; overwrite replaces its password"));
+        return Err(failure!(Conflict, "csv-user-exists", "already there; overwrite replaces its password"));
     }
     let has_profile = user.name.is_some() || user.email.is_some();
     if has_profile {

@@ -242,7 +242,9 @@ impl ImportOptions {
 
     fn print_report(&self, report: &Report, configuration: Option<String>) {
         if self.json {
-            let report = serde_json::json!({ "dry_run": self.dry_run, "report": Vec::from_iter(report.lines()), "configuration": configuration });
+            let lines = vesta_notice::in_english(serde_json::json!(Vec::from_iter(report.lines())));
+            let report =
+                serde_json::json!({ "dry_run": self.dry_run, "report": lines, "configuration": configuration });
             return output::print_json(&report);
         }
         output::print_text(report);
