@@ -16,6 +16,7 @@ use crate::Report;
 
 /// The report's kind for rows that are dropped after their importer has counted them.
 pub(crate) const COUNTED_ROWS: &str = "rows that are counted as imported";
+const DUPLICATE: &str = "duplicate entry in the input; the first one is kept";
 const KEYS_PER_GENERATION: usize = 200_000;
 /// The first of a millisecond's message numbers that no `MessageCategory` uses, and their count.
 const SPARE_NUMBERS_START: u64 = 3 << 17;
@@ -49,11 +50,7 @@ impl RecentRows {
         let Some(earlier) = self.claim(hash((owner, key)), content.unwrap_or_default()) else { return true };
         if content != Some(earlier) {
             let name = Vec::from_iter(key.into_iter().filter(|part| !part.is_empty())).join(" ");
-            report.record_skipped(
-                COUNTED_ROWS,
-                format_args!("{owner} {name}"),
-                "duplicate entry in the input; the first one is kept",
-            );
+            report.record_skipped(COUNTED_ROWS, format_args!("{owner} {name}"), DUPLICATE);
         }
         false
     }
@@ -74,11 +71,7 @@ impl RecentRows {
                 Some(earlier) if earlier == content => {
                     // A note to oneself arrives once as sent and once as received.
                     if entry.peer.bare_str() != owner.as_str() || entry.waiting {
-                        report.record_skipped(
-                            COUNTED_ROWS,
-                            subject(),
-                            "duplicate entry in the input; the first one is kept",
-                        );
+                        report.record_skipped(COUNTED_ROWS, subject(), DUPLICATE);
                     }
                     return false;
                 }

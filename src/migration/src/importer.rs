@@ -17,7 +17,7 @@ use vesta_storage::SqlStore;
 use vesta_storage::administration::values::AccountValue;
 use vesta_storage::import::{Row, UNFINISHED_IMPORT_KEY};
 use vesta_xmpp::sasl::{Hash, scram};
-use vesta_xmpp::{BareJid, Element, Envelope, Jid, Secret, StanzaType};
+use vesta_xmpp::{BareJid, Element, Envelope, Jid, Secret, StanzaType, ns};
 
 use crate::duplicates::RecentRows;
 use crate::rename::{RenameMap, Renames};
@@ -152,12 +152,8 @@ impl Importer {
             if !accounts.values().any(|state| matches!(state, AccountState::Unfinished(_))) {
                 writer.reject_duplicates();
             }
-            let batch_writer = BatchWriter {
-                runtime: runtime.clone(),
-                writer,
-                report: report.new_part(),
-                rejected_accounts: Default::default(),
-            };
+            let (runtime, report) = (runtime.clone(), report.new_part());
+            let batch_writer = BatchWriter { runtime, writer, report, rejected_accounts: Default::default() };
             let (sender, batches) = sync_channel(1);
             writer_thread = Some((sender, std::thread::spawn(move || batch_writer.run(batches))));
         }
@@ -217,10 +213,9 @@ impl Importer {
         };
         if let Some(reason) = refusal {
             self.report.record_skipped(kind, name, reason);
-            self.accounts.insert(
-                jid.clone(),
-                if state == Some(AccountState::Importing) { AccountState::Importing } else { AccountState::Skipped },
-            );
+            if state != Some(AccountState::Importing) {
+                self.accounts.insert(jid.clone(), AccountState::Skipped);
+            }
             return Ok(false);
         }
         let replaces = matches!(state, Some(AccountState::Exists | AccountState::UnfinishedFromOtherSource));
@@ -331,6 +326,18 @@ impl Importer {
 
     pub(crate) fn add_changes(&mut self, jid: &BareJid, changes: impl IntoIterator<Item = Change>) -> Result<()> {
         changes.into_iter().try_for_each(|change| self.add_row(jid, Row::Change(change)))
+    }
+
+    pub(crate) fn add_vcard(&mut self, account: &BareJid, card: Option<Element>) -> Result<()> {
+        self.add_changes(account, card.map(|card| stored::put_element(stored::VCARD_KEY, &card)))
+    }
+
+    /// Returns the stored `<query/>`, unless there are no elements.
+    pub(crate) fn add_private_xml(&mut self, account: &BareJid, elements: Vec<Element>) -> Result<Option<Element>> {
+        self.report.record_imported("private XML elements", elements.len());
+        let query = (!elements.is_empty()).then(|| Element::new(ns::PRIVATE, "query").with_children(elements));
+        self.add_changes(account, query.iter().map(|query| stored::put_element(stored::PRIVATE_XML_KEY, query)))?;
+        Ok(query)
     }
 
     pub(crate) fn add_password(&mut self, account: &BareJid, password: Secret) -> Result<()> {
@@ -454,14 +461,8 @@ pub(crate) fn message_entry(
 
 fn derive_credentials(passwords: &[(BareJid, Secret)], iterations: u32) -> Batch {
     let row = |(account, password): &(BareJid, Secret)| {
-        (
-            account.clone(),
-            Row::Credentials(Credentials::from_existing_password(
-                password,
-                [(); 3].map(|()| random_bytes::<16>().into()),
-                iterations,
-            )),
-        )
+        let salts = [(); 3].map(|()| random_bytes::<16>().into());
+        (account.clone(), Row::Credentials(Credentials::from_existing_password(password, salts, iterations)))
     };
     let chunk_size = passwords.len().div_ceil(std::thread::available_parallelism().map_or(1, Into::into)).max(1);
     std::thread::scope(|scope| {
@@ -502,10 +503,9 @@ async fn load_account_states(
                 own if own == source.as_bytes() => AccountState::Unfinished(Timestamp(created_at)),
                 _ => AccountState::UnfinishedFromOtherSource,
             };
-            accounts.insert(
-                BareJid::from_prepared(&after).map_err(|error| StoreError::Broken(format!("{after}: {error}")))?,
-                state,
-            );
+            let jid =
+                BareJid::from_prepared(&after).map_err(|error| StoreError::Broken(format!("{after}: {error}")))?;
+            accounts.insert(jid, state);
         }
     }
     accounts.extend(

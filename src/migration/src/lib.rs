@@ -74,3 +74,8 @@ pub type Result<T, E = Error> = std::result::Result<T, E>;
 fn input_error(path: &Path, reason: impl std::fmt::Display) -> Error {
     Error::Input(format!("{}: {reason}", path.display()))
 }
+
+/// Whether `word` is in a list that is separated by spaces.
+fn is_among(word: &str, list: &str) -> bool {
+    list.split(' ').any(|it| it == word)
+}

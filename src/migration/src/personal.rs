@@ -19,7 +19,7 @@ use vesta_xmpp::{BareJid, Element};
 use zip::write::{SimpleFileOptions, StreamWriter, ZipWriter};
 
 use crate::Result;
-use crate::xep0227::{Exporter, NS_VESTA};
+use crate::xep0227::{Exporter, NS_VESTA, write_line};
 
 /// The file storage, or why it cannot be used.
 pub type FileStoreResult = std::result::Result<std::sync::Arc<dyn ObjectStore>, String>;
@@ -63,13 +63,9 @@ fn add_file(
     zip: &mut ZipWriter<StreamWriter<impl Write>>,
     options: SimpleFileOptions,
 ) -> Result<Option<String>> {
-    let get = |store: std::sync::Arc<dyn ObjectStore>| {
-        exporter
-            .runtime
-            .block_on(store.get(&Path::from_iter(upload.object_path.iter().map(String::as_str))))
-            .map_err(|error| error.to_string())
-    };
-    let mut parts = match files.clone().and_then(get) {
+    let path = Path::from_iter(upload.object_path.iter().map(String::as_str));
+    let get = |store: &dyn ObjectStore| exporter.runtime.block_on(store.get(&path)).map_err(|error| error.to_string());
+    let mut parts = match files.clone().and_then(|store| get(&*store)) {
         Ok(object) => object.into_stream(),
         Err(reason) => return Ok(Some(reason)),
     };
@@ -90,7 +86,7 @@ fn write_logins(exporter: &Exporter<'_>, account: &BareJid, out: &mut dyn Write)
             .with("method", login.method)
             .with("result", login.outcome)
             .with("attempts", login.attempts.to_string());
-        out.write_all(&[&element.to_bytes(NS_VESTA)[..], b"\n"].concat())?;
+        write_line(out, &element, NS_VESTA)?;
     }
     Ok(())
 }
@@ -118,12 +114,12 @@ fn write_elsewhere(
                 continue;
             }
         };
-        out.write_all(&[&element.to_bytes(NS_VESTA)[..], b"\n"].concat())?;
+        write_line(out, &element, NS_VESTA)?;
     }
     write_logins(exporter, account, out)?;
     if let Some(recovery) = exporter.runtime.block_on(exporter.store.recovery_email(account))? {
         let element = Element::new(NS_VESTA, "recovery-email").with_text(recovery.email);
-        out.write_all(&[&element.to_bytes(NS_VESTA)[..], b"\n"].concat())?;
+        write_line(out, &element, NS_VESTA)?;
     }
     out.write_all(b"</elsewhere>\n")?;
     Ok(uploads)

@@ -7,6 +7,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use vesta_engine::roster::Subscription;
+use vesta_engine::shard_request::Scalar;
 use vesta_modules::xep0191_blocking::{BlockList, Traffic};
 use vesta_xmpp::{BareJid, Element, Jid};
 
@@ -42,13 +43,8 @@ struct Rule {
 }
 
 pub(crate) fn parse_subscription(name: &str) -> std::result::Result<Subscription, SkipReason> {
-    match name {
-        "" | "none" => Ok(Subscription::None),
-        "to" => Ok(Subscription::To),
-        "from" => Ok(Subscription::From),
-        "both" => Ok(Subscription::Both),
-        other => Err(format!("unknown subscription {other:?}")),
-    }
+    let known = if name.is_empty() { Some(Subscription::None) } else { Subscription::from_text(Some(name)) };
+    known.ok_or_else(|| format!("unknown subscription {name:?}"))
 }
 
 impl Rule {

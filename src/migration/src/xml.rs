@@ -1,6 +1,7 @@
 //! Validates imported XML. Stored XML is later sent to clients unchanged, so it must pass the same scanner as client input.
 
 use vesta_xmpp::element::Node;
+use vesta_xmpp::payload::data_form::{Field, Form};
 use vesta_xmpp::{Element, Envelope, Jid, ns};
 
 /// The largest stanza, vCard or item.
@@ -87,4 +88,10 @@ pub(crate) fn with_profile(mut card: Element, name: Option<&str>, email: Option<
         }
     }
     card
+}
+
+/// Adds a field to a form, in place of any with that name.
+pub(crate) fn set_field(form: &mut Form, field: &str, value: &str) {
+    form.fields.retain(|it| it.name.as_deref() != Some(field));
+    form.fields.push(Field::new(field, [value]));
 }

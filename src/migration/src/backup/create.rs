@@ -139,13 +139,8 @@ impl Writer<'_> {
         let read_errors = self.copy_certificates().await?;
         let key_fault = self.copy_key_file(&options.key_file, &database).await?;
         let skipped_files = self.copy_other_files().await?;
-        let mut created = Created {
-            foreign_tables,
-            key_fault,
-            skipped_files,
-            read_errors: read_errors.clone(),
-            ..Created::default()
-        };
+        let mut created = Created { foreign_tables, key_fault, skipped_files, ..Created::default() };
+        created.read_errors.clone_from(&read_errors);
         if !options.without_uploads {
             // A file is stored before its record says so. Every file that the snapshot lists therefore exists by now.
             let uploads = listed_uploads(&database, options.now).await?;

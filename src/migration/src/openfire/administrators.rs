@@ -65,13 +65,12 @@ impl Administrators {
         let group =
             context.property("provider.group.groupBasedAdminProvider.groupName").unwrap_or("openfire-administrators");
         let mut accounts = BTreeSet::new();
-        // Bad rows are reported with the groups. Openfire does not count the group's own administrators.
-        import.tables.scan("ofgroupuser", &[], &mut |row| {
-            if let Some(row) = row.ok().filter(|row| row.text("groupname") == group && !row.flag("administrator")) {
+        // Openfire does not count the group's own administrators.
+        import.tables.preview("ofgroupuser", |row| {
+            if row.text("groupname") == group && !row.flag("administrator") {
                 let name = row.text("username");
                 accounts.extend(context.local_account(name).or_else(|| context.account_jid(name).ok()));
             }
-            Ok(())
         })?;
         if accounts.is_empty() {
             return Ok(Self::Unknown);

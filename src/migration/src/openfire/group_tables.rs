@@ -130,18 +130,11 @@ fn read_database_groups(import: &mut Import<'_>) -> Result<Groups> {
 fn keep_used_groups(import: &mut Import<'_>, groups: &mut Groups, origin: Origin) -> Result<()> {
     let mut mentioned =
         BTreeSet::from_iter(groups.iter().flat_map(|(name, group)| group.viewer_names(name)).map(str::to_owned));
-    // Unreadable rows are reported when these tables are imported.
     for table in AFFILIATION_TABLES {
-        import.tables.scan(table, &[], &mut |row| {
-            mentioned.extend(row.ok().and_then(|row| group_name(row.text("jid"))));
-            Ok(())
-        })?;
+        import.tables.preview(table, |row| mentioned.extend(group_name(row.text("jid"))))?;
     }
-    import.tables.scan("ofbookmarkperm", &[], &mut |row| {
-        mentioned.extend(
-            row.ok().filter(|row| row.number("bookmarktype") != Some(0)).and_then(|row| row.clean_text("name")),
-        );
-        Ok(())
+    import.tables.preview("ofbookmarkperm", |row| {
+        mentioned.extend(row.clean_text("name").filter(|_| row.number("bookmarktype") != Some(0)));
     })?;
     let mut used = BTreeSet::new();
     for name in mentioned {

@@ -109,12 +109,8 @@ fn save_group(context: &mut Context<'_>, name: &str, entity: &BareJid, groups: &
     let (group, importer) = (&groups[name], &mut *context.importer);
     let (sharing, label) =
         (sharing_of(name, groups, &mut importer.report), label_of(name, group, &mut importer.report));
-    let members = Vec::from_iter(
-        group
-            .members
-            .iter()
-            .map(|member| (member.clone(), context.full_names.get(member).cloned().unwrap_or_default())),
-    );
+    let name_of = |member| context.full_names.get(member).cloned().unwrap_or_default();
+    let members = Vec::from_iter(group.members.iter().map(|member| (member.clone(), name_of(member))));
     let members_max = importer.ensure_host(&context.domain).group_members_max;
     let limit = if group.is_shared() { members_max } else { members_max.max(UNSHARED_MEMBERS_MAX) };
     if members.len() > limit {

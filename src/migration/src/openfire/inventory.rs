@@ -2,7 +2,7 @@
 
 use super::Import;
 use super::tables::Row;
-use crate::{Report, xml};
+use crate::{Report, is_among, xml};
 
 /// What the import does with a column.
 #[derive(Clone, Copy)]
@@ -107,10 +107,6 @@ const UNREAD_TABLES: &[(&str, &str)] = &[
 const UNKNOWN_TABLE: &str =
     "the import does not know this table; if a plug-in used it to restrict something, that no longer applies";
 
-fn is_listed(list: &str, name: &str) -> bool {
-    list.split(' ').any(|it| it == name)
-}
-
 pub(super) fn is_data_table(table: &str) -> bool {
     COLUMNS.iter().any(|(name, ..)| *name == table)
 }
@@ -140,7 +136,7 @@ impl<'a> ColumnCheck<'a> {
     }
 
     fn usage(&self, column: &str) -> Usage {
-        match COLUMNS.iter().find(|(table, _, columns)| *table == self.table && is_listed(columns, column)) {
+        match COLUMNS.iter().find(|(table, _, columns)| *table == self.table && is_among(column, columns)) {
             Some((_, usage, _)) => *usage,
             None if is_data_table(self.table) => Unknown,
             None => Handled,
@@ -183,7 +179,7 @@ impl Usage {
 
 pub(super) fn report_unread_tables(import: &mut Import<'_>) {
     for table in import.tables.table_names() {
-        if is_data_table(&table) || is_listed(SETTINGS_TABLES, &table) || is_listed(INTERNAL_TABLES, &table) {
+        if is_data_table(&table) || is_among(&table, SETTINGS_TABLES) || is_among(&table, INTERNAL_TABLES) {
             continue;
         }
         let subject = match import.tables.count(&table) {
@@ -192,7 +188,7 @@ pub(super) fn report_unread_tables(import: &mut Import<'_>) {
             Ok(count) => format!("{table} ({count} rows)"),
             Err(error) => format!("{table} ({error})"),
         };
-        let known = UNREAD_TABLES.iter().find(|(tables, _)| is_listed(tables, &table));
+        let known = UNREAD_TABLES.iter().find(|(tables, _)| is_among(&table, tables));
         import.context.importer.report.record_skipped(
             "tables",
             subject,

@@ -2,7 +2,7 @@
 //! text, whatever their types.
 
 use std::borrow::Cow;
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures_util::{Stream, TryStreamExt};
@@ -26,7 +26,7 @@ pub(super) struct LiveDatabase {
     runtime: Handle,
     connection: Option<Connection>,
     /// The quoted name of each table, by its name in lower case.
-    quoted_table_names: HashMap<String, String>,
+    quoted_table_names: BTreeMap<String, String>,
 }
 
 fn read_error(error: impl std::fmt::Display) -> Error {
@@ -58,7 +58,7 @@ fn mysql_options(url: &str) -> Result<MySqlConnectOptions> {
     let url = Url::parse(url)
         .map_err(|error| read_error(format!("invalid URL: {error}; name one host, and percent-encode the password")))?;
     let mut options = MySqlConnectOptions::from_url(&url).map_err(read_error)?;
-    let parameters = HashMap::<_, _>::from_iter(url.query_pairs());
+    let parameters = BTreeMap::<_, _>::from_iter(url.query_pairs());
     if let Some(user) = parameters.get("user") {
         options = options.username(user);
     }
@@ -117,7 +117,7 @@ impl LiveDatabase {
         let connected = runtime.block_on(async { tokio::time::timeout(CONNECT_TIMEOUT, connect).await });
         let (connection, list) = connected.map_err(|_| read_error("no answer within 20 seconds"))??;
         let (mut live, mut tables) =
-            (Self { runtime, connection: Some(connection), quoted_table_names: HashMap::new() }, HashMap::new());
+            (Self { runtime, connection: Some(connection), quoted_table_names: BTreeMap::new() }, BTreeMap::new());
         live.query(list.into(), &mut |row| {
             let row = row.map_err(read_error)?;
             tables.insert(row.text("name").to_lowercase(), row.text("quoted").to_owned());
@@ -171,14 +171,8 @@ where
 }
 
 impl Tables for LiveDatabase {
-    fn has_table(&self, table: &str) -> bool {
-        self.quoted_table_names.contains_key(table)
-    }
-
     fn table_names(&self) -> Vec<String> {
-        let mut names = Vec::from_iter(self.quoted_table_names.keys().cloned());
-        names.sort();
-        names
+        self.quoted_table_names.keys().cloned().collect()
     }
 
     fn count(&mut self, table: &str) -> Result<u64> {
@@ -197,13 +191,8 @@ impl Tables for LiveDatabase {
     fn scan(&mut self, table: &str, order: &[&str], each: &mut RowCallback<'_>) -> Result<()> {
         let Some(quoted) = self.quoted_table_names.get(table) else { return Ok(()) };
         // MySQL's usual collations treat different names as equal, so sort by bytes.
-        let key = |column: &&str| {
-            if matches!(self.connection, Some(Connection::MySql(_))) {
-                format!("CAST({column} AS BINARY)")
-            } else {
-                column.to_string()
-            }
-        };
+        let is_mysql = matches!(self.connection, Some(Connection::MySql(_)));
+        let key = |column: &&str| if is_mysql { format!("CAST({column} AS BINARY)") } else { column.to_string() };
         let order = if order.is_empty() {
             String::new()
         } else {

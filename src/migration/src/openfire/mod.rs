@@ -126,17 +126,9 @@ pub fn import(importer: &mut Importer, source: &Source, installation: &dyn Insta
     importer.progress.begin(
         LARGE_TABLES.iter().chain(&archive::MESSAGE_TABLES).map(|table| tables.count(table)).sum::<Result<_>>()?,
     );
-    let mut import = Import {
-        tables,
-        context: Context {
-            importer,
-            domain: String::new(),
-            properties: Properties::default(),
-            full_names: HashMap::new(),
-            photo_digests: HashMap::new(),
-            without_ldap_login: HashSet::new(),
-        },
-    };
+    let (domain, properties, full_names, photo_digests, without_ldap_login) = Default::default();
+    let context = Context { importer, domain, properties, full_names, photo_digests, without_ldap_login };
+    let mut import = Import { tables, context };
     access::check_restrictions_are_readable(&mut import)?;
     properties::load(&mut import, &security, security_xml, source.location.as_ref())?;
     let domain = source.domain.as_deref().or(import.context.property("xmpp.domain"));

@@ -1,7 +1,6 @@
 //! Converts the access rules of pubsub and PEP nodes. Where the two servers differ, the node gets the stricter rule.
 
 use vesta_modules::stored::NodeSnapshot;
-use vesta_xmpp::payload::data_form::Field;
 use vesta_xmpp::{BareJid, Jid};
 
 use super::access::bare_jid;
@@ -81,11 +80,6 @@ fn access_model(node: &NodeSnapshot) -> &str {
     node.options.value(ACCESS_MODEL).unwrap_or_default()
 }
 
-fn set_access_model(node: &mut NodeSnapshot, model: &str) {
-    node.options.fields.retain(|field| field.name.as_deref() != Some(ACCESS_MODEL));
-    node.options.fields.push(Field::new(ACCESS_MODEL, [model]));
-}
-
 /// Adapts a node's access model and affiliations to their meaning in Vesta.
 pub(super) fn adapt(node: &mut NodeSnapshot, owner: &BareJid, report: &mut Report) {
     adapt_affiliations(node, owner, report);
@@ -96,7 +90,7 @@ pub(super) fn adapt(node: &mut NodeSnapshot, owner: &BareJid, report: &mut Repor
         }
         _ => "its access model is unknown, and is now whitelist",
     };
-    set_access_model(node, "whitelist");
+    xml::set_field(&mut node.options, ACCESS_MODEL, "whitelist");
     let kind = if owner.local().is_some() { "PEP nodes" } else { "pubsub nodes" };
     report.record_changed(kind, format_args!("{owner} {}", node.name), reason);
 }
@@ -136,7 +130,7 @@ pub(super) fn open_public_avatar(context: &mut Context<'_>, owner: &BareJid, nod
         nodes.iter_mut().filter(|node| AVATAR_NODES.contains(&node.name.as_str()) && access_model(node) != "open")
     {
         if is_public {
-            set_access_model(node, "open");
+            xml::set_field(&mut node.options, ACCESS_MODEL, "open");
             report.record_changed("PEP nodes", &node.name, "open to everybody, as the same photo in the vCard was");
         } else {
             report.record_changed(
@@ -152,7 +146,7 @@ pub(super) fn open_public_avatar(context: &mut Context<'_>, owner: &BareJid, nod
 pub(super) fn close_empty_bookmark_nodes(owner: &BareJid, nodes: &mut [NodeSnapshot], report: &mut Report) {
     for node in nodes.iter_mut().filter(|node| BOOKMARK_NODES.contains(&node.name.as_str())) {
         if node.items.is_empty() && access_model(node) != "whitelist" {
-            set_access_model(node, "whitelist");
+            xml::set_field(&mut node.options, ACCESS_MODEL, "whitelist");
             let reason = "its access model is now whitelist, because it receives the private bookmarks";
             report.record_changed("PEP nodes", format_args!("{owner} {}", node.name), reason);
         }

@@ -7,6 +7,7 @@ use vesta_xmpp::BareJid;
 
 use super::Import;
 use super::group_tables::{Groups, find_group};
+use super::rosters::subscription_of;
 use crate::privacy::{self, Contact, Contacts};
 use crate::{Result, xml};
 
@@ -33,33 +34,21 @@ pub(super) fn import(import: &mut Import<'_>, groups: &Groups) -> Result<()> {
     Ok(())
 }
 
-/// Ignores unreadable rows, which the import of the rosters has reported.
 fn read_rosters(import: &mut Import<'_>, accounts: &BTreeSet<&BareJid>) -> Result<BTreeMap<BareJid, Contacts>> {
     let mut items = HashMap::new();
-    import.tables.scan("ofroster", &[], &mut |row| {
-        if let Ok(row) = row
-            && let Ok(account) = import.context.account_jid(row.text("username"))
+    import.tables.preview("ofroster", |row| {
+        if let Ok(account) = import.context.account_jid(row.text("username"))
             && accounts.contains(&account)
             && let Ok(jid) = xml::parse_jid(row.text("jid"))
         {
-            let subscription = match row.number("sub") {
-                Some(1) => Subscription::To,
-                Some(2) => Subscription::From,
-                Some(3) => Subscription::Both,
-                _ => Subscription::None,
-            };
-            items
-                .insert(row.number("rosterid"), (account, jid.to_bare(), Contact { subscription, groups: Vec::new() }));
+            let contact = Contact { subscription: subscription_of(row).unwrap_or_default(), groups: Vec::new() };
+            items.insert(row.number("rosterid"), (account, jid.to_bare(), contact));
         }
-        Ok(())
     })?;
-    import.tables.scan("ofrostergroups", &[], &mut |row| {
-        if let Ok(row) = row
-            && let Some((_, _, contact)) = items.get_mut(&row.number("rosterid"))
-        {
+    import.tables.preview("ofrostergroups", |row| {
+        if let Some((_, _, contact)) = items.get_mut(&row.number("rosterid")) {
             contact.groups.push(row.text("groupname").into());
         }
-        Ok(())
     })?;
     let mut rosters = BTreeMap::<_, Contacts>::new();
     for (account, jid, contact) in items.into_values() {

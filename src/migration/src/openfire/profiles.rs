@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use vesta_modules::stored;
 use vesta_xmpp::hash::digest128;
 use vesta_xmpp::{BareJid, Element, ns};
 
@@ -122,7 +121,5 @@ fn save(context: &mut Context<'_>, account: &BareJid, original: Element, profile
             None => {}
         }
     }
-    context
-        .importer
-        .add_changes(account, (!card.nodes().is_empty()).then(|| stored::put_element(stored::VCARD_KEY, &card)))
+    context.importer.add_vcard(account, Some(card).filter(|card| !card.nodes().is_empty()))
 }

@@ -7,7 +7,7 @@ use vesta_engine::Timestamp;
 use vesta_modules::stored::{self, Item, NodeSnapshot};
 use vesta_modules::xep0060_pubsub::node_address;
 use vesta_xmpp::payload::data_form::{Field, Form, FormKind};
-use vesta_xmpp::{BareJid, Element, ns};
+use vesta_xmpp::{BareJid, Element};
 
 use super::node_access::{self, MEMBERS_KIND, NodeMembers};
 use super::tables::Row;
@@ -78,47 +78,31 @@ pub(super) fn import(import: &mut Import<'_>) -> Result<()> {
         Ok(())
     })?;
     let (mut owner_key, mut items) = (OwnerKey::default(), Vec::new());
-    import.for_each_row_ordered(
-        "ofpubsubitem",
-        &["serviceid", "nodeid"],
-        "pubsub items",
-        &["serviceid", "nodeid", "id"],
-        |context, row| {
-            if OwnerKey::from_row(row) != owner_key {
-                let done = std::mem::replace(&mut owner_key, OwnerKey::from_row(row));
-                save_nodes(
-                    context,
-                    &done,
-                    nodes.remove(&done).unwrap_or_default(),
-                    std::mem::take(&mut items),
-                    &mut private,
-                )?;
-            }
-            if !nodes.get(&owner_key).is_some_and(|nodes| nodes.iter().any(|node| *node.name == *row.text("nodeid"))) {
-                return Err("their node is not imported".into());
-            }
-            let (id, payload) = (
-                row.clean_text("id").ok_or("the id is empty")?,
-                row.get("payload").map(xml::parse_payload).transpose()?,
-            );
-            let item = Item {
-                id,
-                payload,
-                publisher: node_access::author(context, row.text("jid"))?
-                    .map(|jid| jid.to_string())
-                    .unwrap_or_default(),
-                published_at: row.time("creationdate")?,
-            };
-            items.push((row.text("nodeid").to_owned(), item));
-            Ok(())
-        },
-    )?;
+    let (order, key) = (["serviceid", "nodeid"], ["serviceid", "nodeid", "id"]);
+    import.for_each_row_ordered("ofpubsubitem", &order, "pubsub items", &key, |context, row| {
+        if OwnerKey::from_row(row) != owner_key {
+            let done = std::mem::replace(&mut owner_key, OwnerKey::from_row(row));
+            let done_nodes = nodes.remove(&done).unwrap_or_default();
+            save_nodes(context, &done, done_nodes, std::mem::take(&mut items), &mut private)?;
+        }
+        if !nodes.get(&owner_key).is_some_and(|nodes| nodes.iter().any(|node| *node.name == *row.text("nodeid"))) {
+            return Err("their node is not imported".into());
+        }
+        let id = row.clean_text("id").ok_or("the id is empty")?;
+        let payload = row.get("payload").map(xml::parse_payload).transpose()?;
+        let publisher = node_access::author(context, row.text("jid"))?.map(|jid| jid.to_string()).unwrap_or_default();
+        let item = Item { id, payload, publisher, published_at: row.time("creationdate")? };
+        items.push((row.text("nodeid").to_owned(), item));
+        Ok(())
+    })?;
     let context = &mut import.context;
     save_nodes(context, &owner_key, nodes.remove(&owner_key).unwrap_or_default(), items, &mut private)?;
     nodes
         .into_iter()
         .try_for_each(|(owner_key, nodes)| save_nodes(context, &owner_key, nodes, Vec::new(), &mut private))?;
-    private.into_iter().try_for_each(|(account, elements)| save_private_xml(context, &account, elements).map(drop))
+    private
+        .into_iter()
+        .try_for_each(|(account, elements)| context.importer.add_private_xml(&account, elements).map(drop))
 }
 
 fn payload_limit(row: &Row<'_>) -> Option<i64> {
@@ -178,12 +162,8 @@ fn read_nodes(import: &mut Import<'_>) -> Result<BTreeMap<OwnerKey, Vec<Node>>> 
         let options = node_options(row);
         let options = shared.get(&options).cloned().unwrap_or_else(|| Rc::new(options));
         shared.insert(options.clone());
-        nodes.entry(OwnerKey::from_row(row)).or_default().push(Node {
-            name: name.into(),
-            created_at: row.time("creationdate")?,
-            options,
-            members,
-        });
+        let node = Node { name: name.into(), created_at: row.time("creationdate")?, options, members };
+        nodes.entry(OwnerKey::from_row(row)).or_default().push(node);
         Ok(())
     })?;
     read_members(import, &mut nodes)?;
@@ -229,13 +209,8 @@ fn to_whole_node(node: Node, owner: &BareJid, mut items: Vec<Item>) -> NodeSnaps
     for item in items.iter_mut().filter(|item| item.publisher.is_empty()) {
         item.publisher = owner.to_string();
     }
-    NodeSnapshot {
-        options,
-        affiliations,
-        subscriptions,
-        items,
-        ..NodeSnapshot::new(&node.name, creator.unwrap_or_else(|| owner.clone()), node.created_at)
-    }
+    let empty = NodeSnapshot::new(&node.name, creator.unwrap_or_else(|| owner.clone()), node.created_at);
+    NodeSnapshot { options, affiliations, subscriptions, items, ..empty }
 }
 
 fn save_nodes(
@@ -269,18 +244,8 @@ fn save_nodes(
         let payloads = node.items.iter().filter(|item| item.id == "current").filter_map(|item| item.payload.as_ref());
         elements.extend(payloads.filter(|payload| payload.namespace() == node.name).cloned());
     }
-    let private = save_private_xml(context, &owner, elements)?;
-    context.importer.add_pep_nodes(&owner, nodes, Some(&private))
-}
-
-fn save_private_xml(context: &mut Context<'_>, account: &BareJid, elements: Vec<Element>) -> Result<Element> {
-    context.importer.report.record_imported("private XML elements", elements.len());
-    let query = Element::new(ns::PRIVATE, "query").with_children(elements);
-    context.importer.add_changes(
-        account,
-        (!query.nodes().is_empty()).then(|| stored::put_element(stored::PRIVATE_XML_KEY, &query)),
-    )?;
-    Ok(query)
+    let private = context.importer.add_private_xml(&owner, elements)?;
+    context.importer.add_pep_nodes(&owner, nodes, private.as_ref())
 }
 
 fn save_service_node(context: &mut Context<'_>, service: &BareJid, node: NodeSnapshot) -> Result<()> {

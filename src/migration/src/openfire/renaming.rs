@@ -56,11 +56,8 @@ struct Domains {
 impl Domains {
     fn read(tables: &mut dyn Tables, domain: &str) -> Result<Self> {
         let mut rooms_by_service_id = HashMap::new();
-        // Here and in the survey, unreadable rows are left for their table's import to report.
-        tables.scan("ofmucservice", &[], &mut |row| {
-            rooms_by_service_id
-                .extend(row.map(|row| (row.number("serviceid"), format!("{}.{domain}", row.text("subdomain")))));
-            Ok(())
+        tables.preview("ofmucservice", |row| {
+            rooms_by_service_id.insert(row.number("serviceid"), format!("{}.{domain}", row.text("subdomain")));
         })?;
         Ok(Self { users: domain.into(), rooms_by_service_id })
     }
@@ -92,10 +89,6 @@ struct RenamedTables {
 }
 
 impl Tables for RenamedTables {
-    fn has_table(&self, table: &str) -> bool {
-        self.original.has_table(table)
-    }
-
     fn table_names(&self) -> Vec<String> {
         self.original.table_names()
     }
@@ -142,12 +135,10 @@ fn survey(renames: &Renames, tables: &mut dyn Tables, properties: &mut Propertie
         rewrite_list(renames, list);
     }
     for table in tables.table_names().iter().filter(|it| is_data_table(it) || *it == "ofmucserviceprop") {
-        tables.scan(table, &[], &mut |row| {
-            let Ok(row) = row else { return Ok(()) };
+        tables.preview(table, |row| {
             for column in row.columns {
                 domains.rewrite(renames, table, column, row);
             }
-            Ok(())
         })?;
     }
     Ok(())

@@ -4,6 +4,7 @@ use vesta_xmpp::payload::data_form::{Field, Form, FormKind};
 
 use super::inventory::choice;
 use super::tables::Row;
+use crate::xml::set_field;
 
 pub(super) const PASSWORD_FIELD: &str = "muc#roomconfig_roomsecret";
 /// Switches both the archive and the notice that tells occupants about it.
@@ -37,24 +38,24 @@ pub(super) fn from_row(row: &Row<'_>) -> Form {
     let mut form = Form::new(FormKind::Submit);
     let nickname_flags = NICKNAME_FLAGS.into_iter().filter(|(column, ..)| row.get(column).is_some());
     for (column, field, restrictive) in FLAGS.into_iter().chain(nickname_flags) {
-        set(&mut form, field, &choice(row, column, 1).unwrap_or(restrictive).to_string());
+        set_field(&mut form, field, &choice(row, column, 1).unwrap_or(restrictive).to_string());
     }
     for (column, field) in TEXTS {
         // Openfire does not ask for a password that consists of spaces.
         if let Some(text) = row.clean_text(column).filter(|text| !text.trim_ascii().is_empty()) {
-            set(&mut form, field, &text[..text.floor_char_boundary(TEXT_BYTES_MAX)]);
+            set_field(&mut form, field, &text[..text.floor_char_boundary(TEXT_BYTES_MAX)]);
         }
     }
-    set(&mut form, "muc#roomconfig_whois", if row.flag("candiscoverjid") { "anyone" } else { "moderators" });
+    set_field(&mut form, "muc#roomconfig_whois", if row.flag("candiscoverjid") { "anyone" } else { "moderators" });
     let private_messages = match choice(row, "allowpm", 3) {
         Some(0) => "anyone",
         Some(1) => "participants",
         Some(2) => "moderators",
         _ => "none",
     };
-    set(&mut form, "muc#roomconfig_allowpm", private_messages);
+    set_field(&mut form, "muc#roomconfig_allowpm", private_messages);
     if let Some(count) = row.number("maxusers").filter(|count| *count > 0) {
-        set(&mut form, "muc#roomconfig_maxusers", &count.to_string());
+        set_field(&mut form, "muc#roomconfig_maxusers", &count.to_string());
     }
     let mask = row.get("rolestobroadcast").map_or(7, |_| choice(row, "rolestobroadcast", 7).unwrap_or(0));
     let roles = [(4, "moderator"), (2, "participant"), (1, "visitor")].into_iter().filter(|(bit, _)| mask & bit != 0);
@@ -66,9 +67,4 @@ pub(super) fn most_restrictive() -> Form {
     let fields =
         FLAGS.into_iter().chain(NICKNAME_FLAGS).map(|(_, field, value)| Field::new(field, [value.to_string()]));
     fields.fold(Form::new(FormKind::Submit), Form::with)
-}
-
-pub(super) fn set(form: &mut Form, field: &str, value: &str) {
-    form.fields.retain(|it| it.name.as_deref() != Some(field));
-    form.fields.push(Field::new(field, [value]));
 }

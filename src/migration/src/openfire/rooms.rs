@@ -151,7 +151,7 @@ impl Room {
             let suffix = format!("-closed-{:032x}", digest128(&[secret.as_bytes(), b"closed room"]));
             let old = self.form.value(PASSWORD_FIELD).unwrap_or_default();
             let password = [&old[..old.floor_char_boundary(TEXT_BYTES_MAX - suffix.len())], &suffix].concat();
-            room_config::set(&mut self.form, PASSWORD_FIELD, &password);
+            xml::set_field(&mut self.form, PASSWORD_FIELD, &password);
             let reason = format!(
                 "{cause}, so a random password closes it; an owner can change that in the room's configuration"
             );

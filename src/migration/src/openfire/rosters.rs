@@ -100,15 +100,14 @@ fn end_subscription_of_stranger(context: &mut Context<'_>, account: &BareJid, it
     Ok(())
 }
 
+pub(super) fn subscription_of(row: &Row<'_>) -> Option<Subscription> {
+    let by_number = [Subscription::None, Subscription::To, Subscription::From, Subscription::Both];
+    by_number.get(usize::try_from(row.number("sub")?).ok()?).copied()
+}
+
 fn roster_item(account: &BareJid, row: &Row<'_>, groups: Vec<String>, report: &mut Report) -> RowResult<RosterItem> {
     let contact = xml::parse_jid(row.text("jid"))?;
-    let subscription = match row.number("sub") {
-        Some(0) => Subscription::None,
-        Some(1) => Subscription::To,
-        Some(2) => Subscription::From,
-        Some(3) => Subscription::Both,
-        _ => return Err("it is being removed, or its subscription is invalid".into()),
-    };
+    let subscription = subscription_of(row).ok_or("it is being removed, or its subscription is invalid")?;
     let pending_out = row.number("ask") == Some(0) && matches!(subscription, Subscription::None | Subscription::From);
     let has_request = row.number("recv") == Some(1) && matches!(subscription, Subscription::None | Subscription::To);
     let is_pending = |column| row.get(column).is_some() && row.number(column) != Some(-1);

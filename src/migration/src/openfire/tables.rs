@@ -12,13 +12,23 @@ use crate::xml::{self, SkipReason};
 pub(super) type RowCallback<'a> = dyn FnMut(std::result::Result<&Row<'_>, String>) -> Result<()> + 'a;
 
 pub(super) trait Tables {
-    fn has_table(&self, table: &str) -> bool;
     /// The names of all tables, including those of plug-ins, in alphabetical order.
     fn table_names(&self) -> Vec<String>;
     /// Counts a table's rows. Returns 0 if the table does not exist.
     fn count(&mut self, table: &str) -> Result<u64>;
     /// Calls `each` for every row, grouped by the `order` columns. Does nothing if the table does not exist.
     fn scan(&mut self, table: &str, order: &[&str], each: &mut RowCallback<'_>) -> Result<()>;
+}
+
+impl dyn Tables + '_ {
+    pub(super) fn has_table(&self, table: &str) -> bool {
+        self.table_names().iter().any(|name| name == table)
+    }
+
+    /// Visits the readable rows. The others are reported when their table is imported.
+    pub(super) fn preview(&mut self, table: &str, mut each: impl FnMut(&Row<'_>)) -> Result<()> {
+        self.scan(table, &[], &mut |row| row.map(&mut each).or(Ok(())))
+    }
 }
 
 pub(super) struct Row<'a> {
@@ -29,10 +39,8 @@ pub(super) struct Row<'a> {
 impl Row<'_> {
     /// A column's text. `None` for NULL, for empty text, and for a column that this version of Openfire lacks.
     pub(super) fn get(&self, column: &str) -> Option<&str> {
-        self.values
-            .get(self.columns.iter().position(|name| name == column)?)?
-            .as_deref()
-            .filter(|text| !text.is_empty())
+        let index = self.columns.iter().position(|name| name == column)?;
+        self.values.get(index)?.as_deref().filter(|text| !text.is_empty())
     }
 
     pub(super) fn text(&self, column: &str) -> &str {
@@ -53,9 +61,7 @@ impl Row<'_> {
     }
 
     pub(super) fn time(&self, column: &str) -> std::result::Result<Timestamp, SkipReason> {
-        self.number(column)
-            .and_then(|time| time.try_into().ok())
-            .map(Timestamp)
-            .ok_or_else(|| format!("{column} is not a time"))
+        let time = self.number(column).and_then(|time| time.try_into().ok());
+        time.map(Timestamp).ok_or_else(|| format!("{column} is not a time"))
     }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use vesta_xmpp::jid::{prepare_domain, prepare_local};
 
 use super::describe_refusal;
-use crate::delimited::{self, Records, SEPARATORS, line_error};
+use crate::delimited::{self, Cell, Records, SEPARATORS, line_error};
 use crate::{Error, Report, Result};
 
 /// The words with which the two headings of an optional header begin.
@@ -109,12 +109,8 @@ impl Header {
         SEPARATORS.into_iter().find_map(|separator| {
             let cells = split_cells(line, separator)?;
             let find = |words: &[&str]| cells.iter().position(|cell| is_heading(cell, words));
-            Some(Self {
-                separator,
-                width: cells.len(),
-                old_column: find(&OLD_HEADINGS)?,
-                new_column: find(&NEW_HEADINGS)?,
-            })
+            let (old_column, new_column) = (find(&OLD_HEADINGS)?, find(&NEW_HEADINGS)?);
+            Some(Self { separator, width: cells.len(), old_column, new_column })
         })
     }
 
@@ -149,11 +145,6 @@ fn split_pair(line: &str) -> Option<[String; 2]> {
 
 fn split_cells(line: &str, separator: char) -> Option<Vec<String>> {
     let record = Records::new(line, separator, 1).next()?.ok().filter(|it| !it.has_stray_quote)?;
-    Some(
-        record
-            .cells
-            .iter()
-            .map(|cell| if cell.is_quoted { cell.text.to_string() } else { cell.text.trim().into() })
-            .collect(),
-    )
+    let text = |cell: &Cell<'_>| if cell.is_quoted { cell.text.to_string() } else { cell.text.trim().into() };
+    Some(record.cells.iter().map(text).collect())
 }

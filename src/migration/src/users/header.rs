@@ -1,7 +1,7 @@
 //! Finds a user list's header, and decides what each column means.
 
 use crate::delimited::{Records, SEPARATORS, line_error};
-use crate::{Notice, Report};
+use crate::{Notice, Report, is_among};
 
 /// How many non-empty lines are searched for the header.
 const HEADER_LINES_MAX: usize = 30;
@@ -65,11 +65,6 @@ const HEADINGS: &[(Column, &str)] = &[
 ];
 /// Headings that only a directory's export has.
 const DIRECTORY_HEADINGS: &str = "samaccountname prewindows2000logonname userprincipalname userlogonname orgunitpath";
-
-/// Whether `word` is in a list that is separated by spaces.
-pub(super) fn is_among(word: &str, list: &str) -> bool {
-    list.split(' ').any(|it| it == word)
-}
 
 pub(super) fn normalize(text: &str) -> String {
     text.to_lowercase().replace(|it: char| !it.is_alphanumeric(), "")

@@ -81,7 +81,7 @@ fn import_user(importer: &mut Importer, user: &User) -> Result<()> {
     if is_update {
         update_existing(importer, user)?;
     } else if importer.create_account_or_entity("accounts", account, label, importer.options.now)? {
-        importer.add_changes(account, user.vcard(None).map(|card| stored::put_element(stored::VCARD_KEY, &card)))?;
+        importer.add_vcard(account, user.vcard(None))?;
     } else {
         return Ok(());
     }

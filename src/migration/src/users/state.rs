@@ -3,9 +3,9 @@
 use chrono::{Datelike, NaiveDate, NaiveTime};
 use vesta_engine::Timestamp;
 
-use super::header::{Column, is_among, normalize};
+use super::header::{Column, normalize};
 use super::table::Row;
-use crate::Notice;
+use crate::{Notice, is_among};
 
 const YES: &str = "true t yes y 1 x on wahr ja vrai oui verdadero sí si vero waar verdadeiro sim истина да";
 const NO: &str = "false f no n 0 off falsch nein faux non falso onwaar nee não ложь нет";

@@ -7,13 +7,13 @@ use vesta_xmpp::jid::prepare_domain;
 use vesta_xmpp::{BareJid, Element, Secret, ns};
 
 use super::artifacts::Artifact;
-use super::header::{Column, is_among};
+use super::header::Column;
 use super::password;
 use super::state::{self, State};
 use super::table::Row;
 use crate::delimited::line_label;
 use crate::rename::{self, Renames};
-use crate::{Notice, Outcome, Report, xml};
+use crate::{Notice, Outcome, Report, is_among, xml};
 
 /// The codes that follow a backslash in an escaped localpart (XEP-0106).
 const ESCAPE_CODES: &str = "20 22 26 27 2f 3a 3c 3e 40 5c";

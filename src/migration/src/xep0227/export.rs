@@ -4,8 +4,9 @@ use std::io::Write;
 
 use tokio::runtime::Handle;
 use vesta_engine::message_store::{StoredMessage, StoredQuery, View};
-use vesta_engine::roster::{RosterItem, Subscription};
+use vesta_engine::roster::RosterItem;
 use vesta_engine::service::REMOVE_WHEN_EMPTY_KEY;
+use vesta_engine::shard_request::Scalar;
 use vesta_engine::store::AccountRecord;
 use vesta_engine::{Store, StoreError, audit};
 use vesta_modules::stored;
@@ -59,7 +60,7 @@ fn write_enclosed(
     Ok(writeln!(out, "</{}>", element.name())?)
 }
 
-fn write_line(out: &mut dyn Write, element: &Element, parent_namespace: &str) -> Result<()> {
+pub(crate) fn write_line(out: &mut dyn Write, element: &Element, parent_namespace: &str) -> Result<()> {
     out.write_all(&element.to_bytes(parent_namespace))?;
     Ok(out.write_all(b"\n")?)
 }
@@ -74,6 +75,10 @@ fn with_text_or_base64(element: Element, value: &[u8]) -> Element {
         Ok(text) if xml::sanitize(text) == text => element.with_text(text),
         _ => element.with("encoding", "base64").with_text(encode_base64(value)),
     }
+}
+
+fn value_element(key: &str, value: &[u8]) -> Element {
+    with_text_or_base64(Element::new(NS_VESTA, "value").with("key", key), value)
 }
 
 impl Exporter<'_> {
@@ -126,49 +131,30 @@ impl Exporter<'_> {
     }
 
     fn properties_element(&self, owner: &BareJid) -> Result<Option<Element>> {
-        Ok(self
-            .runtime
-            .block_on(self.store.properties(owner))?
-            .map(|text| Element::new(NS_VESTA, "properties").with_text(text)))
+        let text = self.runtime.block_on(self.store.properties(owner))?;
+        Ok(text.map(|text| Element::new(NS_VESTA, "properties").with_text(text)))
     }
 
-    fn write_entity(
-        &self,
-        out: &mut dyn Write,
-        start_element: Element,
-        AccountRecord { account, created_at }: &AccountRecord,
-    ) -> Result<()> {
+    fn write_entity(&self, out: &mut dyn Write, start_element: Element, record: &AccountRecord) -> Result<()> {
+        let AccountRecord { account, created_at } = record;
         let data = self.runtime.block_on(self.store.all_data(account))?;
         if data.iter().any(|(key, _)| key == REMOVE_WHEN_EMPTY_KEY) {
             return Ok(());
         }
-        write_enclosed(
-            out,
-            start_element.with_optional("name", account.local()).with("created", created_at.0.to_string()),
-            NS_VESTA,
-            |out| {
-                for (key, value) in data.iter().filter(|(key, _)| key != UNFINISHED_IMPORT_KEY) {
-                    write_line(
-                        out,
-                        &with_text_or_base64(Element::new(NS_VESTA, "value").with("key", key), value),
-                        NS_VESTA,
-                    )?;
-                }
-                self.properties_element(account)?
-                    .map_or(Ok(()), |properties| write_line(out, &properties, NS_VESTA))?;
-                for StoredItem { collection, key, position, value } in
-                    self.runtime.block_on(self.store.all_items(account))?
-                {
-                    let item = Element::new(NS_VESTA, "item").with("collection", collection).with("key", key);
-                    write_line(
-                        out,
-                        &with_text_or_base64(item.with("position", position.to_string()), &value),
-                        NS_VESTA,
-                    )?;
-                }
-                self.write_messages(out, account, View::Archived, NS_VESTA)
-            },
-        )
+        let entity = start_element.with_optional("name", account.local()).with("created", created_at.0.to_string());
+        write_enclosed(out, entity, NS_VESTA, |out| {
+            let values = data.iter().filter(|(key, _)| key != UNFINISHED_IMPORT_KEY);
+            for element in values.map(|(key, value)| value_element(key, value)).chain(self.properties_element(account)?)
+            {
+                write_line(out, &element, NS_VESTA)?;
+            }
+            let items = self.runtime.block_on(self.store.all_items(account))?;
+            for StoredItem { collection, key, position, value } in items {
+                let item = Element::new(NS_VESTA, "item").with("collection", collection).with("key", key);
+                write_line(out, &with_text_or_base64(item.with("position", position.to_string()), &value), NS_VESTA)?;
+            }
+            self.write_messages(out, account, View::Archived, NS_VESTA)
+        })
     }
 
     fn write_user(&self, out: &mut dyn Write, account: &BareJid) -> Result<()> {
@@ -176,10 +162,8 @@ impl Exporter<'_> {
         let mut roster = self.runtime.block_on(self.store.roster(account))?.items;
         roster.sort_by(|one, other| one.contact.cmp(&other.contact));
         if !roster.is_empty() {
-            elements.push(
-                Element::new(ns::ROSTER, "query")
-                    .with_children(roster.iter().filter(|item| item.listed).map(roster_item)),
-            );
+            let items = roster.iter().filter(|item| item.listed).map(roster_item);
+            elements.push(Element::new(ns::ROSTER, "query").with_children(items));
         }
         for request in roster.iter().filter_map(|item| item.pending_in.as_ref()) {
             elements.push(parse(account, request)?);
@@ -198,7 +182,7 @@ impl Exporter<'_> {
                 }
                 DEVICES_KEY | UNFINISHED_IMPORT_KEY => {}
                 key if key.split(':').next() == Some("pubsub") => {}
-                key => elements.push(with_text_or_base64(Element::new(NS_VESTA, "value").with("key", key), &value)),
+                key => elements.push(value_element(key, &value)),
             }
         }
         let pep_nodes = self.runtime.block_on(stored::read_nodes(self.store, account))?;
@@ -265,16 +249,12 @@ impl Exporter<'_> {
             while let Some(last) = page.last() {
                 query.after = Some(last.id);
                 for message in &page {
-                    write_line(
-                        out,
-                        &if view == View::Waiting {
-                            offline_message(owner, message)?
-                        } else {
-                            // Only Vesta reads the services' data.
-                            Self::archive_result(owner, message, parent_namespace == NS_VESTA)?
-                        },
-                        "",
-                    )?;
+                    let element = match view {
+                        View::Waiting => offline_message(owner, message)?,
+                        // Only Vesta reads the services' data.
+                        _ => Self::archive_result(owner, message, parent_namespace == NS_VESTA)?,
+                    };
+                    write_line(out, &element, "")?;
                 }
                 page = if page.len() < PAGE_SIZE as usize {
                     Vec::new()
@@ -311,16 +291,10 @@ fn offline_message(owner: &BareJid, message: &StoredMessage) -> Result<Element> 
 }
 
 fn roster_item(item: &RosterItem) -> Element {
-    let subscription = match item.subscription {
-        Subscription::None => "none",
-        Subscription::To => "to",
-        Subscription::From => "from",
-        Subscription::Both => "both",
-    };
     Element::new(ns::ROSTER, "item")
         .with("jid", item.contact.as_str())
         .with_optional("name", item.name.as_ref())
-        .with("subscription", subscription)
+        .with_optional("subscription", item.subscription.to_text())
         .with_optional("ask", item.pending_out.then_some("subscribe"))
         .with_optional("approved", item.approved.then_some("true"))
         .with_children(item.groups.iter().map(|group| Element::new(ns::ROSTER, "group").with_text(group)))

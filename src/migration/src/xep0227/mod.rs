@@ -39,6 +39,7 @@ mod unknown;
 mod user;
 
 pub(crate) use credentials::parse_verifier;
+pub(crate) use export::write_line;
 pub use export::{Dialect, Exporter};
 #[cfg(feature = "importers")]
 pub use import::{import, import_with_domain};

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use vesta_engine::Timestamp;
 use vesta_modules::stored::{Item, NodeSnapshot};
-use vesta_xmpp::payload::data_form::{Field, Form};
+use vesta_xmpp::payload::data_form::Form;
 use vesta_xmpp::{BareJid, Element};
 
 use super::NS_VESTA;
@@ -120,12 +120,11 @@ pub(super) fn check_options(import: &mut Import<'_>, node: &mut NodeSnapshot) {
     node.options.fields.retain(|field| field.values.iter().any(|value| !value.is_empty()));
     let is_for_contacts = NODES_FOR_CONTACTS.iter().any(|prefix| node.name.starts_with(prefix));
     if !is_known && is_for_contacts && node.options.field(ACCESS_MODEL).is_none() {
-        node.options.fields.push(Field::new(ACCESS_MODEL, ["presence"]));
+        xml::set_field(&mut node.options, ACCESS_MODEL, "presence");
         let reason = "its access model is missing, so contacts can read it, as is usual for this node";
         report.record_changed("PEP nodes", format_args!("{} {}", node.creator, node.name), reason);
     } else if !is_known {
-        node.options.fields.retain(|field| field.name.as_deref() != Some(ACCESS_MODEL));
-        node.options.fields.push(Field::new(ACCESS_MODEL, ["whitelist"]));
+        xml::set_field(&mut node.options, ACCESS_MODEL, "whitelist");
         let reason = "its access model is missing or unreadable, so the node is private until its owner configures it";
         report.record_changed("PEP nodes", format_args!("{} {}", node.creator, node.name), reason);
     }

@@ -49,12 +49,8 @@ impl Import<'_> {
             }
         };
         let is_existing_group = kind == "groups" && importer.exists(&jid);
-        if !importer.create_account_or_entity(
-            kind,
-            &jid,
-            jid.as_str(),
-            text("created").parse().map_or(reader.modified_at, Timestamp),
-        )? {
+        let created = text("created").parse().map_or(reader.modified_at, Timestamp);
+        if !importer.create_account_or_entity(kind, &jid, jid.as_str(), created)? {
             if !is_existing_group {
                 return reader.skip();
             }

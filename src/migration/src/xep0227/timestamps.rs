@@ -107,7 +107,7 @@ fn normalize(text: &str) -> String {
 
 /// A zone's offset, and the assumption behind it, if any.
 fn resolve_zone(zone: &str) -> (&str, Option<String>) {
-    let is_in = |names: &str| names.split(' ').any(|name| name == zone);
+    let is_in = |names: &str| crate::is_among(zone, names);
     let assume = |offset: &str, problem: &str| {
         Some(format!(
             "the time zone {zone} is {problem}, and is read as GMT{offset}; to correct that, write the offset in the file"

@@ -5,7 +5,7 @@ use std::fmt::Display;
 
 use vesta_xmpp::{Element, ns};
 
-use crate::Report;
+use crate::{Report, is_among};
 
 /// The most owners that the report names for one element or attribute, so that a frequent one does not hide the others.
 const OWNERS_MAX: usize = 3;
@@ -55,7 +55,7 @@ impl UnknownParts {
     /// Reports the parts of `element` that `shape` lacks. Values are left out, because they may be secret.
     pub(super) fn check(&mut self, report: &mut Report, owner: &dyn Display, element: &Element, shape: &Shape) {
         for (namespace, name, _) in element.attributes() {
-            let is_known = shape.attributes.is_none_or(|known| known.split(' ').any(|it| it == name));
+            let is_known = shape.attributes.is_none_or(|known| is_among(name, known));
             if !is_known && ![ns::XML, NS_SCHEMA_INSTANCE].contains(&namespace) {
                 let subject = self.subject(owner, format!("{name} of <{}>", element.name()));
                 report.record_skipped("attributes", subject, "unknown attribute");

@@ -245,8 +245,7 @@ impl PendingUser {
             (NS_VESTA, "account") => self.add_account_element(report, element)?,
             (NS_VESTA, "value") => {
                 let key = element.attribute("key").ok_or("the value has no key")?;
-                self.rows
-                    .push(Row::Change(vesta_modules::stored::put_exported_value(key, parse_stored_value(element)?)));
+                self.rows.push(Row::Change(stored::put_exported_value(key, parse_stored_value(element)?)));
             }
             _ => return Err("unknown element".into()),
         }
@@ -263,18 +262,7 @@ impl PendingUser {
     }
 
     fn roster_entry(&mut self, contact: Jid) -> &mut RosterItem {
-        let (name, groups, subscription, pending_in) = Default::default();
-        let unlisted = RosterItem {
-            contact: contact.clone(),
-            name,
-            groups,
-            subscription,
-            pending_out: false,
-            pending_in,
-            approved: false,
-            listed: false,
-        };
-        self.roster.entry(contact).or_insert(unlisted)
+        self.roster.entry(contact.clone()).or_insert_with(|| RosterItem::new(contact))
     }
 
     fn add_contact(&mut self, element: &Element) -> std::result::Result<(), SkipReason> {
@@ -352,16 +340,9 @@ impl PendingUser {
             .and_then(|node| node.items.last()?.payload.as_ref())
             .map(vcard4::to_vcard_temp);
         importer.report.record_imported("vCards", (self.vcard.is_some() || from_vcard4.is_some()).into());
-        importer.add_changes(
-            account,
-            self.vcard.or(from_vcard4).map(|card| stored::put_element(stored::VCARD_KEY, &card)),
-        )?;
+        importer.add_vcard(account, self.vcard.or(from_vcard4))?;
         self.roster.into_values().try_for_each(|item| importer.add_contact(account, item))?;
-        importer.report.record_imported("private XML elements", self.private_xml.len());
-        let private =
-            (!self.private_xml.is_empty()).then(|| Element::new(ns::PRIVATE, "query").with_children(self.private_xml));
-        importer
-            .add_changes(account, private.iter().map(|query| stored::put_element(stored::PRIVATE_XML_KEY, query)))?;
+        let private = importer.add_private_xml(account, self.private_xml)?;
         if !self.nodes.is_empty() {
             importer.add_pep_nodes(account, self.nodes.into_values().collect(), private.as_ref())?;
         }

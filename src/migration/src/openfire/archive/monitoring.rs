@@ -2,11 +2,11 @@
 
 use std::collections::HashSet;
 
-use crate::Result;
 use crate::openfire::Import;
 use crate::openfire::providers::split_list;
-use crate::openfire::room_config::{self, LOGGING_FIELD};
+use crate::openfire::room_config::LOGGING_FIELD;
 use crate::openfire::rooms::Rooms;
+use crate::{Result, xml};
 
 /// The plug-in's schema version during which `conversation.roomArchiving` became true by default.
 const SCHEMA_WITH_BOTH_DEFAULTS: i64 = 9;
@@ -17,11 +17,10 @@ fn archives_rooms(import: &mut Import<'_>) -> Result<Option<bool>> {
         return Ok(Some(value.eq_ignore_ascii_case("true")));
     }
     let mut schema = None;
-    import.tables.scan("ofversion", &[], &mut |row| {
-        if let Some(row) = row.ok().filter(|row| row.text("name") == "monitoring") {
+    import.tables.preview("ofversion", |row| {
+        if row.text("name") == "monitoring" {
             schema = row.number("version");
         }
-        Ok(())
     })?;
     Ok(match schema {
         Some(version) if version > SCHEMA_WITH_BOTH_DEFAULTS => Some(true),
@@ -37,7 +36,7 @@ pub(super) fn continue_archiving(import: &mut Import<'_>, rooms: &mut Rooms) -> 
     for room in rooms.rooms.values_mut().filter(|room| room.form.value(LOGGING_FIELD) != Some("1")) {
         let is_listed = names.is_empty() || names.contains(&import.context.original_name(&room.stored.jid));
         let reason = if is_listed && is_enabled.unwrap_or(room.has_monitored_messages) {
-            room_config::set(&mut room.form, LOGGING_FIELD, "1");
+            xml::set_field(&mut room.form, LOGGING_FIELD, "1");
             "the Monitoring plug-in archived it, so it stays archived, and occupants are now told so"
         } else if room.has_monitored_messages {
             "new messages are not archived, because the Monitoring plug-in had stopped archiving it"

@@ -74,18 +74,11 @@ impl Dump {
                 if range.session.dialect == Dialect::MySql {
                     return Err(input_error(path, format!("line {line} is not UTF-8, and {UNDECLARED_CHARSET}")));
                 }
-                let command = format!(
-                    "iconv -f WINDOWS-1252 -t UTF-8 {} > {}",
-                    shell_word(path),
-                    shell_word(&path.with_added_extension("utf8"))
-                );
-                return Err(input_error(
-                    path,
-                    format!(
-                        "line {line} is not UTF-8; convert the file from its encoding, as with `{command}`, and put \
-                            the result in its place"
-                    ),
-                ));
+                let [file, copy] = [path, &path.with_added_extension("utf8")].map(|path| shell_word(path));
+                let command = format!("iconv -f WINDOWS-1252 -t UTF-8 {file} > {copy}");
+                let remedy =
+                    format!("convert the file from its encoding, as with `{command}`, and put the result in its place");
+                return Err(input_error(path, format!("line {line} is not UTF-8; {remedy}")));
             }
         }
         let mut sessions = self.known_tables().flat_map(|table| &table.ranges).map(|range| &range.session);
@@ -146,16 +139,11 @@ impl Dump {
             // A directory can have the definitions in a later file.
             let mut columns = &table.definition.columns;
             if columns.is_empty() && layouts::is_known(name) {
-                let doubt = || {
-                    input_error(
-                        &self.path,
-                        format!(
-                            "the dump does not name the columns of {name}, and the values do not show their order; \
-                                {DUMP_AGAIN}. A CSV file needs a header in its first line"
-                        ),
-                    )
-                };
-                columns = &evidence.layout(name).ok_or_else(doubt)?.columns;
+                let doubt = format!(
+                    "the dump does not name the columns of {name}, and the values do not show their order; \
+                        {DUMP_AGAIN}. A CSV file needs a header in its first line"
+                );
+                columns = &evidence.layout(name).ok_or_else(|| input_error(&self.path, doubt))?.columns;
                 // HSQLDB never defines its own tables.
                 has_inferred |= name.starts_with("of");
             }

@@ -141,10 +141,6 @@ impl Dump {
 }
 
 impl Tables for Dump {
-    fn has_table(&self, table: &str) -> bool {
-        self.tables.contains_key(table)
-    }
-
     fn table_names(&self) -> Vec<String> {
         self.tables.keys().cloned().collect()
     }
