@@ -99,7 +99,7 @@ pub(crate) enum MessageCategory {
 }
 
 /// The channel to the writer thread, and the thread's handle.
-type WriterHandle = (SyncSender<Batch>, JoinHandle<std::result::Result<BatchWriter, StoreError>>);
+type WriterHandle = (SyncSender<Batch>, JoinHandle<Result<BatchWriter, StoreError>>);
 
 /// An import in progress.
 pub struct Importer {
@@ -369,22 +369,14 @@ impl Importer {
         self.report.record_imported("PEP items", nodes.iter().map(|node| node.items.len()).sum());
         let (changes, invalid) = stored::put_pep_nodes(account, nodes, private);
         for node in invalid {
-            self.report.record_changed(
-                "PEP nodes",
-                format_args!("{account} {node}"),
-                "an unsupported option has its default",
-            );
+            let reason = "an unsupported option has its default";
+            self.report.record_changed("PEP nodes", format_args!("{account} {node}"), reason);
         }
         self.add_changes(account, changes)
     }
 
     /// The id of a message. It depends only on the input, so a message that is imported again is not duplicated.
-    pub(crate) fn message_id(
-        &self,
-        list: MessageCategory,
-        at: Timestamp,
-        number: u64,
-    ) -> std::result::Result<StoredId, SkipReason> {
+    pub(crate) fn message_id(&self, list: MessageCategory, at: Timestamp, number: u64) -> Result<StoredId, SkipReason> {
         // Reject future timestamps: later messages would need higher ids, and so would get the same wrong time.
         if at.0 > self.options.now.0 + DAY_MS {
             return Err("its time is in the future".into());
@@ -445,7 +437,7 @@ pub(crate) fn message_entry(
     mut message: Envelope,
     peer: Option<Jid>,
     list: MessageCategory,
-) -> std::result::Result<MessageEntry, SkipReason> {
+) -> Result<MessageEntry, SkipReason> {
     if !matches!(message.kind, StanzaType::Message(_)) {
         return Err("not a message".into());
     }
@@ -476,7 +468,7 @@ fn derive_credentials(passwords: &[(BareJid, Secret)], iterations: u32) -> Batch
     })
 }
 
-async fn load_ids(store: &SqlStore) -> std::result::Result<HashMap<BareJid, AccountId>, StoreError> {
+async fn load_ids(store: &SqlStore) -> Result<HashMap<BareJid, AccountId>, StoreError> {
     let (mut ids, mut after) = (HashMap::new(), String::new());
     loop {
         let page = store.account_ids_after(&after).await?;
@@ -486,10 +478,7 @@ async fn load_ids(store: &SqlStore) -> std::result::Result<HashMap<BareJid, Acco
     }
 }
 
-async fn load_account_states(
-    store: &SqlStore,
-    source: &str,
-) -> std::result::Result<HashMap<BareJid, AccountState>, StoreError> {
+async fn load_account_states(store: &SqlStore, source: &str) -> Result<HashMap<BareJid, AccountState>, StoreError> {
     let (mut accounts, mut after) = (HashMap::new(), String::new());
     loop {
         let rows = store.all_account_values_after(UNFINISHED_IMPORT_KEY, &after).await?;

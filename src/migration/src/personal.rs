@@ -22,7 +22,7 @@ use crate::Result;
 use crate::xep0227::{Exporter, NS_VESTA, write_line};
 
 /// The file storage, or why it cannot be used.
-pub type FileStoreResult = std::result::Result<std::sync::Arc<dyn ObjectStore>, String>;
+pub type FileStoreResult = Result<std::sync::Arc<dyn ObjectStore>, String>;
 
 struct Upload {
     object_path: Vec<String>,

@@ -42,14 +42,14 @@ struct Rule {
     traffic: Vec<Traffic>,
 }
 
-pub(crate) fn parse_subscription(name: &str) -> std::result::Result<Subscription, SkipReason> {
+pub(crate) fn parse_subscription(name: &str) -> Result<Subscription, SkipReason> {
     let known = if name.is_empty() { Some(Subscription::None) } else { Subscription::from_text(Some(name)) };
     known.ok_or_else(|| format!("unknown subscription {name:?}"))
 }
 
 impl Rule {
     /// Also returns whether the whole rule was understood. If not, the rule is read in the way that allows least.
-    fn parse(item: &Element) -> std::result::Result<(Self, bool), SkipReason> {
+    fn parse(item: &Element) -> Result<(Self, bool), SkipReason> {
         let value = item.attribute("value").unwrap_or_default();
         let target = match item.attribute("type") {
             _ if item.name() != "item" => return Err("unknown element".into()),
@@ -161,11 +161,8 @@ pub(crate) fn import(
         match Rule::parse(item) {
             Ok((rule, true)) => rules.push(rule),
             Ok((rule, false)) => {
-                report.record_changed(
-                    KIND,
-                    subject,
-                    "a rule with an invalid order, action or kind of stanza is read in its strictest sense",
-                );
+                let reason = "a rule with an invalid order, action or kind of stanza is read in its strictest sense";
+                report.record_changed(KIND, subject, reason);
                 rules.push(rule);
             }
             Err(reason) => report.record_skipped("privacy rules", subject, reason),

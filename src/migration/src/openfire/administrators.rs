@@ -76,11 +76,8 @@ impl Administrators {
             return Ok(Self::Unknown);
         }
         let subject = format!("the group {group}");
-        import.context.importer.report.record_changed(
-            KIND,
-            subject,
-            "its members have the role, which no longer follows the group",
-        );
+        let reason = "its members have the role, which no longer follows the group";
+        import.context.importer.report.record_changed(KIND, subject, reason);
         Ok(Self::Listed(accounts))
     }
 

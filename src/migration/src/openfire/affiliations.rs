@@ -172,11 +172,8 @@ impl RoomAffiliations {
     fn save(mut self, importer: &mut Importer, room: &BareJid, groups: &mut Groups) -> Result<()> {
         self.remove_outranked_people(room, groups, &mut importer.report);
         if self.had_owner && !self.has_owner() {
-            importer.report.record_changed(
-                "rooms",
-                room,
-                "none of its owners is imported; name one with `vesta ctl room affiliation`",
-            );
+            let reason = "none of its owners is imported; name one with `vesta ctl room affiliation`";
+            importer.report.record_changed("rooms", room, reason);
         }
         importer.report.record_imported(KIND, self.people.len() + self.groups.len());
         for (name, affiliation) in self.groups {

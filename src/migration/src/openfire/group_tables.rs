@@ -145,11 +145,8 @@ fn keep_used_groups(import: &mut Import<'_>, groups: &mut Groups, origin: Origin
     groups.retain(|name, group| {
         let is_used = group.origin == Origin::Database || group.is_shared() || used.contains(name);
         if !is_used {
-            import.context.importer.report.record_skipped(
-                "groups",
-                name,
-                "an external group that is neither shared nor referred to",
-            );
+            let reason = "an external group that is neither shared nor referred to";
+            import.context.importer.report.record_skipped("groups", name, reason);
         }
         is_used
     });

@@ -86,11 +86,8 @@ fn sharing_of(name: &str, groups: &Groups, report: &mut Report) -> Sharing {
         Some("onlyGroup") => Sharing::Groups(viewers),
         None | Some("nobody") => Sharing::Nobody,
         Some(mode) => {
-            report.record_changed(
-                "groups",
-                name,
-                format!("shared with nobody, which is how Openfire treats the mode {mode:?}"),
-            );
+            let reason = format!("shared with nobody, which is how Openfire treats the mode {mode:?}");
+            report.record_changed("groups", name, reason);
             Sharing::Nobody
         }
     }
@@ -114,11 +111,9 @@ fn save_group(context: &mut Context<'_>, name: &str, entity: &BareJid, groups: &
     let members_max = importer.ensure_host(&context.domain).group_members_max;
     let limit = if group.is_shared() { members_max } else { members_max.max(UNSHARED_MEMBERS_MAX) };
     if members.len() > limit {
-        importer.report.record_changed(
-            "groups",
-            format_args!("{name} ({} members)", members.len()),
-            format!("all members are imported, but none can be added past {limit}; raise modules.groups.members_max"),
-        );
+        let reason =
+            format!("all members are imported, but none can be added past {limit}; raise modules.groups.members_max");
+        importer.report.record_changed("groups", format_args!("{name} ({} members)", members.len()), reason);
     }
     importer.report.record_imported("group members", members.len());
     let notes = group

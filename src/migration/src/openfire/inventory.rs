@@ -189,10 +189,7 @@ pub(super) fn report_unread_tables(import: &mut Import<'_>) {
             Err(error) => format!("{table} ({error})"),
         };
         let known = UNREAD_TABLES.iter().find(|(tables, _)| is_among(&table, tables));
-        import.context.importer.report.record_skipped(
-            "tables",
-            subject,
-            known.map_or(UNKNOWN_TABLE, |(_, reason)| *reason),
-        );
+        let reason = known.map_or(UNKNOWN_TABLE, |(_, reason)| *reason);
+        import.context.importer.report.record_skipped("tables", subject, reason);
     }
 }

@@ -98,7 +98,7 @@ impl From<Error> for RowError {
     }
 }
 
-type RowResult<T = ()> = std::result::Result<T, RowError>;
+type RowResult<T = ()> = Result<T, RowError>;
 
 /// The state that row handlers share.
 struct Context<'a> {

@@ -32,11 +32,8 @@ impl NodeMembers {
             "owner" | "publisher" | "member" | "none" => context.check_grantee(&jid)?,
             _ => {
                 let subject = format!("{} {} {jid}", row.text("serviceid"), row.text("nodeid"));
-                context.importer.report.record_changed(
-                    MEMBERS_KIND,
-                    subject,
-                    "the affiliation is unknown, so it becomes a ban",
-                );
+                let reason = "the affiliation is unknown, so it becomes a ban";
+                context.importer.report.record_changed(MEMBERS_KIND, subject, reason);
                 affiliation = "outcast";
             }
         }
@@ -133,11 +130,8 @@ pub(super) fn open_public_avatar(context: &mut Context<'_>, owner: &BareJid, nod
             xml::set_field(&mut node.options, ACCESS_MODEL, "open");
             report.record_changed("PEP nodes", &node.name, "open to everybody, as the same photo in the vCard was");
         } else {
-            report.record_changed(
-                "PEP nodes",
-                owner,
-                "the avatar differs from the vCard's photo, which strangers no longer see",
-            );
+            let reason = "the avatar differs from the vCard's photo, which strangers no longer see";
+            report.record_changed("PEP nodes", owner, reason);
         }
     }
 }

@@ -32,7 +32,7 @@ pub(super) struct PasswordReader {
     scram_table: HashMap<String, Verifiers>,
 }
 
-fn read_verifier(hash: Hash, row: &Row<'_>) -> std::result::Result<Verifier, SkipReason> {
+fn read_verifier(hash: Hash, row: &Row<'_>) -> Result<Verifier, SkipReason> {
     xep0227::parse_verifier(hash, row.text("iterations"), ["salt", "storedkey", "serverkey"].map(|it| row.text(it)))
 }
 

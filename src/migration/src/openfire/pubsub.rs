@@ -153,11 +153,8 @@ fn read_nodes(import: &mut Import<'_>) -> Result<BTreeMap<OwnerKey, Vec<Node>>> 
             }
         };
         if payload_limit(row).is_none() && row.number("maxpayloadsize").is_some_and(|bytes| bytes > 0) {
-            context.importer.report.record_changed(
-                "values",
-                "ofpubsubnode.maxpayloadsize",
-                "the setting item_bytes_max replaces it",
-            );
+            let reason = "the setting item_bytes_max replaces it";
+            context.importer.report.record_changed("values", "ofpubsubnode.maxpayloadsize", reason);
         }
         let options = node_options(row);
         let options = shared.get(&options).cloned().unwrap_or_else(|| Rc::new(options));

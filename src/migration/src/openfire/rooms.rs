@@ -184,7 +184,7 @@ impl Room {
 }
 
 /// Removes `<addresses/>`. It contains the sender's real JID, which the room may have to hide.
-pub(super) fn without_real_address(message: Envelope) -> std::result::Result<Envelope, SkipReason> {
+pub(super) fn without_real_address(message: Envelope) -> Result<Envelope, SkipReason> {
     const NAMESPACE: &str = "http://jabber.org/protocol/address";
     if !String::from_utf8_lossy(&message.content).contains(NAMESPACE) {
         return Ok(message);
@@ -195,9 +195,7 @@ pub(super) fn without_real_address(message: Envelope) -> std::result::Result<Env
 }
 
 /// A room message with these children.
-pub(super) fn groupchat_message<const N: usize>(
-    texts: [(&str, Option<String>); N],
-) -> std::result::Result<Envelope, SkipReason> {
+pub(super) fn groupchat_message<const N: usize>(texts: [(&str, Option<String>); N]) -> Result<Envelope, SkipReason> {
     let children = texts.into_iter().filter_map(|(name, text)| Some(Element::new(ns::CLIENT, name).with_text(text?)));
     xml::to_client_stanza(&Element::new(ns::CLIENT, "message").with("type", "groupchat").with_children(children))
 }

@@ -75,11 +75,8 @@ pub(super) fn import(import: &mut Import<'_>) -> Result<()> {
         Ok(context.importer.add_contact(&account, item)?)
     })?;
     for orphan in groups.memberships.iter().filter(|it| !it.is_used) {
-        import.context.importer.report.record_skipped(
-            "roster groups",
-            orphan.roster_id,
-            "their contact does not exist",
-        );
+        let reason = "their contact does not exist";
+        import.context.importer.report.record_skipped("roster groups", orphan.roster_id, reason);
     }
     Ok(())
 }

@@ -9,7 +9,7 @@ use crate::Result;
 use crate::xml::{self, SkipReason};
 
 /// A callback that receives each row, or the location of a row that cannot be read.
-pub(super) type RowCallback<'a> = dyn FnMut(std::result::Result<&Row<'_>, String>) -> Result<()> + 'a;
+pub(super) type RowCallback<'a> = dyn FnMut(Result<&Row<'_>, String>) -> Result<()> + 'a;
 
 pub(super) trait Tables {
     /// The names of all tables, including those of plug-ins, in alphabetical order.
@@ -60,7 +60,7 @@ impl Row<'_> {
         matches!(self.text(column).trim(), "1" | "t" | "true" | "TRUE")
     }
 
-    pub(super) fn time(&self, column: &str) -> std::result::Result<Timestamp, SkipReason> {
+    pub(super) fn time(&self, column: &str) -> Result<Timestamp, SkipReason> {
         let time = self.number(column).and_then(|time| time.try_into().ok());
         time.map(Timestamp).ok_or_else(|| format!("{column} is not a time"))
     }

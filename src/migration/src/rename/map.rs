@@ -55,7 +55,7 @@ impl RenameMap {
         Ok(map)
     }
 
-    fn insert(&mut self, line: usize, old: &str, new: &str) -> std::result::Result<(), String> {
+    fn insert(&mut self, line: usize, old: &str, new: &str) -> Result<(), String> {
         let (name, old) = match (new.rsplit_once('@'), old.rsplit_once('@')) {
             (None, _) => (new, fold(old)),
             (Some((name, domain)), None) => (name, fold(&format!("{old}@{domain}"))),

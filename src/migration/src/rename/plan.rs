@@ -101,7 +101,7 @@ impl Renames {
     }
 
     /// The address that one of the input's own accounts or rooms gets, whether or not it is renamed.
-    pub(crate) fn new_address(&self, name: &str, domain: &str) -> std::result::Result<BareJid, Notice> {
+    pub(crate) fn new_address(&self, name: &str, domain: &str) -> Result<BareJid, Notice> {
         super::address(self.name(name, domain).as_deref().unwrap_or(name), domain)
     }
 

@@ -81,7 +81,7 @@ impl Access {
     }
 
     /// Interprets the password field. The error says why it opens nothing.
-    fn read_password_field(&mut self, account: &BareJid) -> std::result::Result<(), &'static str> {
+    fn read_password_field(&mut self, account: &BareJid) -> Result<(), &'static str> {
         let Some(field) = self.password_field.take().filter(|it| !it.trim().is_empty()) else { return Ok(()) };
         if let Some((hash, verifier)) = parse_ejabberd_keys(&field) {
             self.verifiers.entry(hash).or_insert(verifier);
@@ -124,11 +124,8 @@ impl Access {
         }
         if self.verifiers.is_empty() {
             let cause = refusal.unwrap_or("no password in the input");
-            importer.report.record_changed(
-                "accounts",
-                account,
-                format!("{cause}; it needs a new one, or an external provider"),
-            );
+            let reason = format!("{cause}; it needs a new one, or an external provider");
+            importer.report.record_changed("accounts", account, reason);
             return Ok(());
         }
         if let Some(cause) = refusal {

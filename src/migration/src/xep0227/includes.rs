@@ -113,11 +113,8 @@ impl Import<'_> {
                         "cannot include {href:?}: the file is missing or inaccessible; copy the whole export, and import its main file"
                     )));
                 }
-                self.importer.report.record_changed(
-                    "includes",
-                    subject,
-                    "the file is missing, so the fallback is imported",
-                );
+                let reason = "the file is missing, so the fallback is imported";
+                self.importer.report.record_changed("includes", subject, reason);
                 Ok(())
             }
             _ => Err(reader.error(format_args!(

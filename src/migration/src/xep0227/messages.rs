@@ -71,11 +71,7 @@ impl MessageList {
         Ok(())
     }
 
-    fn parse(
-        &mut self,
-        import: &mut Import<'_>,
-        mut element: Element,
-    ) -> std::result::Result<MessageEntry, SkipReason> {
+    fn parse(&mut self, import: &mut Import<'_>, mut element: Element) -> Result<MessageEntry, SkipReason> {
         if element.name() == "include" {
             return Err("XEP-0227 allows no <xi:include/> here; include the whole list in <user/>".into());
         }
@@ -116,7 +112,7 @@ impl MessageList {
         message: &Element,
         old_id: Option<&str>,
         time: Reading,
-    ) -> std::result::Result<MessageEntry, SkipReason> {
+    ) -> Result<MessageEntry, SkipReason> {
         let new_id = importer.message_id(self.category, time.at, self.count)?;
         // Keep ids that Vesta itself exported. An offline message and its archived copy then become one entry again.
         let own_id = old_id

@@ -129,11 +129,8 @@ pub(super) fn check_options(import: &mut Import<'_>, node: &mut NodeSnapshot) {
         report.record_changed("PEP nodes", format_args!("{} {}", node.creator, node.name), reason);
     }
     for name in node.unknown_options() {
-        report.record_skipped(
-            "options of PEP nodes",
-            import.unknown.subject(&node.creator, name.into()),
-            "unknown option",
-        );
+        let reason = "unknown option";
+        report.record_skipped("options of PEP nodes", import.unknown.subject(&node.creator, name.into()), reason);
     }
 }
 

@@ -151,7 +151,7 @@ impl Reader {
     }
 
     /// Like [`Reader::next_child`], but an invalid start tag is not fatal.
-    pub(super) fn enter_child(&mut self) -> Result<Option<std::result::Result<Element, String>>> {
+    pub(super) fn enter_child(&mut self) -> Result<Option<Result<Element, String>>> {
         loop {
             self.xml.get_mut().set_limit(ELEMENT_BYTES_MAX);
             self.namespace_scopes.truncate(self.open_elements.len());
@@ -180,7 +180,7 @@ impl Reader {
 
     /// Reads the rest of the element that was just entered. The outer error is fatal. The inner error means that only this element is
     /// invalid.
-    pub(super) fn read_element(&mut self) -> Result<std::result::Result<Element, String>> {
+    pub(super) fn read_element(&mut self) -> Result<Result<Element, String>> {
         let (mut text, mut depth) =
             (self.open_elements.last().map(|it| format!("<{}>", it.start_tag)).unwrap_or_default(), 1);
         while depth > 0 {
@@ -200,7 +200,7 @@ impl Reader {
     }
 
     /// Parses an element within the namespace declarations of its `ancestors`.
-    fn parse(&mut self, text: &str, ancestors: usize) -> std::result::Result<Element, String> {
+    fn parse(&mut self, text: &str, ancestors: usize) -> Result<Element, String> {
         let scopes =
             Vec::from_iter(self.namespace_scopes[..ancestors].iter().map(String::as_str).filter(|it| !it.is_empty()));
         let wrapped = [&scopes.concat(), text, &"</w>".repeat(scopes.len())].concat();

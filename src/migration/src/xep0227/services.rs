@@ -76,7 +76,7 @@ impl Import<'_> {
     }
 }
 
-fn entity_row(element: &Element) -> std::result::Result<Row, xml::SkipReason> {
+fn entity_row(element: &Element) -> Result<Row, xml::SkipReason> {
     let (text, value) =
         (|name| element.attribute(name).unwrap_or_default().to_owned(), parse_stored_value(element)?.into());
     Ok(match element.name() {

@@ -219,7 +219,7 @@ impl PendingUser {
         }
     }
 
-    fn try_add_element(&mut self, report: &mut Report, element: &Element) -> std::result::Result<(), SkipReason> {
+    fn try_add_element(&mut self, report: &mut Report, element: &Element) -> Result<(), SkipReason> {
         match (element.namespace(), element.name()) {
             (NS_PIE_SCRAM, "scram-credentials") => self.access.verifiers.extend([credentials::from_element(element)?]),
             (NS_TIGASE_PLAIN, "plain-credentials") => self.access.password = Some(parse_tigase_password(element)?),
@@ -252,7 +252,7 @@ impl PendingUser {
         Ok(())
     }
 
-    fn add_request(&mut self, presence: &Element) -> std::result::Result<(), SkipReason> {
+    fn add_request(&mut self, presence: &Element) -> Result<(), SkipReason> {
         let request = xml::to_client_stanza(presence)?;
         let from = request.sender_bare_jid().filter(|_| request.kind == StanzaType::Presence(PresenceType::Subscribe));
         let from = from.ok_or("not a subscription request with a sender")?;
@@ -265,7 +265,7 @@ impl PendingUser {
         self.roster.entry(contact.clone()).or_insert_with(|| RosterItem::new(contact))
     }
 
-    fn add_contact(&mut self, element: &Element) -> std::result::Result<(), SkipReason> {
+    fn add_contact(&mut self, element: &Element) -> Result<(), SkipReason> {
         let text = |name| element.attribute(name).unwrap_or_default();
         let subscription = privacy::parse_subscription(text("subscription"))?;
         let item = self.roster_entry(xml::parse_jid(text("jid"))?);
@@ -285,7 +285,7 @@ impl PendingUser {
         Ok(())
     }
 
-    fn add_account_element(&mut self, report: &mut Report, element: &Element) -> std::result::Result<(), SkipReason> {
+    fn add_account_element(&mut self, report: &mut Report, element: &Element) -> Result<(), SkipReason> {
         let time = |name| element.attribute(name)?.parse().ok().map(Timestamp);
         self.is_from_vesta = true;
         // In the export of an earlier release, rooms know the account by its name.
@@ -318,11 +318,8 @@ impl PendingUser {
             privacy::import(importer, &self.account, list, is_default, &contacts)?;
         }
         if let Some(name) = default.filter(|name| !name.is_empty()) {
-            importer.report.record_skipped(
-                "privacy lists",
-                format_args!("{} {name:?}", self.account),
-                "the default list is not in the input",
-            );
+            let reason = "the default list is not in the input";
+            importer.report.record_skipped("privacy lists", format_args!("{} {name:?}", self.account), reason);
         }
         Ok(())
     }
@@ -362,14 +359,14 @@ fn external_provider(rows: &[Row]) -> Option<String> {
     access.owning_provider().filter(|_| access.is_external()).map(str::to_owned)
 }
 
-fn parse_tigase_password(credentials: &Element) -> std::result::Result<Secret, SkipReason> {
+fn parse_tigase_password(credentials: &Element) -> Result<Secret, SkipReason> {
     let encoded = credentials.child(NS_TIGASE_PLAIN, "password").map(Element::text).unwrap_or_default();
     let password = decode_base64(encoded.trim()).ok().filter(|bytes| !bytes.is_empty());
     Ok(Secret::new(password.ok_or("the password is empty or not base64")?))
 }
 
 /// The bytes of a `<value/>` or `<item/>`.
-pub(super) fn parse_stored_value(element: &Element) -> std::result::Result<Vec<u8>, SkipReason> {
+pub(super) fn parse_stored_value(element: &Element) -> Result<Vec<u8>, SkipReason> {
     match element.attribute("encoding") {
         Some(_) => decode_base64(element.text().trim()).map_err(|_| "invalid base64".into()),
         None => Ok(element.text().into()),

@@ -94,18 +94,12 @@ impl History {
         let element = stanza.to_element().map_err(|error| format!("invalid XML: {error}"))?;
         let from = room.occupant_of(&stanza).unwrap_or_else(|| with_optional_resource(jid, message.nick));
         if message.nick.is_some() && !from.is_full() {
-            report.record_changed(
-                ROOM_KIND,
-                jid,
-                "the sender's nickname is invalid, so the message comes from the room",
-            );
+            let reason = "the sender's nickname is invalid, so the message comes from the room";
+            report.record_changed(ROOM_KIND, jid, reason);
         }
         if element.children().any(|child| REFERENCE_NAMESPACES.contains(&child.namespace())) {
-            report.record_changed(
-                ROOM_KIND,
-                jid,
-                "a reaction or reply has lost its link, because messages get new ids",
-            );
+            let reason = "a reaction or reply has lost its link, because messages get new ids";
+            report.record_changed(ROOM_KIND, jid, reason);
         }
         let stanza = room.stored.to_archived_message(stanza, from, sender).ok_or("invalid XML")?;
         let is_room_id = |it: &&Element| it.is(ns::STANZA_ID, "stanza-id") && it.attribute("by") == Some(jid.as_str());

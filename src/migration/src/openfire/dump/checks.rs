@@ -83,11 +83,8 @@ impl Dump {
         }
         let mut sessions = self.known_tables().flat_map(|table| &table.ranges).map(|range| &range.session);
         if !is_utf8 && sessions.any(|session| session.dialect == Dialect::MySql && session.charset.is_none()) {
-            report.record_changed(
-                KIND,
-                self.path.display(),
-                format!("the dump names no character set, and {UNDECLARED_CHARSET}"),
-            );
+            let reason = format!("the dump names no character set, and {UNDECLARED_CHARSET}");
+            report.record_changed(KIND, self.path.display(), reason);
         }
         Ok(())
     }
@@ -102,11 +99,8 @@ impl Dump {
             report.record_changed(KIND, self.path.display(), reason);
         }
         if self.known_tables().any(|table| table.has_null_word) {
-            report.record_changed(
-                KIND,
-                self.path.display(),
-                "NULL without quotes is read as no value; quote it where it is text",
-            );
+            let reason = "NULL without quotes is read as no value; quote it where it is text";
+            report.record_changed(KIND, self.path.display(), reason);
         }
     }
 

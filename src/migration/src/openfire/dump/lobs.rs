@@ -55,7 +55,7 @@ impl Lobs {
         Ok(Some(Self { file, lobs }))
     }
 
-    pub(super) fn text(&self, id: &str) -> std::result::Result<String, String> {
+    pub(super) fn text(&self, id: &str) -> Result<String, String> {
         let lob = self
             .lobs
             .get(id)

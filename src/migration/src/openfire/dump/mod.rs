@@ -56,10 +56,9 @@ impl Dump {
         if plain_name(&path).ends_with(".script")
             && lobs::sibling(&path, "log").metadata().is_ok_and(|log| log.len() > 0)
         {
-            return Err(input_error(
-                &path,
-                "Openfire is running or has crashed, so its latest data is not in this file; stop it cleanly first",
-            ));
+            let reason =
+                "Openfire is running or has crashed, so its latest data is not in this file; stop it cleanly first";
+            return Err(input_error(&path, reason));
         }
         let inputs = files.iter().map(|file| Input::open(file, report).map_err(|error| input_error(file, error)));
         let inputs = inputs.collect::<Result<Vec<_>>>()?;
@@ -122,7 +121,7 @@ impl Dump {
         table: &Table,
         columns: &[String],
         record: &'a Record,
-    ) -> std::result::Result<Vec<Option<Cow<'a, str>>>, SkipReason> {
+    ) -> Result<Vec<Option<Cow<'a, str>>>, SkipReason> {
         let texts = record.values()?;
         if texts.len() != columns.len() {
             return Err(format!("{} values for {} columns", texts.len(), columns.len()));

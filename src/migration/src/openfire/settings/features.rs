@@ -29,11 +29,8 @@ pub(super) fn configure(plan: &mut Plan<'_>, properties: &Properties) {
 }
 
 fn report_default(plan: &mut Plan<'_>, key: &str) {
-    plan.report.record_changed(
-        "defaults",
-        key,
-        "Openfire sets nothing here, and Vesta's default allows more; change the key if that matters",
-    );
+    let reason = "Openfire sets nothing here, and Vesta's default allows more; change the key if that matters";
+    plan.report.record_changed("defaults", key, reason);
 }
 
 fn configure_vcards(plan: &mut Plan<'_>, properties: &Properties) {
@@ -42,10 +39,8 @@ fn configure_vcards(plan: &mut Plan<'_>, properties: &Properties) {
     if properties.get(PROVIDER).is_some_and(|class| !class.ends_with("DefaultVCardProvider")) {
         plan.restrict("modules.vcard.read_only", Limit::ON, PROVIDER);
         if allows_avatars {
-            plan.changed(
-                "ldap.override.avatar",
-                "with modules.vcard.read_only, only clients that use PEP can change the avatar",
-            );
+            let reason = "with modules.vcard.read_only, only clients that use PEP can change the avatar";
+            plan.changed("ldap.override.avatar", reason);
         }
     }
 }

@@ -54,10 +54,8 @@ pub(super) fn configure(plan: &mut Plan<'_>, properties: &Properties) -> bool {
         plan.needs_file("authentication.ldap.base_dn", "ldap.baseDN");
     }
     if properties.get("ldap.alternateBaseDN").is_some() {
-        plan.changed(
-            "ldap.alternateBaseDN",
-            "Vesta has one base DN, so these users cannot log in; choose one that covers both",
-        );
+        let reason = "Vesta has one base DN, so these users cannot log in; choose one that covers both";
+        plan.changed("ldap.alternateBaseDN", reason);
     }
     let Some((property, cause)) = obstacle(properties) else { return true };
     plan.changed(property, &format!("{cause}, so LDAP logins are off; complete [authentication.ldap], and add \"ldap\" to authentication.providers"));
@@ -104,10 +102,9 @@ fn uses_tls_by_default(plan: &mut Plan<'_>, port: u16) -> bool {
         389 | 3268 => false,
         636 | 3269 => true,
         _ => {
-            plan.changed(
-                "ldap.sslEnabled",
-                "not set, which means TLS only since Openfire 4.5; check the scheme in authentication.ldap.urls",
-            );
+            let reason =
+                "not set, which means TLS only since Openfire 4.5; check the scheme in authentication.ldap.urls";
+            plan.changed("ldap.sslEnabled", reason);
             plan.schema_version.is_some_and(|version| version >= SCHEMA_OF_4_5)
         }
     }

@@ -76,10 +76,8 @@ pub(super) fn needs_tls(properties: &Properties, name: &str) -> bool {
 
 pub(super) fn configure(plan: &mut Plan<'_>, properties: &Properties) {
     if !properties.has_openfire_xml {
-        plan.changed(
-            "openfire.xml",
-            "not found, so a limit to one network interface is missed; put it beside security.xml",
-        );
+        let reason = "not found, so a limit to one network interface is missed; put it beside security.xml";
+        plan.changed("openfire.xml", reason);
     }
     if interface(properties).is_none() {
         plan.changed(INTERFACE, "not an IP address, so the listeners use 127.0.0.1; write the address in its place");

@@ -18,10 +18,8 @@ pub(super) fn configure(plan: &mut Plan<'_>, context: &Context<'_>) {
     configure_mechanisms(plan, properties);
     configure_kerberos(plan, properties);
     if properties.is_enabled("xmpp.auth.anonymous", false) {
-        plan.changed(
-            "xmpp.auth.anonymous",
-            "guests cannot log in; they need a host of their own, with the provider \"anonymous\"",
-        );
+        let reason = "guests cannot log in; they need a host of their own, with the provider \"anonymous\"";
+        plan.changed("xmpp.auth.anonymous", reason);
     }
 }
 
@@ -109,10 +107,8 @@ fn configure_mechanisms(plan: &mut Plan<'_>, properties: &Properties) {
         if is_internal && !ldap::password_classes(properties).contains(&ldap::AUTH_CLASS) {
             plan.restrict("authentication.require_channel_binding", Limit::ON, MECHANISMS);
         } else {
-            plan.not_in_force(
-                MECHANISMS,
-                "authentication.require_channel_binding does not work with external providers",
-            );
+            let reason = "authentication.require_channel_binding does not work with external providers";
+            plan.not_in_force(MECHANISMS, reason);
         }
     }
 }
@@ -126,11 +122,8 @@ fn forbid_passwords(plan: &mut Plan<'_>, property: &str) {
 /// Openfire names its keytab in a JAAS file outside the database, so the operator has to enable the provider.
 fn configure_kerberos(plan: &mut Plan<'_>, properties: &Properties) {
     let Some(jaas_file) = properties.get("sasl.gssapi.config") else { return };
-    plan.report.record_changed(
-        "properties",
-        "sasl.gssapi.config",
-        "Kerberos is off until you name its keytab; see the configuration's notes",
-    );
+    let reason = "Kerberos is off until you name its keytab; see the configuration's notes";
+    plan.report.record_changed("properties", "sasl.gssapi.config", reason);
     plan.note(format!(
         "Openfire uses Kerberos. Set authentication.kerberos.keytab_file to the keyTab in {jaas_file}, and add \"kerberos\" to \
          authentication.providers. To admit more than the keytab's realm, set authentication.kerberos.realms."

@@ -52,22 +52,14 @@ pub(super) fn configure_federation(plan: &mut Plan<'_>, import: &mut Import<'_>)
     }
     for domain in &allowed {
         if must_close {
-            plan.report.record_skipped(
-                "remote servers",
-                domain,
-                "federation is off; add them to federation.allow when you turn it on",
-            );
+            let reason = "federation is off; add them to federation.allow when you turn it on";
+            plan.report.record_skipped("remote servers", domain, reason);
         } else if blocked.iter().any(|parent| is_subdomain(domain, parent)) {
-            plan.report.record_changed(
-                "remote servers",
-                domain,
-                "blocked, because an entry of federation.deny covers all its subdomains",
-            );
+            let reason = "blocked, because an entry of federation.deny covers all its subdomains";
+            plan.report.record_changed("remote servers", domain, reason);
         } else if has_allow_list && !is_recursive {
-            plan.not_in_force(
-                domain,
-                "federation.allow also admits its subdomains; list unwanted ones in federation.deny",
-            );
+            let reason = "federation.allow also admits its subdomains; list unwanted ones in federation.deny";
+            plan.not_in_force(domain, reason);
         }
     }
     if has_allow_list || must_close {
@@ -129,11 +121,8 @@ fn read_remote_servers(import: &mut Import<'_>) -> Result<RemoteServers> {
             return Ok(());
         }
         if !matches!(row.number("remoteport"), None | Some(0 | 5269)) {
-            context.importer.report.record_changed(
-                "remote servers",
-                &domain,
-                "its port is not kept; add it to federation.routes",
-            );
+            let reason = "its port is not kept; add it to federation.routes";
+            context.importer.report.record_changed("remote servers", &domain, reason);
         }
         servers.allowed.push(domain.into());
         Ok(())

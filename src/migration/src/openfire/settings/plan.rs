@@ -114,10 +114,8 @@ impl<'a> Plan<'a> {
         let Some(current) = self.installation.setting(&self.domain, key) else { return self.needs_file(key, property) };
         let subject = format!("{key}, for {property}");
         let Some(value) = limit.tighten(&current.value) else {
-            return self.not_in_force(
-                subject,
-                "Vesta's list has nothing in common with Openfire's, and is kept; combine them by hand",
-            );
+            let reason = "Vesta's list has nothing in common with Openfire's, and is kept; combine them by hand";
+            return self.not_in_force(subject, reason);
         };
         if matches!(current.source, SettingSource::Domain | SettingSource::Global) {
             // The file takes precedence, so it must not undo a stricter run-time setting.
@@ -131,10 +129,8 @@ impl<'a> Plan<'a> {
             }
             SettingSource::Global => self.store(String::new(), key, &value, property),
             SettingSource::File => {
-                self.not_in_force(
-                    subject,
-                    "your configuration file allows more; copy the key from the matching configuration",
-                );
+                let reason = "your configuration file allows more; copy the key from the matching configuration";
+                self.not_in_force(subject, reason);
             }
             SettingSource::FileDefault => self.needs_file(key, property),
         }

@@ -39,10 +39,8 @@ pub(super) fn import(
     let form = fields.into_iter().fold(Form::new(FormKind::Submit), Form::with);
     let (Ok(service), Ok(change)) = (BareJid::parse(&format!("{subdomain}.{}", plan.domain)), put_room_defaults(&form))
     else {
-        plan.not_in_force(
-            format_args!("{subdomain}: room.*"),
-            "a value is invalid; set the defaults of new rooms in the console",
-        );
+        let reason = "a value is invalid; set the defaults of new rooms in the console";
+        plan.not_in_force(format_args!("{subdomain}: room.*"), reason);
         return Ok(());
     };
     if importer.create_account_or_entity("room defaults", &service, service.as_str(), importer.options.now)? {

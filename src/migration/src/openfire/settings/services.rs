@@ -101,10 +101,8 @@ fn configure_subdomains(plan: &mut Plan<'_>, context: &Context<'_>, all: &[Strin
         if !enabled.is_empty() && host.is_some_and(|host| host.muc_subdomains.contains(subdomain)) {
             plan.not_in_force(subject, "Vesta already serves this subdomain; remove it from [modules.muc]");
         } else {
-            plan.changed(
-                subject,
-                "the service stays off; to open its rooms, add it to modules.muc.additional_services",
-            );
+            let reason = "the service stays off; to open its rooms, add it to modules.muc.additional_services";
+            plan.changed(subject, reason);
         }
     }
 }
@@ -215,10 +213,9 @@ pub(super) fn configure_pubsub(plan: &mut Plan<'_>, context: &Context<'_>) {
     if let Some(value) = context.property(ANYONE) {
         let open_value = plan.schema_version.map(|version| if version < SCHEMA_OF_4_6 { "false" } else { "true" });
         if open_value.is_none() {
-            plan.changed(
-                ANYONE,
-                "its meaning depends on Openfire's version, and ofVersion is missing; check modules.pubsub.creation",
-            );
+            let reason =
+                "its meaning depends on Openfire's version, and ofVersion is missing; check modules.pubsub.creation";
+            plan.changed(ANYONE, reason);
         }
         if !open_value.is_some_and(|open| value.eq_ignore_ascii_case(open)) {
             plan.restrict("modules.pubsub.creation", Limit::Exactly("nobody".into()), ANYONE);
