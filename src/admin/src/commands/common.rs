@@ -48,7 +48,7 @@ pub(super) struct Step {
 }
 
 impl Step {
-    pub(super) fn new((step, outcome): (usize, std::result::Result<String, String>)) -> Self {
+    pub(super) fn new((step, outcome): (usize, std::result::Result<impl Into<Notice>, impl Into<Notice>>)) -> Self {
         match outcome {
             Ok(text) => Self { step, outcome: "done", description: text.into() },
             Err(cause) => Self { step, outcome: "failed", description: cause.into() },

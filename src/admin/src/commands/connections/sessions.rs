@@ -143,7 +143,7 @@ struct Message {
 }
 
 async fn send_message(call: Call, Message { to, body }: Message) -> Result<Done> {
-    require_account(&call, &Account(to.to_bare())).await?;
+    require_account(&call, &Account(to.to_bare())).await.map_err(|error| error.at("to"))?;
     call.announce(to.domain(), &body, &[to.to_string()]).await?;
     done!("?", "Sent the message to {to}.", to)
 }

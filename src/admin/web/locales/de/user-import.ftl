@@ -14,8 +14,6 @@ user-import-report = Importbericht
     .subjects = Stelle in der Datei
     .changed = Geändert: { $count }
     .skipped = Übersprungen: { $count }
-    .unknown-column = Unbekannte Spalte.
-    .line = Zeile { $place }
     .more = und { $count } weitere
 
 ## Errors of the whole file

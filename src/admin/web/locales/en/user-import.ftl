@@ -18,8 +18,6 @@ user-import-report = Import report
     .subjects = Place in the file
     .changed = Changed: { $count }
     .skipped = Skipped: { $count }
-    .unknown-column = Unknown column.
-    .line = Line { $place }
     .more = and { $count } more
 
 ## Errors of the whole file

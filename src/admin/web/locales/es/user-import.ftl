@@ -20,8 +20,6 @@ user-import-report = Informe de importación
     .subjects = Lugar en el archivo
     .changed = Cambiados: { $count }
     .skipped = Omitidos: { $count }
-    .unknown-column = Columna desconocida.
-    .line = Línea { $place }
     .more = y { $count } más
 
 ## Errors of the whole file

@@ -1,4 +1,4 @@
-account-exists = Das Konto gibt es bereits.
+account-exists = Dieser Benutzername ist vergeben.
 account-not-found = Das Konto { $account } gibt es nicht.
 assignment-invalid = „{ $text }“ hat nicht die Form SCHLÜSSEL=WERT.
 cursor-invalid = Die Position in der Liste ist ungültig.

@@ -1,4 +1,4 @@
-account-exists = The account exists already.
+account-exists = This user name is taken.
 account-not-found = There is no account { $account }.
 assignment-invalid = "{ $text }" is not in the form KEY=VALUE.
 cursor-invalid = Invalid cursor.

@@ -1,4 +1,4 @@
-account-exists = La cuenta ya existe.
+account-exists = Este nombre de usuario ya está en uso.
 account-not-found = No existe la cuenta { $account }.
 assignment-invalid = «{ $text }» no tiene la forma CLAVE=VALOR.
 cursor-invalid = La posición en la lista no es válida.
