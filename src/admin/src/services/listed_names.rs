@@ -12,7 +12,7 @@ use vesta_engine::{Store, StoreError};
 use vesta_xmpp::BareJid;
 
 use crate::command_registry::{Caller, Role};
-use crate::error::{Error, ErrorKind, Result};
+use crate::error::{Error, Result};
 use crate::state::{Admin, account_lists};
 use crate::support::crypto::digest;
 use crate::types::now;
@@ -69,8 +69,7 @@ impl NameGuard for ListedNames {
     }
 
     async fn is_retired(&self, name: &BareJid) -> std::result::Result<bool, AccountError> {
-        let admin = self.admin()?;
-        admin.is_retired(name).await.map_err(to_account_error)
+        self.admin()?.is_retired(name).await.map_err(to_account_error)
     }
 }
 
@@ -127,7 +126,7 @@ impl Admin {
         let is_listed = !is_privileged && (self.is_listed_in_file(name) || self.is_listed_at_run_time(name).await?);
         if is_listed || self.is_retired(name).await? {
             let text = format!("a setting or rule names {name}, so only an administrator can assign that name");
-            return Err(ErrorKind::Forbidden.because(text));
+            return Err(failure!(Forbidden, "account-name-listed", "{text}", account = name));
         }
         Ok(())
     }

@@ -38,7 +38,8 @@ impl Admin {
 
     pub(crate) async fn encrypt_secrets(&self) -> Result<()> {
         if !self.can_encrypt_secrets() {
-            return Err(failure!(Conflict, "?", "upgrade all routers first; older ones cannot read encrypted secrets"));
+            let remedy = "upgrade all routers first; older ones cannot read encrypted secrets";
+            return Err(failure!(Conflict, "secrets-need-upgrade", "{remedy}"));
         }
         let count = self.store.encrypt_secrets(self.router.config.is_single_node()).await.map_err(command_error)?;
         // Earlier releases have recorded the paths of these URLs.
@@ -60,7 +61,7 @@ impl Admin {
 fn command_error(error: SecretsError) -> Error {
     match error {
         SecretsError::Store(error) => error.into(),
-        other => ErrorKind::Conflict.because(other.to_string()),
+        other => failure!(Conflict, "secrets-key-unusable", "{rest}", rest = other.to_string()),
     }
 }
 

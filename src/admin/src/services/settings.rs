@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crate::error::{ErrorKind, Result};
 use crate::state::Admin;
-use crate::state::settings::Entry;
+use crate::state::settings::{Entry, Setting};
 use crate::support::crypto::digest;
 use crate::types::now;
 
@@ -38,13 +38,17 @@ impl Admin {
         self.settings.get().is_some()
     }
 
-    /// The [value](crate::state::settings::Setting::value) of a setting that this router has applied to a virtual host.
+    /// The [value](Setting::value) of a setting that this router has applied to a virtual host.
     pub(crate) fn applied_value(&self, host: &str, key: &str) -> Result<String> {
         let entries = self.settings.get().map(|(_, entries)| entries).unwrap_or_default();
-        let settings =
-            self.configuration.describe(&entries, Some(host)).map_err(|cause| ErrorKind::Invalid.because(cause))?;
+        let settings = self.settings_with(&entries, Some(host))?;
         let value = settings.into_iter().find(|setting| setting.key == key).map(|setting| setting.value);
-        value.ok_or_else(|| invalid!("?", "{key} is not a run-time setting", key))
+        value.ok_or_else(|| invalid!("setting-not-found", "{key} is not a run-time setting", key))
+    }
+
+    /// The settings of one virtual host, or of all. Fails if `entries` give an invalid configuration.
+    pub(crate) fn settings_with(&self, entries: &[Entry], domain: Option<&str>) -> Result<Vec<Setting>> {
+        self.configuration.list_settings(entries, domain).map_err(|cause| ErrorKind::Invalid.because(cause))
     }
 
     pub(crate) async fn load_setting_entries(&self) -> Result<Vec<Entry>> {
@@ -79,21 +83,18 @@ impl Admin {
 
     /// Fails unless these changes to the rows `before` give a valid configuration.
     pub(crate) fn check_entries(&self, before: &[Entry], scope: &str, changes: &[(&str, Option<&str>)]) -> Result<()> {
-        let was_valid = self.configuration.describe(before, None).is_ok();
+        let was_valid = self.settings_with(before, None).is_ok();
         let entries = with_changes(before, scope, changes);
         let adds_rows = changes.iter().any(|(_, value)| value.is_some());
         if adds_rows && entries.len() > SETTING_ROWS_MAX {
-            return Err(failure!(
-                Conflict,
-                "?",
-                "there can be at most {count} domains, settings and bans",
-                count = SETTING_ROWS_MAX
-            ));
+            let count = SETTING_ROWS_MAX;
+            let limit = notice!("setting-limit", "there can be at most {count} domains, settings and bans", count);
+            return Err(ErrorKind::Conflict.because(limit));
         }
         // If the stored settings are already invalid, allow any deletion, so that they can be repaired.
         if adds_rows || was_valid {
-            self.configuration.describe(&entries, None).map_err(|cause| ErrorKind::Invalid.because(cause))?;
-            self.configuration.check_addresses(before, &entries).map_err(|cause| ErrorKind::Conflict.because(cause))?;
+            self.settings_with(&entries, None)?;
+            self.configuration.check_collisions(before, &entries).map_err(|it| ErrorKind::Conflict.because(it))?;
         }
         Ok(())
     }

@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use vesta_notice::Notice;
+
 use super::setting_details::SettingDetail;
 use super::settings::{Entry, Setting};
 
@@ -18,32 +20,57 @@ pub struct IdentitySettings {
 /// The server's configuration. The file and the environment take precedence over the run-time settings in the database.
 pub trait Configuration: Send + Sync {
     /// The settings of one virtual host, or of all. Fails with the reason if `entries` give an invalid configuration.
-    fn describe(&self, entries: &[Entry], domain: Option<&str>) -> std::result::Result<Vec<Setting>, String>;
+    fn describe(&self, entries: &[Entry], domain: Option<&str>) -> Result<Vec<Setting>, String>;
 
     /// Every key, including those that only the file can set, in the order of their topics. `entries` may be invalid.
-    fn details(&self, _entries: &[Entry], _domain: Option<&str>) -> std::result::Result<Vec<SettingDetail>, String> {
+    fn details(&self, _entries: &[Entry], _domain: Option<&str>) -> Result<Vec<SettingDetail>, String> {
         Ok(Vec::new())
     }
 
     /// Converts a value from its form in [`SettingDetail`] to the stored text. Fails with the reason if it has the wrong type.
-    fn stored_form(&self, _key: &str, text: &str) -> std::result::Result<String, String> {
+    fn stored_form(&self, _key: &str, text: &str) -> Result<String, String> {
         Ok(text.into())
     }
 
     /// Fails with the reason if a new value would not work as written, such as a number outside its range.
-    fn check_value(&self, _key: &str, _stored: &str) -> std::result::Result<(), String> {
+    fn check_value(&self, _key: &str, _stored: &str) -> Result<(), String> {
         Ok(())
     }
 
     /// Fails with the reason if two hosts, services or components claim one domain under the settings `after`, and did not under `before`
     /// (threat T63). Settings from an earlier release may already have such a collision, and must still load.
-    fn check_addresses(&self, _before: &[Entry], _after: &[Entry]) -> std::result::Result<(), String> {
+    fn check_addresses(&self, _before: &[Entry], _after: &[Entry]) -> Result<(), String> {
         Ok(())
     }
 
     /// Maps each domain to the virtual host that would own its data under these run-time settings.
-    fn data_owners_by_domain(&self, _entries: &[Entry]) -> std::result::Result<BTreeMap<String, String>, String> {
+    fn data_owners_by_domain(&self, _entries: &[Entry]) -> Result<BTreeMap<String, String>, String> {
         Ok(BTreeMap::new())
+    }
+
+    /// [`Self::describe`] with an error that can have a code.
+    fn list_settings(&self, entries: &[Entry], domain: Option<&str>) -> Result<Vec<Setting>, Notice> {
+        Ok(self.describe(entries, domain)?)
+    }
+
+    /// [`Self::stored_form`] with an error that can have a code.
+    fn parse_value(&self, key: &str, text: &str) -> Result<String, Notice> {
+        Ok(self.stored_form(key, text)?)
+    }
+
+    /// [`Self::check_value`] with an error that can have a code.
+    fn check_bounds(&self, key: &str, stored: &str) -> Result<(), Notice> {
+        Ok(self.check_value(key, stored)?)
+    }
+
+    /// [`Self::check_addresses`] with an error that can have a code.
+    fn check_collisions(&self, before: &[Entry], after: &[Entry]) -> Result<(), Notice> {
+        Ok(self.check_addresses(before, after)?)
+    }
+
+    /// [`Self::data_owners_by_domain`] with an error that can have a code.
+    fn data_owners(&self, entries: &[Entry]) -> Result<BTreeMap<String, String>, Notice> {
+        Ok(self.data_owners_by_domain(entries)?)
     }
 
     /// The LDAP and OpenID Connect settings that this router has applied to a virtual host.
@@ -103,5 +130,5 @@ pub trait Configuration: Send + Sync {
     }
 
     /// Applies the run-time settings to this router's running configuration.
-    fn apply(&self, entries: &[Entry]) -> std::result::Result<(), String>;
+    fn apply(&self, entries: &[Entry]) -> Result<(), String>;
 }

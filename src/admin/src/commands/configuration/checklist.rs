@@ -140,5 +140,5 @@ struct SkippedSteps {
 async fn skip_steps(call: Call, SkippedSteps { steps }: SkippedSteps) -> Result<Done> {
     let value = (!steps.is_empty()).then(|| serde_json::json!(steps).to_string());
     call.put_entry("", SKIPPED_KEY, value.as_deref()).await?;
-    done!("?", "The checklist is saved.")
+    done!("checklist-saved", "The checklist is saved.")
 }

@@ -9,7 +9,7 @@ use vesta_xmpp::BareJid;
 use crate::command_registry::Role::{Administrator, Viewer};
 use crate::command_registry::{Call, Effect, Registry};
 use crate::commands::common::{domain_or_empty, require_all_domains};
-use crate::error::{ErrorKind, Result, no_domain};
+use crate::error::{Error, ErrorKind, Result, no_domain};
 use crate::services::settings::with_changes;
 use crate::state::setting_details::{HIDDEN, is_secret_key, is_url_key};
 use crate::state::settings::{HOST_KEY, Setting, Source};
@@ -95,11 +95,12 @@ struct OneHost {
 
 async fn add_host(call: Call, OneHost { name }: OneHost) -> Result<Saved<Host>> {
     if let Some(host) = call.host_of(name.as_str()) {
-        return Err(failure!(Conflict, "?", "{name} is served already, by {host}", name, host));
+        return Err(failure!(Conflict, "domain-exists", "{name} is served already, by {host}", name, host).at("name"));
     }
     check_data_ownership(&call, name.as_str(), &[(HOST_KEY, Some(""))]).await?;
     call.put_entry(name.as_str(), HOST_KEY, Some("")).await?;
-    Ok(Saved::new(notice!("?", "Added {name}.", name), Host { name: name.to_string(), source: Source::Database }))
+    let host = Host { name: name.to_string(), source: Source::Database };
+    Ok(Saved::new(notice!("domain-added", "Added {name}.", name), host))
 }
 
 /// Fails if writing or deleting these settings rows would give a virtual host the stored data of another host (threat T63). Data whose owner
@@ -108,19 +109,28 @@ pub(crate) async fn check_data_ownership(call: &Call, scope: &str, changes: &[(&
     let entries = call.load_setting_entries().await?;
     // If the stored settings are invalid, it is unknown which host owns each domain's data. Allow the change, so that the settings can be
     // corrected.
-    let Ok(before) = call.configuration.data_owners_by_domain(&entries) else { return Ok(()) };
+    let Ok(before) = call.configuration.data_owners(&entries) else { return Ok(()) };
     let entries = with_changes(&entries, scope, changes);
-    for (domain, host) in
-        call.configuration.data_owners_by_domain(&entries).map_err(|cause| ErrorKind::Invalid.because(cause))?
-    {
+    for (domain, host) in call.configuration.data_owners(&entries).map_err(|cause| ErrorKind::Invalid.because(cause))? {
         let cause = match before.get(&domain) {
             Some(owner) if *owner == host => continue,
-            Some(owner) => format!("{domain} holds data of {owner}, so it cannot be assigned to {host}"),
+            Some(owner) => notice!(
+                "domain-has-foreign-data",
+                "{domain} holds data of {owner}, so it cannot be assigned to {host}",
+                domain,
+                owner,
+                host
+            ),
             None if call.caller.grant.domain.is_none() => continue,
-            None => format!("{domain} has stored data of an earlier service; ask an administrator of all domains"),
+            None => notice!(
+                "domain-has-old-data",
+                "{domain} has stored data of an earlier service; ask an administrator of all domains",
+                domain
+            ),
         };
         if !call.store.accounts(&domain, None, 1).await?.is_empty() {
-            return Err(ErrorKind::Conflict.because(cause));
+            let error = ErrorKind::Conflict.because(cause);
+            return Err(if matches!(changes, [(HOST_KEY, _)]) { error.at("name") } else { error });
         }
     }
     Ok(())
@@ -129,20 +139,16 @@ pub(crate) async fn check_data_ownership(call: &Call, scope: &str, changes: &[(&
 async fn remove_host(call: Call, OneHost { name }: OneHost) -> Result<Done> {
     call.require_host(name.as_str())?;
     if !call.load_setting_entries().await?.iter().any(|entry| entry.key == HOST_KEY && entry.scope == name.as_str()) {
-        return Err(failure!(Conflict, "?", "{name} is in the configuration file; remove it there", name));
+        return Err(failure!(Conflict, "domain-in-file", "{name} is in the configuration file; remove it there", name));
     }
     let room_services = rooms::claimed_domains(&call.router.engine(), name.as_str());
     for domain in [name.to_string()].into_iter().chain(room_services) {
         // A room service's own record holds only its defaults.
         let records = call.store.accounts(domain.as_str(), None, 2).await?;
-        if let Some(record) = records.iter().find(|record| record.account.as_str() != domain) {
-            return Err(failure!(
-                Conflict,
-                "?",
-                "{name} still has accounts or rooms, such as {account}",
-                name,
-                account = record.account
-            ));
+        if let Some(example) = records.iter().map(|record| &record.account).find(|it| it.as_str() != domain) {
+            let cause =
+                notice!("domain-in-use", "{name} still has accounts or rooms, such as {example}", name, example);
+            return Err(ErrorKind::Conflict.because(cause));
         }
     }
     check_data_ownership(&call, name.as_str(), &[(HOST_KEY, None)]).await?;
@@ -152,15 +158,15 @@ async fn remove_host(call: Call, OneHost { name }: OneHost) -> Result<Done> {
     }
     call.store.remove_host(name.as_str()).await?;
     call.refresh_settings().await?;
-    done!("?", "Removed {name}.", name)
+    done!("domain-removed", "Removed {name}.", name)
 }
 
 pub(crate) async fn describe_settings(call: &Call, domain: &Option<Domain>) -> Result<Vec<Setting>> {
     domain.iter().try_for_each(|domain| call.require_host(domain.as_str()))?;
     let domain = domain.as_ref().map(|domain| domain.as_str());
-    let described = call.configuration.describe(&call.load_setting_entries().await?, domain);
+    let described = call.settings_with(&call.load_setting_entries().await?, domain);
     // If the stored settings are invalid, list the keys as if nothing were stored, so that the invalid settings can still be reset.
-    described.or_else(|_| call.configuration.describe(&[], domain)).map_err(|cause| ErrorKind::Invalid.because(cause))
+    described.or_else(|_| call.settings_with(&[], domain))
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -175,10 +181,8 @@ struct SettingSearch {
 
 async fn list_settings(call: Call, SettingSearch { domain, search, paging }: SettingSearch) -> Result<Page<Setting>> {
     let all = describe_settings(&call, &domain).await?.into_iter();
-    Ok(paging
-        .sort_and_page(all.filter(|it| matches(search.as_deref(), &format!("{} {}", it.key, it.description))), |it| {
-            it.key.clone()
-        }))
+    let found = all.filter(|it| matches(search.as_deref(), &format!("{} {}", it.key, it.description)));
+    Ok(paging.sort_and_page(found, |it| it.key.clone()))
 }
 
 pub(crate) async fn change_setting(call: &Call, domain: &Option<Domain>, key: &str, value: Option<&str>) -> Result<()> {
@@ -186,7 +190,7 @@ pub(crate) async fn change_setting(call: &Call, domain: &Option<Domain>, key: &s
     check_data_ownership(call, domain_or_empty(domain), &[(key, value)]).await?;
     call.put_entry(domain_or_empty(domain), key, value).await?;
     // Not refused, because release 0.1.1 accepts it.
-    if let Some(Err(cause)) = value.map(|value| call.configuration.check_value(key, value)) {
+    if let Some(Err(cause)) = value.map(|value| call.configuration.check_bounds(key, value)) {
         tracing::warn!(%key, %cause, "a setting may not work as written; correct it");
     }
     Ok(())
@@ -194,7 +198,16 @@ pub(crate) async fn change_setting(call: &Call, domain: &Option<Domain>, key: &s
 
 pub(crate) fn find_setting<'a>(settings: &'a [Setting], key: &str) -> Result<&'a Setting> {
     let setting = settings.iter().find(|setting| setting.key == key);
-    setting.ok_or_else(|| not_found!("?", "there is no setting {key:?} that can change at run time", key))
+    setting
+        .ok_or_else(|| not_found!("setting-not-found", "there is no setting {key:?} that can change at run time", key))
+}
+
+pub(crate) fn set_in_file(key: &str) -> Error {
+    failure!(Conflict, "setting-in-file", "{key} is set in the configuration file, which takes precedence", key).at(key)
+}
+
+fn list_items(list: &str) -> impl Iterator<Item = &str> {
+    list.split([',', '\n']).map(str::trim).filter(|item| !item.is_empty())
 }
 
 /// Fails unless the caller may give the setting this value, or reset it if `value` is `None`.
@@ -208,43 +221,30 @@ pub(crate) fn check_setting_change(call: &Call, setting: &Setting, value: Option
     let entries = value.filter(|_| key.ends_with(".administrators") || key.ends_with(".notify")).unwrap_or_default();
     let mut accounts =
         entries.split(|it: char| it.is_whitespace() || ",[]\"'".contains(it)).filter_map(|it| BareJid::parse(it).ok());
-    if let Some(own) = &call.caller.grant.domain
-        && let Some(other) = accounts.find(|it| {
-            it.domain() != own
+    if let Some(domain) = &call.caller.grant.domain
+        && let Some(account) = accounts.find(|it| {
+            it.domain() != domain
                 && call.require_host(it.domain()).is_ok()
                 && !setting.value.split(", ").any(|known| known == it.as_str())
         })
     {
-        return Err(failure!(
-            Forbidden,
-            "?",
-            "your role is limited to {own}, so you cannot give rights to {other}",
-            own,
-            other
-        ));
+        let text = format!("your role is limited to {domain}, so you cannot give rights to {account}");
+        return Err(failure!(Forbidden, "setting-grants-foreign-rights", "{text}", domain, account).at(key));
     }
     let subdomains = value.filter(|_| key == rooms::ADDITIONAL_SERVICES_SETTING).unwrap_or_default();
-    let is_subdomain = |name: &str| {
-        BareJid::parse(&format!("{name}.host")).is_ok_and(|it| it.local().is_none())
-            && !name.split('.').any(str::is_empty)
-    };
-    if let Some(name) = subdomains.split([',', '\n']).map(str::trim).find(|it| !it.is_empty() && !is_subdomain(it)) {
-        return Err(invalid!("?", "{name:?} is not a subdomain, such as \"conference\"", name));
+    for name in list_items(subdomains) {
+        super::room_services::address("host", name).map_err(|error| error.at(key))?;
     }
     // A longer list, as from an import, may stay or shrink.
-    let count = |list: &str| list.split([',', '\n']).filter(|name| !name.trim().is_empty()).count();
-    if count(subdomains) > rooms::ADDITIONAL_SERVICES_MAX.max(count(&setting.value)) {
-        return Err(invalid!(
-            "?",
-            "a domain can have {name} additional room services",
-            name = rooms::ADDITIONAL_SERVICES_MAX
-        ));
+    let count = rooms::ADDITIONAL_SERVICES_MAX;
+    if list_items(subdomains).count() > count.max(list_items(&setting.value).count()) {
+        return Err(invalid!("room-service-limit", "a domain can have {count} additional room services", count).at(key));
     }
     if setting.source == Source::File && value.is_some() {
-        return Err(failure!(Conflict, "?", "{key} is set in the configuration file, which takes precedence", key));
+        return Err(set_in_file(key));
     }
     if value.is_some_and(|it| it.contains(HIDDEN)) && (is_secret_key(key) || is_url_key(key)) {
-        return Err(invalid!("?", "the hidden part of the value must be entered again"));
+        return Err(invalid!("setting-part-hidden", "the hidden part of the value must be entered again").at(key));
     }
     Ok(())
 }
@@ -267,10 +267,10 @@ struct NewValue {
 
 async fn set_setting(call: Call, NewValue { target, value }: NewValue) -> Result<Done> {
     change_setting(&call, &target.domain, &target.key, Some(&value)).await?;
-    done!("?", "Changed {key}.", key = target.key)
+    done!("setting-changed", "Changed {key}.", key = target.key)
 }
 
 async fn reset_setting(call: Call, OneSetting { key, domain }: OneSetting) -> Result<Done> {
     change_setting(&call, &domain, &key, None).await?;
-    done!("?", "Reset {key}.", key)
+    done!("setting-cleared", "Reset {key}.", key)
 }

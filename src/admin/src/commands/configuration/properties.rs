@@ -10,11 +10,10 @@ use crate::command_registry::Role::Administrator;
 use crate::command_registry::{Call, Registry};
 use crate::error::Result;
 use crate::state::Admin;
+pub(crate) use crate::state::setting_details::HIDDEN;
 use crate::state::settings::PROPERTY_KEY_PREFIX;
 use crate::types::{Domain, Done, Listing, Page};
 
-/// Stands for a secret value.
-pub(crate) const HIDDEN: &str = "(hidden)";
 const PROPERTIES_PER_DOMAIN_MAX: usize = 1_000;
 const KEY_BYTES_MAX: usize = 255;
 const VALUE_BYTES_MAX: usize = 4_096;
@@ -96,26 +95,28 @@ struct NewValue {
 
 async fn set(call: Call, NewValue { target: OneProperty { domain, key }, value }: NewValue) -> Result<Done> {
     if key.is_empty() || key.len() > KEY_BYTES_MAX || value.len() > VALUE_BYTES_MAX {
-        return Err(invalid!(
-            "?",
-            "a key has 1 to {count} bytes, and a value at most {name}",
-            count = KEY_BYTES_MAX,
-            name = VALUE_BYTES_MAX
-        ));
+        let (count, max) = (KEY_BYTES_MAX, VALUE_BYTES_MAX);
+        let error =
+            invalid!("property-size-invalid", "a key has 1 to {count} bytes, and a value at most {max}", count, max);
+        return Err(error.at(if value.len() > max { "value" } else { "key" }));
     }
     if load(&call, &domain).await?.iter().filter(|it| it.key != key).count() >= PROPERTIES_PER_DOMAIN_MAX {
-        return Err(invalid!("?", "a domain can have {count} properties", count = PROPERTIES_PER_DOMAIN_MAX));
+        return Err(invalid!(
+            "property-limit",
+            "a domain can have {count} properties",
+            count = PROPERTIES_PER_DOMAIN_MAX
+        ));
     }
     // Nothing would ever read a secret, so the database need not hold it.
     let value = if described_service(&key).is_none() && is_secret(&key, &value) { HIDDEN } else { &value };
     call.put_entry(domain.as_str(), &format!("{PROPERTY_KEY_PREFIX}{key}"), Some(value)).await?;
-    done!("?", "Saved {key}.", key)
+    done!("property-saved", "Saved {key}.", key)
 }
 
 async fn remove(call: Call, OneProperty { domain, key }: OneProperty) -> Result<Done> {
     if load(&call, &domain).await?.iter().all(|it| it.key != key) {
-        return Err(not_found!("?", "there is no property {key:?}", key));
+        return Err(not_found!("property-not-found", "there is no property {key:?}", key));
     }
     call.put_entry(domain.as_str(), &format!("{PROPERTY_KEY_PREFIX}{key}"), None).await?;
-    done!("?", "Removed {key}.", key)
+    done!("property-removed", "Removed {key}.", key)
 }

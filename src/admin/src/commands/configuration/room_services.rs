@@ -37,7 +37,9 @@ pub(crate) fn register(registry: &mut Registry) {
 pub(crate) fn address(domain: &str, name: &str) -> Result<BareJid> {
     let is_valid = !name.contains([',', '@']) && !name.split('.').any(str::is_empty);
     let address = BareJid::parse(&format!("{name}.{domain}")).ok().filter(|_| is_valid);
-    address.ok_or_else(|| invalid!("?", "{name:?} is not a subdomain, such as \"conference\"", name))
+    address.ok_or_else(|| {
+        invalid!("subdomain-invalid", "{name:?} is not a subdomain, such as \"conference\"", name).at("name")
+    })
 }
 
 fn subdomain<'a>(domain: &str, service: &'a BareJid) -> &'a str {
@@ -152,7 +154,12 @@ pub(crate) async fn create(
     if let Err(error) = save_details(call, domain, name, description, Some(is_hidden)).await {
         return Err(match set_listed(call, domain, ADDITIONAL_SERVICES_SETTING, name, false).await {
             Ok(()) => error,
-            Err(cause) => error.kind.because(format!("{error}; the new service could not be removed: {cause}")),
+            Err(cause) => error.kind.because(notice!(
+                "room-service-incomplete",
+                "{rest}; the new service could not be removed: {cause}",
+                rest = error.notice,
+                cause
+            )),
         });
     }
     drop(permit);
@@ -185,27 +192,29 @@ async fn add(call: Call, ServiceFields { service, description, hidden }: Service
     let address = address(domain, &service.name)?;
     rooms::main_service(&server, domain)?;
     if rooms::services(&server, domain)?.contains(&address) {
-        return Err(failure!(Conflict, "?", "the room service {name:?} exists already", name = service.name));
+        let name = &service.name;
+        let error = failure!(Conflict, "room-service-exists", "the room service {name:?} exists already", name);
+        return Err(error.at("name"));
     }
     create(&call, domain, &service.name, description.as_deref(), hidden == Some(true)).await?;
-    done!("?", "Added the room service {address}.", address)
+    done!("room-service-added", "Added the room service {address}.", address)
 }
 
 async fn update(call: Call, ServiceFields { service, description, hidden }: ServiceFields) -> Result<Done> {
     let (domain, _permit) = (service.domain.as_str(), CHANGE.acquire().await);
     let address = rooms::service_named(&call.admin.unrestricted_module_call(), domain, &service.name)?;
     save_details(&call, domain, subdomain(domain, &address), description.as_deref(), hidden).await?;
-    done!("?", "Saved the room service {address}.", address)
+    done!("room-service-saved", "Saved the room service {address}.", address)
 }
 
 async fn remove(call: Call, OneService { domain, name }: OneService) -> Result<Done> {
     let (server, domain) = (call.admin.unrestricted_module_call(), domain.as_str());
     let address = rooms::service_named(&server, domain, &name)?;
     if address == rooms::main_service(&server, domain)? {
-        return Err(failure!(Conflict, "?", "the main room service cannot be removed"));
+        return Err(failure!(Conflict, "room-service-is-main", "the main room service cannot be removed"));
     }
     if !remove_if_empty(&call, domain, &address).await? {
-        return Err(failure!(Conflict, "?", "{address} still has rooms; destroy them first", address));
+        return Err(failure!(Conflict, "room-service-used", "{address} still has rooms; destroy them first", address));
     }
-    done!("?", "Removed the room service {address}.", address)
+    done!("room-service-removed", "Removed the room service {address}.", address)
 }

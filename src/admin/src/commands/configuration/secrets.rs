@@ -16,10 +16,10 @@ pub(crate) fn register(registry: &mut Registry) {
 
 async fn encrypt(call: Call, _: Nothing) -> Result<Done> {
     call.encrypt_secrets().await?;
-    done!("?", "The stored secrets are encrypted.")
+    done!("secrets-encryption-enabled", "The stored secrets are encrypted.")
 }
 
 async fn reset(call: Call, _: Nothing) -> Result<Done> {
     call.reset_secrets().await?;
-    done!("?", "Restart all routers, and enter the secrets that the list of problems names.")
+    done!("secrets-given-up", "Restart all routers, and enter the secrets that the list of problems names.")
 }

@@ -9,13 +9,15 @@ use super::domains;
 use crate::command_registry::Role::{Administrator, Viewer};
 use crate::command_registry::{Call, Registry};
 use crate::commands::common::domain_or_empty;
-use crate::error::{Error, ErrorKind, Result};
+use crate::error::{Error, ErrorKind, Notice, Result};
 use crate::state::setting_details::{HIDDEN, SettingDetail};
 use crate::state::settings::{Entry, Source};
 use crate::types::{Domain, Done, Page};
 
 /// Replaces the cause for a role that is limited to one domain, because the cause may be about another.
-const CONFLICT_WITHOUT_CAUSE: &str = "the stored settings are invalid; ask an administrator of all domains";
+fn conflict_without_cause() -> Notice {
+    notice!("settings-invalid", "the stored settings are invalid; ask an administrator of all domains")
+}
 
 pub(crate) fn register(registry: &mut Registry) {
     registry.define(
@@ -47,24 +49,24 @@ struct Description {
     #[serde(flatten)]
     page: Page<SettingDetail>,
     /// Why this router cannot apply the stored settings. The items then show the stored values, which may not be in effect.
-    conflict: Option<String>,
+    conflict: Option<Notice>,
 }
 
 async fn describe(call: Call, Selection { domain, topic }: Selection) -> Result<Description> {
     let domain = domain.as_ref().map(|domain| domain.as_str());
     domain.iter().try_for_each(|domain| call.require_host(domain))?;
     let entries = call.load_setting_entries().await?;
-    let mut conflict = call.configuration.describe(&entries, None).err();
+    let mut conflict = call.configuration.list_settings(&entries, None).err();
     let mut items = call.configuration.details(&entries, domain).map_err(|cause| ErrorKind::Invalid.because(cause))?;
     if let Some(topic) = topic {
         items.retain(|it| it.topic == topic);
         if items.is_empty() {
-            return Err(not_found!("?", "there is no topic {topic:?}", topic));
+            return Err(not_found!("setting-topic-not-found", "there is no topic {topic:?}", topic).at("topic"));
         }
     }
     if call.caller.grant.domain.is_some() {
         items = items.into_iter().filter_map(limit_to_own_domain).collect();
-        conflict = conflict.map(|_| CONFLICT_WITHOUT_CAUSE.into());
+        conflict = conflict.map(|_| conflict_without_cause());
     }
     Ok(Description { page: Page::from_iter(items), conflict })
 }
@@ -95,8 +97,9 @@ struct Update {
 /// A key with its new value, or with `None` for a reset.
 type Change<'a> = (&'a str, Option<&'a str>);
 
-fn refusal(key: &str, cause: &Error) -> Error {
-    cause.kind.because(format!("{key} is refused, so none of the settings was changed: {cause}"))
+fn refusal(key: &str, Error { kind, notice: rest }: Error) -> Error {
+    let notice = notice!("setting-refused", "{key} is refused, so none of the settings was changed: {rest}", key, rest);
+    kind.because(notice).at(key)
 }
 
 async fn update(call: Call, update: Update) -> Result<Done> {
@@ -107,33 +110,30 @@ async fn update(call: Call, update: Update) -> Result<Done> {
         return Err(attribute_error(&call, &before, scope, &changes, error).await);
     }
     call.put_entries(scope, &changes).await?;
-    done!("?", "Saved the settings.")
+    done!("settings-saved", "Saved the settings.")
 }
 
 /// Checks each change on its own, and returns the values in their stored form.
 async fn checked_values(call: &Call, update: &Update) -> Result<BTreeMap<String, Option<String>>> {
     let mut changes: Vec<Change> = update.reset.iter().map(|key| (key.trim(), None)).collect();
-    for assignment in &update.set {
-        let (key, value) = assignment.split_once('=').ok_or_else(|| invalid!("?", "set must list KEY=VALUE"))?;
+    for text in &update.set {
+        let malformed = || invalid!("setting-value-missing", "set must list KEY=VALUE").at("set");
+        let (key, value) = text.split_once('=').ok_or_else(malformed)?;
         changes.push((key.trim(), Some(value)));
     }
     if changes.is_empty() {
-        return Err(invalid!("?", "name at least one setting to set or reset"));
+        return Err(invalid!("settings-not-named", "name at least one setting to set or reset"));
     }
     let settings = domains::describe_settings(call, &update.domain).await?;
     let mut values = BTreeMap::new();
     for (key, text) in changes {
         let setting = domains::find_setting(&settings, key)?;
-        let value = text.map(|text| call.configuration.stored_form(key, text)).transpose();
-        let value = value.map_err(|cause| refusal(key, &ErrorKind::Invalid.because(cause)))?;
-        domains::check_setting_change(call, setting, value.as_deref()).map_err(|cause| refusal(key, &cause))?;
-        if let Some(value) = &value {
-            call.configuration
-                .check_value(key, value)
-                .map_err(|cause| refusal(key, &ErrorKind::Invalid.because(cause)))?;
-        }
+        let invalid = |cause: Notice| refusal(key, ErrorKind::Invalid.because(cause));
+        let value = text.map(|text| call.configuration.parse_value(key, text)).transpose().map_err(invalid)?;
+        domains::check_setting_change(call, setting, value.as_deref()).map_err(|cause| refusal(key, cause))?;
+        value.iter().try_for_each(|value| call.configuration.check_bounds(key, value)).map_err(invalid)?;
         if values.insert(key.to_owned(), value).is_some() {
-            return Err(refusal(key, &invalid!("?", "a setting can be set or reset only once")));
+            return Err(refusal(key, invalid!("setting-repeated", "a setting can be set or reset only once")));
         }
     }
     Ok(values)
@@ -146,20 +146,19 @@ async fn check_together(call: &Call, before: &[Entry], scope: &str, changes: &[C
 
 /// Finds the change that causes `error`: the one that it names, or else the first without which it does not occur.
 async fn attribute_error(call: &Call, before: &[Entry], scope: &str, changes: &[Change<'_>], error: Error) -> Error {
-    if call.caller.grant.domain.is_some() && call.configuration.describe(before, None).is_err() {
-        return ErrorKind::Conflict.because(CONFLICT_WITHOUT_CAUSE);
+    if call.caller.grant.domain.is_some() && call.configuration.list_settings(before, None).is_err() {
+        return ErrorKind::Conflict.because(conflict_without_cause());
     }
-    for &(key, _) in changes {
-        if let Some(cause) = error.to_string().strip_prefix(&format!("{key}: ")) {
-            return refusal(key, &error.kind.because(cause.to_owned()));
-        }
+    let named = changes.iter().find(|(key, _)| error.notice.argument("key") == Some(key));
+    if let Some(((key, _), reason)) = named.zip(error.notice.arguments().get("reason")) {
+        return refusal(key, error.kind.because(reason.clone()));
     }
     for index in 0..changes.len() {
         let others = [&changes[..index], &changes[index + 1..]].concat();
         match check_together(call, before, scope, &others).await {
             // A check takes milliseconds of CPU time, and may not have awaited anything.
-            Err(other) if other.to_string() == error.to_string() => tokio::task::yield_now().await,
-            _ => return refusal(changes[index].0, &error),
+            Err(other) if other == error => tokio::task::yield_now().await,
+            _ => return refusal(changes[index].0, error),
         }
     }
     error
