@@ -40,15 +40,13 @@ async fn account_named(call: &Call, field: &str, name: &str) -> Result<Option<Ba
         (true, false) => Ok(Some(account)),
         (false, true) => Ok(None),
         // Do not prefer the user: whoever registered a domain as their name would then capture the rules for that domain.
-        (true, true) => Err(invalid!(
-            "?",
-            "{field}: write {account} for the user, or *@{name} for the domain",
-            field,
-            account,
-            name
-        )),
+        (true, true) => {
+            let remedy = format!("write {account} for the user, or *@{name} for the domain");
+            Err(invalid!("bare-name-ambiguous", "{field}: {remedy}", account, name).at(field))
+        }
         (false, false) => {
-            Err(invalid!("?", "{field}: {domain} has no user {name}; write a whole address", field, domain, name))
+            let remedy = format!("{domain} has no user {name}; write a whole address");
+            Err(invalid!("bare-name-unknown", "{field}: {remedy}", domain, name).at(field))
         }
     }
 }

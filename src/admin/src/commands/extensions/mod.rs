@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::command_registry::{Call, Input, Registry};
-use crate::error::{Error, ErrorKind, Result};
+use crate::error::{Error, Notice, Result};
 use crate::types::Done;
 
 pub(super) fn register(registry: &mut Registry) {
@@ -24,7 +24,8 @@ pub(super) fn register(registry: &mut Registry) {
 trait ExtensionList {
     /// One of [`crate::state::settings::PLUGIN_LIST_KEYS`].
     const SETTINGS_KEY: &str;
-    const DISPLAY_NAME: &str;
+    /// The English noun, which also selects a notice's translation.
+    const KIND: &str;
 
     fn is_configured(config: &vesta_plugins::Config, name: &str) -> bool;
 }
@@ -51,13 +52,22 @@ fn is_in_file<L: ExtensionList>(call: &Call, name: &str) -> bool {
 }
 
 fn in_file_error<L: ExtensionList>(name: &str) -> Error {
+    let kind = L::KIND;
     failure!(
         Conflict,
-        "?",
-        "the configuration file defines the {count} {name}, so change it there",
-        name,
-        count = L::DISPLAY_NAME
+        "extension-in-file",
+        "the configuration file defines the {kind} {name}, so change it there",
+        name
     )
+    .at("name")
+}
+
+fn missing_error<L: ExtensionList>(name: &str) -> Error {
+    not_found!("extension-not-found", "there is no {kind} {name}", name, kind = L::KIND)
+}
+
+fn changed<L: ExtensionList>(name: &str) -> Notice {
+    notice!("extension-changed", "Changed the {kind} {name}.", name, kind = L::KIND)
 }
 
 /// The stored settings of the plug-in, webhook or rule called `name`, if there are any.
@@ -65,18 +75,15 @@ async fn stored_entry<L: ExtensionList>(call: &Call, name: &str) -> Result<Optio
     call.refresh_settings().await?;
     let scope = entry_scope::<L>(name);
     match call.load_setting_entries().await?.iter().find(|it| it.scope == scope) {
-        Some(entry) => {
-            serde_json::from_str(&entry.value).map_err(|error| ErrorKind::Unavailable.because(error.to_string()))
-        }
+        Some(entry) => serde_json::from_str(&entry.value)
+            .map_err(|error| failure!(Unavailable, "configuration-invalid", "{rest}", rest = error.to_string())),
         None if L::is_configured(&call.configuration.plugins(), name) => Err(in_file_error::<L>(name)),
         None => Ok(None),
     }
 }
 
 async fn require_entry<L: ExtensionList>(call: &Call, name: &str) -> Result<Input> {
-    stored_entry::<L>(call, name)
-        .await?
-        .ok_or_else(|| not_found!("?", "there is no {count} {name}", name, count = L::DISPLAY_NAME))
+    stored_entry::<L>(call, name).await?.ok_or_else(|| missing_error::<L>(name))
 }
 
 async fn save_entry<L: ExtensionList>(call: &Call, name: &str, mut entry: Input) -> Result<()> {
@@ -92,23 +99,24 @@ async fn save_entry<L: ExtensionList>(call: &Call, name: &str, mut entry: Input)
 /// Converts the form of a plug-in, webhook or rule to its `name` field and the JSON object to store, omitting null fields.
 fn form_to_entry(form: &impl Serialize) -> Result<(String, Input)> {
     let Ok(Value::Object(mut entry)) = serde_json::to_value(form) else {
-        return Err(invalid!("?", "the input is not an object"));
+        return Err(invalid!("input-invalid", "{rest}", rest = "the input is not an object"));
     };
     entry.retain(|_, value| !value.is_null());
     Ok((entry.get("name").and_then(Value::as_str).unwrap_or_default().to_owned(), entry))
 }
 
-async fn add<L: ExtensionList>(call: &Call, form: impl Serialize) -> Result<String> {
+async fn add<L: ExtensionList>(call: &Call, form: impl Serialize) -> Result<Notice> {
     let (name, entry) = form_to_entry(&form)?;
     if stored_entry::<L>(call, &name).await?.is_some() {
-        return Err(failure!(Conflict, "?", "the {count} {name} exists already", name, count = L::DISPLAY_NAME));
+        let error = failure!(Conflict, "extension-exists", "the {kind} {name} exists already", name, kind = L::KIND);
+        return Err(error.at("name"));
     }
     save_entry::<L>(call, &name, entry).await?;
-    Ok(format!("Added the {} {name}.", L::DISPLAY_NAME))
+    Ok(notice!("extension-added", "Added the {kind} {name}.", name, kind = L::KIND))
 }
 
 /// Updates the fields that `form` sets. An empty string removes a field, unless the field's value is already the empty string.
-async fn update<L: ExtensionList>(call: &Call, form: impl Serialize) -> Result<String> {
+async fn update<L: ExtensionList>(call: &Call, form: impl Serialize) -> Result<Notice> {
     let (name, fields) = form_to_entry(&form)?;
     let mut entry = require_entry::<L>(call, &name).await?;
     for (name, value) in fields {
@@ -118,7 +126,7 @@ async fn update<L: ExtensionList>(call: &Call, form: impl Serialize) -> Result<S
         };
     }
     save_entry::<L>(call, &name, entry).await?;
-    Ok(format!("Changed the {} {name}.", L::DISPLAY_NAME))
+    Ok(changed::<L>(&name))
 }
 
 /// Replaces a plug-in, webhook or rule. It keeps its secret unless a new one is given, and stays enabled or disabled.
@@ -130,26 +138,23 @@ async fn replace<L: ExtensionList>(call: Call, form: impl Serialize) -> Result<D
         entry.entry(key).or_insert(value);
     }
     save_entry::<L>(&call, &name, entry).await?;
-    done!("?", "Changed the {count} {name}.", name, count = L::DISPLAY_NAME)
+    Ok(changed::<L>(&name).into())
 }
 
 async fn set_enabled<L: ExtensionList, const ENABLED: bool>(call: Call, Named { name }: Named) -> Result<Done> {
     let mut entry = require_entry::<L>(&call, &name).await?;
     entry.insert("enabled".into(), ENABLED.into());
     save_entry::<L>(&call, &name, entry).await?;
-    done!(
-        "?",
-        "{isabled} the {count} {name}.",
-        name,
-        isabled = if ENABLED { "Enabled" } else { "Disabled" },
-        count = L::DISPLAY_NAME
-    )
+    match ENABLED {
+        true => done!("extension-enabled", "Enabled the {kind} {name}.", name, kind = L::KIND),
+        false => done!("extension-disabled", "Disabled the {kind} {name}.", name, kind = L::KIND),
+    }
 }
 
 async fn remove<L: ExtensionList>(call: Call, Named { name }: Named) -> Result<Done> {
     require_entry::<L>(&call, &name).await?;
     call.put_entry(&entry_scope::<L>(&name), L::SETTINGS_KEY, None).await?;
-    done!("?", "Removed the {count} {name}.", name, count = L::DISPLAY_NAME)
+    done!("extension-removed", "Removed the {kind} {name}.", name, kind = L::KIND)
 }
 
 /// Serializes a password field's real value instead of redacting it, so that the entry can be stored.

@@ -12,13 +12,13 @@ use crate::command_registry::Role::{Administrator, Operator};
 use crate::command_registry::{Call, Registry};
 use crate::error::Result;
 use crate::services::peers::requests::Request;
-use crate::types::{Nothing, Page, Password, Period};
+use crate::types::{Done, Nothing, Page, Password, Period};
 
 pub(super) fn register(registry: &mut Registry) {
     registry.define("plugin.list", "GET /plugins", Operator, "Plug-ins", list).describe_group("Manage gRPC plug-ins");
     let text = "Add plug-in. It sees the stanzas that it selects, and can send as any user.";
     registry.define("plugin.add", "POST /plugins", Administrator, text, |call: Call, form: PluginForm| async move {
-        done!("?", "{text}", text = add::<PluginList>(&call, form).await?)
+        add::<PluginList>(&call, form).await.map(Done::from)
     });
     let text = "Edit. Replaces all fields, but keeps the secret unless a new one is given.";
     registry.define("plugin.set", "PUT /plugins/{name}", Administrator, text, |call, form: PluginForm| {
@@ -51,7 +51,7 @@ struct PluginList;
 
 impl ExtensionList for PluginList {
     const SETTINGS_KEY: &str = "grpc";
-    const DISPLAY_NAME: &str = "plug-in";
+    const KIND: &str = "plug-in";
 
     fn is_configured(config: &vesta_plugins::Config, name: &str) -> bool {
         config.grpc.iter().any(|it| it.name == name)

@@ -6,7 +6,7 @@ use vesta_modules::groups::commands::Group;
 use vesta_plugins::config::{Action, Rule};
 use vesta_xmpp::BareJid;
 
-use super::{ExtensionList, Named, add, is_in_file, remove, replace, set_enabled, update};
+use super::{ExtensionList, Named, add, is_in_file, missing_error, remove, replace, set_enabled, update};
 use crate::command_registry::Role::{Administrator, Operator};
 use crate::command_registry::{Call, Registry};
 use crate::error::{Result, none_if_not_found};
@@ -60,7 +60,7 @@ struct RuleList;
 
 impl ExtensionList for RuleList {
     const SETTINGS_KEY: &str = "rules";
-    const DISPLAY_NAME: &str = "rule";
+    const KIND: &str = "rule";
 
     fn is_configured(config: &vesta_plugins::Config, name: &str) -> bool {
         config.rules.iter().any(|it| it.name == name)
@@ -98,15 +98,12 @@ struct RuleUpdate {
 
 async fn add_rule(call: Call, form: Form) -> Result<Saved<Row>> {
     check_groups(&call, &form).await?;
-    Ok(Saved::new(notice!("?", "{text}", text = add::<RuleList>(&call, &form).await?), find_rule(&call, &form.name)?))
+    Ok(Saved::new(add::<RuleList>(&call, &form).await?, find_rule(&call, &form.name)?))
 }
 
 async fn update_rule(call: Call, RuleUpdate { form }: RuleUpdate) -> Result<Saved<Row>> {
     check_groups(&call, &form).await?;
-    Ok(Saved::new(
-        notice!("?", "{text}", text = update::<RuleList>(&call, &form).await?),
-        find_rule(&call, &form.name)?,
-    ))
+    Ok(Saved::new(update::<RuleList>(&call, &form).await?, find_rule(&call, &form.name)?))
 }
 
 async fn replace_rule(call: Call, form: Form) -> Result<Done> {
@@ -116,14 +113,17 @@ async fn replace_rule(call: Call, form: Form) -> Result<Done> {
 
 /// Checks that the groups named in a rule exist. A rule with a mistyped group would silently match nobody.
 async fn check_groups<A>(call: &Call, form: &Form<A>) -> Result<()> {
-    for party in [form.senders.clone().unwrap_or_default(), form.recipients.clone().unwrap_or_default()].concat() {
-        let Some((name, domain)) = party.trim().strip_prefix("group:").and_then(|it| it.rsplit_once('@')) else {
-            continue;
-        };
-        let host = BareJid::parse(domain).map_err(|_| invalid!("?", "{domain:?} is not a domain", domain))?;
-        let members = Group { domain: Domain(host), name: name.into() }.members(&call.to_module_call()).await;
-        none_if_not_found(members)?
-            .ok_or_else(|| not_found!("?", "there is no group {name}@{domain}", name, domain))?;
+    for (field, parties) in [("senders", &form.senders), ("recipients", &form.recipients)] {
+        for party in parties.as_deref().unwrap_or_default() {
+            let Some((name, value)) = party.trim().strip_prefix("group:").and_then(|it| it.rsplit_once('@')) else {
+                continue;
+            };
+            let no_domain = |_| invalid!("setting-not-domain", "{value:?} is not a domain", value).at(field);
+            let group = Group { domain: Domain(BareJid::parse(value).map_err(no_domain)?), name: name.into() };
+            let missing =
+                || not_found!("group-not-found", "there is no group {name}", name = format!("{name}@{value}"));
+            none_if_not_found(group.members(&call.to_module_call()).await)?.ok_or_else(|| missing().at(field))?;
+        }
     }
     Ok(())
 }
@@ -145,26 +145,15 @@ struct Row {
 }
 
 fn rule_rows(call: &Call) -> Vec<Row> {
-    let row = |Rule { name, enabled, action, kinds, senders, recipients, pattern, text, notify }| Row {
-        in_file: is_in_file::<RuleList>(call, &name),
-        name,
-        enabled,
-        action,
-        pattern,
-        kinds,
-        senders,
-        recipients,
-        text,
-        notify,
+    let row = |Rule { name, enabled, action, kinds, senders, recipients, pattern, text, notify }| {
+        let in_file = is_in_file::<RuleList>(call, &name);
+        Row { name, enabled, action, pattern, kinds, senders, recipients, text, notify, in_file }
     };
     call.configuration.plugins().rules.into_iter().map(row).collect()
 }
 
 fn find_rule(call: &Call, name: &str) -> Result<Row> {
-    rule_rows(call)
-        .into_iter()
-        .find(|row| row.name == name)
-        .ok_or_else(|| not_found!("?", "there is no rule {name}", name))
+    rule_rows(call).into_iter().find(|row| row.name == name).ok_or_else(|| missing_error::<RuleList>(name))
 }
 
 async fn list(call: Call, listing: Listing) -> Result<Page<Row>> {

@@ -7,7 +7,7 @@ use vesta_plugins::config::Webhook;
 use vesta_plugins::webhook::{Sender, new_secret};
 use vesta_storage::administration::webhooks::StoredDelivery;
 
-use super::{ExtensionList, Named, add, is_in_file, remove, replace, set_enabled, update};
+use super::{ExtensionList, Named, add, is_in_file, missing_error, remove, replace, set_enabled, update};
 use crate::command_registry::Role::Administrator;
 use crate::command_registry::{Call, Registry};
 use crate::commands::common::Step;
@@ -98,7 +98,7 @@ struct WebhookList;
 
 impl ExtensionList for WebhookList {
     const SETTINGS_KEY: &str = "webhooks";
-    const DISPLAY_NAME: &str = "webhook";
+    const KIND: &str = "webhook";
 
     fn is_configured(config: &vesta_plugins::Config, name: &str) -> bool {
         config.webhooks.iter().any(|it| it.name == name)
@@ -150,10 +150,7 @@ struct WebhookUpdate {
 
 async fn update_webhook(call: Call, WebhookUpdate { mut form }: WebhookUpdate) -> Result<Saved<Row>> {
     form.secret.take_if(|secret| secret.expose() == SECRET_PLACEHOLDER.as_bytes());
-    Ok(Saved::new(
-        notice!("?", "{text}", text = update::<WebhookList>(&call, &form).await?),
-        get(call, Named { name: form.name }).await?,
-    ))
+    Ok(Saved::new(update::<WebhookList>(&call, &form).await?, get(call, Named { name: form.name }).await?))
 }
 
 async fn delete(call: Call, Named { name }: Named) -> Result<Done> {
@@ -166,12 +163,8 @@ async fn delete(call: Call, Named { name }: Named) -> Result<Done> {
 }
 
 fn find_webhook(call: &Call, name: &str) -> Result<Webhook> {
-    call.configuration
-        .plugins()
-        .webhooks
-        .into_iter()
-        .find(|it| it.name == name)
-        .ok_or_else(|| not_found!("?", "there is no webhook {name}", name))
+    let webhooks = call.configuration.plugins().webhooks;
+    webhooks.into_iter().find(|it| it.name == name).ok_or_else(|| missing_error::<WebhookList>(name))
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -194,16 +187,8 @@ async fn webhook_row(call: &Call, Webhook { name, enabled, url, events, include_
         pending += call.store.count_deliveries(&queue, "pending").await?;
         failed += call.store.count_deliveries(&queue, "failed").await?;
     }
-    Ok(Row {
-        in_file: is_in_file::<WebhookList>(call, &name),
-        name,
-        enabled,
-        url,
-        events,
-        include_body,
-        pending,
-        failed,
-    })
+    let in_file = is_in_file::<WebhookList>(call, &name);
+    Ok(Row { name, enabled, url, events, include_body, pending, failed, in_file })
 }
 
 async fn get(call: Call, Named { name }: Named) -> Result<Row> {
@@ -268,5 +253,5 @@ async fn retry_deliveries(call: Call, Named { name }: Named) -> Result<Done> {
     for queue in Queue::names(&name) {
         count += call.store.retry_deliveries(&queue, now()).await?;
     }
-    done!("?", "Events to send again: {count}.", count)
+    done!("webhook-retried", "Events to send again: {count}.", count)
 }

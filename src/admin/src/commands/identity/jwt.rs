@@ -5,22 +5,22 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
-use vesta_engine::admin_requests::NAMESPACE;
+use vesta_engine::admin_requests::{CheckLogin, LoginCheck, RevokeTokens};
 use vesta_engine::login::{Authenticator, Identity, Policy};
 use vesta_engine::{Store, Timestamp};
 use vesta_identity::jwt::{AppTokens, PROVIDER_NAME};
-use vesta_xmpp::{BareJid, Element};
+use vesta_xmpp::BareJid;
 
-use super::providers::{Switch, configure_provider, numbered_steps, show_provider};
+use super::providers::{Switch, configure_provider, misconfigured, numbered_steps, show_provider};
 use crate::command_registry::Role::{Administrator, UserManager};
 use crate::command_registry::{Call, Registry};
 use crate::commands::common::{Step, require_account, require_all_domains};
-use crate::error::{ErrorKind, Result};
+use crate::error::{ErrorKind, Notice, Result};
 use crate::types::{Account, Domain, Done, OneAccount, Page, Password, now};
 
 const NAME_CHARACTERS_MAX: usize = 256;
 
-type TestStep = std::result::Result<String, String>;
+type TestStep<T = String> = std::result::Result<T, T>;
 
 pub(crate) fn register(registry: &mut Registry) {
     registry
@@ -99,8 +99,9 @@ async fn configure(call: Call, JwtChange { domain, form, secret }: JwtChange) ->
 fn require_provider(call: &Call, domain: &str) -> Result<Policy> {
     call.require_host(domain)?;
     let policy = call.router.engine().login_policy(domain).filter(|policy| policy.has(PROVIDER_NAME)).cloned();
-    policy
-        .ok_or_else(|| invalid!("?", "{domain} accepts no app tokens; add \"jwt\" to authentication.providers", domain))
+    policy.ok_or_else(|| {
+        invalid!("jwt-disabled", "{domain} accepts no app tokens; add \"jwt\" to authentication.providers", domain)
+    })
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -113,8 +114,7 @@ struct JwtTest {
 
 async fn test(call: Call, JwtTest { domain, token }: JwtTest) -> Result<Page<Step>> {
     require_all_domains(&call)?;
-    let provider = AppTokens::new(&call.jwt_settings(domain.as_str())?, domain.as_str())
-        .map_err(|cause| ErrorKind::Invalid.because(cause))?;
+    let provider = AppTokens::new(&call.jwt_settings(domain.as_str())?, domain.as_str()).map_err(misconfigured)?;
     let (mut steps, identity) = provider.run_diagnostics(token.as_deref()).await;
     if let Err(error) = require_provider(&call, domain.as_str()) {
         steps.0.push(Err(error.to_string()));
@@ -144,24 +144,29 @@ async fn check_account(call: &Call, identity: &Identity, issued_at: Option<Times
                 handover_remedy(account)
             ))
         }
-        Some(_) => check_login(call, account, issued_at).await?,
+        Some(_) => check_login(call, account, issued_at).await?.map(Into::into).map_err(Into::into),
     })
 }
 
 /// Asks the shard of an existing account about its owner and its revocations.
-async fn check_login(call: &Call, account: &BareJid, issued_at: Option<Timestamp>) -> Result<TestStep> {
-    let request = Element::new(NAMESPACE, "check-login")
-        .with("provider", PROVIDER_NAME)
-        .with_optional("issued", issued_at.map(|time| time.0.to_string()));
-    let answer = call.exchange(account, false, request).await?;
-    Ok(match answer.name() {
-        "revoked" if issued_at == Some(Timestamp(0)) => {
-            Err(format!("the tokens of {account} were revoked, so a new one needs the claim \"iat\""))
+async fn check_login(call: &Call, account: &BareJid, issued_at: Option<Timestamp>) -> Result<TestStep<Notice>> {
+    Ok(match call.request(account, CheckLogin { provider: PROVIDER_NAME.into(), issued_at }).await? {
+        Some(LoginCheck::Revoked) if issued_at == Some(Timestamp(0)) => {
+            Err(format!("the tokens of {account} were revoked, so a new one needs the claim \"iat\"").into())
         }
-        "revoked" => Err(format!("the token was issued before the logins of {account} were revoked; get a new one")),
-        "foreign" => Err(format!("{account} refuses tokens, because {}; {}", answer.text(), handover_remedy(account))),
-        "takeover" => Ok(format!("{account} exists, and its first login with a token will delete its password")),
-        _ => Ok(format!("{account} exists")),
+        Some(LoginCheck::Revoked) => {
+            Err(format!("the token was issued before the logins of {account} were revoked; get a new one").into())
+        }
+        Some(LoginCheck::Foreign(rest)) => {
+            let remedy = handover_remedy(account);
+            Err(notice!("jwt-account-foreign", "{account} refuses tokens, because {rest}; {remedy}", account, rest))
+        }
+        Some(LoginCheck::Takeover) => Ok(notice!(
+            "jwt-account-takeover",
+            "{account} exists, and its first login with a token will delete its password",
+            account
+        )),
+        None => Ok(notice!("jwt-account-exists", "{account} exists", account)),
     })
 }
 
@@ -176,7 +181,10 @@ struct NewAppUser {
 async fn add_user(call: Call, NewAppUser { account, name }: NewAppUser) -> Result<Done> {
     let policy = require_provider(&call, account.domain())?;
     if name.as_ref().is_some_and(|name| name.chars().count() > NAME_CHARACTERS_MAX || name.contains(char::is_control)) {
-        return Err(invalid!("?", "name must be one line of at most {count} characters", count = NAME_CHARACTERS_MAX));
+        let count = NAME_CHARACTERS_MAX;
+        return Err(
+            invalid!("jwt-name-invalid", "name must be one line of at most {count} characters", count).at("name")
+        );
     }
     if call.store.access(&account).await?.is_none() {
         call.check_may_assign_name(&call.caller, &account).await?;
@@ -185,15 +193,16 @@ async fn add_user(call: Call, NewAppUser { account, name }: NewAppUser) -> Resul
         let identity = Identity { profile, ..Identity::new(PROVIDER_NAME, BareJid::clone(&account)) };
         let lookup = policy.look_up(&account).await;
         let Err(error) = call.provision_account(&identity, lookup.as_ref()).await else {
-            return done!("?", "Created {account}.", account);
+            return done!("account-created", "Created {account}.", account);
         };
         // The user's first login may have created the account meanwhile.
         if error.kind != ErrorKind::Forbidden || call.store.access(&account).await?.is_none() {
             return Err(error);
         }
     }
-    let state = check_login(&call, &account, None).await?.map_err(|cause| ErrorKind::Conflict.because(cause))?;
-    done!("?", "{text}", text = state + ".")
+    let state =
+        check_login(&call, &account, None).await?.map_err(|cause| ErrorKind::Conflict.because(cause).at("account"))?;
+    Ok(state.reworded(|state| format!("{state}.")).into())
 }
 
 async fn revoke(call: Call, OneAccount { account }: OneAccount) -> Result<Done> {
@@ -201,6 +210,6 @@ async fn revoke(call: Call, OneAccount { account }: OneAccount) -> Result<Done> 
     require_account(&call, &account).await?;
     // A revocation spares the tokens of its own second, so wait for the next one.
     tokio::time::sleep(Duration::from_millis(1000 - now() % 1000)).await;
-    call.exchange(&account, true, Element::new(NAMESPACE, "revoke-tokens")).await?;
-    done!("?", "Ended the sessions of {account}, and revoked its tokens. A new one needs \"iat\".", account)
+    call.request(&account, RevokeTokens {}).await?;
+    done!("jwt-revoked", "Ended the sessions of {account}, and revoked its tokens. A new one needs \"iat\".", account)
 }

@@ -5,11 +5,11 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use vesta_identity::ldap::{self, Ldap, Preset};
 
-use super::providers::{Switch, configure_provider, numbered_steps, show_provider};
+use super::providers::{Switch, configure_provider, misconfigured, numbered_steps, show_provider};
 use crate::command_registry::Role::{Administrator, Operator, Viewer};
 use crate::command_registry::{Call, Effect, Registry};
 use crate::commands::common::{Step, require_all_domains};
-use crate::error::{ErrorKind, Result};
+use crate::error::Result;
 use crate::services::access::parse_login_name;
 use crate::services::directory::{self, Report};
 use crate::types::{Domain, Done, OneDomain, Page, Password};
@@ -118,11 +118,10 @@ async fn test_ldap(call: Call, LdapTest { domain, user, password }: LdapTest) ->
     require_all_domains(&call)?;
     let parse = |user: String| {
         parse_login_name(&user, domain.as_str())
-            .map_err(|error| invalid!("?", "{user:?} is not a user name: {error}", user, error))
+            .map_err(|cause| invalid!("ldap-user-invalid", "{user:?} is not a user name: {cause}", user, cause))
     };
-    let account = user.map(|user| parse(user.trim().into())).transpose()?;
-    let ldap = Ldap::new(&call.identity_settings(domain.as_str())?.ldap, domain.as_str())
-        .map_err(|cause| ErrorKind::Invalid.because(cause))?;
+    let account = user.map(|user| parse(user.trim().into())).transpose().map_err(|error| error.at("user"))?;
+    let ldap = Ldap::new(&call.identity_settings(domain.as_str())?.ldap, domain.as_str()).map_err(misconfigured)?;
     Ok(numbered_steps(ldap.run_diagnostics(account.as_ref(), password.as_deref()).await))
 }
 
@@ -134,7 +133,7 @@ async fn show_sync_status(call: Call, OneDomain { domain }: OneDomain) -> Result
 fn require_directory(call: &Call, domain: &Domain) -> Result<()> {
     match call.hosts_with_provider(ldap::PROVIDER_NAME).contains(&domain.to_string()) {
         true => Ok(()),
-        false => Err(failure!(Conflict, "?", "\"ldap\" is not among the providers of {domain}", domain)),
+        false => Err(failure!(Conflict, "ldap-disabled", "\"ldap\" is not among the providers of {domain}", domain)),
     }
 }
 
@@ -158,12 +157,12 @@ async fn confirm_removal(call: Call, Confirmation { domain, id }: Confirmation) 
         require_all_domains(&call)?;
     }
     let pending = directory::load_state(&call, domain.as_str()).await?.report.pending_removal;
-    let pending = pending.ok_or_else(|| failure!(Conflict, "?", "no removal waits for confirmation"))?;
+    let pending =
+        pending.ok_or_else(|| failure!(Conflict, "ldap-nothing-pending", "no removal waits for confirmation"))?;
     let report = directory::synchronize(&call.admin, domain.as_str(), Some(&id.unwrap_or(pending.id))).await?;
-    match report.pending_removal {
-        None => Ok(report),
-        Some(_) => {
-            Err(failure!(Conflict, "?", "the directory has changed or is unavailable; review the removal again"))
-        }
+    if report.pending_removal.is_some() {
+        let remedy = "the directory has changed or is unavailable; review the removal again";
+        return Err(failure!(Conflict, "ldap-removal-changed", "{remedy}"));
     }
+    Ok(report)
 }

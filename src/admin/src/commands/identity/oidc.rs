@@ -7,11 +7,11 @@ use vesta_engine::Store;
 use vesta_engine::login::{INTERNAL_PROVIDER, Identity};
 use vesta_identity::oidc::{self, Oidc};
 
-use super::providers::{Switch, configure_provider, numbered_steps, show_provider};
+use super::providers::{Switch, configure_provider, misconfigured, numbered_steps, show_provider};
 use crate::command_registry::Role::Administrator;
 use crate::command_registry::{Call, Registry};
 use crate::commands::common::{Step, require_all_domains};
-use crate::error::{ErrorKind, Result};
+use crate::error::Result;
 use crate::services::access::sso::redirect_uri;
 use crate::types::{Domain, Done, Page, Password};
 
@@ -96,8 +96,7 @@ struct OidcTest {
 
 async fn test_oidc(call: Call, OidcTest { domain, token }: OidcTest) -> Result<Page<Step>> {
     require_all_domains(&call)?;
-    let oidc = Oidc::new(&call.identity_settings(domain.as_str())?.oidc, domain.as_str())
-        .map_err(|cause| ErrorKind::Invalid.because(cause))?;
+    let oidc = Oidc::new(&call.identity_settings(domain.as_str())?.oidc, domain.as_str()).map_err(misconfigured)?;
     let (mut steps, user) = oidc.run_diagnostics(token.as_deref(), &redirect_uri(&call)).await;
     if let Some(user) = user {
         steps.0.extend(check_account(&call, &user.identity).await?);

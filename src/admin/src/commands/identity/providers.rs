@@ -9,7 +9,7 @@ use vesta_identity::{DiagnosticSteps, jwt, ldap};
 use crate::command_registry::{Call, text_of};
 use crate::commands::common::{Step, require_all_domains};
 use crate::commands::configuration::domains;
-use crate::error::{ErrorKind, Result};
+use crate::error::{Error, Result};
 use crate::state::setting_details::redact_url;
 use crate::state::settings::Source;
 use crate::types::{Domain, Done, OneDomain, Page, Password};
@@ -55,7 +55,8 @@ pub(super) async fn show_provider<Form: DeserializeOwned>(
             values[key] = values[key].as_str().map(redact_url).into();
         }
     }
-    serde_json::from_value(values).map_err(|error| ErrorKind::Unavailable.because(error.to_string()))
+    serde_json::from_value(values)
+        .map_err(|error| failure!(Unavailable, "configuration-invalid", "{rest}", rest = error.to_string()))
 }
 
 /// Saves the fields that differ from the current values.
@@ -100,22 +101,18 @@ pub(super) async fn configure_provider(
             _ => (key(name), text_of(value).trim().into()),
         });
     }
-    if let Some(file_setting) =
-        settings.iter().find(|it| it.source == Source::File && changes.iter().any(|(key, _)| *key == it.key))
-    {
-        return Err(failure!(
-            Conflict,
-            "?",
-            "{key} is set in the configuration file, which takes precedence",
-            key = file_setting.key
-        ));
+    let changes = Vec::from_iter(changes.iter().map(|(key, value)| (key.as_str(), Some(value.as_str()))));
+    let is_changed = |key: &str| changes.iter().any(|(changed, _)| *changed == key);
+    if let Some(setting) = settings.iter().find(|it| it.source == Source::File && is_changed(&it.key)) {
+        return Err(domains::set_in_file(&setting.key));
     }
-    call.put_entries(
-        domain.as_str(),
-        &Vec::from_iter(changes.iter().map(|(key, value)| (key.as_str(), Some(value.as_str())))),
-    )
-    .await?;
-    done!("?", "Saved the settings. Test them next.")
+    call.put_entries(domain.as_str(), &changes).await?;
+    done!("provider-settings-saved", "Saved the settings. Test them next.")
+}
+
+/// The error for settings with which a provider cannot start.
+pub(super) fn misconfigured(rest: String) -> Error {
+    invalid!("configuration-invalid", "{rest}", rest)
 }
 
 pub(super) fn numbered_steps(steps: DiagnosticSteps) -> Page<Step> {
