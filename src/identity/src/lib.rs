@@ -18,6 +18,7 @@ use std::collections::BTreeMap;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use vesta_notice::Notice;
 use vesta_xmpp::jid::escape_local;
 use vesta_xmpp::{BareJid, Jid};
 
@@ -62,6 +63,12 @@ impl DiagnosticSteps {
     fn add_info(&mut self, text: String) {
         self.0.push(Ok(text));
     }
+}
+
+/// Fails with the first rule that is not satisfied. A rule's text continues a sentence that begins with its key.
+fn check_rules(rules: &[(bool, &str, &str)]) -> Result<(), Notice> {
+    let broken = rules.iter().find(|(is_satisfied, ..)| !is_satisfied);
+    broken.map_or(Ok(()), |(_, key, rule)| Err(Notice::from(format!("{key} {rule}")).at(key)))
 }
 
 /// Sanitizes the text of a vCard field to one line of at most 256 valid XML characters.

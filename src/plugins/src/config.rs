@@ -10,6 +10,7 @@ use vesta_common::address::IpRange;
 use vesta_common::quantity::Period;
 use vesta_common::secret::Hidden;
 use vesta_engine::extension::{EventKind, MessageEventKind};
+use vesta_notice::{Notice, notice};
 
 use crate::rules::CompiledRule;
 use crate::selector::Selector;
@@ -189,43 +190,51 @@ impl Default for Rule {
     }
 }
 
-fn check_names<'a>(kind: &str, names: impl Iterator<Item = &'a String>) -> Result<(), String> {
+/// Names the plug-in, webhook or rule that has a problem.
+pub fn entry_error(kind: &str, name: &str, rest: Notice) -> Notice {
+    let error = if rest.code().is_some() { rest } else { notice!("extension-invalid", "{rest}", rest) };
+    error.reworded(|reason| format!("the {kind} {name}: {reason}"))
+}
+
+fn check_names<'a>(kind: &str, names: impl Iterator<Item = &'a String>) -> Result<(), Notice> {
     let mut seen = BTreeSet::new();
     for name in names {
         let is_name_byte = |it: u8| it.is_ascii_lowercase() || it.is_ascii_digit() || b"-_".contains(&it);
         if !(1..=64).contains(&name.len()) || !name.bytes().all(is_name_byte) {
-            return Err(format!("a {kind} name must be 1 to 64 lower-case letters, digits, - and _, not {name:?}"));
+            let rule = "1 to 64 lower-case letters, digits, - and _";
+            return Err(notice!("extension-name-invalid", "a {kind} name must be {rule}, not {name:?}").at("name"));
         }
         if !seen.insert(name) {
-            return Err(format!("duplicate {kind} name {name}"));
+            return Err(notice!("extension-exists", "duplicate {kind} name {name}", kind, name).at("name"));
         }
     }
-    (seen.len() <= ENTRIES_PER_LIST_MAX)
-        .then_some(())
-        .ok_or_else(|| format!("there can be at most {ENTRIES_PER_LIST_MAX} {kind}s"))
+    let error = || notice!("extension-limit", "there can be at most {count} {kind}s", count = ENTRIES_PER_LIST_MAX);
+    (seen.len() <= ENTRIES_PER_LIST_MAX).then_some(()).ok_or_else(error)
 }
 
-fn check_endpoint(url: &str, events: &[String], message_kinds: &[MessageEventKind]) -> Result<url::Url, String> {
+fn check_endpoint(url: &str, events: &[String], message_kinds: &[MessageEventKind]) -> Result<url::Url, Notice> {
     let mut names = EventKind::ALL.map(EventKind::name).to_vec();
     names.extend(message_kinds.iter().map(|kind| kind.name()));
-    if let Some(unknown) = events.iter().find(|it| !names.contains(&it.as_str())) {
-        return Err(format!("{unknown:?} is not an event; the events are {}", names.join(", ")));
+    if let Some(name) = events.iter().find(|it| !names.contains(&it.as_str())) {
+        let names = names.join(", ");
+        let error = notice!("event-unknown", "{name:?} is not an event; the events are {names}", name, names);
+        return Err(error.at("events"));
     }
     let is_usable = |it: &url::Url| ["http", "https"].contains(&it.scheme()) && it.password().is_none();
-    url::Url::parse(url)
-        .ok()
-        .filter(is_usable)
-        .ok_or_else(|| "the URL must begin with http:// or https://, and must not contain a password".into())
+    let rule = "the URL must begin with http:// or https://, and must not contain a password";
+    url::Url::parse(url).ok().filter(is_usable).ok_or_else(|| notice!("extension-url-invalid", "{rule}").at("url"))
 }
 
 impl Plugin {
-    fn validate(&self) -> Result<(), String> {
+    fn validate(&self) -> Result<(), Notice> {
         check_endpoint(&self.url, &self.events, &[])?;
         if Selector::new(&self.kinds, &self.senders, &self.recipients)?.groups().next().is_some() {
-            return Err("only rules can select by group".into());
+            return Err(notice!("plugin-selects-group", "only rules can select by group"));
         }
-        let is_timeout_in_range = (Duration::from_millis(1)..=Duration::from_secs(10)).contains(&self.timeout.0);
-        is_timeout_in_range.then_some(()).ok_or_else(|| "the timeout must be 1 ms to 10 s".into())
+        if !(Duration::from_millis(1)..=Duration::from_secs(10)).contains(&self.timeout.0) {
+            return Err(notice!("plugin-timeout-invalid", "the timeout must be 1 ms to 10 s").at("timeout"));
+        }
+        Ok(())
     }
 }
 
@@ -234,16 +243,16 @@ impl Config {
     ///
     /// # Errors
     /// Returns the first problem, with the name of its entry.
-    pub fn validate(&mut self) -> Result<(), String> {
+    pub fn validate(&mut self) -> Result<(), Notice> {
         check_names("plug-in", self.grpc.iter().map(|it| &it.name))?;
         check_names("webhook", self.webhooks.iter().map(|it| &it.name))?;
         check_names("rule", self.rules.iter().map(|it| &it.name))?;
         for plugin in &self.grpc {
-            plugin.validate().map_err(|reason| format!("the plug-in {}: {reason}", plugin.name))?;
+            plugin.validate().map_err(|reason| entry_error("plug-in", &plugin.name, reason))?;
         }
         for webhook in &self.webhooks {
             check_endpoint(&webhook.url, &webhook.events, MessageEventKind::ALL)
-                .map_err(|reason| format!("the webhook {}: {reason}", webhook.name))?;
+                .map_err(|reason| entry_error("webhook", &webhook.name, reason))?;
         }
         self.rules.iter().try_for_each(|rule| CompiledRule::new(rule).map(drop))?;
         self.grpc.sort_by(|a, b| a.name.cmp(&b.name));

@@ -10,6 +10,7 @@ use vesta_engine::extension::{
 use vesta_engine::hooks::{Context, Flow, Hook, Hooks, InboundSubscription, Order};
 use vesta_engine::login::{Authenticator, Outcome};
 use vesta_engine::module::{Module, Spec};
+use vesta_notice::Notice;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Envelope, IqType, Jid, PresenceType, Secret, StanzaError, StanzaType};
 
@@ -42,7 +43,7 @@ impl Extensions {
         hosts: Vec<String>,
         stanza_bytes_max: usize,
         hub: Arc<PluginHub>,
-    ) -> Result<Arc<Self>, String> {
+    ) -> Result<Arc<Self>, Notice> {
         let enabled = || config.grpc.iter().filter(|it| it.enabled);
         let is_wanted = |kind: &EventKind| {
             config.webhooks.iter().any(|it| it.subscribes_to(*kind))

@@ -13,6 +13,7 @@ use tonic::{Code, Request, Response, Status};
 use vesta_common::pool::{Budget, Pool};
 use vesta_engine::extension::{Decision, body_of, format_optional_jid};
 use vesta_engine::login::{Identity, Outcome};
+use vesta_notice::Notice;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope, Flags, Jid, Secret, StanzaError};
 
@@ -146,19 +147,16 @@ impl Client {
     ///
     /// # Errors
     /// The URL, the secret or the CA is unusable.
-    pub fn new(config: &Plugin, ca: Option<&Path>, hub: Arc<PluginHub>) -> Result<Self, String> {
-        let failed = |reason: String| format!("the plug-in {}: {reason}", config.name);
+    pub fn new(config: &Plugin, ca: Option<&Path>, hub: Arc<PluginHub>) -> Result<Self, Notice> {
+        let failed = |reason: String| crate::config::entry_error("plug-in", &config.name, reason.into());
         let endpoint = Endpoint::from_shared(config.url.clone()).map_err(|error| failed(error.to_string()))?;
         let mut endpoint = endpoint.connect_timeout(config.timeout.0).http2_keep_alive_interval(PING_INTERVAL);
         if endpoint.uri().scheme_str() == Some("https") {
-            let pem = ca
-                .map(|path| std::fs::read(path).map_err(|error| failed(format!("{}: {error}", path.display()))))
-                .transpose()?;
-            let tls = ClientTlsConfig::new();
-            let tls = if let Some(pem) = pem {
-                tls.ca_certificate(Certificate::from_pem(pem))
-            } else {
-                tls.with_native_roots()
+            let read =
+                |path: &Path| std::fs::read(path).map_err(|error| failed(format!("{}: {error}", path.display())));
+            let tls = match ca {
+                Some(path) => ClientTlsConfig::new().ca_certificate(Certificate::from_pem(read(path)?)),
+                None => ClientTlsConfig::new().with_native_roots(),
             };
             endpoint =
                 endpoint.tls_config(tls).map_err(|error| failed(vesta_common::http::format_error_chain(&error)))?;
@@ -166,9 +164,10 @@ impl Client {
         let secret =
             vesta_common::secret::resolve(config.secret.as_ref(), config.secret_file.as_deref()).map_err(failed)?;
         let token = secret.map(|it| format!("Bearer {it}").parse::<MetadataValue<Ascii>>()).transpose();
-        let mut token = token.map_err(|_| failed("the secret must be printable ASCII".into()))?;
+        let mut token = token.map_err(|_| failed("the secret must be printable ASCII".into()).at("secret"))?;
         token.iter_mut().for_each(|it| it.set_sensitive(true));
-        let selector = Selector::new(&config.kinds, &config.senders, &config.recipients).map_err(failed)?;
+        let selector =
+            Selector::new(&config.kinds, &config.senders, &config.recipients).map_err(|it| failed(it.into()))?;
         Ok(Self {
             config: config.clone(),
             selector,

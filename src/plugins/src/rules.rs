@@ -6,10 +6,11 @@ use std::sync::Arc;
 
 use regex::{Regex, RegexBuilder};
 use vesta_engine::extension::{Decision, body_of, format_optional_jid};
+use vesta_notice::{Notice, notice};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope, Flags, MessageType, StanzaError, StanzaType, ns};
 
-use crate::config::{Action, Rule};
+use crate::config::{Action, Rule, entry_error};
 use crate::edits::EditedText;
 use crate::rewrite::{TextChange, reject, reject_too_large, rewrite_texts};
 use crate::selector::Selector;
@@ -45,11 +46,11 @@ pub(crate) struct CompiledRule {
 }
 
 impl CompiledRule {
-    pub(crate) fn new(rule: &Rule) -> Result<Self, String> {
-        Self::compile(rule).map_err(|reason| format!("the rule {}: {reason}", rule.name))
+    pub(crate) fn new(rule: &Rule) -> Result<Self, Notice> {
+        Self::compile(rule).map_err(|reason| entry_error("rule", &rule.name, reason))
     }
 
-    fn compile(rule: &Rule) -> Result<Self, String> {
+    fn compile(rule: &Rule) -> Result<Self, Notice> {
         let default_kinds = [if rule.action == Action::AutoAccept { "subscribe" } else { "message" }.to_owned()];
         let kinds = if rule.kinds.is_empty() { &default_kinds[..] } else { &rule.kinds };
         let pattern = rule
@@ -57,21 +58,20 @@ impl CompiledRule {
             .as_ref()
             .map(|it| RegexBuilder::new(it).case_insensitive(true).size_limit(PATTERN_BYTES_MAX).build());
         let pattern = pattern.transpose().map_err(|error| {
-            format!("the pattern is invalid: {}", error.to_string().lines().last().unwrap_or_default())
+            let cause = error.to_string().lines().last().unwrap_or_default().to_owned();
+            notice!("rule-pattern-invalid", "the pattern is invalid: {cause}", cause).at("pattern")
         })?;
-        match rule.action {
-            Action::Mask if pattern.as_ref().is_none_or(|it| it.is_match("")) => {
-                return Err("mask needs a pattern that does not match empty text".into());
-            }
-            Action::AutoAccept if kinds != default_kinds => {
-                return Err("auto-accept applies only to the kind subscribe".into());
-            }
-            _ => {}
+        if rule.action == Action::Mask && pattern.as_ref().is_none_or(|it| it.is_match("")) {
+            let error = notice!("rule-pattern-missing", "mask needs a pattern that does not match empty text");
+            return Err(error.at("pattern"));
         }
-        let notify_jids =
-            rule.notify.iter().map(|it| BareJid::parse(it.trim()).map_err(|_| format!("{it:?} is not an account")));
-        let (selector, notify_jids) =
-            (Selector::new(kinds, &rule.senders, &rule.recipients)?, notify_jids.collect::<Result<_, _>>()?);
+        if rule.action == Action::AutoAccept && kinds != default_kinds {
+            return Err(notice!("rule-kind-invalid", "auto-accept applies only to the kind subscribe").at("kinds"));
+        }
+        let selector = Selector::new(kinds, &rule.senders, &rule.recipients)?;
+        let no_account = |value: &str| notice!("setting-not-account", "{value:?} is not an account", value);
+        let parse = |it: &String| BareJid::parse(it.trim()).map_err(|_| no_account(it).at("notify"));
+        let notify_jids = rule.notify.iter().map(parse).collect::<Result<_, _>>()?;
         Ok(Self { rule: rule.clone(), selector, pattern, notify_jids })
     }
 

@@ -1,6 +1,7 @@
 //! Selects the stanzas that a rule or plug-in applies to by their kind and addresses, without parsing their content.
 
 use vesta_engine::is_within;
+use vesta_notice::{Notice, notice};
 use vesta_xmpp::{BareJid, Envelope, Jid, MessageType, PresenceType, StanzaType};
 
 use crate::PluginHub;
@@ -25,13 +26,11 @@ enum AddressPattern {
 }
 
 impl AddressPattern {
-    fn parse(text: &str) -> Result<Self, String> {
-        let text = text.trim();
-        let syntax_error = || format!("{text:?} is not a bare JID, a domain, *.DOMAIN or group:NAME@DOMAIN");
-        let jid = |text: &str| BareJid::parse(text).map_err(|_| syntax_error());
+    fn parse(text: &str) -> Option<Self> {
+        let jid = |text: &str| BareJid::parse(text).ok();
         if let Some(group) = text.strip_prefix("group:") {
-            let (name, domain) = group.rsplit_once('@').ok_or_else(syntax_error)?;
-            return Ok(Self::Group(format!("{name}@{}", jid(domain)?)));
+            let (name, domain) = group.rsplit_once('@')?;
+            return Some(Self::Group(format!("{name}@{}", jid(domain)?)));
         }
         match text.strip_prefix("*.") {
             Some(domain) => jid(domain).map(Self::Subdomains),
@@ -50,6 +49,12 @@ impl AddressPattern {
     }
 }
 
+fn parse_patterns(field: &str, list: &[String]) -> Result<Vec<AddressPattern>, Notice> {
+    let forms = "a bare JID, a domain, *.DOMAIN or group:NAME@DOMAIN";
+    let error = |text: &str| notice!("address-pattern-invalid", "{text:?} is not {forms}", text).at(field);
+    list.iter().map(|it| AddressPattern::parse(it.trim()).ok_or_else(|| error(it.trim()))).collect()
+}
+
 fn matches_any(patterns: &[AddressPattern], jid: Option<&Jid>, hub: &PluginHub) -> bool {
     patterns.is_empty() || jid.is_some_and(|jid| patterns.iter().any(|pattern| pattern.matches(jid, hub)))
 }
@@ -62,19 +67,19 @@ pub(crate) struct Selector {
 }
 
 impl Selector {
-    pub(crate) fn new(kinds: &[String], senders: &[String], recipients: &[String]) -> Result<Self, String> {
+    pub(crate) fn new(kinds: &[String], senders: &[String], recipients: &[String]) -> Result<Self, Notice> {
         let kind = |name: &String| {
             let known = STANZA_KINDS.iter().find(|(it, _)| it.eq_ignore_ascii_case(name.trim())).map(|(_, test)| *test);
             known.ok_or_else(|| {
-                format!("{name:?} is not a kind of stanza; the kinds are {}", STANZA_KINDS.map(|it| it.0).join(", "))
+                let names = STANZA_KINDS.map(|it| it.0).join(", ");
+                notice!("stanza-kind-unknown", "{name:?} is not a kind of stanza; the kinds are {names}", name, names)
+                    .at("kinds")
             })
         };
-        let parse_patterns =
-            |list: &[String]| list.iter().map(|it| AddressPattern::parse(it)).collect::<Result<_, _>>();
         Ok(Self {
             kinds: kinds.iter().map(kind).collect::<Result<_, _>>()?,
-            senders: parse_patterns(senders)?,
-            recipients: parse_patterns(recipients)?,
+            senders: parse_patterns("senders", senders)?,
+            recipients: parse_patterns("recipients", recipients)?,
         })
     }
 

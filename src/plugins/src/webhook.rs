@@ -9,6 +9,7 @@ use reqwest::Method;
 use serde_json::{Map, json};
 use vesta_common::http::{self, AllowList};
 use vesta_engine::extension::{EventData, MessageEvent};
+use vesta_notice::{Notice, notice};
 use vesta_xmpp::payload::date_time::DateTime;
 
 use crate::config::{Config, Webhook};
@@ -70,22 +71,20 @@ impl Sender {
     ///
     /// # Errors
     /// The secret or the CA file is unusable, or the URL names a private address that is not allowed (threat T47).
-    pub fn new(webhook: &Webhook, config: &Config) -> Result<Self, String> {
+    pub fn new(webhook: &Webhook, config: &Config) -> Result<Self, Notice> {
         let secret = vesta_common::secret::resolve(webhook.secret.as_ref(), webhook.secret_file.as_deref())?
-            .ok_or("it needs a secret")?;
+            .ok_or_else(|| notice!("webhook-secret-missing", "it needs a secret").at("secret"))?;
         let key = match secret.strip_prefix(SECRET_PREFIX) {
-            Some(encoded) => BASE64_STANDARD
-                .decode(encoded)
-                .map_err(|_| format!("the part of the secret after {SECRET_PREFIX} is not base64"))?,
+            Some(encoded) => BASE64_STANDARD.decode(encoded).map_err(|_| {
+                notice!("webhook-secret-invalid", "the part of the secret after {SECRET_PREFIX} is not base64")
+                    .at("secret")
+            })?,
             None => secret.into_bytes(),
         };
         let allowed = AllowList { ranges: config.private_ranges.iter().map(|it| it.0).collect(), host: None };
         let client = http::Client::new(allowed, config.ca_file.as_deref(), REQUEST_TIMEOUT)?;
-        drop(
-            client
-                .request(Method::POST, &webhook.url)
-                .map_err(|reason| format!("{reason}; see plugins.private_ranges"))?,
-        );
+        let refused = |rest: String| notice!("webhook-url-refused", "{rest}; see plugins.private_ranges", rest);
+        drop(client.request(Method::POST, &webhook.url).map_err(|cause| refused(cause).at("url"))?);
         Ok(Self { client, url: webhook.url.clone(), key: hmac::Key::new(hmac::HMAC_SHA256, &key) })
     }
 

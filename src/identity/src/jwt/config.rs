@@ -6,6 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use vesta_common::quantity::Period;
 use vesta_common::secret::Hidden;
+use vesta_notice::Notice;
 
 use crate::token::claims::RequiredClaims;
 use crate::token::parse_secure_url;
@@ -65,19 +66,14 @@ impl Config {
     ///
     /// # Errors
     /// Names the first invalid key and the value that it needs.
-    pub fn validate(&self) -> Result<(), String> {
-        let rules = [
-            (
-                !self.jwks_url.is_empty() && parse_secure_url(&self.jwks_url).is_none(),
-                "jwks_url must be an https:// URL, or an http:// URL on loopback",
-            ),
-            (self.timeout.0.is_zero(), "timeout must be more than zero"),
-            (self.username_claim.is_empty(), "username_claim must name a claim, such as sub"),
-            (self.audiences.iter().any(String::is_empty), "audiences has an empty entry; remove it"),
-        ];
-        match rules.into_iter().find(|(is_broken, _)| *is_broken) {
-            Some((_, reason)) => Err(reason.into()),
-            None => RequiredClaims(&self.required_claims).validate(),
-        }
+    pub fn validate(&self) -> Result<(), Notice> {
+        let is_secure = self.jwks_url.is_empty() || parse_secure_url(&self.jwks_url).is_some();
+        crate::check_rules(&[
+            (is_secure, "jwks_url", "must be an https:// URL, or an http:// URL on loopback"),
+            (!self.timeout.0.is_zero(), "timeout", "must be more than zero"),
+            (!self.username_claim.is_empty(), "username_claim", "must name a claim, such as sub"),
+            (!self.audiences.iter().any(String::is_empty), "audiences", "has an empty entry; remove it"),
+        ])?;
+        RequiredClaims(&self.required_claims).validate()
     }
 }

@@ -6,10 +6,11 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use vesta_common::quantity::Period;
 use vesta_common::secret::Hidden;
+use vesta_notice::{Notice, notice};
 use vesta_xmpp::BareJid;
 
 use super::Preset;
-use crate::Roles;
+use crate::{Roles, check_rules};
 
 /// An LDAP directory or Active Directory.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -159,42 +160,37 @@ impl Config {
     ///
     /// # Errors
     /// A message that names the first invalid key and the value that it needs.
-    pub fn validate(&self) -> Result<(), String> {
+    pub fn validate(&self, domain: &str) -> Result<(), Notice> {
         let is_server = |text: &String| {
             url::Url::parse(text).is_ok_and(|url| matches!(url.scheme(), "ldap" | "ldaps") && url.has_host())
         };
         let is_filter = |filter: &str| ldap3::parse_filter(parenthesized(filter)).is_ok();
-        let is_attribute = |name: &str| {
+        let is_name = |name: &str| {
             !name.is_empty() && name.chars().all(|it| it.is_ascii_alphanumeric() || it == '-' || it == '.')
         };
-        let rules = [
-            (
-                !self.urls.is_empty() && self.urls.iter().all(is_server),
-                "urls must list servers such as \"ldaps://ldap.example.com\"",
-            ),
-            (self.base_dn.contains('='), "base_dn must be a DN such as \"dc=example,dc=com\""),
-            (is_filter(&self.user_filter), "user_filter must be an LDAP filter such as \"(objectClass=person)\""),
-            (is_filter(&self.group_filter), "group_filter must be an LDAP filter such as \"(objectClass=group)\""),
-            (is_attribute(&self.username_attribute), "username_attribute must be an attribute's name, such as \"uid\""),
-            (
-                self.unshared_groups.iter().all(|name| name != "*"),
-                "unshared_groups must name each group; \"*\" is not allowed",
-            ),
-            (
-                self.rooms().count() == self.room_members.len(),
-                "each entry of room_members must look like \"sales@rooms.example.com=Sales\"",
-            ),
-            (
-                self.sync_interval.0.as_secs() > 0 && !self.timeout.0.is_zero(),
-                "sync_interval must be at least 1s, and timeout above 0",
-            ),
-            (
-                (1..=1024).contains(&self.pool_size) && self.page_size > 0,
-                "pool_size must be 1 to 1024, and page_size above 0",
-            ),
-            (self.removal_percent_max <= 100, "removal_percent_max must be 0 to 100"),
-        ];
-        rules.into_iter().find(|(is_satisfied, _)| !is_satisfied).map_or(Ok(()), |(_, rule)| Err(rule.into()))
+        if self.urls.is_empty() || !self.urls.iter().all(is_server) {
+            let example = "ldaps://ldap.example.com";
+            return Err(notice!("ldap-urls-invalid", "urls must list servers such as {example:?}", domain).at("urls"));
+        }
+        let names_each_group = self.unshared_groups.iter().all(|name| name != "*");
+        check_rules(&[
+            (self.base_dn.contains('='), "base_dn", "must be a DN such as \"dc=example,dc=com\""),
+            (is_filter(&self.user_filter), "user_filter", "must be an LDAP filter such as \"(objectClass=person)\""),
+            (is_filter(&self.group_filter), "group_filter", "must be an LDAP filter such as \"(objectClass=group)\""),
+            (is_name(&self.username_attribute), "username_attribute", "must be an attribute's name, such as \"uid\""),
+            (names_each_group, "unshared_groups", "must name each group; \"*\" is not allowed"),
+        ])?;
+        if self.rooms().count() != self.room_members.len() {
+            let rule = "each entry of room_members must look like \"sales@rooms.example.com=Sales\"";
+            return Err(Notice::from(rule).at("room_members"));
+        }
+        let has_periods = self.sync_interval.0.as_secs() > 0 && !self.timeout.0.is_zero();
+        let has_sizes = (1..=1024).contains(&self.pool_size) && self.page_size > 0;
+        check_rules(&[
+            (has_periods, "sync_interval", "must be at least 1s, and timeout above 0"),
+            (has_sizes, "pool_size", "must be 1 to 1024, and page_size above 0"),
+            (self.removal_percent_max <= 100, "removal_percent_max", "must be 0 to 100"),
+        ])
     }
 
     /// The groups that `shared_groups`, `unshared_groups` and `room_members` name, each by its `cn` or its DN.

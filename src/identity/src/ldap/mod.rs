@@ -59,7 +59,7 @@ impl Ldap {
     /// # Errors
     /// The configuration is invalid.
     pub fn new(config: &Config, host: &str) -> Result<Self, String> {
-        config.validate()?;
+        config.validate(host)?;
         let has_domain =
             ["userPrincipalName", "mail"].iter().any(|name| name.eq_ignore_ascii_case(&config.username_attribute));
         let username_suffix = config

@@ -6,6 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use vesta_common::quantity::Period;
 use vesta_common::secret::Hidden;
+use vesta_notice::{Notice, notice};
 
 use crate::Roles;
 use crate::token::claims::RequiredClaims;
@@ -90,12 +91,11 @@ impl Config {
     ///
     /// # Errors
     /// Names the first invalid key and the value that it needs.
-    pub fn validate(&self) -> Result<(), String> {
-        match (parse_secure_url(&self.issuer), self.client_id.is_empty()) {
-            (None, _) => Err("issuer must be an https:// URL, or an http:// URL on loopback".into()),
-            (_, true) => Err("client_id is missing".into()),
-            _ => RequiredClaims(&self.required_claims).validate(),
-        }
+    pub fn validate(&self, domain: &str) -> Result<(), Notice> {
+        let rule = "issuer must be an https:// URL, or an http:// URL on loopback";
+        parse_secure_url(&self.issuer).ok_or_else(|| notice!("oidc-issuer-invalid", "{rule}", domain).at("issuer"))?;
+        crate::check_rules(&[(!self.client_id.is_empty(), "client_id", "is missing")])?;
+        RequiredClaims(&self.required_claims).validate()
     }
 
     pub(super) fn accepted_audiences(&self) -> &[String] {

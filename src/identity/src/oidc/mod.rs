@@ -51,7 +51,7 @@ impl Oidc {
     /// # Errors
     /// The configuration is invalid.
     pub fn new(config: &Config, host: &str) -> Result<Self, String> {
-        config.validate()?;
+        config.validate(host)?;
         let issuer = parse_secure_url(&config.issuer).and_then(|url| url.host_str().map(str::to_owned));
         let http = Client::new(
             AllowList { host: issuer, ..AllowList::default() },

@@ -1,6 +1,7 @@
 //! Reads a token's claims.
 
 use serde_json::Value;
+use vesta_notice::Notice;
 
 use crate::sanitize_vcard_field;
 
@@ -58,11 +59,9 @@ impl RequiredClaims<'_> {
         pairs.map(|(name, value)| (name.trim(), value.trim()))
     }
 
-    pub(crate) fn validate(&self) -> Result<(), String> {
-        match self.pairs().any(|(name, value)| name.is_empty() || value.is_empty()) {
-            true => Err("required_claims must each be NAME=VALUE, such as hd=example.com".into()),
-            false => Ok(()),
-        }
+    pub(crate) fn validate(&self) -> Result<(), Notice> {
+        let is_complete = self.pairs().all(|(name, value)| !name.is_empty() && !value.is_empty());
+        crate::check_rules(&[(is_complete, "required_claims", "must each be NAME=VALUE, such as hd=example.com")])
     }
 
     pub(crate) fn check(&self, claims: &Value, describe_missing: impl Fn(&str) -> String) -> Result<(), String> {

@@ -7,6 +7,9 @@ use parking_lot::Mutex;
 use vesta_admin::setting_details::SettingDetail;
 use vesta_admin::settings::{Configuration, Entry, IdentitySettings, Setting};
 use vesta_admin::{Admin, Config, Parts};
+use vesta_engine::Engine;
+use vesta_engine::host::DomainCollision;
+use vesta_notice::{Notice, notice};
 use vesta_router::Router;
 use vesta_xmpp::BareJid;
 
@@ -15,7 +18,7 @@ use super::console::Listeners;
 use super::engine::EngineBuilder;
 use super::router::RunningRouter;
 use crate::config::authentication::Authentication;
-use crate::config::{LiveSettings, Settings, catalog, runtime, secrets};
+use crate::config::{LiveSettings, Settings, catalog, load, runtime, secrets};
 
 /// Starts the administration layer and applies the run-time settings. Also returns the console's URL, if the console listens.
 pub(super) async fn start(
@@ -94,69 +97,73 @@ struct RouterConfiguration {
     router: Arc<Router>,
 }
 
+impl RouterConfiguration {
+    fn applied(&self) -> Arc<Settings> {
+        self.last_applied_settings.lock().1.clone()
+    }
+
+    fn authentication(&self, host: &str) -> Option<Authentication> {
+        let effective = self.applied();
+        Authentication::for_host(&effective, effective.hosts.iter().find(|it| it.domain == host)?).ok()
+    }
+
+    /// The configuration and the engine that these run-time settings would give.
+    fn build(&self, entries: &[Entry]) -> Result<(Arc<Settings>, Arc<Engine>), Notice> {
+        let effective = runtime::effective_settings(&self.file_settings, entries)
+            .map_err(|error| catalog::with_integer_code(error, entries))?;
+        match self.engine_builder.build(&effective) {
+            Ok(engine) => Ok((Arc::new(effective), engine)),
+            Err(ComposeError::Config(error)) => Err(error.into()),
+            Err(error) => Err(load::invalid_configuration(error.to_string())),
+        }
+    }
+}
+
 impl Configuration for RouterConfiguration {
     fn describe(&self, entries: &[Entry], domain: Option<&str>) -> Result<Vec<Setting>, String> {
-        let known = Some(self.last_applied_settings.lock())
-            .filter(|applied| applied.0 == entries)
-            .map(|applied| applied.1.clone());
-        let effective = match known {
-            Some(effective) => effective,
-            None => {
-                let effective = runtime::effective_settings(&self.file_settings, entries)?;
-                self.engine_builder.build(&effective).map_err(|error| error.to_string())?;
-                Arc::new(effective)
-            }
-        };
-        runtime::list_settings(&self.file_settings, &effective, entries, domain)
+        Ok(self.list_settings(entries, domain)?)
+    }
+
+    fn list_settings(&self, entries: &[Entry], domain: Option<&str>) -> Result<Vec<Setting>, Notice> {
+        let known = Some(self.last_applied_settings.lock()).filter(|it| it.0 == entries).map(|it| it.1.clone());
+        let effective = if let Some(effective) = known { effective } else { self.build(entries)?.0 };
+        Ok(runtime::list_settings(&self.file_settings, &effective, entries, domain)?)
     }
 
     fn details(&self, entries: &[Entry], domain: Option<&str>) -> Result<Vec<SettingDetail>, String> {
         catalog::details(&self.file_settings, entries, domain).map_err(|error| error.to_string())
     }
 
-    fn stored_form(&self, key: &str, text: &str) -> Result<String, String> {
+    fn parse_value(&self, key: &str, text: &str) -> Result<String, Notice> {
         catalog::stored_form(key, text)
     }
 
-    fn check_value(&self, key: &str, stored: &str) -> Result<(), String> {
+    fn check_bounds(&self, key: &str, stored: &str) -> Result<(), Notice> {
         catalog::check_value(key, stored)
     }
 
-    fn check_addresses(&self, before: &[Entry], after: &[Entry]) -> Result<(), String> {
-        let collisions = |entries| {
-            let engine = self
-                .engine_builder
-                .build(&runtime::effective_settings(&self.file_settings, entries)?)
-                .map_err(|error| error.to_string())?;
-            Ok::<_, String>(engine.domain_collisions().to_vec())
-        };
+    fn check_collisions(&self, before: &[Entry], after: &[Entry]) -> Result<(), Notice> {
+        let collisions = |entries| self.build(entries).map(|(_, engine)| engine.domain_collisions().to_vec());
         let found = collisions(after)?;
         let known = if found.is_empty() { Vec::new() } else { collisions(before).unwrap_or_default() };
-        found.iter().find(|collision| !known.contains(collision)).map_or(Ok(()), |collision| Err(collision.to_string()))
+        let taken = |it: &DomainCollision| notice!("service-address-taken", "{it}", domain = it.domain);
+        found.iter().find(|collision| !known.contains(collision)).map(taken).map_or(Ok(()), Err)
     }
 
-    fn data_owners_by_domain(&self, entries: &[Entry]) -> Result<BTreeMap<String, String>, String> {
-        let engine = self
-            .engine_builder
-            .build(&runtime::effective_settings(&self.file_settings, entries)?)
-            .map_err(|error| error.to_string())?;
-        Ok(engine.owning_hosts_by_domain())
+    fn data_owners(&self, entries: &[Entry]) -> Result<BTreeMap<String, String>, Notice> {
+        Ok(self.build(entries)?.1.owning_hosts_by_domain())
     }
 
     fn identity(&self, host: &str) -> Option<IdentitySettings> {
-        let effective = self.last_applied_settings.lock().1.clone();
-        let config = Authentication::for_host(&effective, effective.hosts.iter().find(|it| it.domain == host)?).ok()?;
-        Some(IdentitySettings { ldap: config.ldap, oidc: config.oidc })
+        self.authentication(host).map(|config| IdentitySettings { ldap: config.ldap, oidc: config.oidc })
     }
 
     fn jwt(&self, host: &str) -> Option<vesta_identity::jwt::Config> {
-        let effective = self.last_applied_settings.lock().1.clone();
-        Some(Authentication::for_host(&effective, effective.hosts.iter().find(|it| it.domain == host)?).ok()?.jwt)
+        Some(self.authentication(host)?.jwt)
     }
 
     fn deployment(&self, host: &str) -> Option<vesta_admin::domains::deployment::Deployment> {
-        let effective = self.last_applied_settings.lock().1.clone();
-        super::domains::deployment(&effective, self.engine_builder.roles, &self.data_directory, host)
+        super::domains::deployment(&self.applied(), self.engine_builder.roles, &self.data_directory, host)
     }
 
     fn file_items(&self, key: &str) -> Vec<String> {
@@ -176,8 +183,7 @@ impl Configuration for RouterConfiguration {
     }
 
     fn account_policy(&self, host: &str) -> vesta_admin::account::HostPolicy {
-        let effective = self.last_applied_settings.lock().1.clone();
-        super::account_pages::host_policy(&effective, self.engine_builder.roles, host).unwrap_or_default()
+        super::account_pages::host_policy(&self.applied(), self.engine_builder.roles, host).unwrap_or_default()
     }
 
     fn chat_page_url(&self, host: &str) -> Option<String> {
@@ -200,10 +206,8 @@ impl Configuration for RouterConfiguration {
         let (effective, mut applied) =
             (runtime::effective_settings(&self.file_settings, entries)?, self.last_applied_settings.lock());
         if effective != *applied.1 {
-            let (engine, before) = (
-                self.engine_builder.build(&effective).map_err(|error| error.to_string())?,
-                self.router.engine().clone(),
-            );
+            let engine = self.engine_builder.build(&effective).map_err(|error| error.to_string())?;
+            let before = self.router.engine().clone();
             for collision in
                 engine.domain_collisions().iter().filter(|collision| !before.domain_collisions().contains(collision))
             {

@@ -9,6 +9,7 @@ use vesta_admin::xep0133::ServiceAdministration;
 use vesta_engine::host::DomainOwner;
 use vesta_engine::module::Module;
 use vesta_engine::{Engine, Host, Timestamp};
+use vesta_plugins::config::entry_error;
 use vesta_plugins::{Extensions, PluginHub, webhook};
 
 use super::push::NativePush;
@@ -160,14 +161,13 @@ fn check_address_collisions(settings: &Settings, engine: &Engine) -> Result<(), 
 /// # Errors
 /// The configuration of a plug-in, webhook or rule is unusable, or a file that it names is.
 pub fn plugins(settings: &Settings, roles: Roles, hub: Arc<PluginHub>) -> Result<Arc<Extensions>, ConfigError> {
-    let (mut config, invalid) = (settings.plugins.clone(), |reason| ConfigError::Invalid { key: "plugins", reason });
+    let (mut config, invalid) = (settings.plugins.clone(), |reason| ConfigError::Coded { key: "plugins", reason });
     if roles == Roles::ConnectionManager {
         config = vesta_plugins::Config { grpc: config.grpc, ..Default::default() };
         config.grpc.iter_mut().for_each(|plugin| (plugin.url, plugin.secret_file) = ("http://unused".into(), None));
     }
     for entry in config.webhooks.iter().filter(|it| it.enabled) {
-        webhook::Sender::new(entry, &config)
-            .map_err(|reason| invalid(format!("the webhook {}: {reason}", entry.name)))?;
+        webhook::Sender::new(entry, &config).map_err(|reason| invalid(entry_error("webhook", &entry.name, reason)))?;
     }
     let hosts = settings.hosts.iter().map(|it| it.domain.clone()).collect();
     Extensions::new(&config, hosts, settings.limits.stanza.0 as usize, hub).map_err(invalid)

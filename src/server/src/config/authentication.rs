@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use vesta_identity::{jwt, ldap, oidc};
+use vesta_notice::{Notice, notice};
 
 use super::address::IpRange;
 use super::quantity::Period;
@@ -165,54 +166,48 @@ impl Authentication {
 
     pub(super) fn validate(&self, domain: &str) -> Result<(), ConfigError> {
         let invalid =
-            |key| move |reason: String| ConfigError::Invalid { key, reason: format!("{reason} (at {domain})") };
-        let cannot_bind = self.has(Provider::Ldap)
-            || self.has(Provider::Oidc)
-            || self.has(Provider::Jwt)
-            || self.has(Provider::Kerberos)
-            || self.has(Provider::Anonymous);
-        let rules = [
-            ("authentication.providers", self.providers.is_empty(), "name at least one provider"),
-            (
-                "authentication.providers",
-                self.has(Provider::Anonymous) && self.providers.len() > 1,
-                "guests need a virtual host of their own",
-            ),
-            (
-                "authentication.client_ca_file",
-                self.has(Provider::Certificate) && self.client_ca_file.is_none(),
-                "the provider \"certificate\" needs it",
-            ),
-            (
-                "authentication.kerberos.keytab_file",
-                self.has(Provider::Kerberos) && self.kerberos.keytab_file.is_none(),
-                "the provider \"kerberos\" needs it",
-            ),
-            (
-                "authentication.kerberos.realms",
-                self.kerberos
-                    .realms
-                    .iter()
-                    .any(|name| name.is_empty() || name.contains(['@', ' ', ',', '"', '[', '*'])),
-                "give only names of realms, such as EXAMPLE.COM",
-            ),
-            (
-                "authentication.kerberos.hostname",
-                self.kerberos.hostname.as_ref().is_some_and(|name| name.contains(['/', '@', ':', ' '])),
-                "give only a host name, such as chat.example.com",
-            ),
-            (
-                "authentication.require_channel_binding",
-                self.require_channel_binding && cannot_bind,
-                "only \"internal\" and \"certificate\" support channel binding",
-            ),
-        ];
-        if let Some((key, _, reason)) = rules.into_iter().find(|(_, is_broken, _)| *is_broken) {
-            return Err(invalid(key)(reason.into()));
-        }
-        self.has(Provider::Ldap).then(|| self.ldap.validate()).transpose().map_err(invalid("authentication.ldap"))?;
-        self.has(Provider::Oidc).then(|| self.oidc.validate()).transpose().map_err(invalid("authentication.oidc"))?;
-        self.has(Provider::Jwt).then(|| self.jwt.validate()).transpose().map_err(invalid("authentication.jwt"))?;
-        Ok(())
+            |key| move |it: Notice| ConfigError::Coded { key, reason: it.reworded(|it| format!("{it} (at {domain})")) };
+        let require = |is_satisfied, key, reason| if is_satisfied { Ok(()) } else { Err(invalid(key)(reason)) };
+        let Kerberos { keytab_file, realms, hostname } = &self.kerberos;
+        require(
+            !self.providers.is_empty(),
+            "authentication.providers",
+            notice!("providers-empty", "name at least one provider"),
+        )?;
+        require(
+            !self.has(Provider::Anonymous) || self.providers.len() == 1,
+            "authentication.providers",
+            notice!("guests-need-own-domain", "guests need a virtual host of their own"),
+        )?;
+        require(
+            !self.has(Provider::Certificate) || self.client_ca_file.is_some(),
+            "authentication.client_ca_file",
+            notice!("client-ca-missing", "the provider \"certificate\" needs it"),
+        )?;
+        require(
+            !self.has(Provider::Kerberos) || keytab_file.is_some(),
+            "authentication.kerberos.keytab_file",
+            notice!("kerberos-keytab-missing", "the provider \"kerberos\" needs it", domain),
+        )?;
+        require(
+            realms.iter().all(|name| !name.is_empty() && !name.contains(['@', ' ', ',', '"', '[', '*'])),
+            "authentication.kerberos.realms",
+            notice!("kerberos-realms-invalid", "give only names of realms, such as EXAMPLE.COM"),
+        )?;
+        require(
+            hostname.as_ref().is_none_or(|name| !name.contains(['/', '@', ':', ' '])),
+            "authentication.kerberos.hostname",
+            notice!("kerberos-hostname-invalid", "give only a host name, such as chat.example.com"),
+        )?;
+        let cannot_bind = [Provider::Ldap, Provider::Oidc, Provider::Jwt, Provider::Kerberos, Provider::Anonymous];
+        require(
+            !self.require_channel_binding || cannot_bind.iter().all(|it| !self.has(*it)),
+            "authentication.require_channel_binding",
+            notice!("channel-binding-unsupported", "only \"internal\" and \"certificate\" support channel binding"),
+        )?;
+        let ldap = self.has(Provider::Ldap).then(|| self.ldap.validate(domain).map_err(invalid("authentication.ldap")));
+        let oidc = self.has(Provider::Oidc).then(|| self.oidc.validate(domain).map_err(invalid("authentication.oidc")));
+        let jwt = self.has(Provider::Jwt).then(|| self.jwt.validate().map_err(invalid("authentication.jwt")));
+        [ldap, oidc, jwt].into_iter().flatten().collect()
     }
 }

@@ -4,11 +4,13 @@ use std::path::{Path, PathBuf};
 
 use serde::Deserialize;
 use serde_json::Map;
+use vesta_notice::{Notice, notice};
 use vesta_router::router::SHARDS_MAX;
 
 use super::Settings;
-use super::document::{SchemaNode, schema};
+use super::document::SchemaNode;
 use super::normalize::normalize;
+use super::runtime::{ExplicitKeys, root_schema};
 use super::{renamed, variables};
 
 /// An error in loading or validating the configuration.
@@ -58,6 +60,36 @@ pub enum ConfigError {
         /// The problem and its remedy.
         reason: String,
     },
+    /// As [`ConfigError::Invalid`], for a key that can change at run time, so that the console translates the reason.
+    #[error("{key}: {reason}")]
+    Coded {
+        /// The configuration key.
+        key: &'static str,
+        /// The problem and its remedy.
+        reason: Notice,
+    },
+}
+
+/// An error about one key has the arguments `key` and `reason`. Its field is that key, unless the reason names one.
+impl From<ConfigError> for Notice {
+    fn from(error: ConfigError) -> Self {
+        let english = error.to_string();
+        let (key, reason) = match error {
+            ConfigError::Invalid { key, reason } => (key, reason.into()),
+            ConfigError::Coded { key, reason } => (key, reason),
+            _ => return invalid_configuration(english),
+        };
+        let whole = match reason.code() {
+            Some(_) => reason.clone().reworded(|_| english),
+            None => invalid_configuration(english),
+        };
+        whole.at(reason.field().unwrap_or(key)).with("key", key).with("reason", reason)
+    }
+}
+
+/// The notice for a cause that has no code of its own, such as the parser's.
+pub(crate) fn invalid_configuration(rest: String) -> Notice {
+    notice!("configuration-invalid", "{rest}", rest)
 }
 
 fn suggestion_suffix(nearest: &Option<String>) -> String {
@@ -94,8 +126,7 @@ pub(super) fn load_table(
     origin: String,
     environment: impl IntoIterator<Item = (String, String)>,
 ) -> Result<Settings, ConfigError> {
-    let schema = schema();
-    let root = SchemaNode { root: &schema, schema: &schema };
+    let root = root_schema();
     renamed::rename_keys(&mut table).map_err(|reason| ConfigError::Value { origin: origin.clone(), reason })?;
     #[cfg(not(feature = "bridges"))]
     super::bridges::remove_empty_table(&mut table)?;
@@ -108,7 +139,7 @@ pub(super) fn load_table(
         let origin = if file_only.is_ok() { "the environment".into() } else { origin.clone() };
         ConfigError::Value { origin, reason: error.to_string() }
     })?;
-    validate(Settings { explicit: super::runtime::ExplicitKeys(table), ..settings })
+    validate(Settings { explicit: ExplicitKeys(table), ..settings })
 }
 
 fn syntax_error(path: &Path, text: &str, error: &toml::de::Error) -> ConfigError {
@@ -120,21 +151,19 @@ fn syntax_error(path: &Path, text: &str, error: &toml::de::Error) -> ConfigError
 /// Finds the first key that the schema does not know.
 fn check_keys(table: &toml::Table, node: SchemaNode, path: &str, origin: &str) -> Result<(), ConfigError> {
     for (name, value) in table {
-        let key_path = if path.is_empty() { name.clone() } else { format!("{path}.{name}") };
+        let path_of = |name: String| if path.is_empty() { name } else { format!("{path}.{name}") };
+        let key_path = path_of(name.clone());
         let Some(field) = node.field(name) else {
             let known = node.properties().into_iter().flat_map(Map::keys);
-            let sibling = |name: String| if path.is_empty() { name } else { format!("{path}.{name}") };
-            let nearest = closest_name(name, known.map(String::as_str)).map(sibling);
+            let nearest = closest_name(name, known.map(String::as_str)).map(path_of);
             // The key may be in the wrong table, so search all tables.
-            let nearest =
-                nearest.or_else(|| nearest_path(name, &key_paths(SchemaNode { root: node.root, schema: node.root })));
+            let nearest = nearest.or_else(|| nearest_path(name, &key_paths(root_schema())));
             return Err(ConfigError::UnknownKey { origin: origin.into(), key: key_path, nearest });
         };
         match value {
             // A host's module overrides use the schema of the top-level `modules` table.
             toml::Value::Table(table) if key_path == "hosts.modules" => {
-                let root = SchemaNode { root: node.root, schema: node.root };
-                check_keys(table, root.field("modules").unwrap_or(root), &key_path, origin)?;
+                check_keys(table, root_schema().field("modules").unwrap_or(field), &key_path, origin)?;
             }
             toml::Value::Table(table) if field.properties().is_some() => check_keys(table, field, &key_path, origin)?,
             toml::Value::Array(values) => {
@@ -151,20 +180,15 @@ fn check_keys(table: &toml::Table, node: SchemaNode, path: &str, origin: &str) -
 }
 
 /// The paths of all keys that are not inside arrays.
-pub(super) fn key_paths(root: SchemaNode) -> Vec<Vec<String>> {
-    fn collect_paths(node: SchemaNode, path: &mut Vec<String>, out: &mut Vec<Vec<String>>) {
-        for name in node.properties().into_iter().flat_map(Map::keys) {
-            path.push(name.clone());
-            match node.field(name).filter(|field| field.properties().is_some()) {
-                Some(field) => collect_paths(field, path, out),
-                None => out.push(path.clone()),
-            }
-            path.pop();
+pub(super) fn key_paths(table: SchemaNode) -> Vec<Vec<String>> {
+    let mut paths = Vec::new();
+    for name in table.properties().into_iter().flat_map(Map::keys) {
+        match table.field(name).filter(|field| field.properties().is_some()) {
+            Some(field) => paths.extend(key_paths(field).into_iter().map(|path| [vec![name.clone()], path].concat())),
+            None => paths.push(vec![name.clone()]),
         }
     }
-    let mut out = Vec::new();
-    collect_paths(root, &mut Vec::new(), &mut out);
-    out
+    paths
 }
 
 fn nearest_path(name: &str, keys: &[Vec<String>]) -> Option<String> {
@@ -190,6 +214,13 @@ fn edit_distance(a: &str, b: &str) -> usize {
         }
     }
     row[b.len()]
+}
+
+/// Normalizes the `domain` that a key's `value` names.
+pub(super) fn prepare_domain(key: &'static str, value: &str, domain: &str) -> Result<String, ConfigError> {
+    let reason = |cause| notice!("setting-not-domain", "{value:?} is not a domain: {cause}", value);
+    let prepared = vesta_xmpp::jid::prepare_domain(domain);
+    prepared.map(Into::into).map_err(|cause| ConfigError::Coded { key, reason: reason(cause) })
 }
 
 /// Checks the constraints that the types cannot express.
@@ -218,11 +249,7 @@ pub(super) fn validate(mut settings: Settings) -> Result<Settings, ConfigError> 
     }
     let mut seen = std::collections::BTreeSet::new();
     for host in &mut settings.hosts {
-        let prepared = vesta_xmpp::jid::prepare_domain(&host.domain).map(std::borrow::Cow::into_owned);
-        host.domain = match prepared {
-            Ok(domain) => domain,
-            Err(error) => return invalid("hosts.domain", format!("{:?} is not a domain: {error}", host.domain)),
-        };
+        host.domain = prepare_domain("hosts.domain", &host.domain, &host.domain)?;
         if !seen.insert(host.domain.clone()) {
             return invalid("hosts.domain", format!("{} is listed twice", host.domain));
         }
@@ -244,7 +271,7 @@ pub(super) fn validate(mut settings: Settings) -> Result<Settings, ConfigError> 
     #[cfg(feature = "bridges")]
     super::bridges::declare_local_bridges(&mut settings);
     super::peers::validate(&mut settings)?;
-    settings.plugins.validate().map_err(|reason| ConfigError::Invalid { key: "plugins", reason })?;
+    settings.plugins.validate().map_err(|reason| ConfigError::Coded { key: "plugins", reason })?;
     super::extensions::validate_config(&settings)?;
     let is_account = |text: &String| vesta_xmpp::BareJid::parse(text).is_ok_and(|jid| jid.local().is_some());
     if let Some(wrong) = settings.administration.admins.iter().find(|text| !is_account(text)) {

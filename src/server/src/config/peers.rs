@@ -158,10 +158,7 @@ pub fn parse_route(text: &str) -> Result<Route, ConfigError> {
 }
 
 fn normalize_domain(key: &'static str, domain: &str) -> Result<String, ConfigError> {
-    let prepared = vesta_xmpp::jid::prepare_domain(domain.trim().trim_start_matches("*."));
-    prepared
-        .map(Into::into)
-        .map_err(|error| ConfigError::Invalid { key, reason: format!("{domain:?} is not a domain: {error}") })
+    super::load::prepare_domain(key, domain, domain.trim().trim_start_matches("*."))
 }
 
 /// Validates `[federation]` and `[components]`, normalizes their domains, and assigns each component to a virtual host.

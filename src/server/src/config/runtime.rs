@@ -7,12 +7,13 @@ use tracing_subscriber::EnvFilter;
 use vesta_admin::registry::text_of;
 use vesta_admin::setting_details::{is_url_key, redact_url};
 use vesta_admin::settings::{Entry, HOST_KEY, PLUGIN_LIST_KEYS, SECRET_KEYS, Setting, Source};
+use vesta_notice::Notice;
 
-use super::Settings;
 use super::authentication::Authentication;
 use super::document::{SchemaNode, schema};
-use super::load::{host_modules_config, key_paths, validate};
+use super::load::{host_modules_config, invalid_configuration, key_paths, validate};
 use super::normalize::normalize;
+use super::{ConfigError, Settings};
 
 /// The keys that can change at run time, but only globally and not per domain.
 const GLOBAL_KEYS: [&str; 8] = [
@@ -131,7 +132,7 @@ pub(super) fn host_table<'a>(file: &'a Settings, domain: &str) -> Option<&'a Tab
 ///
 /// # Errors
 /// The result is invalid.
-pub fn effective_settings(file: &Settings, entries: &[Entry]) -> Result<Settings, String> {
+pub fn effective_settings(file: &Settings, entries: &[Entry]) -> Result<Settings, Notice> {
     let added_hosts =
         entries.iter().filter(|it| it.key == HOST_KEY && file.hosts.iter().all(|host| host.domain != it.scope));
     let changes =
@@ -151,21 +152,18 @@ pub fn effective_settings(file: &Settings, entries: &[Entry]) -> Result<Settings
         Value::Table(table)
     };
     let mut table = file.explicit.0.clone();
-    table.insert(
-        "hosts".into(),
-        Value::Array(
-            file.hosts.iter().map(|host| &host.domain).chain(added_hosts.map(|it| &it.scope)).map(host).collect(),
-        ),
-    );
+    let domains = file.hosts.iter().map(|host| &host.domain).chain(added_hosts.map(|it| &it.scope));
+    table.insert("hosts".into(), Value::Array(domains.map(host).collect()));
     changes("").iter().for_each(|entry| set_if_missing(&mut table, &entry.key, &entry.value));
     for entry in entries.iter().filter(|it| PLUGIN_LIST_KEYS.contains(&it.key.as_str())) {
-        append_plugin(&mut table, entry)?;
+        append_plugin(&mut table, entry).map_err(invalid_configuration)?;
     }
     normalize(&mut table, root_schema());
-    let settings: Settings =
-        Value::Table(table).try_into().map_err(|error: toml::de::Error| error.to_string().trim().replace('\n', " "))?;
-    EnvFilter::builder().parse(&settings.telemetry.log).map_err(|error| format!("telemetry.log: {error}"))?;
-    validate(Settings { explicit: file.explicit.clone(), ..settings }).map_err(|error| error.to_string())
+    let parsed = Value::Table(table).try_into::<Settings>();
+    let settings = parsed.map_err(|error| invalid_configuration(error.to_string().trim().replace('\n', " ")))?;
+    let filter = EnvFilter::builder().parse(&settings.telemetry.log);
+    filter.map_err(|error| ConfigError::Invalid { key: "telemetry.log", reason: error.to_string() })?;
+    Ok(validate(Settings { explicit: file.explicit.clone(), ..settings })?)
 }
 
 /// Lists the run-time settings of one domain, or the global ones. `effective` is the [`effective_settings`] of `file` and `entries`.
@@ -177,16 +175,14 @@ pub fn list_settings(
     effective: &Settings,
     entries: &[Entry],
     domain: Option<&str>,
-) -> Result<Vec<Setting>, String> {
+) -> Result<Vec<Setting>, ConfigError> {
     let mut values = serde_json::json!({
         "modules": effective.modules, "limits": effective.limits, "authentication": effective.authentication,
         "federation": effective.federation, "telemetry": { "log": effective.telemetry.log },
     });
     if let Some(host) = effective.hosts.iter().find(|host| Some(host.domain.as_str()) == domain) {
-        values["authentication"] =
-            serde_json::json!(Authentication::for_host(effective, host).map_err(|error| error.to_string())?);
-        values["modules"] =
-            serde_json::json!(host_modules_config(&effective.modules, host).map_err(|error| error.to_string())?);
+        values["authentication"] = serde_json::json!(Authentication::for_host(effective, host)?);
+        values["modules"] = serde_json::json!(host_modules_config(&effective.modules, host)?);
     }
     let value = |key: &str| match key.split('.').fold(&values, |value, name| &value[name]) {
         serde_json::Value::String(_) if SECRET_KEYS.contains(&key) => "(hidden)".into(),
@@ -280,12 +276,9 @@ mod tests {
     #[test]
     fn wrong_values_are_refused_and_secrets_are_not_listed() {
         let error = effective_settings(&Settings::default(), &[entry("", "limits.roster_items", "many")]).unwrap_err();
-        assert!(error.contains("limits.roster_items"), "{error}");
+        assert!(error.english().contains("limits.roster_items"), "{error}");
         assert!(RUNTIME_KEYS.iter().all(|(key, _)| !key.contains("secret") || SECRET_KEYS.contains(&key.as_str())));
-        let (file, rows) = (
-            Settings::default(),
-            SECRET_KEYS.map(|key| Entry { scope: String::new(), key: key.into(), value: "hush".into(), changed_at: 0 }),
-        );
+        let (file, rows) = (Settings::default(), SECRET_KEYS.map(|key| entry("", key, "hush")));
         let listed = list_settings(&file, &effective_settings(&file, &rows).unwrap(), &rows, None).unwrap();
         assert!(!format!("{listed:?}").contains("hush"));
     }

@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use vesta_connection_manager::ExternalAccount;
+use vesta_notice::notice;
 use vesta_storage::secrets::KEY_FILE_NAME;
 
 use super::headers::Headers;
@@ -141,17 +142,13 @@ pub fn otlp_headers(settings: &Settings) -> Result<Headers, ConfigError> {
 pub fn load_module_secrets(modules: &mut vesta_modules::Config) -> Result<(), ConfigError> {
     const KEY: &str = "modules.external_services.secret_file";
     let turn = &mut modules.external_services;
-    if let Some(secret) = read_secret_file(
-        KEY,
-        Some(Path::new(&turn.secret_file)).filter(|_| turn.needs_secret() && !turn.secret_file.is_empty()),
-    )? {
+    let file = Some(Path::new(&turn.secret_file)).filter(|_| turn.needs_secret() && !turn.secret_file.is_empty());
+    if let Some(secret) = read_secret_file(KEY, file)? {
         turn.secret = secret;
     }
     if turn.needs_secret() && turn.secret.is_empty() {
-        return Err(ConfigError::Invalid {
-            key: KEY,
-            reason: "a TURN server needs its shared secret: set this key, or `secret`".into(),
-        });
+        let reason = notice!("turn-secret-missing", "a TURN server needs its shared secret: set this key, or `secret`");
+        return Err(ConfigError::Coded { key: KEY, reason });
     }
     Ok(())
 }

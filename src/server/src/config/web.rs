@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use url::Url;
+use vesta_notice::notice;
 
 use super::quantity::Period;
 use super::{ConfigError, Settings, address};
@@ -148,9 +149,9 @@ impl Default for Acme {
 /// `text` is not such a URL. The error names `key`.
 pub fn parse_base_url(key: &'static str, text: &str) -> Result<Url, ConfigError> {
     let is_base = |url: &Url| matches!(url.scheme(), "http" | "https") && url.query().or(url.fragment()).is_none();
-    Url::parse(text.trim()).ok().filter(is_base).ok_or_else(|| ConfigError::Invalid {
+    Url::parse(text.trim()).ok().filter(is_base).ok_or_else(|| ConfigError::Coded {
         key,
-        reason: format!("{text:?} is not a URL such as \"https://chat.example.com\""),
+        reason: notice!("setting-not-url", "{text:?} is not a URL such as \"https://chat.example.com\""),
     })
 }
 

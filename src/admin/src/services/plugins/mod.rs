@@ -77,7 +77,7 @@ fn update_streams(admin: &Admin, config: &Config, streams: &mut PluginStreams) {
         }
         match Client::new(plugin, config.ca_file.as_deref(), admin.plugin_hub.clone()) {
             Ok(client) => drop(streams.push_mut((plugin.clone(), JoinSet::new())).1.spawn(client.maintain_stream())),
-            Err(error) => tracing::error!(error, "cannot attach a plug-in; correct its entry"),
+            Err(error) => tracing::error!(error = error.english(), "cannot attach a plug-in; correct its entry"),
         }
     }
 }

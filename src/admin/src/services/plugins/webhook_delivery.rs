@@ -33,7 +33,7 @@ struct Outcome {
 
 struct Receiver {
     webhook: String,
-    sender: Result<Sender, String>,
+    sender: Result<Sender, vesta_notice::Notice>,
 }
 
 struct QueueReader {
@@ -132,7 +132,7 @@ async fn attempt(
     let Receiver { webhook, sender } = &*receiver;
     let sent = match (sender, super::webhook_withdrawal::current_body(&admin, body, created_at).await) {
         (Ok(sender), Ok(body)) => sender.send(&id, &body, now()).await,
-        (Err(error), _) => Err(error.clone()),
+        (Err(error), _) => Err(error.to_string()),
         (_, Err(error)) => Err(error.to_string()),
     };
     let retry_delay = RETRY_DELAYS_SECONDS.get(attempts.saturating_sub(1) as usize).copied();

@@ -64,8 +64,8 @@ impl Database {
             store.ping().await?;
             Ok::<_, ComposeError>(Entry::read_all(store).await?)
         })?;
-        database.settings =
-            crate::config::runtime::effective_settings(&database.settings, &entries).map_err(Failure::Usage)?;
+        database.settings = crate::config::runtime::effective_settings(&database.settings, &entries)
+            .map_err(|cause| Failure::Usage(cause.into()))?;
         Ok(database)
     }
 

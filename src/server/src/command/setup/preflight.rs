@@ -135,7 +135,7 @@ impl PreflightArguments {
         let absent = Vec::from_iter(self.inputs.iter().filter(|input| input.skipped || input.missing().is_some()));
         let errors = match load(Some(&self.config), environment()) {
             Ok(settings) => self.role.start_errors(&settings),
-            Err(error @ ConfigError::Invalid { .. }) => vec![error.into()],
+            Err(error @ (ConfigError::Invalid { .. } | ConfigError::Coded { .. })) => vec![error.into()],
             Err(error) => return BTreeSet::from([error.to_string()]),
         };
         let is_explained = |error: &String| absent.iter().any(|input| input.sets_keys || input.is_named_in(error));

@@ -5,6 +5,7 @@ use std::ops::RangeInclusive;
 
 use tracing::level_filters::LevelFilter;
 use vesta_admin::settings::Setting;
+use vesta_notice::{Notice, notice};
 
 const RANGES: [(&str, RangeInclusive<i128>); 10] = [
     ("authentication.password_length_min", 0..=1_024),
@@ -31,10 +32,11 @@ pub(crate) fn warn_of_bad_values(settings: &[Setting]) {
 }
 
 /// Checks a value in its stored form. The configuration's parser reports a wrong type.
-pub(crate) fn check_value(key: &str, text: &str) -> Result<(), String> {
+pub(crate) fn check_value(key: &str, text: &str) -> Result<(), Notice> {
     match (RANGES.iter().find(|(name, _)| *name == key), text.trim().parse::<i128>()) {
         (Some((_, range)), Ok(number)) if !range.contains(&number) => {
-            Err(format!("the value must be between {} and {}", range.start(), range.end()))
+            let (min, max) = (range.start(), range.end());
+            Err(notice!("setting-out-of-range", "the value must be between {min} and {max}", min, max))
         }
         _ if key == "telemetry.log" => check_log_level(text),
         _ => Ok(()),
@@ -42,11 +44,9 @@ pub(crate) fn check_value(key: &str, text: &str) -> Result<(), String> {
 }
 
 /// The filter reads a mistyped level, such as "warning", as a module's name, and then drops the lines of all other modules.
-fn check_log_level(directives: &str) -> Result<(), String> {
+fn check_log_level(directives: &str) -> Result<(), Notice> {
     let mut words = directives.split(',').map(str::trim).filter(|it| !it.is_empty() && !it.contains('='));
     let has_level = words.clone().any(|it| it.parse::<LevelFilter>().is_ok());
-    match words.find(|it| !has_level && !it.starts_with("vesta")) {
-        Some(word) => Err(format!("{word:?} is not a log level; use error, warn, info, debug or trace")),
-        None => Ok(()),
-    }
+    let Some(value) = words.find(|it| !has_level && !it.starts_with("vesta")) else { return Ok(()) };
+    Err(notice!("setting-not-log-level", "{value:?} is not a log level; use error, warn, info, debug or trace", value))
 }

@@ -6,6 +6,8 @@ use std::sync::LazyLock;
 use serde_json::Value;
 use vesta_admin::registry::text_of;
 use vesta_admin::setting_details::{HIDDEN, ValueKind, is_secret_key, is_url_key, redact_url};
+use vesta_admin::settings::Entry;
+use vesta_notice::{Notice, notice};
 
 use super::topics::Place;
 use crate::config::Settings;
@@ -14,9 +16,6 @@ use crate::config::load::key_paths;
 use crate::config::normalize::normalize;
 use crate::config::quantity::{Period, Size};
 use crate::config::runtime::{is_runtime_key, root_schema, set_if_missing};
-
-const NOT_A_NUMBER: &str = "the value must be a whole number, 0 or more";
-const TOO_LARGE: &str = "the value is too large for this setting";
 
 /// The built-in keys, in the order of the schema.
 pub(super) static KEYS: LazyLock<Vec<Key>> = LazyLock::new(|| {
@@ -105,15 +104,36 @@ impl Key {
         table
     }
 
-    fn stored_integer(&self, text: &str) -> Result<String, String> {
+    fn parse_error(&self, stored: &str) -> Option<toml::de::Error> {
+        toml::Value::Table(self.table_with(stored)).try_into::<Settings>().err()
+    }
+
+    /// Gives a parser's text the code for this key's type.
+    fn type_error(&self, value: &str, cause: &str) -> Notice {
+        let wrong_item = || value.split(',').find(|item| self.parse_error(item).is_some()).unwrap_or(value);
+        // A size that parses with zeros for its digits has overflowed.
+        let has_overflowed = || Size::try_from(value.replace(|it: char| it.is_ascii_digit(), "0")).is_ok();
+        let lists_turn_uris = self.name == "modules.external_services.services";
+        match self.kind {
+            ValueKind::Size if has_overflowed() => notice!("setting-size-too-large", "{cause}", value),
+            ValueKind::Size => notice!("setting-not-size", "{cause}", value),
+            ValueKind::Duration => notice!("setting-not-duration", "{cause}", value),
+            ValueKind::Accounts => notice!("setting-not-account", "{cause}", value = wrong_item()),
+            _ if lists_turn_uris => notice!("setting-not-turn-uri", "{cause}", value = wrong_item()),
+            _ => cause.into(),
+        }
+    }
+
+    fn stored_integer(&self, text: &str) -> Result<String, Notice> {
+        let wrong_type = |cause: String| self.type_error(text, &cause);
         let number = match (text.parse::<u128>(), self.kind) {
             (Ok(number), _) => number,
-            (_, ValueKind::Size) => Size::try_from(text.to_owned())?.0.into(),
-            (_, ValueKind::Duration) => match Period::try_from(text.to_owned())?.0 {
+            (_, ValueKind::Size) => Size::try_from(text.to_owned()).map_err(wrong_type)?.0.into(),
+            (_, ValueKind::Duration) => match Period::try_from(text.to_owned()).map_err(wrong_type)?.0 {
                 period if period.subsec_nanos() == 0 => period.as_secs().into(),
-                _ => return Err("the value must be a whole number of seconds".into()),
+                _ => return Err(notice!("setting-not-seconds", "the value must be a whole number of seconds")),
             },
-            _ => return Err(NOT_A_NUMBER.into()),
+            _ => return Err(notice!("setting-not-number", "the value must be a whole number, 0 or more")),
         };
         let maximum = match self.schema.schema["format"].as_str() {
             Some("uint16") => u64::from(u16::MAX),
@@ -122,7 +142,8 @@ impl Key {
             _ if self.kind == ValueKind::Duration => i64::MAX.unsigned_abs() / 1000,
             _ => i64::MAX.unsigned_abs(),
         };
-        if number > u128::from(maximum) { Err(TOO_LARGE.into()) } else { Ok(number.to_string()) }
+        let too_large = || notice!("setting-too-large", "the value is too large for this setting");
+        if number > u128::from(maximum) { Err(too_large()) } else { Ok(number.to_string()) }
     }
 
     fn stored_list(&self, text: &str) -> String {
@@ -146,7 +167,7 @@ fn item_text(item: &Value) -> String {
 }
 
 /// Checks a value's type, and converts it to the text that nodes of all releases read.
-pub(crate) fn stored_form(key: &str, text: &str) -> Result<String, String> {
+pub(crate) fn stored_form(key: &str, text: &str) -> Result<String, Notice> {
     let key = KEYS.iter().find(|it| it.name == key).ok_or_else(|| format!("there is no key {key:?}"))?;
     let stored = match key.kind {
         ValueKind::Secret | ValueKind::Prose => text.to_owned(),
@@ -154,8 +175,16 @@ pub(crate) fn stored_form(key: &str, text: &str) -> Result<String, String> {
         _ if key.schema.has_type("array") => key.stored_list(text),
         _ => text.trim().to_owned(),
     };
-    let parsed: Result<Settings, toml::de::Error> = toml::Value::Table(key.table_with(&stored)).try_into();
-    parsed.map(|_| stored).map_err(|error| error.message().to_owned())
+    key.parse_error(&stored).map(|error| key.type_error(&stored, error.message())).map_or(Ok(stored), Err)
+}
+
+/// Gives the parser's `error`, which has no field, a code and a field if one of the `entries` does not fit its key's integer type.
+pub(crate) fn with_integer_code(error: Notice, entries: &[Entry]) -> Notice {
+    let is_wrong = |key: &&Key| entries.iter().any(|it| it.key == key.name && key.parse_error(&it.value).is_some());
+    match KEYS.iter().filter(|key| error.field().is_none() && key.schema.has_type("integer")).find(is_wrong) {
+        Some(key) => notice!("setting-not-integer", "{error}", key = key.name).at(&key.name),
+        None => error,
+    }
 }
 
 #[cfg(test)]
@@ -175,6 +204,18 @@ mod tests {
                 && page.contains(&format!("settings-section-{} = ", key.place.section))
         };
         assert_eq!(Vec::from_iter(KEYS.iter().filter(|key| !is_complete(key)).map(|key| key.name.as_str())), [""; 0]);
+    }
+
+    #[test]
+    fn parser_errors_get_the_code_of_the_keys_type() {
+        for (key, text, code, value) in [
+            ("modules.vcard.bytes_max", "big", "setting-not-size", "big"),
+            ("modules.vcard.bytes_max", "99999999999 GiB", "setting-size-too-large", "99999999999 GiB"),
+            ("modules.muc.creators", "ann@localhost, bob", "setting-not-account", "bob"),
+        ] {
+            let error = stored_form(key, text).unwrap_err();
+            assert_eq!((error.code(), error.argument("value")), (Some(code), Some(value)));
+        }
     }
 
     #[test]

@@ -14,4 +14,4 @@ mod topics;
 
 pub(crate) use bounds::{check_value, warn_of_bad_values};
 pub(crate) use details::details;
-pub(crate) use keys::stored_form;
+pub(crate) use keys::{stored_form, with_integer_code};
