@@ -17,41 +17,16 @@ use crate::types::{Domain, Done, Listing, Page, Paging, Prose, Saved, matches};
 
 pub(crate) fn register(registry: &mut Registry) {
     registry.define("domain.list", "GET /domains", Viewer, "Domains. Lists the hosted domains.", list_hosts);
-    registry.define(
-        "domain.add",
-        "POST /domains",
-        Administrator,
-        "Add domain. All nodes serve it within seconds, with a certificate from a local CA or by ACME.",
-        add_host,
-    );
-    registry.define(
-        "domain.get",
-        "GET /domains/{name}",
-        Viewer,
-        "Domain. Shows one hosted domain and where it is configured.",
-        get_host,
-    );
-    registry.define(
-        "domain.remove",
-        "DELETE /domains/{name}",
-        Administrator,
-        "Remove domain. It must have no accounts and no rooms.",
-        remove_host,
-    );
-    registry.define(
-        "setting.list",
-        "GET /settings",
-        Viewer,
-        "Settings. A key in the configuration file takes precedence.",
-        list_settings,
-    );
-    registry.define(
-        "setting.set",
-        "PUT /settings/{key}",
-        Administrator,
-        "Change. The new value reaches all nodes within seconds.",
-        set_setting,
-    );
+    let text = "Add domain. All nodes serve it within seconds, with a certificate from a local CA or by ACME.";
+    registry.define("domain.add", "POST /domains", Administrator, text, add_host);
+    let text = "Domain. Shows one hosted domain and where it is configured.";
+    registry.define("domain.get", "GET /domains/{name}", Viewer, text, get_host);
+    let text = "Remove domain. It must have no accounts and no rooms.";
+    registry.define("domain.remove", "DELETE /domains/{name}", Administrator, text, remove_host);
+    let text = "Settings. A key in the configuration file takes precedence.";
+    registry.define("setting.list", "GET /settings", Viewer, text, list_settings);
+    let text = "Change. The new value reaches all nodes within seconds.";
+    registry.define("setting.set", "PUT /settings/{key}", Administrator, text, set_setting);
     registry
         .define(
             "setting.reset",

@@ -25,13 +25,8 @@ pub(crate) fn register(registry: &mut Registry) {
         .describe_group("Manage the values that scripts store for a domain");
     let text = "Set property. It has no effect. Of a secret, only the key is stored.";
     registry.define("property.set", "PUT /domains/{domain}/properties/{key}", Administrator, text, set);
-    registry.define(
-        "property.remove",
-        "DELETE /domains/{domain}/properties/{key}",
-        Administrator,
-        "Remove property",
-        remove,
-    );
+    let text = "Remove property";
+    registry.define("property.remove", "DELETE /domains/{domain}/properties/{key}", Administrator, text, remove);
 }
 
 /// The key of a room service's description. A description is never a secret, and viewers may read it.

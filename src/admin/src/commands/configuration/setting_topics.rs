@@ -27,13 +27,8 @@ pub(crate) fn register(registry: &mut Registry) {
         "Configuration. Lists every key with its type, value and default, including those that only the file can set.",
         describe,
     ).describe_group("Manage settings at run time");
-    registry.define(
-        "setting.update",
-        "PATCH /settings",
-        Administrator,
-        "Change settings. Checks the new values together, and stores all of them or none.",
-        update,
-    );
+    let text = "Change settings. Checks the new values together, and stores all of them or none.";
+    registry.define("setting.update", "PATCH /settings", Administrator, text, update);
 }
 
 #[derive(Deserialize, JsonSchema)]

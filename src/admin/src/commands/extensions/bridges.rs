@@ -25,20 +25,10 @@ pub(crate) fn register(registry: &mut Registry) {
             list_bridges,
         )
         .describe_group("Inspect the bridges to other networks");
-    registry.define(
-        "bridge.links",
-        "GET /bridges/links",
-        Viewer,
-        "Links. Lists each bridge's links and routes, with their status and last error.",
-        list_links,
-    );
-    registry.define(
-        "bridge.drops",
-        "GET /bridges/drops",
-        Viewer,
-        "Dropped messages. Counts the messages that bridges have dropped, by link and reason.",
-        list_drops,
-    );
+    let text = "Links. Lists each bridge's links and routes, with their status and last error.";
+    registry.define("bridge.links", "GET /bridges/links", Viewer, text, list_links);
+    let text = "Dropped messages. Counts the messages that bridges have dropped, by link and reason.";
+    registry.define("bridge.drops", "GET /bridges/drops", Viewer, text, list_drops);
 }
 
 #[derive(Serialize, JsonSchema)]

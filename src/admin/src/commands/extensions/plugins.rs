@@ -38,13 +38,8 @@ pub(super) fn register(registry: &mut Registry) {
         "Disable. Turns the plug-in off and keeps its settings.",
         set_enabled::<PluginList, false>,
     );
-    registry.define(
-        "plugin.remove",
-        "DELETE /plugins/{name}",
-        Administrator,
-        "Remove. Deletes the plug-in's registration.",
-        remove::<PluginList>,
-    );
+    let text = "Remove. Deletes the plug-in's registration.";
+    registry.define("plugin.remove", "DELETE /plugins/{name}", Administrator, text, remove::<PluginList>);
 }
 
 struct PluginList;

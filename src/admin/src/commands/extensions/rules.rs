@@ -25,35 +25,15 @@ pub(super) fn register(registry: &mut Registry) {
         "Rule. Shows one rule's conditions and action.",
         |call: Call, Named { name }| async move { find_rule(&call, &name) },
     );
-    registry.define(
-        "rule.update",
-        "PATCH /rules/{name}",
-        Administrator,
-        "Edit rule. Omitted fields keep their values.",
-        update_rule,
-    );
+    let text = "Edit rule. Omitted fields keep their values.";
+    registry.define("rule.update", "PATCH /rules/{name}", Administrator, text, update_rule);
     registry.define("rule.set", "PUT /rules/{name}", Administrator, "Edit. Replaces all fields.", replace_rule);
-    registry.define(
-        "rule.enable",
-        "POST /rules/{name}/enable",
-        Administrator,
-        "Enable. Turns the rule on.",
-        set_enabled::<RuleList, true>,
-    );
-    registry.define(
-        "rule.disable",
-        "POST /rules/{name}/disable",
-        Administrator,
-        "Disable. Turns the rule off and keeps its settings.",
-        set_enabled::<RuleList, false>,
-    );
-    registry.define(
-        "rule.remove",
-        "DELETE /rules/{name}",
-        Administrator,
-        "Remove. Deletes the rule.",
-        remove::<RuleList>,
-    );
+    let text = "Enable. Turns the rule on.";
+    registry.define("rule.enable", "POST /rules/{name}/enable", Administrator, text, set_enabled::<RuleList, true>);
+    let text = "Disable. Turns the rule off and keeps its settings.";
+    registry.define("rule.disable", "POST /rules/{name}/disable", Administrator, text, set_enabled::<RuleList, false>);
+    let text = "Remove. Deletes the rule.";
+    registry.define("rule.remove", "DELETE /rules/{name}", Administrator, text, remove::<RuleList>);
 }
 
 struct RuleList;

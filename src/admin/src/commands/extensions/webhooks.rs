@@ -27,33 +27,18 @@ pub(super) fn register(registry: &mut Registry) {
             list,
         )
         .describe_group("Manage webhooks and their deliveries");
-    registry.define(
-        "webhook.add",
-        "POST /webhooks",
-        Administrator,
-        "Add webhook. A generated secret is shown only once.",
-        create,
-    );
-    registry.define(
-        "webhook.get",
-        "GET /webhooks/{name}",
-        Administrator,
-        "Webhook. Shows one webhook's settings.",
-        get,
-    );
+    let text = "Add webhook. A generated secret is shown only once.";
+    registry.define("webhook.add", "POST /webhooks", Administrator, text, create);
+    let text = "Webhook. Shows one webhook's settings.";
+    registry.define("webhook.get", "GET /webhooks/{name}", Administrator, text, get);
     let text = "Edit webhook. Omitted fields keep their values.";
     registry.define("webhook.update", "PATCH /webhooks/{name}", Administrator, text, update_webhook);
     let text = "Edit. Replaces all fields, but keeps the secret unless a new one is given.";
     registry.define("webhook.set", "PUT /webhooks/{name}", Administrator, text, |call, form: Form| {
         replace::<WebhookList>(call, form)
     });
-    registry.define(
-        "webhook.test",
-        "POST /webhooks/{name}/tests",
-        Administrator,
-        "Test. Sends an event of the type test.",
-        test_webhook,
-    );
+    let text = "Test. Sends an event of the type test.";
+    registry.define("webhook.test", "POST /webhooks/{name}/tests", Administrator, text, test_webhook);
     registry.define(
         "webhook.enable",
         "POST /webhooks/{name}/enable",
@@ -68,27 +53,12 @@ pub(super) fn register(registry: &mut Registry) {
         "Disable. Turns the webhook off and keeps its settings.",
         set_enabled::<WebhookList, false>,
     );
-    registry.define(
-        "webhook.remove",
-        "DELETE /webhooks/{name}",
-        Administrator,
-        "Remove. Its queue is deleted.",
-        delete,
-    );
-    registry.define(
-        "webhook.deliveries",
-        "GET /webhooks/{name}/deliveries",
-        Administrator,
-        "Deliveries. Lists the webhook's deliveries and their status.",
-        list_deliveries,
-    );
-    registry.define(
-        "webhook.retry",
-        "POST /webhooks/{name}/retries",
-        Administrator,
-        "Retry now. Sends all pending and failed events again.",
-        retry_deliveries,
-    );
+    let text = "Remove. Its queue is deleted.";
+    registry.define("webhook.remove", "DELETE /webhooks/{name}", Administrator, text, delete);
+    let text = "Deliveries. Lists the webhook's deliveries and their status.";
+    registry.define("webhook.deliveries", "GET /webhooks/{name}/deliveries", Administrator, text, list_deliveries);
+    let text = "Retry now. Sends all pending and failed events again.";
+    registry.define("webhook.retry", "POST /webhooks/{name}/retries", Administrator, text, retry_deliveries);
 }
 
 /// `webhook.add` returns this in place of a secret that the caller supplied. An update that sends it back keeps the secret.

@@ -28,20 +28,10 @@ pub(crate) fn register(registry: &mut Registry) {
             show_provider::<JwtForm>(call, domain, PROVIDER_NAME)
         })
         .describe_group("Set up, test and revoke your app's login tokens");
-    registry.define(
-        "jwt.configure",
-        "PATCH /domains/{domain}/jwt",
-        Administrator,
-        "Edit app tokens. Omitted fields keep their values.",
-        configure,
-    );
-    registry.define(
-        "jwt.test",
-        "POST /domains/{domain}/jwt/tests",
-        Administrator,
-        "Test a token. Loads the keys, and says why a token is refused.",
-        test,
-    );
+    let text = "Edit app tokens. Omitted fields keep their values.";
+    registry.define("jwt.configure", "PATCH /domains/{domain}/jwt", Administrator, text, configure);
+    let text = "Test a token. Loads the keys, and says why a token is refused.";
+    registry.define("jwt.test", "POST /domains/{domain}/jwt/tests", Administrator, text, test);
     registry
         .define(
             "jwt.add-user",

@@ -24,34 +24,14 @@ pub(crate) fn register(registry: &mut Registry) {
             |call, domain| show_provider::<LdapForm>(call, domain, ldap::PROVIDER_NAME),
         )
         .describe_group("Set up, test and synchronize a directory");
-    registry.define(
-        "ldap.configure",
-        "PATCH /domains/{domain}/ldap",
-        Administrator,
-        "Edit directory. Omitted fields keep their values.",
-        configure_ldap,
-    );
-    registry.define(
-        "ldap.test",
-        "POST /domains/{domain}/ldap/tests",
-        Administrator,
-        "Test directory. Connects with the saved settings, and reports each step.",
-        test_ldap,
-    );
-    registry.define(
-        "ldap.status",
-        "GET /domains/{domain}/ldap/synchronization",
-        Viewer,
-        "Last synchronization",
-        show_sync_status,
-    );
-    registry.define(
-        "ldap.sync",
-        "POST /domains/{domain}/ldap/synchronization",
-        Operator,
-        "Synchronize now",
-        synchronize,
-    );
+    let text = "Edit directory. Omitted fields keep their values.";
+    registry.define("ldap.configure", "PATCH /domains/{domain}/ldap", Administrator, text, configure_ldap);
+    let text = "Test directory. Connects with the saved settings, and reports each step.";
+    registry.define("ldap.test", "POST /domains/{domain}/ldap/tests", Administrator, text, test_ldap);
+    let text = "Last synchronization";
+    registry.define("ldap.status", "GET /domains/{domain}/ldap/synchronization", Viewer, text, show_sync_status);
+    let text = "Synchronize now";
+    registry.define("ldap.sync", "POST /domains/{domain}/ldap/synchronization", Operator, text, synchronize);
     let text = "Confirm removal. Applies the mass removal that the last synchronization has reported.";
     registry
         .define("ldap.confirm", "POST /domains/{domain}/ldap/confirmations", Administrator, text, confirm_removal)

@@ -21,20 +21,10 @@ pub(crate) fn register(registry: &mut Registry) {
             show_provider::<OidcForm>(call, domain, oidc::PROVIDER_NAME)
         })
         .describe_group("Set up and test single sign-on");
-    registry.define(
-        "oidc.configure",
-        "PATCH /domains/{domain}/oidc",
-        Administrator,
-        "Edit provider. Omitted fields keep their values.",
-        configure_oidc,
-    );
-    registry.define(
-        "oidc.test",
-        "POST /domains/{domain}/oidc/tests",
-        Administrator,
-        "Test provider. Connects with the saved settings, and reports each step.",
-        test_oidc,
-    );
+    let text = "Edit provider. Omitted fields keep their values.";
+    registry.define("oidc.configure", "PATCH /domains/{domain}/oidc", Administrator, text, configure_oidc);
+    let text = "Test provider. Connects with the saved settings, and reports each step.";
+    registry.define("oidc.test", "POST /domains/{domain}/oidc/tests", Administrator, text, test_oidc);
 }
 
 #[derive(Serialize, Deserialize, JsonSchema)]
