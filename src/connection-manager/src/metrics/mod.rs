@@ -290,18 +290,12 @@ pub fn register(metrics: &Metrics, registry: &mut Registry) {
     let registry = registry.sub_registry_with_prefix("xmpp_server");
     registry.register("active_connections", "Open client connections, by transport", m.connections);
     registry.register("accepted_connections", "Client connections accepted, by transport", m.connections_accepted);
-    registry.register(
-        "closed_streams",
-        "Bound streams that ended: closed by the client, lost, or with a stream error",
-        m.closed_streams,
-    );
+    let help = "Bound streams that ended: closed by the client, lost, or with a stream error";
+    registry.register("closed_streams", help, m.closed_streams);
     registry.register("tls_handshakes", "TLS handshakes with clients, by result", m.tls_handshakes);
     registry.register("authentications", "SASL authentications, by result", m.authentications);
-    registry.register(
-        "logins",
-        "Logins by SASL mechanism and outcome: bound, resumed, or the cause of the failure",
-        m.logins,
-    );
+    let help = "Logins by SASL mechanism and outcome: bound, resumed, or the cause of the failure";
+    registry.register("logins", help, m.logins);
     registry.register("limits", "Times that a limit refused, slowed or disconnected a client, by limit", m.limit_hits);
     registry.register("stanzas", "Stanzas from and to clients, by direction and kind", m.stanza_metrics.stanzas);
     registry.register("stanza_errors", "Error stanzas sent to clients, by condition", m.stanza_errors);

@@ -18,9 +18,7 @@ const MINUTE: Duration = Duration::from_secs(60);
 #[test]
 fn drain_closes_all_streams_with_system_shutdown_and_finishes_early() {
     run(async {
-        let world = Fixture::start();
-        let mut router = world.connect_router().await;
-        let mut juliet = world.connect_juliet(&mut router).await;
+        let (world, mut router, mut juliet) = Fixture::with_juliet().await;
         let mut unauthenticated = Client::connect_tcp(world.starttls_address()).await;
         unauthenticated.open_stream(HOSTS[0]).await;
         let address = world.starttls_address();
@@ -42,8 +40,7 @@ fn drain_closes_all_streams_with_system_shutdown_and_finishes_early() {
 #[test]
 fn drain_keeps_a_resumable_session_detached_until_it_resumes_elsewhere() {
     run(async {
-        let world = Fixture::start();
-        let mut router = world.connect_router().await;
+        let (world, mut router) = Fixture::with_router().await;
         let (mut juliet, ..) = resumable_client(&world, &mut router).await;
         let drain = world.manager.drain(DrainTiming { timeout: MINUTE, accept_grace_period: Duration::ZERO });
         let resume_elsewhere = async {
@@ -62,8 +59,7 @@ fn drain_keeps_a_resumable_session_detached_until_it_resumes_elsewhere() {
 #[test]
 fn drain_accepts_new_clients_while_load_balancers_catch_up() {
     run(async {
-        let world = Fixture::start();
-        let mut router = world.connect_router().await;
+        let (world, mut router) = Fixture::with_router().await;
         let is_ready = world.manager.readiness_check();
         assert!(is_ready());
         let address = world.starttls_address();
@@ -100,8 +96,7 @@ fn clients_are_disconnected_when_their_shard_leader_is_unreachable() {
         juliet.expect("</stream:stream>").await;
         juliet.send("</stream:stream>").await;
         assert!(!is_ready());
-        let mut reconnected = Client::connect_direct_tls(&world, HOSTS[0]).await;
-        reconnected.open_stream(HOSTS[0]).await;
+        let mut reconnected = world.open_tls_stream().await;
         reconnected.send(PLAIN_AUTH_XML).await;
         reconnected.expect("<temporary-auth-failure").await;
 

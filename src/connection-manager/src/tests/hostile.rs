@@ -6,13 +6,9 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use vesta_wire::attach::InboundEvent;
 
-use super::client::{PlaintextClient, STARTTLS, stream_header_xml};
+use super::client::{STARTTLS, stream_header_xml};
 use super::{Client, Fixture, HOSTS, run};
-use crate::metrics::{LimitLabel, LimitLabelSet};
-
-fn limit_hits(world: &Fixture, limit: LimitLabel) -> u64 {
-    world.metrics.limit_hits.get_or_create(&LimitLabelSet { limit }).get()
-}
+use crate::metrics::LimitLabel;
 
 /// Input that RFC 6120 §11.1 or XML itself forbids. `@` stands for a valid stream header.
 const FORBIDDEN_XML: [(&[u8], &str); 34] = [
@@ -52,6 +48,13 @@ const FORBIDDEN_XML: [(&[u8], &str); 34] = [
     (b"<?xml version='1.0' encoding='UTF-16'?>", "unsupported-encoding"),
 ];
 
+fn expand_header(input: &[u8]) -> Vec<u8> {
+    match input.split_first() {
+        Some((b'@', rest)) => [stream_header_xml(HOSTS[0]).as_bytes(), rest].concat(),
+        _ => input.to_vec(),
+    }
+}
+
 /// Whether the stream ended with exactly one error, of this condition or an acceptable alternative.
 fn ended_with_error(output: &str, condition: &str) -> bool {
     let alternatives: &[&str] = match condition {
@@ -72,11 +75,7 @@ fn t1_hostile_xml_ends_one_stream_with_one_error() {
         let world = Fixture::start();
         for (input, condition) in FORBIDDEN_XML {
             let mut client = Client::connect_tcp(world.starttls_address()).await;
-            let bytes = match input.split_first() {
-                Some((b'@', rest)) => [stream_header_xml(HOSTS[0]).as_bytes(), rest].concat(),
-                _ => input.to_vec(),
-            };
-            client.try_send(&bytes).await;
+            client.try_send(&expand_header(input)).await;
             let output = client.read_to_end().await;
             assert!(ended_with_error(&output, condition), "{}: {output}", String::from_utf8_lossy(input));
         }
@@ -89,11 +88,7 @@ fn t1_hostile_xml_gets_the_same_error_when_sent_byte_by_byte() {
         let world = Fixture::start();
         for (input, condition) in FORBIDDEN_XML.into_iter().step_by(7) {
             let mut client = Client::connect_tcp(world.starttls_address()).await;
-            let bytes = match input.split_first() {
-                Some((b'@', rest)) => [stream_header_xml(HOSTS[0]).as_bytes(), rest].concat(),
-                _ => input.to_vec(),
-            };
-            for byte in bytes {
+            for byte in expand_header(input) {
                 client.try_send(&[byte]).await;
             }
             let output = client.read_to_end().await;
@@ -124,21 +119,18 @@ fn t2_depth_attributes_names_and_declarations_are_bounded_before_login() {
 fn t2_total_bytes_before_login_are_limited() {
     run(async {
         let world = Fixture::start();
-        let mut client = Client::connect_direct_tls(&world, HOSTS[0]).await;
-        client.open_stream(HOSTS[0]).await;
+        let mut client = world.open_tls_stream().await;
         client.try_send(" ".repeat(50_000).as_bytes()).await;
         assert!(client.read_to_end().await.contains("<policy-violation "));
-        assert_eq!(limit_hits(&world, LimitLabel::Authentication), 1);
+        assert_eq!(world.limit_hits(LimitLabel::Authentication), 1);
     });
 }
 
 #[test]
 fn t5_an_oversized_stanza_ends_the_stream_before_and_after_login() {
     run(async {
-        let world = Fixture::start();
-        let mut router = world.connect_router().await;
-        let mut before = Client::connect_direct_tls(&world, HOSTS[0]).await;
-        before.open_stream(HOSTS[0]).await;
+        let (world, mut router) = Fixture::with_router().await;
+        let mut before = world.open_tls_stream().await;
         before.try_send(format!("<message><body>{}", "a".repeat(10_000)).as_bytes()).await;
         assert!(before.read_to_end().await.contains("<policy-violation "));
 
@@ -154,8 +146,7 @@ fn t5_an_oversized_stanza_ends_the_stream_before_and_after_login() {
 #[test]
 fn a_stanza_nested_5000_deep_ends_its_stream_and_no_other() {
     run(async {
-        let world = Fixture::start();
-        let mut router = world.connect_router().await;
+        let (world, mut router) = Fixture::with_router().await;
         let mut juliet = world.bound_client(&mut router, 7, "balcony").await;
         let mut nurse = world.bound_client(&mut router, 8, "chamber").await;
         nurse.try_send(format!("<message>{}{}</message>", "<a>".repeat(5000), "</a>".repeat(5000)).as_bytes()).await;
@@ -177,14 +168,24 @@ fn t6_plaintext_after_starttls_closes_the_connection() {
         for injected in
             [super::client::PLAIN_AUTH_XML, &header, half, "\nx", "\0", "\u{c}", "\u{a0}", &after_long_whitespace]
         {
-            let mut plaintext = PlaintextClient::connect(world.starttls_address()).await;
-            plaintext.open_stream(HOSTS[0]).await;
+            let mut plaintext = world.open_plaintext_stream().await;
             plaintext.send(&format!("{STARTTLS}{injected}")).await;
             let output = plaintext.read_to_end().await;
             assert!(output.contains("<policy-violation "), "{injected}: {output}");
             assert!(!output.contains("<proceed"), "{injected}: {output}");
         }
     });
+}
+
+/// Opens 40 connections that send the first bytes of a ClientHello, and never the rest.
+async fn stall_handshakes(world: &Fixture) -> Vec<TcpStream> {
+    let mut stalled = Vec::new();
+    for _ in 0..40 {
+        let mut tcp = TcpStream::connect(world.direct_tls_address()).await.expect("a connection");
+        tcp.write_all(&[22, 3, 1, 2, 0, 1, 0]).await.expect("sent");
+        stalled.push(tcp);
+    }
+    stalled
 }
 
 #[test]
@@ -194,19 +195,13 @@ fn t8_stalled_handshakes_are_bounded_and_time_out() {
             limits.concurrent_logins_max = 4;
             limits.handshake_timeout = Duration::from_millis(300);
         });
-        // The first bytes of a ClientHello, and never the rest.
-        let mut stalled = Vec::new();
-        for _ in 0..40 {
-            let mut tcp = TcpStream::connect(world.direct_tls_address()).await.expect("a connection");
-            tcp.write_all(&[22, 3, 1, 2, 0, 1, 0]).await.expect("sent");
-            stalled.push(tcp);
-        }
+        let mut stalled = stall_handshakes(&world).await;
         for tcp in &mut stalled {
             // Either a close or a reset is acceptable.
             let _ = tcp.read_to_end(&mut Vec::new()).await;
         }
         // The metric counts each connection just after it is closed.
-        while limit_hits(&world, LimitLabel::Handshake) < 40 {
+        while world.limit_hits(LimitLabel::Handshake) < 40 {
             tokio::task::yield_now().await;
         }
         Client::connect_direct_tls(&world, HOSTS[0]).await.open_stream(HOSTS[0]).await;
@@ -220,20 +215,14 @@ fn t8_stalled_handshake_does_not_block_other_logins() {
             limits.concurrent_logins_max = 4;
             limits.handshake_timeout = Duration::from_secs(50);
         });
-        let mut stalled = Vec::new();
-        for _ in 0..40 {
-            let mut tcp = TcpStream::connect(world.direct_tls_address()).await.expect("a connection");
-            tcp.write_all(&[22, 3, 1, 2, 0, 1, 0]).await.expect("sent");
-            stalled.push(tcp);
-        }
+        let mut stalled = stall_handshakes(&world).await;
         for _ in 0..4 {
-            let mut plaintext = PlaintextClient::connect(world.starttls_address()).await;
-            plaintext.open_stream(HOSTS[0]).await;
+            let mut plaintext = world.open_plaintext_stream().await;
             plaintext.send(STARTTLS).await;
             stalled.push(plaintext.into_inner());
         }
         Client::connect_direct_tls(&world, HOSTS[0]).await.open_stream(HOSTS[0]).await;
-        assert_eq!(limit_hits(&world, LimitLabel::Handshake), 0, "the stalled handshakes have not timed out yet");
+        assert_eq!(world.limit_hits(LimitLabel::Handshake), 0, "the stalled handshakes have not timed out yet");
     });
 }
 
@@ -284,7 +273,7 @@ fn connection_over_the_per_address_limit_is_closed_silently() {
         let mut first = Client::connect_tcp(world.starttls_address()).await;
         first.open_stream(HOSTS[0]).await;
         assert_eq!(Client::connect_tcp(world.starttls_address()).await.read_to_end().await, "");
-        assert_eq!(limit_hits(&world, LimitLabel::ConnectionsPerAddress), 1);
+        assert_eq!(world.limit_hits(LimitLabel::ConnectionsPerAddress), 1);
         first.send("</stream:stream>").await;
         assert_eq!(first.read_to_end().await, "</stream:stream>");
     });
@@ -294,9 +283,7 @@ fn connection_over_the_per_address_limit_is_closed_silently() {
 #[test]
 fn t21_from_attribute_is_overwritten_with_the_session_jid() {
     run(async {
-        let world = Fixture::start();
-        let mut router = world.connect_router().await;
-        let mut juliet = world.connect_juliet(&mut router).await;
+        let (_world, mut router, mut juliet) = Fixture::with_juliet().await;
         let forged = [
             "<message to='nurse@capulet.example'/>",
             "<message from='romeo@montague.example' to='nurse@capulet.example'/>",
@@ -321,9 +308,7 @@ fn t21_from_attribute_is_overwritten_with_the_session_jid() {
 #[test]
 fn t25_server_only_elements_are_stripped_from_client_stanzas() {
     run(async {
-        let world = Fixture::start();
-        let mut router = world.connect_router().await;
-        let mut juliet = world.connect_juliet(&mut router).await;
+        let (_world, mut router, mut juliet) = Fixture::with_juliet().await;
         juliet
             .send(
                 "<message to='nurse@capulet.example'><body>Hie</body>\
@@ -339,9 +324,7 @@ fn t25_server_only_elements_are_stripped_from_client_stanzas() {
 #[test]
 fn t25_client_may_add_a_delay_element_only_from_its_own_jid() {
     run(async {
-        let world = Fixture::start();
-        let mut router = world.connect_router().await;
-        let mut juliet = world.connect_juliet(&mut router).await;
+        let (_world, mut router, mut juliet) = Fixture::with_juliet().await;
         let delay = |from: &str| format!("<delay xmlns='urn:xmpp:delay' from='{from}' stamp='2004-09-29T01:54:37Z'/>");
         let (own, others) = (delay("juliet@capulet.example/balcony"), ["capulet.example", "juliet@capulet.example"]);
         let others = others.map(delay).concat();
@@ -354,9 +337,7 @@ fn t25_client_may_add_a_delay_element_only_from_its_own_jid() {
 #[test]
 fn stanza_to_a_malformed_jid_gets_an_error_and_the_stream_stays_open() {
     run(async {
-        let world = Fixture::start();
-        let mut router = world.connect_router().await;
-        let mut juliet = world.connect_juliet(&mut router).await;
+        let (_world, mut router, mut juliet) = Fixture::with_juliet().await;
         juliet.send("<message id='m1' to='@@'><body>Hist</body></message><presence id='p'/>").await;
         let (1, InboundEvent::Rejected(Some(answer))) = router.expect_inbound(7).await else {
             panic!("no rejected stanza")
@@ -372,9 +353,7 @@ fn stanza_to_a_malformed_jid_gets_an_error_and_the_stream_stays_open() {
 #[test]
 fn rfc6120_4_9_3_24_unknown_first_level_element_ends_the_stream() {
     run(async {
-        let world = Fixture::start();
-        let mut router = world.connect_router().await;
-        let mut juliet = world.connect_juliet(&mut router).await;
+        let (_world, _router, mut juliet) = Fixture::with_juliet().await;
         juliet.send("<enable xmlns='urn:xmpp:sm:2'/>").await;
         let output = juliet.read_to_end().await;
         assert!(output.contains("<unsupported-stanza-type "), "{output}");
@@ -385,9 +364,7 @@ fn rfc6120_4_9_3_24_unknown_first_level_element_ends_the_stream() {
 #[test]
 fn client_stream_error_is_answered_with_only_the_end_tag() {
     run(async {
-        let world = Fixture::start();
-        let mut router = world.connect_router().await;
-        let mut juliet = world.connect_juliet(&mut router).await;
+        let (_world, _router, mut juliet) = Fixture::with_juliet().await;
         let error = "<not-well-formed xmlns='urn:ietf:params:xml:ns:xmpp-streams'/>";
         juliet.send(&format!("<stream:error>{error}</stream:error></stream:stream>")).await;
         assert_eq!(juliet.read_to_end().await, "</stream:stream>");

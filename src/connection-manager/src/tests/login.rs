@@ -3,15 +3,24 @@
 use std::time::Duration;
 
 use vesta_wire::attach::{EndReason, InboundEvent, ToManager, ToRouter};
-use vesta_wire::{NodeId, Term};
 use vesta_xmpp::sasl::{CredentialAnswer, SaslCondition};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{StanzaError, StreamError};
 
 use super::client::{PLAIN_AUTH_XML, PlaintextClient, STARTTLS, bind_request_xml, handshake, tls_config};
-use super::router::{SHARD, chat_message, session_id};
+use super::resumption::reconnect;
+use super::router::{chat_message, leader, session_id};
+use super::sessions::connect_second_router;
 use super::{Client, Fixture, HOSTS, run};
 use crate::config::{LimitsConfig, Rate};
+
+async fn bind_after_success(client: &mut Client) {
+    client.expect("<success").await;
+    client.open_stream(HOSTS[0]).await;
+    client.send(&bind_request_xml("balcony")).await;
+    client.expect("<jid>juliet@capulet.example/balcony</jid>").await;
+    client.expect("</iq>").await;
+}
 
 /// F21: a login that cannot be admitted in time costs neither a TLS handshake nor a request to a router.
 #[test]
@@ -19,12 +28,10 @@ fn f21_login_that_cannot_be_admitted_in_time_is_told_to_retry_later() {
     run(async {
         let one_login = |limits: &mut LimitsConfig| limits.login_rate = Rate { per_second: 0.001, burst: 1.0 };
         let world = Fixture::start_with_limits(one_login);
-        let mut first = PlaintextClient::connect(world.starttls_address()).await;
-        first.open_stream(HOSTS[0]).await;
+        let mut first = world.open_plaintext_stream().await;
         first.send(STARTTLS).await;
         first.expect("<proceed ").await;
-        let mut second = PlaintextClient::connect(world.starttls_address()).await;
-        second.open_stream(HOSTS[0]).await;
+        let mut second = world.open_plaintext_stream().await;
         second.send(STARTTLS).await;
         let all = second.read_to_end().await;
         assert!(all.starts_with("<stream:error><resource-constraint ") && !all.contains("<proceed"), "{all}");
@@ -44,8 +51,7 @@ fn f21_login_that_cannot_be_admitted_in_time_is_told_to_retry_later() {
 #[test]
 fn rfc6120_starttls_login_works_from_stream_open_to_close() {
     run(async {
-        let world = Fixture::start();
-        let mut router = world.connect_router().await;
+        let (world, mut router) = Fixture::with_router().await;
         let mut plaintext = PlaintextClient::connect(world.starttls_address()).await;
         let features = plaintext.open_stream(HOSTS[0]).await;
         assert!(features.contains("<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'"), "{features}");
@@ -61,14 +67,7 @@ fn rfc6120_starttls_login_works_from_stream_open_to_close() {
         assert!(features.contains("<mechanism>SCRAM-SHA-256-PLUS</mechanism>"), "{features}");
         assert!(!features.contains("starttls"), "{features}");
         juliet.send(PLAIN_AUTH_XML).await;
-        let bound = async {
-            juliet.expect("<success").await;
-            juliet.open_stream(HOSTS[0]).await;
-            juliet.send(&bind_request_xml("balcony")).await;
-            juliet.expect("</iq>").await
-        };
-        let (result, ()) = tokio::join!(bound, router.answer_login(7));
-        assert!(result.contains("<jid>juliet@capulet.example/balcony</jid>"), "{result}");
+        tokio::join!(bind_after_success(&mut juliet), router.answer_login(7));
 
         juliet.send("<presence/></stream:stream>").await;
         let (first, presence) = router.expect_stanza(7).await;
@@ -93,10 +92,8 @@ fn stream_to_an_unserved_domain_gets_host_unknown() {
 #[test]
 fn failed_authentication_allows_four_retries_and_is_counted() {
     run(async {
-        let world = Fixture::start();
-        let mut router = world.connect_router().await;
-        let mut client = Client::connect_direct_tls(&world, HOSTS[0]).await;
-        client.open_stream(HOSTS[0]).await;
+        let (world, mut router) = Fixture::with_router().await;
+        let mut client = world.open_tls_stream().await;
         for _ in 0..4 {
             client.send(PLAIN_AUTH_XML).await;
             let ToRouter::Ask { request, .. } = router.next_frame().await else { panic!("expected an Ask frame") };
@@ -107,48 +104,21 @@ fn failed_authentication_allows_four_retries_and_is_counted() {
         }
         let labels = crate::metrics::ResultLabelSet { result: crate::metrics::ResultLabel::Failure };
         assert_eq!(world.metrics.authentications.get_or_create(&labels).get(), 4);
-        let successful_login = async {
-            client.send(PLAIN_AUTH_XML).await;
-            client.expect("<success").await;
-            client.open_stream(HOSTS[0]).await;
-            client.send(&bind_request_xml("balcony")).await;
-            client.expect("</iq>").await
-        };
-        tokio::join!(successful_login, router.answer_login(7));
+        client.send(PLAIN_AUTH_XML).await;
+        tokio::join!(bind_after_success(&mut client), router.answer_login(7));
     });
 }
 
 #[test]
 fn auth_request_to_a_former_leader_is_retried_at_the_new_leader() {
     run(async {
-        let world = Fixture::start();
-        let mut old = world.connect_router().await;
-        let mut client = Client::connect_direct_tls(&world, HOSTS[0]).await;
-        client.open_stream(HOSTS[0]).await;
+        let (world, mut old) = Fixture::with_router().await;
+        let mut client = world.open_tls_stream().await;
         client.send(PLAIN_AUTH_XML).await;
         let ToRouter::Ask { request, .. } = old.next_frame().await else { panic!("expected an Ask frame") };
-        let new_leader = vesta_wire::attach::Leader { shard: SHARD, term: Term(2), node: Some(NodeId(2)) };
-        let routers =
-            vec![vesta_wire::attach::RouterInfo { node: NodeId(2), name: "padua".into(), address: "padua".into() }];
-        old.send(ToManager::NotLeader { request, leader: new_leader }).await;
-        old.send(ToManager::Welcome {
-            version: vesta_wire::attach::PROTOCOL_VERSION,
-            node: NodeId(1),
-            shard_count: super::router::SHARD_COUNT,
-            generation: 0,
-            routers,
-            leaders: vec![],
-        })
-        .await;
-        let mut new = world.dialer.accept("padua").await;
-        new.send_welcome(2, &["verona", "padua"]).await;
-        let done = async {
-            client.expect("<success").await;
-            client.open_stream(HOSTS[0]).await;
-            client.send(&bind_request_xml("balcony")).await;
-            client.expect("<jid>juliet@capulet.example/balcony</jid>").await;
-        };
-        tokio::join!(done, new.answer_login(7));
+        old.send(ToManager::NotLeader { request, leader: leader(2, 2) }).await;
+        let mut new = connect_second_router(&world, &old).await;
+        tokio::join!(bind_after_success(&mut client), new.answer_login(7));
     });
 }
 
@@ -156,8 +126,7 @@ fn auth_request_to_a_former_leader_is_retried_at_the_new_leader() {
 fn router_timeout_gives_temporary_auth_failure() {
     run(async {
         let world = Fixture::start_with(|config| config.request_timeout = Duration::from_millis(50));
-        let mut client = Client::connect_direct_tls(&world, HOSTS[0]).await;
-        client.open_stream(HOSTS[0]).await;
+        let mut client = world.open_tls_stream().await;
         client.send(PLAIN_AUTH_XML).await;
         client.expect("<temporary-auth-failure/>").await;
     });
@@ -166,16 +135,8 @@ fn router_timeout_gives_temporary_auth_failure() {
 #[test]
 fn refused_bind_gets_an_error_and_can_be_retried() {
     run(async {
-        let world = Fixture::start();
-        let mut router = world.connect_router().await;
-        let mut client = Client::connect_direct_tls(&world, HOSTS[0]).await;
-        client.open_stream(HOSTS[0]).await;
-        client.send(PLAIN_AUTH_XML).await;
-        let ToRouter::Ask { request, .. } = router.next_frame().await else { panic!("expected an Ask frame") };
-        let answer = CredentialAnswer::Accepted { server_signature: Vec::new() };
-        router.send(ToManager::Answered { request, answer, credential_generation: None }).await;
-        client.expect("<success").await;
-        client.open_stream(HOSTS[0]).await;
+        let (world, mut router) = Fixture::with_router().await;
+        let mut client = reconnect(&world, &mut router).await;
         client.send(&bind_request_xml("balcony")).await;
         let ToRouter::Bind { request, .. } = router.next_frame().await else { panic!("no bind") };
         let result = Err(StanzaError::new(Condition::Conflict));
@@ -191,16 +152,8 @@ fn refused_bind_gets_an_error_and_can_be_retried() {
 #[test]
 fn disconnect_during_bind_ends_the_session_immediately() {
     run(async {
-        let world = Fixture::start();
-        let mut router = world.connect_router().await;
-        let mut client = Client::connect_direct_tls(&world, HOSTS[0]).await;
-        client.open_stream(HOSTS[0]).await;
-        client.send(PLAIN_AUTH_XML).await;
-        let ToRouter::Ask { request, .. } = router.next_frame().await else { panic!("expected an Ask frame") };
-        let answer = CredentialAnswer::Accepted { server_signature: Vec::new() };
-        router.send(ToManager::Answered { request, answer, credential_generation: None }).await;
-        client.expect("<success").await;
-        client.open_stream(HOSTS[0]).await;
+        let (world, mut router) = Fixture::with_router().await;
+        let mut client = reconnect(&world, &mut router).await;
         client.send(&bind_request_xml("balcony")).await;
         client.send("</stream:stream>").await;
         drop(client);
@@ -212,9 +165,7 @@ fn disconnect_during_bind_ends_the_session_immediately() {
 #[test]
 fn close_from_the_router_reaches_the_client_after_queued_stanzas() {
     run(async {
-        let world = Fixture::start();
-        let mut router = world.connect_router().await;
-        let mut juliet = world.connect_juliet(&mut router).await;
+        let (_world, router, mut juliet) = Fixture::with_juliet().await;
         router.deliver(7, 1, 1, chat_message("Wherefore")).await;
         let error = StreamError::new(vesta_xmpp::stream_error::StreamCondition::Conflict);
         router.send(ToManager::Close { session: session_id(7), epoch: vesta_wire::Epoch(1), error }).await;

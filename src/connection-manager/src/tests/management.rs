@@ -27,9 +27,7 @@ async fn client_with_acks(world: &Fixture, router: &mut Router) -> Client {
 #[test]
 fn ack_counts_only_router_accepted_stanzas_and_is_sent_unrequested() {
     run(async {
-        let world = Fixture::start();
-        let mut router = world.connect_router().await;
-        let mut juliet = world.connect_juliet(&mut router).await;
+        let (_world, mut router, mut juliet) = Fixture::with_juliet().await;
         juliet.send(&format!("<presence/>{SM_ENABLE_XML}<message id='1'/><message id='2'/>{ACK_REQUEST}")).await;
         juliet.expect("<enabled xmlns='urn:xmpp:sm:3'/>").await;
         juliet.expect(&ack_xml(0)).await;
@@ -46,8 +44,7 @@ fn ack_counts_only_router_accepted_stanzas_and_is_sent_unrequested() {
 #[test]
 fn stanza_counts_as_delivered_once_the_client_acks_it() {
     run(async {
-        let world = Fixture::start();
-        let mut router = world.connect_router().await;
+        let (world, mut router) = Fixture::with_router().await;
         let mut juliet = client_with_acks(&world, &mut router).await;
         router.deliver(7, 1, 1, chat_message("one")).await;
         juliet.expect("one</body></message>").await;
@@ -66,8 +63,7 @@ fn stanza_counts_as_delivered_once_the_client_acks_it() {
 #[test]
 fn excessive_ack_closes_the_stream_with_handled_count_too_high() {
     run(async {
-        let world = Fixture::start();
-        let mut router = world.connect_router().await;
+        let (world, mut router) = Fixture::with_router().await;
         let mut juliet = client_with_acks(&world, &mut router).await;
         juliet.send(&ack_xml(1)).await;
         let all = juliet.read_to_end().await;
@@ -80,9 +76,7 @@ fn excessive_ack_closes_the_stream_with_handled_count_too_high() {
 #[test]
 fn unexpected_stream_management_command_fails_and_the_stream_stays_open() {
     run(async {
-        let world = Fixture::start();
-        let mut router = world.connect_router().await;
-        let mut juliet = world.connect_juliet(&mut router).await;
+        let (_world, mut router, mut juliet) = Fixture::with_juliet().await;
         let failed =
             "<failed xmlns='urn:xmpp:sm:3'><unexpected-request xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/></failed>";
         for command in [ACK_REQUEST, &ack_xml(0), "<resume xmlns='urn:xmpp:sm:3' previd='x' h='0'/>"] {
@@ -99,8 +93,7 @@ fn unexpected_stream_management_command_fails_and_the_stream_stays_open() {
 #[test]
 fn client_that_closes_its_stream_gets_a_final_ack() {
     run(async {
-        let world = Fixture::start();
-        let mut router = world.connect_router().await;
+        let (world, mut router) = Fixture::with_router().await;
         let mut juliet = client_with_acks(&world, &mut router).await;
         juliet.send("<message id='1'/></stream:stream>").await;
         assert_eq!(juliet.read_to_end().await, format!("{}</stream:stream>", ack_xml(0)));

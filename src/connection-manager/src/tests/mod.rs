@@ -23,8 +23,8 @@ use std::time::Duration;
 
 use crate::config::{Config, LimitsConfig};
 use crate::manager::handle::{ConnectionManager, Handle};
-use crate::metrics::Metrics;
-use client::Client;
+use crate::metrics::{LimitLabel, LimitLabelSet, Metrics};
+use client::{Client, PlaintextClient};
 use router::{Dialer, Router};
 
 /// The virtual hosts of the tests; the first is the default one.
@@ -61,6 +61,18 @@ impl Fixture {
         Self { manager, metrics, dialer, data_dir }
     }
 
+    async fn with_router() -> (Self, Router) {
+        let world = Self::start();
+        let router = world.connect_router().await;
+        (world, router)
+    }
+
+    async fn with_juliet() -> (Self, Router, Client) {
+        let (world, mut router) = Self::with_router().await;
+        let juliet = world.connect_juliet(&mut router).await;
+        (world, router, juliet)
+    }
+
     /// Connects the router `verona`, which welcomes the manager and leads every shard in term 1.
     async fn connect_router(&self) -> Router {
         let mut router = self.dialer.accept("verona").await;
@@ -75,6 +87,22 @@ impl Fixture {
 
     fn direct_tls_address(&self) -> SocketAddr {
         self.manager.addresses().direct_tls[0]
+    }
+
+    fn limit_hits(&self, limit: LimitLabel) -> u64 {
+        self.metrics.limit_hits.get_or_create(&LimitLabelSet { limit }).get()
+    }
+
+    async fn open_tls_stream(&self) -> Client {
+        let mut client = Client::connect_direct_tls(self, HOSTS[0]).await;
+        client.open_stream(HOSTS[0]).await;
+        client
+    }
+
+    async fn open_plaintext_stream(&self) -> PlaintextClient {
+        let mut client = PlaintextClient::connect(self.starttls_address()).await;
+        client.open_stream(HOSTS[0]).await;
+        client
     }
 
     /// Logs Juliet in and returns her client, bound as session 7 with the resource `balcony`.

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use vesta_wire::attach::{ToManager, ToRouter};
 use vesta_xmpp::stanza_error::Condition;
 
-use super::{Client, Fixture, HOSTS, Router, run};
-use crate::metrics::{LimitLabel, LimitLabelSet};
+use super::{Fixture, Router, run};
+use crate::metrics::LimitLabel;
 
 fn registration_iq(name: &str) -> String {
     format!(
@@ -34,20 +34,15 @@ fn registrations_are_limited_per_address_and_failed_ones_do_not_count() {
         });
         let mut router = world.connect_router().await;
         for (name, outcome) in [("a", "type='result'"), ("taken", "<conflict "), ("b", "type='result'")] {
-            let mut client = Client::connect_direct_tls(&world, HOSTS[0]).await;
-            client.open_stream(HOSTS[0]).await;
+            let mut client = world.open_tls_stream().await;
             client.send(&registration_iq(name)).await;
             tokio::join!(answer_registration(&mut router), client.expect(outcome));
         }
-        let mut client = Client::connect_direct_tls(&world, HOSTS[0]).await;
-        client.open_stream(HOSTS[0]).await;
+        let mut client = world.open_tls_stream().await;
         client.send(&registration_iq("c")).await;
         let refusal = client.expect("</iq>").await;
         assert!(refusal.contains("type='wait'") && refusal.contains("<resource-constraint "), "{refusal}");
         assert!(router.received_only_pings());
-        assert_eq!(
-            world.metrics.limit_hits.get_or_create(&LimitLabelSet { limit: LimitLabel::Registrations }).get(),
-            1
-        );
+        assert_eq!(world.limit_hits(LimitLabel::Registrations), 1);
     });
 }

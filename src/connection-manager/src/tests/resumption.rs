@@ -42,7 +42,7 @@ pub(super) async fn resumable_client(world: &Fixture, router: &mut Router) -> (C
 }
 
 /// Opens a new authenticated connection for Juliet.
-async fn reconnect(world: &Fixture, router: &mut Router) -> Client {
+pub(super) async fn reconnect(world: &Fixture, router: &mut Router) -> Client {
     let mut juliet = Client::connect_direct_tls(world, HOSTS[0]).await;
     tokio::join!(juliet.authenticate(), router.answer_auth_request());
     juliet
@@ -73,9 +73,7 @@ async fn expect_detached(router: &mut Router) {
 #[test]
 fn sm_enabled_waits_for_router_confirmation_and_precedes_later_stanzas() {
     run(async {
-        let world = Fixture::start();
-        let mut router = world.connect_router().await;
-        let mut juliet = world.connect_juliet(&mut router).await;
+        let (_world, mut router, mut juliet) = Fixture::with_juliet().await;
         router.deliver(7, 1, 1, chat_message("before")).await;
         juliet.expect("before</body></message>").await;
         assert_eq!(router.expect_delivered(7).await, 1);
@@ -123,8 +121,7 @@ fn acks_are_enabled_even_when_resumption_is_disabled() {
 #[test]
 fn session_resumes_on_a_new_connection_without_losing_stanzas() {
     run(async {
-        let world = Fixture::start();
-        let mut router = world.connect_router().await;
+        let (world, mut router) = Fixture::with_router().await;
         let (mut juliet, id, digest) = resumable_client(&world, &mut router).await;
         juliet.send("<message id='1'/>").await;
         router.expect_stanza(7).await;
@@ -137,18 +134,15 @@ fn session_resumes_on_a_new_connection_without_losing_stanzas() {
 
         let mut juliet = reconnect(&world, &mut router).await;
         juliet.send(&resume_xml(&id, 1)).await;
-        let ToRouter::Resume {
-            request,
-            account,
-            session_number: number,
-            secret_digest: proof,
-            handled_count: handled,
-            ..
-        } = router.next_frame().await
+        let ToRouter::Resume { request, account, session_number, secret_digest, handled_count, .. } =
+            router.next_frame().await
         else {
             panic!("expected a Resume request")
         };
-        assert_eq!((account.as_str(), number, proof, handled), ("juliet@capulet.example", 7, digest, 1));
+        assert_eq!(
+            (account.as_str(), session_number, secret_digest, handled_count),
+            ("juliet@capulet.example", 7, digest, 1)
+        );
         grant_resume(&router, request, 2, 1).await;
         router.deliver_in_epoch(2, 7, 1, 2, chat_message("two")).await;
         let output = juliet.expect("two</body></message>").await;
@@ -168,8 +162,7 @@ fn session_resumes_on_a_new_connection_without_losing_stanzas() {
 #[test]
 fn unacked_stanzas_are_restored_to_a_new_leader() {
     run(async {
-        let world = Fixture::start();
-        let mut router = world.connect_router().await;
+        let (world, mut router) = Fixture::with_router().await;
         let (mut juliet, ..) = resumable_client(&world, &mut router).await;
         for (sequence, body) in [(1, "one"), (2, "two"), (3, "three")] {
             let mut stanza = Envelope::clone(&chat_message(body));
@@ -183,19 +176,14 @@ fn unacked_stanzas_are_restored_to_a_new_leader() {
         drop(juliet);
         expect_detached(&mut router).await;
         router.send(ToManager::Leaders(vec![leader(2, 1)])).await;
-        let ToRouter::Announce {
-            last_received: received,
-            last_delivered: delivered,
-            last_accepted: accepted,
-            received_messages,
-            ..
-        } = router.next_frame().await
+        let ToRouter::Announce { last_received, last_delivered, last_accepted, received_messages, .. } =
+            router.next_frame().await
         else {
             panic!("expected an Announce frame")
         };
-        assert_eq!((received, delivered, accepted), (Sequence(3), Sequence(1), Sequence(1)));
+        assert_eq!((last_received, last_delivered, last_accepted), (Sequence(3), Sequence(1), Sequence(1)));
         assert_eq!(received_messages, ReceivedMessages::new(0, [97, 98, 99]));
-        let outcome = AnnounceOutcome::Continues { term: Term(2), last_accepted: accepted, needs_restore: true };
+        let outcome = AnnounceOutcome::Continues { term: Term(2), last_accepted, needs_restore: true };
         router.send(ToManager::Announced { session: session_id(7), epoch: Epoch(1), outcome }).await;
         assert_eq!(router.expect_delivered(7).await, 1);
         let ToRouter::Restore { last_sequence: last, stanzas, .. } = router.next_frame().await else {
@@ -213,8 +201,7 @@ fn unacked_stanzas_are_restored_to_a_new_leader() {
 #[test]
 fn session_closed_by_client_or_router_is_not_resumable() {
     run(async {
-        let world = Fixture::start();
-        let mut router = world.connect_router().await;
+        let (world, mut router) = Fixture::with_router().await;
         let (mut juliet, ..) = resumable_client(&world, &mut router).await;
         juliet.send("</stream:stream>").await;
         juliet.expect("</stream:stream>").await;
@@ -238,8 +225,7 @@ fn session_closed_by_client_or_router_is_not_resumable() {
 #[test]
 fn invalid_resumption_id_is_refused_and_the_client_can_still_bind() {
     run(async {
-        let world = Fixture::start();
-        let mut router = world.connect_router().await;
+        let (world, mut router) = Fixture::with_router().await;
         let mut juliet = reconnect(&world, &mut router).await;
         juliet.send(&resume_xml("malformed id", 0)).await;
         let not_found = "><item-not-found xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/></failed>";
@@ -259,8 +245,7 @@ fn invalid_resumption_id_is_refused_and_the_client_can_still_bind() {
 #[test]
 fn transient_resume_failure_closes_the_stream_but_keeps_the_session() {
     run(async {
-        let world = Fixture::start();
-        let mut router = world.connect_router().await;
+        let (world, mut router) = Fixture::with_router().await;
         let mut juliet = reconnect(&world, &mut router).await;
         juliet.send(&resume_xml("7-00000000000000000000000000000000", 0)).await;
         let ToRouter::Resume { request, .. } = router.next_frame().await else { panic!("the router was not asked") };
@@ -274,8 +259,7 @@ fn transient_resume_failure_closes_the_stream_but_keeps_the_session() {
 #[test]
 fn pending_resume_is_abandoned_when_the_client_disconnects() {
     run(async {
-        let world = Fixture::start();
-        let mut router = world.connect_router().await;
+        let (world, mut router) = Fixture::with_router().await;
         let (juliet, id, _) = resumable_client(&world, &mut router).await;
         drop(juliet);
         expect_detached(&mut router).await;

@@ -69,6 +69,14 @@ pub(super) fn leader(term: u64, node: u64) -> Leader {
     Leader { shard: SHARD, term: Term(term), node: Some(NodeId(node)) }
 }
 
+pub(super) fn welcome(version: u32, node: u64, routers: Vec<RouterInfo>, leaders: Vec<Leader>) -> ToManager {
+    ToManager::Welcome { version, node: NodeId(node), shard_count: SHARD_COUNT, generation: 0, routers, leaders }
+}
+
+pub(super) fn delivery(term: u64, targets: Vec<DeliveryTarget>, stanza: Arc<Envelope>, receipt: u64) -> ToManager {
+    ToManager::Deliver { shard: SHARD, term: Term(term), targets, stanza, receipt_number: receipt, trace: Trace::NONE }
+}
+
 /// A chat message from Romeo, without `to`.
 pub(super) fn chat_message(body: &str) -> Arc<Envelope> {
     let mut stanza = Envelope::new(StanzaType::Message(MessageType::Chat));
@@ -86,15 +94,8 @@ impl Router {
             name: (*address).into(),
             address: (*address).into(),
         };
-        self.send(ToManager::Welcome {
-            version: PROTOCOL_VERSION,
-            node: NodeId(node),
-            shard_count: SHARD_COUNT,
-            generation: 0,
-            routers: addresses.iter().enumerate().map(info).collect(),
-            leaders: vec![leader(1, 1)],
-        })
-        .await;
+        let routers = addresses.iter().enumerate().map(info).collect();
+        self.send(welcome(PROTOCOL_VERSION, node, routers, vec![leader(1, 1)])).await;
     }
 
     pub(super) async fn send(&self, frame: ToManager) {
@@ -152,15 +153,7 @@ impl Router {
         stanza: Arc<Envelope>,
     ) {
         let target = DeliveryTarget { session_number: number, epoch: Epoch(epoch), sequence: Sequence(sequence) };
-        self.send(ToManager::Deliver {
-            shard: SHARD,
-            term: Term(term),
-            targets: vec![target],
-            stanza,
-            receipt_number: 0,
-            trace: Trace::NONE,
-        })
-        .await;
+        self.send(delivery(term, vec![target], stanza, 0)).await;
     }
 
     pub(super) async fn send_accepted(&self, number: u64, sequence: u64) {

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 use std::time::Duration;
-use vesta_telemetry::Trace;
 
 use tokio::net::TcpStream;
 use vesta_wire::attach::{
@@ -15,25 +14,16 @@ use vesta_xmpp::client_state::ClientState;
 use vesta_xmpp::{DedupKey, Envelope, Jid, MessageType, StanzaType};
 
 use super::client::{PlaintextClient, handshake, tls_config};
-use super::router::{Router, SHARD, chat_message, leader, session_id};
+use super::router::{Router, SHARD, chat_message, delivery, leader, session_id, welcome};
 use super::{Client, Fixture, HOSTS, run};
 use crate::config::Rate;
-use crate::metrics::{LimitLabel, LimitLabelSet};
+use crate::metrics::LimitLabel;
 use crate::uplink::window::WINDOW_STANZAS_MAX;
 
 /// Announces a second router, `padua`, to the manager and accepts its link. `verona` still leads.
-async fn connect_second_router(world: &Fixture, verona: &Router) -> Router {
+pub(super) async fn connect_second_router(world: &Fixture, verona: &Router) -> Router {
     let info = RouterInfo { node: NodeId(2), name: "padua".into(), address: "padua".into() };
-    verona
-        .send(ToManager::Welcome {
-            version: vesta_wire::attach::PROTOCOL_VERSION,
-            node: NodeId(1),
-            shard_count: super::router::SHARD_COUNT,
-            generation: 0,
-            routers: vec![info],
-            leaders: vec![],
-        })
-        .await;
+    verona.send(welcome(vesta_wire::attach::PROTOCOL_VERSION, 1, vec![info], vec![])).await;
     let mut padua = world.dialer.accept("padua").await;
     padua.send_welcome(2, &["verona", "padua"]).await;
     padua
@@ -64,16 +54,7 @@ fn link_to_a_router_with_an_unsupported_old_version_is_closed() {
         let world = Fixture::start();
         let mut old = world.dialer.accept("verona").await;
         assert!(matches!(old.next_frame().await, ToRouter::Hello { .. }));
-        let (node, shard_count) = (NodeId(1), super::router::SHARD_COUNT);
-        old.send(ToManager::Welcome {
-            version: OLDEST_SUPPORTED_VERSION - 1,
-            node,
-            shard_count,
-            generation: 0,
-            routers: vec![],
-            leaders: vec![],
-        })
-        .await;
+        old.send(welcome(OLDEST_SUPPORTED_VERSION - 1, 1, vec![], vec![])).await;
         // The manager dials again, because the router may have been upgraded.
         world.dialer.accept("verona").await.send_welcome(1, &["verona"]).await;
     });
@@ -82,9 +63,7 @@ fn link_to_a_router_with_an_unsupported_old_version_is_closed() {
 #[test]
 fn frames_are_written_in_order_and_acked_after_the_write() {
     run(async {
-        let world = Fixture::start();
-        let mut router = world.connect_router().await;
-        let mut juliet = world.connect_juliet(&mut router).await;
+        let (_world, mut router, mut juliet) = Fixture::with_juliet().await;
         for (sequence, body) in [(1, "one"), (2, "two"), (3, "three")] {
             router.deliver(7, 1, sequence, chat_message(body)).await;
         }
@@ -104,9 +83,7 @@ fn frames_are_written_in_order_and_acked_after_the_write() {
 #[test]
 fn duplicate_frame_is_dropped_and_acked_again() {
     run(async {
-        let world = Fixture::start();
-        let mut router = world.connect_router().await;
-        let mut juliet = world.connect_juliet(&mut router).await;
+        let (_world, mut router, mut juliet) = Fixture::with_juliet().await;
         router.deliver(7, 1, 1, chat_message("once")).await;
         assert_eq!(router.expect_delivered(7).await, 1);
         router.deliver(7, 1, 1, chat_message("once")).await;
@@ -121,9 +98,7 @@ fn duplicate_frame_is_dropped_and_acked_again() {
 #[test]
 fn sequence_gap_triggers_an_announcement_and_retransmission() {
     run(async {
-        let world = Fixture::start();
-        let mut router = world.connect_router().await;
-        let mut juliet = world.connect_juliet(&mut router).await;
+        let (_world, mut router, mut juliet) = Fixture::with_juliet().await;
         router.deliver(7, 1, 2, chat_message("two")).await;
         router.deliver(7, 1, 3, chat_message("three")).await;
         assert_eq!(expect_announcement(&mut router).await, (0, 0));
@@ -142,22 +117,14 @@ fn sequence_gap_triggers_an_announcement_and_retransmission() {
 #[test]
 fn p2_new_leader_is_told_which_messages_the_session_received() {
     run(async {
-        let world = Fixture::start();
-        let mut router = world.connect_router().await;
-        let _juliet = world.connect_juliet(&mut router).await;
+        let (_world, mut router, _juliet) = Fixture::with_juliet().await;
         let witch = Jid::parse("coven@rooms.capulet.example/witch").expect("a JID");
         let room_message =
             Envelope { logged: 9, ..Envelope::new(StanzaType::Message(MessageType::Groupchat)).with_from(witch) };
         let dedup_key = DedupKey { sender: 3, sequence: 4, origin: 0 };
         router.deliver(7, 1, 1, Arc::new(room_message.clone())).await;
-        router
-            .deliver(
-                7,
-                1,
-                2,
-                Arc::new(Envelope { postmark: dedup_key, ..Envelope::clone(&chat_message("not stored")) }),
-            )
-            .await;
+        let unstored = Envelope { postmark: dedup_key, ..Envelope::clone(&chat_message("not stored")) };
+        router.deliver(7, 1, 2, Arc::new(unstored)).await;
         router.send(ToManager::Leaders(vec![Leader { shard: SHARD, term: Term(4), node: Some(NodeId(1)) }])).await;
         loop {
             if let ToRouter::Announce { received_messages, high_water_marks, term: Term(4), .. } =
@@ -173,9 +140,7 @@ fn p2_new_leader_is_told_which_messages_the_session_received() {
 #[test]
 fn p6_frames_of_an_older_term_or_another_epoch_are_refused() {
     run(async {
-        let world = Fixture::start();
-        let mut router = world.connect_router().await;
-        let mut juliet = world.connect_juliet(&mut router).await;
+        let (_world, mut router, mut juliet) = Fixture::with_juliet().await;
         router.deliver(7, 4, 1, chat_message("of term 4")).await;
         // The manager must announce the session to the newer term's leader, which then continues from the announced position.
         loop {
@@ -188,28 +153,10 @@ fn p6_frames_of_an_older_term_or_another_epoch_are_refused() {
         router.deliver(7, 4, 1, chat_message("of term 4")).await;
         let old = DeliveryTarget { session_number: 7, epoch: Epoch(1), sequence: Sequence(2) };
         let stanza = chat_message("of term 3");
-        router
-            .send(ToManager::Deliver {
-                shard: SHARD,
-                term: Term(3),
-                targets: vec![old],
-                stanza,
-                receipt_number: 8,
-                trace: Trace::NONE,
-            })
-            .await;
+        router.send(delivery(3, vec![old], stanza, 8)).await;
         let target = DeliveryTarget { session_number: 7, epoch: Epoch(9), sequence: Sequence(2) };
         let stanza = chat_message("of epoch 9");
-        router
-            .send(ToManager::Deliver {
-                shard: SHARD,
-                term: Term(4),
-                targets: vec![target],
-                stanza,
-                receipt_number: 9,
-                trace: Trace::NONE,
-            })
-            .await;
+        router.send(delivery(4, vec![target], stanza, 9)).await;
         router.deliver(7, 4, 2, chat_message("of term 4 again")).await;
         let all = juliet.expect("of term 4 again").await;
         assert!(!all.contains("of term 3") && !all.contains("of epoch 9"), "{all}");
@@ -221,8 +168,7 @@ fn p6_frames_of_an_older_term_or_another_epoch_are_refused() {
 #[test]
 fn request_is_retransmitted_if_its_answer_was_refused() {
     run(async {
-        let world = Fixture::start();
-        let mut router = world.connect_router().await;
+        let (world, mut router) = Fixture::with_router().await;
         router.term = Term(2);
         router.send(ToManager::Leaders(vec![leader(2, 1)])).await;
         let mut juliet = world.connect_juliet(&mut router).await;
@@ -258,9 +204,7 @@ async fn read_receipts(router: &mut Router, up_to: u64) -> (u64, Vec<u64>) {
 #[test]
 fn frame_addressed_only_to_ended_sessions_is_refused() {
     run(async {
-        let world = Fixture::start();
-        let mut router = world.connect_router().await;
-        let mut juliet = world.connect_juliet(&mut router).await;
+        let (world, mut router, mut juliet) = Fixture::with_juliet().await;
         let mut nurse = world.bound_client(&mut router, 8, "chamber").await;
         juliet.send("</stream:stream>").await;
         juliet.read_to_end().await;
@@ -270,16 +214,7 @@ fn frame_addressed_only_to_ended_sessions_is_refused() {
             let target =
                 |session: &u64| DeliveryTarget { session_number: *session, epoch: Epoch(1), sequence: Sequence(1) };
             let (targets, stanza) = (sessions.iter().map(target).collect(), chat_message("late"));
-            router
-                .send(ToManager::Deliver {
-                    shard: SHARD,
-                    term: Term(1),
-                    targets,
-                    stanza,
-                    receipt_number,
-                    trace: Trace::NONE,
-                })
-                .await;
+            router.send(delivery(1, targets, stanza, receipt_number)).await;
         }
         nurse.expect("late</body></message>").await;
         assert_eq!(read_receipts(&mut router, 2).await, (2, vec![1]));
@@ -289,9 +224,7 @@ fn frame_addressed_only_to_ended_sessions_is_refused() {
 #[test]
 fn socket_reads_pause_at_256_unaccepted_stanzas() {
     run(async {
-        let world = Fixture::start();
-        let mut router = world.connect_router().await;
-        let mut juliet = world.connect_juliet(&mut router).await;
+        let (world, mut router, mut juliet) = Fixture::with_juliet().await;
         let all: String = (1..=WINDOW_STANZAS_MAX + 44).map(|n| format!("<message id='{n}'/>")).collect();
         juliet.send(&all).await;
         for n in 1..=WINDOW_STANZAS_MAX as u64 {
@@ -301,8 +234,7 @@ fn socket_reads_pause_at_256_unaccepted_stanzas() {
         router.deliver(7, 1, 1, chat_message("meanwhile")).await;
         assert_eq!(router.expect_delivered(7).await, 1);
         assert!(router.received_only_pings());
-        let labels = LimitLabelSet { limit: LimitLabel::Window };
-        assert!(world.metrics.limit_hits.get_or_create(&labels).get() > 0);
+        assert!(world.limit_hits(LimitLabel::Window) > 0);
         // Once the router accepts one stanza, the flow-control window has room for one more.
         router.send_accepted(7, 1).await;
         assert_eq!(router.expect_stanza(7).await.0, WINDOW_STANZAS_MAX as u64 + 1);
@@ -318,8 +250,7 @@ fn socket_reads_pause_at_256_unaccepted_stanzas() {
 #[test]
 fn p3_new_leader_gets_unaccepted_stanzas_in_order_and_exactly_once() {
     run(async {
-        let world = Fixture::start();
-        let mut verona = world.connect_router().await;
+        let (world, mut verona) = Fixture::with_router().await;
         let mut padua = connect_second_router(&world, &verona).await;
         let mut juliet = world.connect_juliet(&mut verona).await;
         for n in 1..=4 {
@@ -358,9 +289,7 @@ fn p3_new_leader_gets_unaccepted_stanzas_in_order_and_exactly_once() {
 #[test]
 fn lost_router_link_reconnects_and_its_sessions_continue() {
     run(async {
-        let world = Fixture::start();
-        let mut router = world.connect_router().await;
-        let mut juliet = world.connect_juliet(&mut router).await;
+        let (world, mut router, mut juliet) = Fixture::with_juliet().await;
         juliet.send("<message id='1'/>").await;
         assert_eq!(router.expect_stanza(7).await.0, 1);
         drop(router);
@@ -378,9 +307,7 @@ fn lost_router_link_reconnects_and_its_sessions_continue() {
 #[test]
 fn session_stays_open_and_queues_stanzas_while_its_shard_has_no_leader() {
     run(async {
-        let world = Fixture::start();
-        let mut router = world.connect_router().await;
-        let mut juliet = world.connect_juliet(&mut router).await;
+        let (_world, mut router, mut juliet) = Fixture::with_juliet().await;
         let election = Leader { shard: SHARD, term: Term(2), node: None };
         router.send(ToManager::Leaders(vec![election])).await;
         // Delivery of this message shows that the manager has processed the leader change.
@@ -403,9 +330,7 @@ fn session_stays_open_and_queues_stanzas_while_its_shard_has_no_leader() {
 #[test]
 fn announcement_is_retried_after_a_not_leader_reply() {
     run(async {
-        let world = Fixture::start();
-        let mut router = world.connect_router().await;
-        let _juliet = world.connect_juliet(&mut router).await;
+        let (_world, mut router, _juliet) = Fixture::with_juliet().await;
         router.send(ToManager::Leaders(vec![leader(2, 1)])).await;
         let not_yet = AnnounceOutcome::NotLeader(Leader { shard: SHARD, term: Term(2), node: None });
         expect_announcement(&mut router).await;
@@ -422,8 +347,7 @@ fn announcement_is_retried_after_a_not_leader_reply() {
 #[test]
 fn a_session_that_was_bound_in_an_earlier_term_is_announced() {
     run(async {
-        let world = Fixture::start();
-        let mut router = world.connect_router().await;
+        let (world, mut router) = Fixture::with_router().await;
         let mut juliet = Client::connect_direct_tls(&world, HOSTS[0]).await;
         let serve = async {
             router.answer_auth_request().await;
@@ -441,9 +365,7 @@ fn a_session_that_was_bound_in_an_earlier_term_is_announced() {
 #[test]
 fn announcement_reply_from_an_earlier_term_is_ignored() {
     run(async {
-        let world = Fixture::start();
-        let mut router = world.connect_router().await;
-        let mut juliet = world.connect_juliet(&mut router).await;
+        let (_world, mut router, mut juliet) = Fixture::with_juliet().await;
         for n in 1..=2 {
             juliet.send(&format!("<message id='{n}'/>")).await;
             assert_eq!(router.expect_stanza(7).await.0, n);
@@ -453,16 +375,8 @@ fn announcement_reply_from_an_earlier_term_is_ignored() {
             assert_eq!(expect_announcement(&mut router).await, (0, 0));
         }
         // The first of the two leaders has accepted a frame that the second does not know.
-        answer_announcement(
-            &router,
-            AnnounceOutcome::Continues { term: Term(2), last_accepted: Sequence(1), needs_restore: false },
-        )
-        .await;
-        answer_announcement(
-            &router,
-            AnnounceOutcome::Continues { term: Term(3), last_accepted: Sequence(0), needs_restore: false },
-        )
-        .await;
+        answer_announcement(&router, session_continues_reply(2, 1)).await;
+        answer_announcement(&router, session_continues_reply(3, 0)).await;
         for n in 1..=2 {
             assert_eq!(router.expect_stanza(7).await.0, n);
         }
@@ -472,9 +386,7 @@ fn announcement_reply_from_an_earlier_term_is_ignored() {
 #[test]
 fn session_unknown_to_its_shard_is_closed_with_a_reset_error() {
     run(async {
-        let world = Fixture::start();
-        let mut router = world.connect_router().await;
-        let mut juliet = world.connect_juliet(&mut router).await;
+        let (_world, mut router, mut juliet) = Fixture::with_juliet().await;
         router.send(ToManager::Leaders(vec![leader(2, 1)])).await;
         expect_announcement(&mut router).await;
         answer_announcement(&router, AnnounceOutcome::Unknown).await;
@@ -486,9 +398,7 @@ fn session_unknown_to_its_shard_is_closed_with_a_reset_error() {
 #[test]
 fn unaccepted_session_end_is_retransmitted_to_the_next_leader() {
     run(async {
-        let world = Fixture::start();
-        let mut router = world.connect_router().await;
-        let mut juliet = world.connect_juliet(&mut router).await;
+        let (world, mut router, mut juliet) = Fixture::with_juliet().await;
         juliet.send("</stream:stream>").await;
         juliet.read_to_end().await;
         assert!(matches!(router.expect_inbound(7).await, (1, InboundEvent::Ended(EndReason::Closed))));
@@ -507,8 +417,7 @@ fn unaccepted_session_end_is_retransmitted_to_the_next_leader() {
 #[test]
 fn frame_for_an_unknown_session_reports_the_session_as_lost() {
     run(async {
-        let world = Fixture::start();
-        let mut router = world.connect_router().await;
+        let (_world, mut router) = Fixture::with_router().await;
         router.deliver(99, 1, 1, chat_message("nobody")).await;
         assert!(matches!(router.expect_inbound(99).await, (1, InboundEvent::Ended(EndReason::Lost))));
     });
@@ -526,9 +435,8 @@ fn t61_slow_reader_is_disconnected_without_blocking_other_clients() {
         let slow = world.bound_client(&mut router, 7, "slow").await;
         let mut quick = world.bound_client(&mut router, 8, "quick").await;
         let large = "a".repeat(60_000);
-        let labels = LimitLabelSet { limit: LimitLabel::Outgoing };
         let mut sequence = 0;
-        while world.metrics.limit_hits.get_or_create(&labels).get() == 0 {
+        while world.limit_hits(LimitLabel::Outgoing) == 0 {
             sequence += 1;
             router.deliver(7, 1, sequence, chat_message(&large)).await;
             router.deliver(8, 1, sequence, chat_message("small")).await;
@@ -561,8 +469,7 @@ fn client_over_its_stanza_rate_is_throttled_without_an_error() {
         // Input is charged to the rate limit after it is forwarded. The next read shows that the charge was made.
         juliet.send("<presence/>").await;
         assert_eq!(router.expect_stanza(7).await.0, 31);
-        let labels = LimitLabelSet { limit: LimitLabel::Rate };
-        assert!(world.metrics.limit_hits.get_or_create(&labels).get() > 0);
+        assert!(world.limit_hits(LimitLabel::Rate) > 0);
     });
 }
 
@@ -587,15 +494,10 @@ fn idle_client_gets_a_whitespace_keepalive_and_then_times_out() {
 #[test]
 fn data_pipelined_after_bind_is_not_lost() {
     run(async {
-        let world = Fixture::start();
-        let mut router = world.connect_router().await;
+        let (world, mut router) = Fixture::with_router().await;
         let mut juliet = Client::connect_direct_tls(&world, HOSTS[0]).await;
         let client = async {
-            juliet.open_stream(HOSTS[0]).await;
-            juliet.send(super::client::PLAIN_AUTH_XML).await;
-            juliet.expect("<success").await;
-            juliet.expect(">").await;
-            juliet.open_stream(HOSTS[0]).await;
+            juliet.authenticate().await;
             juliet.send(&format!("{}<presence/><message id='m'/>", super::client::bind_request_xml("balcony"))).await;
         };
         tokio::join!(client, router.answer_login(7));
@@ -623,9 +525,7 @@ fn plaintext_connection_works_when_tls_is_not_required() {
 #[test]
 fn csi_state_is_sent_to_the_leader_on_change_and_after_each_announcement() {
     run(async {
-        let world = Fixture::start();
-        let mut router = world.connect_router().await;
-        let mut juliet = world.connect_juliet(&mut router).await;
+        let (_world, mut router, mut juliet) = Fixture::with_juliet().await;
         juliet.send("<inactive xmlns='urn:xmpp:csi:0'/>").await;
         assert_eq!(expect_client_state(&mut router).await, (ClientState::Inactive, false));
         juliet.send("<inactive xmlns='urn:xmpp:csi:0'/>").await;

@@ -1,21 +1,27 @@
 //! Tests of TLS from the client's side: the hybrid key exchange group, SNI, ALPN, certificate reload and channel bindings.
 
-use std::sync::Arc;
+use std::path::Path;
+use std::time::Duration;
 
 use rustls::{HandshakeKind, NamedGroup};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use vesta_wire::attach::ToRouter;
-use vesta_xmpp::sasl::CredentialQuery;
+use vesta_xmpp::sasl::{CredentialQuery, decode_base64, encode_base64};
 
 use super::client::{handshake, stream_header_xml, tls_config};
 use super::{Client, Fixture, HOSTS, run};
-use crate::config::TlsConfig;
-use crate::tls::Certificates;
+use crate::config::{HostCertificate, TlsConfig};
+use crate::tls::{Certificates, TlsError};
 
 async fn connect(world: &Fixture, host: &str) -> tokio_rustls::client::TlsStream<TcpStream> {
     let tcp = TcpStream::connect(world.direct_tls_address()).await.expect("a connection");
     handshake(tcp, tls_config(world), host).await.expect("a handshake")
+}
+
+fn load_certificates(certificates: Vec<HostCertificate>, directory: &Path) -> Result<Certificates, TlsError> {
+    let config = TlsConfig { certificates, directory: directory.into(), reload_interval: Duration::from_secs(5) };
+    Certificates::load(&config, &[HOSTS[0].to_owned()])
 }
 
 fn leaf_certificate(stream: &tokio_rustls::client::TlsStream<TcpStream>) -> Vec<u8> {
@@ -139,12 +145,7 @@ fn startup_error_names_the_invalid_key_file() {
     let data = tempfile::tempdir().expect("a directory");
     let generated = crate::tls::self_signed::ensure_certificate(data.path(), HOSTS[0]).expect("a certificate");
     std::fs::write(&generated.key, "no key").expect("written");
-    let config = TlsConfig {
-        certificates: vec![generated.clone()],
-        directory: data.path().to_owned(),
-        reload_interval: std::time::Duration::from_secs(5),
-    };
-    let error = Certificates::load(&config, &[HOSTS[0].to_owned()]).expect_err("a bad key").to_string();
+    let error = load_certificates(vec![generated.clone()], data.path()).expect_err("a bad key").to_string();
     assert!(error.starts_with(&*generated.key.to_string_lossy()), "{error}");
 }
 
@@ -154,12 +155,7 @@ fn rfc5929_the_end_point_binding_is_the_hash_of_the_certificate() {
         let world = Fixture::start();
         let stream = connect(&world, HOSTS[0]).await;
         let digest = aws_lc_rs::digest::digest(&aws_lc_rs::digest::SHA256, &leaf_certificate(&stream));
-        let config = TlsConfig {
-            certificates: Vec::new(),
-            directory: world.data_dir.path().join("tls"),
-            reload_interval: std::time::Duration::from_secs(5),
-        };
-        let certificates = Arc::new(Certificates::load(&config, &[HOSTS[0].to_owned()]).expect("certificates"));
+        let certificates = load_certificates(Vec::new(), &world.data_dir.path().join("tls")).expect("certificates");
         let host = certificates.for_server_name(Some("CAPULET.example"));
         assert_eq!(host.end_point_binding.as_deref(), Some(digest.as_ref()));
     });
@@ -169,18 +165,17 @@ fn rfc5929_the_end_point_binding_is_the_hash_of_the_certificate() {
 #[test]
 fn rfc9266_tls_exporter_binding_matches_on_client_and_server() {
     run(async {
-        let world = Fixture::start();
-        let mut router = world.connect_router().await;
+        let (world, mut router) = Fixture::with_router().await;
         let stream = connect(&world, HOSTS[0]).await;
         let connection = stream.get_ref().1;
         let exported = connection.export_keying_material(vec![0; 32], b"EXPORTER-Channel-Binding", Some(b""));
         let mut binding = b"p=tls-exporter,,".to_vec();
         binding.extend_from_slice(&exported.expect("an exporter"));
-        let binding = base64(&binding);
+        let binding = encode_base64(&binding);
 
         let mut client = Client::from_io(stream);
         client.open_stream(HOSTS[0]).await;
-        let first = base64(b"p=tls-exporter,,n=juliet,r=rose");
+        let first = encode_base64(b"p=tls-exporter,,n=juliet,r=rose");
         client
             .send(&format!(
                 "<auth xmlns='urn:ietf:params:xml:ns:xmpp-sasl' mechanism='SCRAM-SHA-256-PLUS'>{first}</auth>"
@@ -193,9 +188,9 @@ fn rfc9266_tls_exporter_binding_matches_on_client_and_server() {
         router.send(vesta_wire::attach::ToManager::Answered { request, answer, credential_generation: None }).await;
         client.expect("<challenge xmlns='urn:ietf:params:xml:ns:xmpp-sasl'>").await;
         let challenge = client.expect("</challenge>").await;
-        let challenge = from_base64(challenge.trim_end_matches("</challenge>"));
-        let nonce = challenge.split(',').next().expect("a nonce").to_owned();
-        let last = base64(format!("c={binding},{nonce},p={}", base64(&[0; 32])).as_bytes());
+        let challenge = decode_base64(challenge.trim_end_matches("</challenge>")).expect("base64");
+        let nonce = String::from_utf8_lossy(&challenge).split(',').next().expect("a nonce").to_owned();
+        let last = encode_base64(format!("c={binding},{nonce},p={}", encode_base64(&[0; 32])).as_bytes());
         client.send(&format!("<response xmlns='urn:ietf:params:xml:ns:xmpp-sasl'>{last}</response>")).await;
         // If the binding differed from the server's, the manager would not forward the proof.
         let ToRouter::Ask { question: CredentialQuery::Proof { .. }, .. } = router.next_frame().await else {
@@ -204,41 +199,10 @@ fn rfc9266_tls_exporter_binding_matches_on_client_and_server() {
     });
 }
 
-fn base64(bytes: &[u8]) -> String {
-    let mut text = String::new();
-    for chunk in bytes.chunks(3) {
-        let word = chunk.iter().fold(0u32, |word, byte| word << 8 | u32::from(*byte)) << (8 * (3 - chunk.len()));
-        for at in 0..4 {
-            let digit = (word >> (18 - 6 * at) & 63) as usize;
-            text.push(if at > chunk.len() { '=' } else { char::from(BASE64_ALPHABET[digit]) });
-        }
-    }
-    text
-}
-
-fn from_base64(text: &str) -> String {
-    let mut bytes = Vec::new();
-    let (mut word, mut bits) = (0u32, 0);
-    for digit in text.bytes().filter_map(|byte| BASE64_ALPHABET.iter().position(|digit| *digit == byte)) {
-        word = word << 6 | digit as u32;
-        bits += 6;
-        if bits >= 8 {
-            bits -= 8;
-            bytes.push((word >> bits & 255) as u8);
-        }
-    }
-    String::from_utf8(bytes).expect("UTF-8")
-}
-
-const BASE64_ALPHABET: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-
 #[test]
 fn self_signed_certificate_stays_in_memory_if_the_data_directory_is_not_writable() {
-    let directory = "/proc/no-such-directory".into();
-    let config =
-        crate::TlsConfig { certificates: Vec::new(), directory, reload_interval: std::time::Duration::from_secs(5) };
-    let certificates =
-        crate::tls::Certificates::load(&config, &[HOSTS[0].to_owned()]).expect("a temporary certificate");
+    let certificates = load_certificates(Vec::new(), "/proc/no-such-directory".as_ref());
+    let certificates = certificates.expect("a temporary certificate");
     certificates.reload_changed();
     assert_eq!(certificates.expiries().len(), 1);
 }

@@ -29,8 +29,7 @@ async fn log_in(mut client: Client, router: &mut Router, session: u64, whitespac
 fn whitespace_is_discarded_around_every_step_of_starttls_and_sasl() {
     for whitespace in ["\n", "\r\n", " \t \n\n"] {
         run(async {
-            let world = Fixture::start();
-            let mut router = world.connect_router().await;
+            let (world, mut router) = Fixture::with_router().await;
             let mut plaintext = PlaintextClient::connect(world.starttls_address()).await;
             plaintext.send(whitespace).await;
             plaintext.open_stream(HOSTS[0]).await;
@@ -48,8 +47,7 @@ fn whitespace_is_discarded_around_every_step_of_starttls_and_sasl() {
 #[test]
 fn whitespace_is_discarded_with_direct_tls() {
     run(async {
-        let world = Fixture::start();
-        let mut router = world.connect_router().await;
+        let (world, mut router) = Fixture::with_router().await;
         log_in(Client::connect_direct_tls(&world, HOSTS[0]).await, &mut router, 7, "\n").await;
     });
 }
@@ -59,8 +57,7 @@ fn other_bytes_or_endless_whitespace_before_the_handshake_close_the_connection()
     run(async {
         let world = Fixture::start();
         for bytes in [format!("\n{PLAIN_AUTH_XML}"), " ".repeat(50_000)] {
-            let mut plaintext = PlaintextClient::connect(world.starttls_address()).await;
-            plaintext.open_stream(HOSTS[0]).await;
+            let mut plaintext = world.open_plaintext_stream().await;
             plaintext.send(STARTTLS).await;
             plaintext.expect("<proceed xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>").await;
             plaintext.try_send(bytes.as_bytes()).await;

@@ -60,12 +60,8 @@ impl Uplink {
         let is_simple = attempt.agent.is_none() && attempt.upgrades.is_empty();
         let reply = match &attempt.credential {
             Credential::Question(question) if is_internal && (is_simple || !self.supports_login_frames()) => {
-                self.request_within(timeout, account, |request| ToRouter::Ask {
-                    request,
-                    question: question.clone(),
-                    trace,
-                })
-                .await
+                let frame = |request| ToRouter::Ask { request, question: question.clone(), trace };
+                self.request_within(timeout, account, frame).await
             }
             _ if is_kerberos && !self.all_routers_support(levels::KERBEROS) => {
                 tracing::warn!(%account, "Kerberos login failed, because a router is too old; upgrade all routers");
@@ -73,13 +69,9 @@ impl Uplink {
             }
             _ if !self.supports_login_frames() => return unavailable,
             _ => {
-                self.request_within(timeout, account, |request| ToRouter::Login {
-                    request,
-                    attempt: Box::new(attempt.clone()),
-                    is_kerberos,
-                    trace,
-                })
-                .await
+                let frame =
+                    |request| ToRouter::Login { request, attempt: Box::new(attempt.clone()), is_kerberos, trace };
+                self.request_within(timeout, account, frame).await
             }
         };
         match reply.map(|reply| reply.frame) {
