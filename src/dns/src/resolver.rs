@@ -19,8 +19,10 @@ const NEXT_SERVER_DELAY: Duration = Duration::from_millis(400);
 #[derive(Clone, Debug, thiserror::Error)]
 #[error("cannot look up {name}: {cause}")]
 pub struct LookupError {
-    name: String,
-    cause: String,
+    /// The name that was looked up.
+    pub name: String,
+    /// Why the lookup has failed.
+    pub cause: String,
 }
 
 /// An SRV record (RFC 2782).

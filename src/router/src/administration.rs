@@ -5,7 +5,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use futures_util::future::join_all;
 use tracing::instrument;
-use vesta_notice::notice;
+use vesta_notice::{Notice, notice};
 use vesta_wire::administration::{
     AccountCommand, Administration, AdministrationError, ClusterCommand, ClusterStatus, CommandOutcome, DatabaseStatus,
     GroupStatus, ManagerStatus, ReshardingStatus, RouterStatus, SessionRecord, UserRecord,
@@ -33,7 +33,7 @@ pub struct RouterAdministration {
     /// The router that is administered.
     pub router: Arc<Router>,
     /// Returns a human-readable description of the store and its guarantees.
-    pub database_description: Arc<dyn Fn() -> String + Send + Sync>,
+    pub database_description: Arc<dyn Fn() -> Notice + Send + Sync>,
 }
 
 impl Router {
@@ -231,9 +231,9 @@ impl Administration for RouterAdministration {
             database: match router.store.ping().await {
                 Ok(()) => DatabaseStatus { reachable: true, description: (self.database_description)() },
                 Err(vesta_engine::StoreError::Unavailable(description)) => {
-                    DatabaseStatus { reachable: false, description }
+                    DatabaseStatus { reachable: false, description: description.into() }
                 }
-                Err(error) => DatabaseStatus { reachable: false, description: error.to_string() },
+                Err(error) => DatabaseStatus { reachable: false, description: error.to_string().into() },
             },
             rebalancing_shards: meta::plan::count_unconverged_shards(&view),
             max_routers: state.desired_router_count(),

@@ -255,7 +255,7 @@ pub struct DatabaseStatus {
     /// Whether the database is reachable.
     pub reachable: bool,
     /// A description of the database and its durability guarantees, or the cause while it fails.
-    pub description: String,
+    pub description: Notice,
 }
 
 /// The administration interface that every router offers.

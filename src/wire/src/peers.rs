@@ -6,6 +6,7 @@
 
 use std::sync::Arc;
 
+use vesta_notice::{Notice, notice};
 use vesta_xmpp::Envelope;
 
 use crate::forward::IngressId;
@@ -35,8 +36,8 @@ pub enum PeerCall {
     Poll(QueuePoll),
     /// An attempt to connect has failed.
     Failed {
-        /// A diagnostic log of the connection attempt, one step per line.
-        connection_log: Arc<str>,
+        /// A diagnostic log of the connection attempt.
+        connection_log: ConnectionLog,
         /// Whether another attempt would fail in the same way.
         is_permanent: bool,
     },
@@ -64,12 +65,62 @@ pub struct QueuePoll {
     pub last_acked_batch: u64,
     /// How the peer was authenticated.
     pub authentication_method: Arc<str>,
-    /// A diagnostic log of how the stream was established, one step per line.
-    pub connection_log: Arc<str>,
+    /// A diagnostic log of how the stream was established.
+    pub connection_log: ConnectionLog,
     /// Whether the stream has ended.
     pub is_closed: bool,
     /// Whether the peer has ended the stream because of a policy violation.
     pub is_rejected: bool,
+}
+
+/// The steps of an attempt to connect. They stay encoded, because every poll carries them.
+#[derive(Clone, Debug, Default)]
+pub struct ConnectionLog {
+    /// One step per line, in English.
+    pub text: Arc<str>,
+    /// One step per line, as [`Notice::to_json`]. Empty from an earlier release.
+    pub notices: Arc<str>,
+}
+
+impl ConnectionLog {
+    /// Encodes the steps.
+    pub fn new(steps: &[Notice]) -> Self {
+        let lines = |encode: fn(&Notice) -> String| Vec::from_iter(steps.iter().map(encode)).join("\n").into();
+        Self { text: lines(Notice::to_string), notices: lines(Notice::to_json) }
+    }
+
+    /// The log of an attempt that has failed after these steps.
+    pub fn failed(steps: &[Notice], cause: &Notice) -> Self {
+        Self::new(&[steps, &[failed_step(cause)]].concat())
+    }
+
+    /// Decodes the steps.
+    pub fn steps(&self) -> Vec<Notice> {
+        if self.notices.is_empty() {
+            return self.text.lines().map(step_from_text).collect();
+        }
+        self.notices.lines().filter_map(|json| Notice::from_json(json.as_bytes())).collect()
+    }
+}
+
+fn failed_step(rest: &Notice) -> Notice {
+    notice!("peer-failed", "failed: {rest}", rest)
+}
+
+/// Decodes a step that came without its notice, as those of release 0.1.2 do.
+fn step_from_text(line: &str) -> Notice {
+    line.strip_prefix("failed: ").map_or_else(|| line.into(), |cause| failed_step(&cause.into()))
+}
+
+/// Returns a successful step as it is.
+///
+/// # Errors
+/// The cause, if the step has failed.
+pub fn step_outcome(step: Notice) -> Result<Notice, Notice> {
+    match (step.code(), step.arguments().get("rest")) {
+        (Some("peer-failed"), Some(cause)) => Err(cause.clone()),
+        _ => Ok(step),
+    }
 }
 
 /// The reply to a [`PeerCall`].
@@ -94,4 +145,19 @@ pub struct QueuedStanza {
     pub position: u64,
     /// The stanza.
     pub stanza: Arc<Envelope>,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_failed_step_is_recognized_with_and_without_notices() {
+        let (step, cause) = (notice!("a", "connected"), notice!("b", "no TLS"));
+        let log = ConnectionLog::failed(std::slice::from_ref(&step), &cause);
+        let outcomes = |log: &ConnectionLog| Vec::from_iter(log.steps().into_iter().map(step_outcome));
+        assert_eq!((&*log.text, outcomes(&log)), ("connected\nfailed: no TLS", vec![Ok(step), Err(cause)]));
+        let earlier = ConnectionLog { notices: "".into(), ..log };
+        assert_eq!(outcomes(&earlier), [Ok("connected".into()), Err("no TLS".into())]);
+    }
 }

@@ -7,7 +7,7 @@ use vesta_router::inspection::InspectionHandler;
 use vesta_wire::administration::AdministrationError;
 
 use crate::state::Admin;
-use crate::state::nodes::{Directive, Report};
+use crate::state::nodes::{Directive, ExtendedReport};
 use crate::state::settings::Entry;
 
 #[async_trait]
@@ -28,14 +28,15 @@ impl InspectionHandler for Admin {
             return Bytes::from_static(b"{}");
         }
         let on_parse_error = |error: &_| tracing::debug!(manager, %error, "cannot read a connection manager's report");
-        let report: Report = serde_json::from_slice(report).inspect_err(on_parse_error).unwrap_or_default();
+        let extended: ExtendedReport = serde_json::from_slice(report).inspect_err(on_parse_error).unwrap_or_default();
         let (settings_hash, entries) = self.settings.get().unwrap_or_default();
-        let settings = (!settings_hash.is_empty() && settings_hash != report.settings_hash)
+        let settings = (!settings_hash.is_empty() && settings_hash != extended.report.settings_hash)
             .then(|| entries.iter().filter_map(Entry::redacted_for_managers).collect());
-        let is_rebalancing = report.rebalancing.is_some();
+        let is_rebalancing = extended.report.rebalancing.is_some();
         let load_reports = if is_rebalancing { self.load_reports_except(manager) } else { Vec::new() };
         let is_router_stable = is_rebalancing && self.is_router_stable();
-        let (order, acme_retries) = (self.nodes.receive_report(manager, report), self.nodes.take_acme_retries(manager));
+        let (order, acme_retries) =
+            (self.nodes.receive_report(manager, extended), self.nodes.take_acme_retries(manager));
         json!(Directive { settings_hash, settings, order, acme_retries, is_router_stable, load_reports })
             .to_string()
             .into()

@@ -48,8 +48,7 @@ impl AccountSource<'_> {
                 return Ok(account);
             }
             if requires_binding && self.config.external_account.is_none() {
-                let text = "the CA requires external account binding; set acme.eab_key_id and acme.eab_key_file";
-                return Err(Error::Other(text.into()));
+                return Err(Error::BindingRequired);
             }
             // CAs limit registrations, and some accept a binding key only once.
             if let Some(outcome) = self.state.with_lease(&lease, Box::pin(self.load_or_register())).await? {

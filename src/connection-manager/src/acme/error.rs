@@ -1,13 +1,16 @@
 //! Why an ACME request has failed, and the remedy.
 
 use instant_acme::Problem;
+use vesta_notice::{Notice, notice};
 use vesta_xmpp::StanzaError;
+
+const CAUSE_CHARACTERS_MAX: usize = 1500;
 
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Error {
     #[error("cannot reach the ACME server: {0}")]
     Unreachable(String),
-    #[error("{}", describe(.0))]
+    #[error("{}{}", describe(.0), remedy(.0))]
     Problem(Problem),
     #[error("cannot use the database: {0}")]
     SharedState(#[from] StanzaError),
@@ -15,6 +18,10 @@ pub(super) enum Error {
     Json(#[from] serde_json::Error),
     #[error("cannot create a signing request: {0}")]
     SigningRequest(#[from] rcgen::Error),
+    #[error("the order timed out")]
+    TimedOut,
+    #[error("the CA requires external account binding; set acme.eab_key_id and acme.eab_key_file")]
+    BindingRequired,
     #[error("{0}")]
     Other(String),
 }
@@ -32,6 +39,22 @@ impl From<instant_acme::Error> for Error {
 }
 
 impl Error {
+    /// The error as one line of bounded length.
+    pub(super) fn to_notice(&self) -> Notice {
+        let line =
+            |text: &str| String::from_iter(text.replace(char::is_control, " ").chars().take(CAUSE_CHARACTERS_MAX));
+        let english = line(&self.to_string());
+        match self {
+            Self::Unreachable(cause) => notice!("acme-unreachable", "{english}", cause = line(cause)),
+            Self::Problem(problem) if self.is("connection") || self.is("incorrectResponse") => {
+                notice!("acme-challenge-failed", "{english}", cause = line(&describe(problem)))
+            }
+            Self::TimedOut => notice!("acme-timed-out", "{english}"),
+            Self::BindingRequired => notice!("acme-binding-required", "{english}"),
+            _ => english.into(),
+        }
+    }
+
     /// Whether the server has answered with this error type of RFC 8555 §6.7.
     pub(super) fn is(&self, kind: &str) -> bool {
         matches!(self, Self::Problem(problem) if kind_of(problem) == kind)
@@ -51,9 +74,8 @@ fn kind_of(problem: &Problem) -> &str {
     problem.r#type.as_deref().unwrap_or_default().trim_start_matches("urn:ietf:params:acme:error:")
 }
 
-fn describe(problem: &Problem) -> String {
-    let kind = kind_of(problem);
-    let remedy = match kind {
+fn remedy(problem: &Problem) -> &'static str {
+    match kind_of(problem) {
         "connection" | "incorrectResponse" => "; port 80 of this name must reach acme.http or web.http",
         "dns" => "; this name needs an A or AAAA record",
         "caa" => "; allow this CA in the domain's CAA records",
@@ -61,7 +83,10 @@ fn describe(problem: &Problem) -> String {
         "invalidContact" | "unsupportedContact" => "; correct acme.email",
         "invalidProfile" => "; correct acme.profile",
         _ => "",
-    };
+    }
+}
+
+fn describe(problem: &Problem) -> String {
     let details = problem.detail.iter().chain(problem.subproblems.iter().filter_map(|it| it.detail.as_ref()));
-    format!("{} ({kind}){remedy}", Vec::from_iter(details.map(String::as_str)).join(": "))
+    format!("{} ({})", Vec::from_iter(details.map(String::as_str)).join(": "), kind_of(problem))
 }

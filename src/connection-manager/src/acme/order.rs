@@ -26,7 +26,6 @@ const POLL_INTERVAL_MAX: Duration = Duration::from_secs(8);
 /// A longer pause between polls could outlast the order, and lose its certificate.
 const POLL_RETRY_AFTER_MAX: Duration = Duration::from_secs(120);
 const TRANSIENT_ERRORS_MAX: u32 = 20;
-const CAUSE_CHARACTERS_MAX: usize = 1500;
 
 struct Attempt<'a> {
     name: &'a str,
@@ -46,16 +45,7 @@ pub(super) async fn order_certificate(
     config: &AcmeConfig,
     state: SharedState<'_>,
 ) -> Result<Certificate, Failure> {
-    let failure = |error: Error| Failure {
-        cause: error
-            .to_string()
-            .chars()
-            .map(|it| if it.is_control() { ' ' } else { it })
-            .take(CAUSE_CHARACTERS_MAX)
-            .collect(),
-        is_outage: error.is_outage(),
-        retry_after: None,
-    };
+    let failure = |error: Error| Failure { cause: error.to_notice(), is_outage: error.is_outage(), retry_after: None };
     let server = Server::new(config).map_err(failure)?;
     let mut attempt =
         Attempt { name, config, state, server: &server, challenge_keys: Vec::new(), answered_urls: Vec::new() };
@@ -65,7 +55,7 @@ pub(super) async fn order_certificate(
             tracing::warn!(name, %error, "cannot remove the response to an ACME challenge");
         }
     }
-    outcome.unwrap_or_else(|_| Err(Error::Other("the order timed out".into()))).map_err(|error| Failure {
+    outcome.unwrap_or(Err(Error::TimedOut)).map_err(|error| Failure {
         // Once validation has begun, the CA may count the failure against the name.
         is_outage: error.is_outage() && attempt.challenge_keys.is_empty(),
         retry_after: server.retry_after(),
@@ -93,13 +83,8 @@ impl Attempt<'_> {
                     }
                 }
             }
-            tokio::time::sleep(
-                self.server
-                    .retry_after()
-                    .unwrap_or(backoff.next_delay())
-                    .clamp(POLL_INTERVAL_MIN, POLL_RETRY_AFTER_MAX),
-            )
-            .await;
+            let pause = self.server.retry_after().unwrap_or(backoff.next_delay());
+            tokio::time::sleep(pause.clamp(POLL_INTERVAL_MIN, POLL_RETRY_AFTER_MAX)).await;
         }
     }
 

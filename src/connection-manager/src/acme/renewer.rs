@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::{Semaphore, watch};
+use vesta_notice::Notice;
 use vesta_xmpp::payload::date_time::DateTime;
 use x509_parser::time::ASN1Time;
 
@@ -29,7 +30,7 @@ pub struct AcmeStatus {
     /// When the certificate is due for renewal. `None` until one is issued.
     pub renews_at: Option<i64>,
     /// The time and cause of the last failed order, unless a certificate was issued since.
-    pub last_failure: Option<(i64, String)>,
+    pub last_failure: Option<(i64, Notice)>,
     /// When the failed order is repeated.
     pub retries_at: Option<i64>,
     /// The CA's rate limits allow no order before this time.
@@ -172,7 +173,7 @@ impl Renewer {
         }
         self.status.send_replace(AcmeStatus {
             renews_at: self.schedule.renewal.as_ref().map(|it| it.due_at),
-            last_failure: self.schedule.last_failure.clone(),
+            last_failure: self.schedule.coded_failure(),
             retries_at: self.failed_at().map(|_| self.schedule.next_order_at().max(now())),
             rate_limited_until: self.schedule.rate_limited_until(),
         });
@@ -231,7 +232,7 @@ impl Renewer {
                 ResultLabel::Success
             }
             Err(failure) => {
-                let error = failure.cause.clone();
+                let error = failure.cause.to_string();
                 self.schedule.record_failure(failure, now(), next_fraction());
                 let next_attempt = DateTime(self.schedule.next_order_at() * 1000);
                 tracing::error!(name, error, %next_attempt, "the ACME order failed; `vesta ctl certificate retry` repeats it sooner");

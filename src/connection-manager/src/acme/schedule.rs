@@ -6,14 +6,16 @@ use std::ops::Range;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use vesta_common::backoff;
+use vesta_notice::Notice;
 
 const MINUTE: i64 = 60;
 const HOUR: i64 = 60 * MINUTE;
 const DAY: i64 = 24 * HOUR;
 const ATTEMPTS_PER_HOUR_MAX: usize = 5;
 /// The first and the longest pause after a failed order, and after an outage.
-const FAILURE_BACKOFF: Range<i64> = 10 * MINUTE..DAY;
-const OUTAGE_BACKOFF: Range<i64> = MINUTE..HOUR;
+const FAILURE_BACKOFF: Range<Duration> = Duration::from_secs(600)..Duration::from_secs(24 * 3600);
+const OUTAGE_BACKOFF: Range<Duration> = Duration::from_secs(60)..Duration::from_secs(3600);
 /// A certificate with a shorter lifetime is renewed after half of it, and any other after two thirds.
 const SHORT_LIFETIME: i64 = 10 * DAY;
 /// The pause between requests for renewal information, unless the CA names one.
@@ -21,7 +23,7 @@ const WINDOW_CHECK_INTERVAL: i64 = 6 * HOUR;
 
 /// A failed order.
 pub(super) struct Failure {
-    pub(super) cause: String,
+    pub(super) cause: Notice,
     /// Whether the CA was unavailable, and so has not counted the order.
     pub(super) is_outage: bool,
     pub(super) retry_after: Option<Duration>,
@@ -34,6 +36,8 @@ pub(super) struct Schedule {
     pub(super) renewal: Option<Renewal>,
     /// The time and cause of the last failure since a certificate was issued.
     pub(super) last_failure: Option<(i64, String)>,
+    /// That cause with its code. An earlier release drops it.
+    last_cause: Option<Notice>,
     /// The digest of the settings at the last attempt.
     pub(super) settings: String,
     failures: u32,
@@ -59,8 +63,8 @@ pub(super) struct Renewal {
 }
 
 /// The pause after `count` events in a row. It doubles with each.
-fn backoff(limits: Range<i64>, count: u32) -> i64 {
-    count.checked_sub(1).map_or(0, |doublings| (limits.start << doublings.min(20)).min(limits.end))
+fn backoff(limits: Range<Duration>, count: u32) -> i64 {
+    count.checked_sub(1).map_or(0, |doublings| seconds(backoff::delay(limits.start, limits.end, doublings)))
 }
 
 fn seconds(duration: Duration) -> i64 {
@@ -81,6 +85,10 @@ impl Schedule {
     pub(super) fn rate_limited_until(&self) -> i64 {
         let hourly = self.attempts.iter().rev().nth(ATTEMPTS_PER_HOUR_MAX - 1).map_or(0, |at| at + HOUR);
         hourly.max(self.retry_after_ends_at)
+    }
+
+    pub(super) fn coded_failure(&self) -> Option<(i64, Notice)> {
+        self.last_failure.clone().map(|(at, text)| (at, self.last_cause.clone().unwrap_or_else(|| text.into())))
     }
 
     pub(super) fn end_backoff(&mut self) {
@@ -109,7 +117,8 @@ impl Schedule {
         self.retry_after_ends_at = failure.retry_after.map_or(0, |it| now + seconds(it));
         // A retry request names a failure by its time, so no two may have the same.
         let failed_at = self.last_failure.as_ref().map_or(now, |(previous, _)| now.max(previous + 1));
-        self.last_failure = Some((failed_at, failure.cause));
+        self.last_failure = Some((failed_at, failure.cause.to_string()));
+        self.last_cause = Some(failure.cause);
     }
 
     pub(super) fn record_success(&mut self, serial: &str, validity: &Range<i64>, now: i64) {
@@ -160,7 +169,7 @@ mod tests {
     fn fail(schedule: &mut Schedule, is_outage: bool) -> i64 {
         let now = schedule.next_order_at();
         schedule.record_attempt(now);
-        schedule.record_failure(Failure { cause: String::new(), is_outage, retry_after: None }, now, 0.0);
+        schedule.record_failure(Failure { cause: Notice::default(), is_outage, retry_after: None }, now, 0.0);
         now
     }
 

@@ -59,7 +59,7 @@ pub(super) fn stream_error_for(refusal: StanzaError) -> CloseCause {
 fn read_error(answer: &Element) -> CloseCause {
     let error = StanzaError::from_element(answer.children().find(|it| it.name() == "error").unwrap_or(answer));
     let text = String::from_iter(error.text.unwrap_or_default().chars().filter(|it| !it.is_control()).take(300));
-    let cause = format!("the peer has sent <{}/> {text}", error.condition.name());
+    let cause = format!("the peer has sent <{}/> {text}", error.condition.name()).into();
     if error.condition == Condition::ItemNotFound { CloseCause::NoServer(cause) } else { CloseCause::Lost(cause) }
 }
 
@@ -91,9 +91,9 @@ async fn send_request(
 pub(super) async fn prove_domain(xml: &mut XmlStream, local: &str, remote: &str, key: &str) -> Result<(), CloseCause> {
     match send_request(xml, "result", (local, remote), None, key).await? {
         true => Ok(()),
-        false => Err(CloseCause::Lost(format!(
-            "the peer has refused dialback; check the certificate and the DNS records of {local}"
-        ))),
+        false => Err(CloseCause::Lost(
+            format!("the peer has refused dialback; check the certificate and the DNS records of {local}").into(),
+        )),
     }
 }
 
@@ -130,7 +130,7 @@ impl Request {
         {
             tracing::info!(
                 domain = remote,
-                cause,
+                cause = cause.english(),
                 "refused a server without a valid certificate; federation.dialback can allow it"
             );
             let text = format!("your certificate is not valid for {remote}: {cause}");

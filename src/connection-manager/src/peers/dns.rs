@@ -10,6 +10,7 @@ use ipnet::IpNet;
 use tokio::net::TcpStream;
 use vesta_common::address::is_public;
 use vesta_dns::{LookupError, Resolver, ServiceRecords, Target};
+use vesta_notice::{Notice, notice};
 
 use super::Route;
 use super::xml::CloseCause;
@@ -25,7 +26,7 @@ pub(super) const QUERY_TIMEOUT: Duration = Duration::from_secs(6);
 pub(super) async fn resolve_routes(
     resolver: &Resolver,
     domain: &str,
-    steps: &mut Vec<String>,
+    steps: &mut Vec<Notice>,
 ) -> (Vec<Route>, Option<LookupError>) {
     let ascii_domain = domain_to_ascii(domain);
     let fallback = vec![Route { host: format!("{ascii_domain}."), port: 5269, is_direct_tls: false }];
@@ -33,8 +34,9 @@ pub(super) async fn resolve_routes(
         return (fallback, None);
     }
     let ServiceRecords { mut targets, uses_fallback, error } = resolver.service_records("server", &ascii_domain).await;
-    steps.extend(error.as_ref().map(ToString::to_string));
-    steps.push(format!("DNS has {} usable SRV records for {domain}", targets.len()));
+    steps.extend(error.clone().map(|error| CloseCause::from(error).to_notice()));
+    let count = targets.len();
+    steps.push(notice!("peer-records-found", "DNS has {count} usable SRV records for {domain}", count, domain));
     if uses_fallback {
         return (fallback, error);
     }
@@ -54,14 +56,14 @@ pub(super) async fn connect(
 ) -> Result<(TcpStream, SocketAddr), CloseCause> {
     let host = route.host.trim_end_matches('.');
     if addresses.is_empty() {
-        return Err(CloseCause::NoServer(format!("{host} has no address in DNS")));
+        return Err(CloseCause::NoServer(notice!("peer-without-address", "{host} has no address in DNS", host)));
     }
     addresses.retain(|it| {
         is_public(*it) || allowed.is_none_or(|ranges| ranges.iter().any(|range| range.contains(&it.to_canonical())))
     });
-    let mut error = CloseCause::NoServer(format!(
-        "{host} has only private addresses; federation.private_ranges or a route can allow them"
-    ));
+    let mut error = CloseCause::NoServer(
+        format!("{host} has only private addresses; federation.private_ranges or a route can allow them").into(),
+    );
     let (v6, v4): (Vec<_>, Vec<_>) = addresses.into_iter().partition(IpAddr::is_ipv6);
     let alternating = (0..DNS_RECORDS_MAX / 2).flat_map(|at| [v6.get(at), v4.get(at)]).flatten();
     let attempt = async |(index, address): (u32, SocketAddr)| {
@@ -81,10 +83,15 @@ pub(super) async fn connect(
                 socket2::SockRef::from(&socket).set_tcp_user_timeout(Some(Duration::from_secs(60)))?;
                 return Ok((socket, address));
             }
-            Err(cause) => error = CloseCause::Lost(format!("cannot connect to {host} at {address}: {cause}")),
+            Err(cause) => error = unreachable(host, address, &cause),
         }
     }
     Err(error)
+}
+
+fn unreachable(host: &str, address: SocketAddr, cause: &std::io::Error) -> CloseCause {
+    let notice = notice!("peer-unreachable", "cannot connect to {host} at {address}: {cause}", host, address, cause);
+    CloseCause::Lost(notice)
 }
 
 #[cfg(test)]

@@ -25,7 +25,7 @@ use std::time::Duration;
 
 use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout};
-use vesta_wire::peers::PeerCall;
+use vesta_wire::peers::{ConnectionLog, PeerCall};
 use vesta_xmpp::{BareJid, Jid};
 
 use self::xml::{CloseCause, XmlStream};
@@ -124,16 +124,10 @@ pub(crate) async fn serve_dial_requests(shared: Arc<ManagerState>) {
                     Box::pin(session::run(context, xml, negotiated, None)).await
                 }
                 Err(error) => {
-                    steps.push(format!("failed: {error}"));
-                    let (steps, is_permanent): (Arc<str>, _) = (steps.join("\n").into(), error.is_permanent());
+                    let connection_log = ConnectionLog::failed(&steps, &error.to_notice());
+                    let call = PeerCall::Failed { connection_log, is_permanent: error.is_permanent() };
                     // Ignore the result: if the report is lost, the router times the attempt out.
-                    shared
-                        .uplink
-                        .call_peer_queue(&queue_jid, Duration::from_secs(10), |_| PeerCall::Failed {
-                            connection_log: steps.clone(),
-                            is_permanent,
-                        })
-                        .await;
+                    shared.uplink.call_peer_queue(&queue_jid, Duration::from_secs(10), |_| call.clone()).await;
                 }
             }
         });

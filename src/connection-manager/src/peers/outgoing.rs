@@ -1,6 +1,8 @@
 //! Opens a stream to another server. Each negotiation step is recorded, so that `vesta ctl federation test` can show it.
 
 use base64::Engine as _;
+use vesta_notice::{Notice, notice};
+use vesta_wire::peers::ConnectionLog;
 use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{BareJid, Element, ns};
 
@@ -34,11 +36,11 @@ async fn negotiate_tls(
     mut xml: XmlStream,
     (local, remote): (&str, &str),
     is_direct: bool,
-    steps: &mut Vec<String>,
+    steps: &mut Vec<Notice>,
 ) -> Result<EncryptedStream, CloseCause> {
     if !is_direct {
         if exchange_headers(&mut xml, local, remote).await?.1.child(ns::TLS, "starttls").is_none() {
-            return Err(CloseCause::Lost("the peer does not offer TLS".into()));
+            return Err(CloseCause::Lost(notice!("peer-without-tls", "the peer does not offer TLS")));
         }
         xml.send(&Element::new(ns::TLS, "starttls"));
         if !xml.read_element().await?.is(ns::TLS, "proceed") {
@@ -48,11 +50,20 @@ async fn negotiate_tls(
     let chain = tls::connect(context, &mut xml, local, remote, is_direct).await?;
     let verification = context.config.trust_store.verify(&chain, remote);
     match &verification {
-        Ok(()) => steps.push(format!("TLS is up, and the certificate is valid for {remote}")),
-        Err(cause) if context.config.domain_policy.allows_dialback(remote) => {
-            steps.push(format!("TLS is up; the policy accepts an invalid certificate: {cause}"))
+        Ok(()) => steps.push(notice!(
+            "peer-certificate-valid",
+            "TLS is up, and the certificate is valid for {remote}",
+            remote
+        )),
+        Err(rest) if context.config.domain_policy.allows_dialback(remote) => steps.push(notice!(
+            "peer-certificate-tolerated",
+            "TLS is up; the policy accepts an invalid certificate: {rest}",
+            rest
+        )),
+        Err(rest) => {
+            let cause = notice!("peer-untrusted", "the certificate is not valid for {remote}: {rest}", remote, rest);
+            return Err(CloseCause::Lost(cause));
         }
-        Err(cause) => return Err(CloseCause::Lost(format!("the certificate is not valid for {remote}: {cause}"))),
     }
     let (id, features) = exchange_headers(&mut xml, local, remote).await?;
     Ok(EncryptedStream { xml, id, features, chain, has_valid_certificate: verification.is_ok() })
@@ -62,24 +73,21 @@ pub(super) async fn open_encrypted_stream(
     context: &PeerContext,
     local: &str,
     remote: &str,
-    steps: &mut Vec<String>,
+    steps: &mut Vec<Notice>,
 ) -> Result<EncryptedStream, CloseCause> {
     if !context.config.domain_policy.is_remote(remote) {
-        return Err(CloseCause::NoServer(format!("the federation policy does not allow {remote}")));
+        return Err(CloseCause::NoServer(format!("the federation policy does not allow {remote}").into()));
     }
     let peers = &context.shared.peers;
     let _permit = peers.dial_permits.acquire().await;
     let resolver = async || {
-        peers
-            .resolver
-            .get_or_try_init(async || vesta_dns::Resolver::new(&[], dns::QUERY_TIMEOUT))
-            .await
-            .map_err(CloseCause::Lost)
+        let resolver = peers.resolver.get_or_try_init(async || vesta_dns::Resolver::new(&[], dns::QUERY_TIMEOUT));
+        resolver.await.map_err(|cause| CloseCause::Lost(cause.into()))
     };
     let mut parents = std::iter::successors(Some(remote), |name| Some(name.split_once('.')?.1));
     let ((routes, lookup_error), allowed) = match parents.find_map(|name| context.config.routes.get(name)) {
         Some(route) => {
-            steps.push(format!("a static route replaces DNS for {remote}"));
+            steps.push(notice!("peer-route-static", "a static route replaces DNS for {remote}", remote));
             ((vec![route.clone()], None), None)
         }
         None => (
@@ -89,22 +97,22 @@ pub(super) async fn open_encrypted_stream(
     };
     let mut errors: Vec<CloseCause> = Vec::new();
     for route in routes {
-        steps.extend(errors.last().map(|error| format!("trying the next record, because {error}")));
+        steps.extend(errors.last().map(|error| format!("trying the next record, because {error}").into()));
         let attempt = async {
             let addresses = match route.host.parse() {
                 Ok(address) => vec![address],
                 Err(_) => resolver().await?.addresses(&route.host).await?,
             };
             let (socket, address) = dns::connect(&route, addresses, allowed).await?;
-            steps.push(format!(
-                "connected to {address}, for {}",
-                if route.is_direct_tls { "direct TLS" } else { "STARTTLS" }
-            ));
+            steps.push(match route.is_direct_tls {
+                true => notice!("peer-connected-tls", "connected to {address}, for direct TLS", address),
+                false => notice!("peer-connected-starttls", "connected to {address}, for STARTTLS", address),
+            });
             let secured = tokio::time::timeout(
                 super::NEGOTIATION_TIMEOUT / 4,
                 negotiate_tls(context, XmlStream::new(socket), (local, remote), route.is_direct_tls, steps),
             );
-            secured.await.unwrap_or_else(|_| Err(CloseCause::Lost(format!("{address} does not answer"))))
+            secured.await.unwrap_or_else(|_| Err(CloseCause::Lost(format!("{address} does not answer").into())))
         };
         match Box::pin(attempt).await {
             Ok(opened) => return Ok(opened),
@@ -113,14 +121,15 @@ pub(super) async fn open_encrypted_stream(
     }
     // The failure is permanent only if DNS has named all routes, and every one failed permanently.
     let errors = lookup_error.map(CloseCause::from).into_iter().chain(errors);
-    let no_service = || CloseCause::NoServer(format!("the SRV records of {remote} say that it does not federate"));
-    Err(errors.max_by_key(|error| !error.is_permanent()).unwrap_or_else(no_service))
+    let no_service =
+        notice!("peer-without-service", "the SRV records of {remote} say that it does not federate", remote);
+    Err(errors.max_by_key(|error| !error.is_permanent()).unwrap_or(CloseCause::NoServer(no_service)))
 }
 
 pub(super) async fn connect(
     context: &PeerContext,
     queue_jid: &BareJid,
-    steps: &mut Vec<String>,
+    steps: &mut Vec<Notice>,
 ) -> Result<(XmlStream, NegotiatedStream), CloseCause> {
     let (local, remote) = (queue_jid.local().unwrap_or_default(), queue_jid.domain());
     let EncryptedStream { mut xml, id, mut features, chain, has_valid_certificate } =
@@ -139,13 +148,17 @@ pub(super) async fn connect(
         is_authenticated = xml.read_element().await?.is(ns::SASL, "success");
     }
     if is_authenticated {
-        steps.push(format!("the peer has accepted the certificate of {local}"));
+        steps.push(notice!("peer-accepted", "the peer has accepted the certificate of {local}", local));
         features = exchange_headers(&mut xml, local, remote).await?.1;
     } else {
-        steps.push(format!("the peer has not accepted the certificate of {local}; trying dialback"));
+        steps.push(notice!(
+            "dialback-started",
+            "the peer has not accepted the certificate of {local}; trying dialback",
+            local
+        ));
         dialback::prove_domain(&mut xml, local, remote, &context.fetch_expected_auth_key(queue_jid, &id).await?)
             .await?;
-        steps.push("dialback has succeeded".into());
+        steps.push(notice!("dialback-succeeded", "dialback has succeeded"));
     }
     let limit = features.child(ns::STREAM_LIMITS, "limits").and_then(|it| it.child(ns::STREAM_LIMITS, "max-bytes"));
     let mut negotiated =
@@ -168,10 +181,8 @@ pub(super) async fn connect(
         (negotiated.has_message_ids, "deduplication"),
     ];
     let options: Vec<_> = options.into_iter().filter(|(is_on, _)| *is_on).map(|(_, name)| name).collect();
-    steps.push(format!(
-        "the stream is ready; options: {}",
-        if options.is_empty() { "none".into() } else { options.join(", ") }
-    ));
-    negotiated.negotiation_log = steps.join("\n").into();
+    let options = if options.is_empty() { "none".into() } else { options.join(", ") };
+    steps.push(notice!("peer-ready", "the stream is ready; options: {options}", options));
+    negotiated.negotiation_log = ConnectionLog::new(steps);
     Ok((xml, negotiated))
 }

@@ -9,7 +9,7 @@ use futures_util::future::{BoxFuture, OptionFuture};
 use futures_util::stream::FuturesUnordered;
 use tokio::time::{Instant, sleep_until};
 use vesta_common::rate::Bucket;
-use vesta_wire::peers::{PeerCall, PeerReply, QueuePoll};
+use vesta_wire::peers::{ConnectionLog, PeerCall, PeerReply, QueuePoll};
 use vesta_xmpp::management::{self, Command};
 use vesta_xmpp::scan::Item;
 use vesta_xmpp::stanza_error::Condition;
@@ -49,7 +49,7 @@ const PRE_AUTH_OUTPUT_BYTES_MAX: usize = 8 << 10;
 pub(super) struct NegotiatedStream {
     pub(super) queue_jid: BareJid,
     pub(super) auth_method: Arc<str>,
-    pub(super) negotiation_log: Arc<str>,
+    pub(super) negotiation_log: ConnectionLog,
     pub(super) is_incoming: bool,
     /// The domains that the peer may send from.
     pub(super) authenticated_domains: Vec<String>,
@@ -71,30 +71,20 @@ pub(super) struct NegotiatedStream {
 
 impl NegotiatedStream {
     pub(super) fn new(queue_jid: BareJid, auth_method: &str) -> Self {
-        let (
-            negotiation_log,
-            authenticated_domains,
-            peer_stanza_bytes_max,
-            dialback_context,
-            first_element,
-            greeting_stanzas,
-        ) = Default::default();
-        let [is_incoming, is_sending, sends_after_sm_negotiation, awaits_sm_enabled, has_message_ids] = [false; 5];
-        let auth_method = auth_method.into();
         Self {
             queue_jid,
-            auth_method,
-            negotiation_log,
-            is_incoming,
-            authenticated_domains,
-            is_sending,
-            sends_after_sm_negotiation,
-            awaits_sm_enabled,
-            has_message_ids,
-            peer_stanza_bytes_max,
-            dialback_context,
-            first_element,
-            greeting_stanzas,
+            auth_method: auth_method.into(),
+            negotiation_log: ConnectionLog::default(),
+            is_incoming: false,
+            authenticated_domains: Vec::new(),
+            is_sending: false,
+            sends_after_sm_negotiation: false,
+            awaits_sm_enabled: false,
+            has_message_ids: false,
+            peer_stanza_bytes_max: None,
+            dialback_context: None,
+            first_element: None,
+            greeting_stanzas: None,
         }
     }
 
@@ -135,7 +125,8 @@ pub(super) async fn run(
 ) {
     let (stream_id, now) = (crate::random::next_u64(), Instant::now());
     if negotiated.is_incoming {
-        negotiated.negotiation_log = "the peer has opened a bidirectional stream, with a valid certificate".into();
+        negotiated.negotiation_log =
+            ConnectionLog::new(&["the peer has opened a bidirectional stream, with a valid certificate".into()]);
     }
     let poll = QueuePoll {
         stream_id,
@@ -480,17 +471,14 @@ impl Session {
                 matches!(&cause, CloseCause::PeerError(error) if error.condition == StreamCondition::PolicyViolation);
             let call = match self.sender.poll_request.lease {
                 0 if !self.negotiated.is_incoming && !self.negotiated.is_component() => PeerCall::Failed {
-                    connection_log: format!("{}\nfailed: {cause}", self.negotiated.negotiation_log).into(),
+                    connection_log: ConnectionLog::failed(&self.negotiated.negotiation_log.steps(), &cause.to_notice()),
                     is_permanent: false,
                 },
                 _ => PeerCall::Poll(QueuePoll { is_closed: true, is_rejected, ..self.sender.poll_request.clone() }),
             };
             // Ignore the result: if the call is lost, the router times the stream out.
-            self.context
-                .shared
-                .uplink
-                .call_peer_queue(&self.negotiated.queue_jid, CLOSE_TIMEOUT, |_| call.clone())
-                .await;
+            let uplink = &self.context.shared.uplink;
+            uplink.call_peer_queue(&self.negotiated.queue_jid, CLOSE_TIMEOUT, |_| call.clone()).await;
         }
         // Submit the remaining stanzas, because a peer without stream management will not resend them.
         while let Some(batch) =

@@ -9,6 +9,7 @@ use rustls::server::{Acceptor, NoServerSessionStorage};
 use rustls::sign::SingleCertAndKey;
 use rustls::{ClientConfig, ServerConfig};
 use tokio_rustls::{LazyConfigAcceptor, TlsConnector};
+use vesta_notice::notice;
 
 use super::PeerContext;
 use super::dns::domain_to_ascii;
@@ -19,8 +20,8 @@ const ALPN: &[u8] = b"xmpp-server";
 
 pub(super) type CertificateChain = Vec<CertificateDer<'static>>;
 
-fn handshake_error(error: impl std::fmt::Display) -> CloseCause {
-    CloseCause::Lost(format!("the TLS handshake has failed: {error}"))
+fn handshake_error(cause: impl std::fmt::Display) -> CloseCause {
+    CloseCause::Lost(notice!("peer-handshake-failed", "the TLS handshake has failed: {cause}", cause))
 }
 
 /// Runs the handshake as the TLS server. Without `local`, the peer's SNI chooses the certificate.
@@ -68,7 +69,7 @@ pub(super) async fn connect(
     config.resumption = Resumption::disabled();
     config.alpn_protocols.extend(is_direct.then(|| ALPN.to_vec()));
     let name = ServerName::try_from(domain_to_ascii(remote))
-        .map_err(|_| CloseCause::NoServer(format!("{remote} is not a DNS name")))?;
+        .map_err(|_| CloseCause::NoServer(format!("{remote} is not a DNS name").into()))?;
     let stream =
         TlsConnector::from(Arc::new(config)).connect(name, xml.take_io().await?).await.map_err(handshake_error)?;
     let chain = stream.get_ref().1.peer_certificates().unwrap_or_default().to_vec();

@@ -6,6 +6,7 @@ use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
+use vesta_notice::{Notice, notice};
 use vesta_xmpp::scan::{Item, Limits, Scanner, StreamHeader};
 use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{Element, StreamError, escape_into, ns};
@@ -28,9 +29,9 @@ pub(super) enum CloseCause {
     /// This server closes the stream with this error.
     Refused(StreamError),
     /// The connection failed or was lost, for this reason.
-    Lost(String),
+    Lost(Notice),
     /// The domain has no server that may be contacted.
-    NoServer(String),
+    NoServer(Notice),
 }
 
 impl CloseCause {
@@ -40,6 +41,13 @@ impl CloseCause {
 
     pub(super) fn no_router() -> Self {
         Self::refused(StreamCondition::InternalServerError, "no session router answers")
+    }
+
+    pub(super) fn to_notice(&self) -> Notice {
+        match self {
+            CloseCause::Lost(cause) | CloseCause::NoServer(cause) => cause.clone(),
+            other => other.to_string().into(),
+        }
     }
 
     pub(super) fn is_permanent(&self) -> bool {
@@ -60,13 +68,13 @@ impl From<StreamCondition> for CloseCause {
 
 impl From<std::io::Error> for CloseCause {
     fn from(error: std::io::Error) -> Self {
-        CloseCause::Lost(error.to_string())
+        CloseCause::Lost(error.to_string().into())
     }
 }
 
 impl From<vesta_dns::LookupError> for CloseCause {
     fn from(error: vesta_dns::LookupError) -> Self {
-        CloseCause::Lost(error.to_string())
+        CloseCause::Lost(notice!("dns-lookup-failed", "{error}", name = error.name, cause = error.cause))
     }
 }
 
@@ -81,7 +89,7 @@ impl fmt::Display for CloseCause {
                 write!(formatter, "the peer has sent <{}/> {}", error.condition.name(), text(error))
             }
             CloseCause::Refused(error) => write!(formatter, "{} ({})", text(error), error.condition.name()),
-            CloseCause::Lost(cause) | CloseCause::NoServer(cause) => formatter.write_str(cause),
+            CloseCause::Lost(cause) | CloseCause::NoServer(cause) => formatter.write_str(cause.english()),
         }
     }
 }

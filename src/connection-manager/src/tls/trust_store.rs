@@ -10,6 +10,7 @@ use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::{CertificateError, Error, RootCertStore};
 use vesta_common::tls::SYSTEM_ROOTS;
+use vesta_notice::{Notice, notice};
 use x509_parser::x509::X509Version;
 
 use super::TlsError;
@@ -45,7 +46,7 @@ impl TrustStore {
     }
 
     /// Verifies a chain as a server certificate, even if the peer was the TLS client, because public CAs issue no client certificates.
-    pub(crate) fn verify(&self, chain: &[CertificateDer<'_>], domain: &str) -> Result<(), String> {
+    pub(crate) fn verify(&self, chain: &[CertificateDer<'_>], domain: &str) -> Result<(), Notice> {
         let (leaf, intermediates) = chain.split_first().ok_or("no certificate was presented")?;
         let verifier = self.verifier.as_ref().ok_or("this system trusts no CA; set federation.ca")?;
         let name = ServerName::try_from(domain_to_ascii(domain)).map_err(|error| error.to_string())?;
@@ -57,16 +58,16 @@ impl TrustStore {
 }
 
 /// rustls has no readable text for the certificates that OpenSSL creates by default.
-fn describe_refusal(error: &Error, leaf: &[u8]) -> String {
+fn describe_refusal(error: &Error, leaf: &[u8]) -> Notice {
     let leaf = x509_parser::parse_x509_certificate(leaf).ok().map(|(_, leaf)| leaf);
     let is_self_signed_ca = leaf.as_ref().is_some_and(|it| it.is_ca() && it.subject() == it.issuer());
     if leaf.is_some_and(|it| it.version() == X509Version::V1) {
-        "it has X.509 version 1, which cannot hold a DNS name".into()
+        notice!("certificate-version-1", "it has X.509 version 1, which cannot hold a DNS name")
     } else if is_self_signed_ca {
-        "it is self-signed, and marked as a CA".into()
+        notice!("certificate-is-ca", "it is self-signed, and marked as a CA")
     } else if *error == CertificateError::UnknownIssuer.into() {
-        "it is self-signed, or its CA is not trusted".into()
+        notice!("certificate-issuer-unknown", "it is self-signed, or its CA is not trusted")
     } else {
-        error.to_string()
+        error.to_string().into()
     }
 }

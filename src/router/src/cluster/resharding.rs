@@ -9,6 +9,8 @@ use futures_util::future::{join_all, try_join_all};
 use tokio::time::sleep;
 use vesta_engine::store::Fence;
 use vesta_engine::{DomainKind, StoreError};
+use vesta_notice::notice;
+use vesta_wire::administration::AdministrationError::Invalid;
 use vesta_wire::administration::{AdministrationError, CommandOutcome};
 use vesta_wire::cluster::{DrainReply, DrainRequest};
 use vesta_wire::{ShardId, levels};
@@ -33,10 +35,14 @@ const CONFIGURATION_INTERVAL: Duration = Duration::from_secs(2);
 /// Begins a change to `count` shards. Does nothing if the cluster has that many, or is changing to that many.
 pub(crate) async fn begin(router: &Arc<Router>, meta: &Group<MetaMachine>, count: u32) -> Result<CommandOutcome> {
     if router.config.is_single_node() {
-        return Err(invalid("a single process chooses its number of shards itself; only a cluster can be resharded"));
+        return Err(Invalid(notice!(
+            "reshard-needs-cluster",
+            "a single process chooses its number of shards itself; only a cluster can be resharded"
+        )));
     }
     if !(1..=SHARDS_MAX).contains(&count) {
-        return Err(invalid(format!("the number of shards must be 1 to {SHARDS_MAX}")));
+        let notice = notice!("shard-count-invalid", "the number of shards must be 1 to {max}", max = SHARDS_MAX);
+        return Err(Invalid(notice.at("shards")));
     }
     if !meta.is_leader_now() {
         return Err(AdministrationError::NoLeader);
@@ -59,7 +65,11 @@ pub(crate) fn check_versions(router: &Router, state: &MetaState) -> Result<()> {
     if names.is_empty() {
         return Ok(());
     }
-    Err(invalid(format!("these nodes run a release that cannot reshard; upgrade them first: {}", names.join(", "))))
+    Err(Invalid(notice!(
+        "reshard-needs-upgrade",
+        "these nodes run a release that cannot reshard; upgrade them first: {nodes}",
+        nodes = names.join(", ")
+    )))
 }
 
 /// Logins wait until a change is complete, so one that would stall must not begin.
@@ -211,16 +221,15 @@ async fn apply_configuration(router: &Arc<Router>, meta: &Group<MetaMachine>) ->
 async fn commit(meta: &Group<MetaMachine>, command: LayoutCommand) -> Result<()> {
     match meta::propose(meta, &MetaCommand::Layout(command)).await {
         Ok(MetaOutcome::Done) => Ok(()),
-        Ok(_) => Err(invalid("another change of the number of shards is in progress: see `vesta ctl cluster status`")),
+        Ok(_) => Err(Invalid(notice!(
+            "reshard-in-progress",
+            "another change of the number of shards is in progress: see `vesta ctl cluster status`"
+        ))),
         Err(ProposeError::NotLeader(_)) => Err(AdministrationError::NoLeader),
         Err(ProposeError::OutcomeUnknown) => {
             Err(unavailable_error("the routers have no quorum; the command may or may not have been applied"))
         }
     }
-}
-
-fn invalid(text: impl Into<vesta_notice::Notice>) -> AdministrationError {
-    AdministrationError::Invalid(text.into())
 }
 
 fn database_error(error: StoreError) -> AdministrationError {

@@ -31,7 +31,7 @@ use vesta_engine::{Fence, StoreError, Timestamp};
 use vesta_wire::attach::{RequestId, ToManager};
 use vesta_wire::forward::IngressId;
 use vesta_wire::ids::shard_of;
-use vesta_wire::peers::{PeerCall, PeerReply};
+use vesta_wire::peers::{ConnectionLog, PeerCall, PeerReply};
 use vesta_wire::{ShardId, levels};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Envelope};
@@ -65,7 +65,7 @@ pub struct PeerStatus {
     /// When the oldest undelivered stanza was queued.
     pub oldest_queued_at: Option<Timestamp>,
     /// The steps of the last attempt to connect, one per line.
-    pub connection_trace: Arc<str>,
+    pub connection_trace: ConnectionLog,
 }
 
 /// A connection manager that waits for a reply.

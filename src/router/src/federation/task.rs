@@ -11,7 +11,7 @@ use vesta_common::pool::Permit;
 use vesta_engine::{DomainKind, StoreError};
 use vesta_wire::attach::ToManager;
 use vesta_wire::levels;
-use vesta_wire::peers::{PeerReply, QueuePoll, QueuedStanza};
+use vesta_wire::peers::{ConnectionLog, PeerReply, QueuePoll, QueuedStanza};
 use vesta_xmpp::hash::digest128;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Envelope, MessageType, StanzaError, StanzaType};
@@ -47,7 +47,7 @@ pub(super) enum Event {
     Stanza(RoutedStanza),
     Poll(PendingManagerCall, QueuePoll),
     DialFailed {
-        connection_trace: Arc<str>,
+        connection_trace: ConnectionLog,
         is_permanent: bool,
     },
     /// The peer has sent stanzas. The value describes how the peer was authenticated.
@@ -87,7 +87,7 @@ struct QueueTask {
     last_active_at: Instant,
     ticked_at: Instant,
     incoming_auth_method: Option<Arc<str>>,
-    connection_trace: Arc<str>,
+    connection_trace: ConnectionLog,
 }
 
 pub(super) async fn run(
@@ -112,7 +112,7 @@ pub(super) async fn run(
         last_active_at: now,
         ticked_at: now,
         incoming_auth_method: None,
-        connection_trace: Arc::default(),
+        connection_trace: ConnectionLog::default(),
     };
     while !leader.peer_queues().leadership_ended.is_cancelled() {
         let is_quiet =
@@ -372,8 +372,8 @@ impl QueueTask {
         self.consecutive_failures += 1;
     }
 
-    fn handle_dial_failure(&mut self, steps: Arc<str>, is_permanent: bool) {
-        let cause = steps.lines().last().unwrap_or_default();
+    fn handle_dial_failure(&mut self, steps: ConnectionLog, is_permanent: bool) {
+        let cause = steps.text.lines().last().unwrap_or_default();
         if self.consecutive_failures == 0 {
             tracing::info!(queue = %self.queue_jid, cause, "cannot connect to another server; `vesta ctl federation test` has the details");
         }

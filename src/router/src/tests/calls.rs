@@ -18,7 +18,7 @@ use crate::administration::RouterAdministration;
 use crate::{LinkAcceptor, Router};
 
 fn administration(cluster: &TestCluster, router: &str) -> RouterAdministration {
-    RouterAdministration { router: cluster.router(router), database_description: Arc::new(String::new) }
+    RouterAdministration { router: cluster.router(router), database_description: Arc::new(Default::default) }
 }
 
 pub(super) async fn administer(

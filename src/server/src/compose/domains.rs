@@ -99,7 +99,9 @@ pub(super) fn certificate_reports(control: &ManagerControl) -> Vec<CertificateRe
             is_trusted: summary.is_trusted,
             uses_acme: acme.is_some(),
             acme_renewal: acme.and_then(|it| it.renews_at).map(milliseconds),
-            acme_failure: acme.and_then(|it| it.last_failure.clone()).map(|(at, cause)| (milliseconds(at), cause)),
+            acme_failure: acme
+                .and_then(|it| it.last_failure.clone())
+                .map(|(at, cause)| (milliseconds(at), cause.into())),
             acme_next_attempt: acme.and_then(|it| it.retries_at).map(milliseconds),
             acme_rate_limited_until: acme.map(|it| milliseconds(it.rate_limited_until)),
             name,

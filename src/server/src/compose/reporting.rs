@@ -12,7 +12,7 @@ use tokio_util::sync::CancellationToken;
 use vesta_admin::Health;
 use vesta_admin::nodes::outcomes::{Outcomes, SLOW_SECONDS, WINDOW};
 use vesta_admin::nodes::process::Process;
-use vesta_admin::nodes::{Directive, Load, Order, REPORT_INTERVAL, Report};
+use vesta_admin::nodes::{Directive, ExtendedReport, Load, Order, REPORT_INTERVAL, Report};
 use vesta_admin::settings::{BAN_KEY, Entry};
 use vesta_admin::types::now;
 use vesta_connection_manager::{LoadReport, ManagerControl, Metrics, Rebalancer, RouterAnswer};
@@ -67,8 +67,11 @@ impl Reporter {
                 last.message_outcomes.since(oldest.message_outcomes),
                 last.login_outcomes.since(oldest.login_outcomes),
             );
-            let report = serde_json::json!(self.build_report(load, messages, logins, &hash)).to_string();
-            let answers = self.control.report_to_routers(report.into()).await;
+            let mut extended = ExtendedReport::default();
+            let statuses = self.control.acme_statuses().into_iter();
+            extended.acme_errors.extend(statuses.filter_map(|(name, it)| Some((name, it.last_failure?.1))));
+            extended.report = self.build_report(load, messages, logins, &hash);
+            let answers = self.control.report_to_routers(serde_json::json!(extended).to_string().into()).await;
             let directives: Vec<Directive> =
                 answers.iter().flatten().filter_map(|it| serde_json::from_slice(it).ok()).collect();
             let first = directives.iter().find(|it| !it.settings_hash.is_empty());

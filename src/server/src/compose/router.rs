@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use parking_lot::RwLock;
 use vesta_engine::Engine;
+use vesta_notice::Notice;
 use vesta_router::administration::RouterAdministration;
 use vesta_router::cluster::join::stored_router_name;
 use vesta_router::raft::{RaftHost, RaftSettings, aborting_handler};
@@ -135,7 +136,7 @@ pub async fn build(
     let durability_metrics = metrics.clone();
     let parts = RouterParts { config, engine, store: store.clone(), dialers, metrics };
     let router = Router::new(parts);
-    let note = Arc::new(RwLock::new("not asked yet".to_owned()));
+    let note = Arc::new(RwLock::new(Notice::from("not asked yet")));
     router.spawn(watch_durability(store.clone(), note.clone(), durability_metrics));
     let archive = store.clone();
     router.spawn(async move { archive.run_archive_maintenance().await });
@@ -221,17 +222,17 @@ pub async fn forget_cluster(settings: &Settings, data: &Path) -> Result<(), Comp
 
 /// Periodically checks whether the database's settings keep committed writes through a crash and a failover (promise P1, decision D4).
 /// Reports the result in a metric, and logs it when it changes.
-async fn watch_durability(store: Arc<SqlStore>, note: Arc<RwLock<String>>, metrics: Arc<RouterMetrics>) {
+async fn watch_durability(store: Arc<SqlStore>, note: Arc<RwLock<Notice>>, metrics: Arc<RouterMetrics>) {
     loop {
         if let Ok(Durability { crash, failover, note: text }) = store.check_durability().await {
             metrics.set_database_durability("crash", crash);
             metrics.set_database_durability("failover", failover);
             if *note.read() != text {
                 if crash {
-                    tracing::info!(durability = text, "checked the database's durability settings");
+                    tracing::info!(durability = text.english(), "checked the database's durability settings");
                 } else {
                     tracing::warn!(
-                        durability = text,
+                        durability = text.english(),
                         "the database may lose acknowledged writes; review its fsync and replication settings"
                     );
                 }

@@ -2,6 +2,7 @@
 //! guarantee that acknowledged messages are durable (P1).
 
 use vesta_engine::StoreError;
+use vesta_notice::{Notice, notice};
 
 use crate::database::{Database, Profile};
 
@@ -13,7 +14,7 @@ pub struct Durability {
     /// Data survives the loss of the database's machine, through failover to a synchronous standby.
     pub failover: bool,
     /// A one-sentence summary for the log, the console and the documentation.
-    pub note: String,
+    pub note: Notice,
 }
 
 /// Queries the database's durability settings. Call this periodically, because the settings can change at run time.
@@ -22,7 +23,10 @@ pub(crate) async fn query_durability(database: &Database) -> Result<Durability, 
         Database::Sqlite { .. } => Ok(Durability {
             crash: true,
             failover: false,
-            note: "SQLite writes each commit to the disk before it is acknowledged; there is no second copy".into(),
+            note: notice!(
+                "durability-sqlite",
+                "SQLite writes each commit to the disk before it is acknowledged; there is no second copy"
+            ),
         }),
         Database::Postgres { .. } => {
             let mut nodes = vec![assess_durability(&read_settings(database).await?)];
@@ -49,7 +53,7 @@ async fn assess_workers(database: &Database) -> Result<Vec<Durability>, StoreErr
         let settings =
             Settings { synchronous_commit, fsync, full_page_writes, data_sync_retry, synchronous_standby_names };
         let mut durability = assess_durability(&settings);
-        durability.note = format!("on the Citus worker {}, {}", row.get::<String>("address")?, durability.note);
+        durability.note = format!("on the Citus worker {}, {}", row.get::<String>("address")?, durability.note).into();
         workers.push(durability);
     }
     Ok(workers)
@@ -100,14 +104,19 @@ fn assess_durability(settings: &Settings) -> Durability {
     let waits_for_standby = matches!(settings.synchronous_commit.as_str(), "on" | "remote_apply" | "remote_write");
     let failover = crash && waits_for_standby && !settings.synchronous_standby_names.is_empty();
     let note = match (crash, failover) {
-        (false, _) => risks.join("; "),
+        (false, _) => risks.join("; ").into(),
         (true, true) => {
-            "PostgreSQL has each commit on disk and at a synchronous standby before it is acknowledged".into()
+            notice!(
+                "durability-standby",
+                "PostgreSQL has each commit on disk and at a synchronous standby before it is acknowledged"
+            )
         }
         (true, false) => {
-            "PostgreSQL writes each commit to the disk before it is acknowledged; no synchronous standby is \
-                          set, so a failover may lose the most recent writes"
-                .into()
+            notice!(
+                "durability-no-standby",
+                "PostgreSQL writes each commit to the disk before it is acknowledged; no synchronous standby is \
+             set, so a failover may lose the most recent writes"
+            )
         }
     };
     Durability { crash, failover, note }

@@ -269,7 +269,7 @@ pub async fn stores_can_be_opened_concurrently(database: &TestDatabase) {
 pub async fn durability_is_reported(database: &TestDatabase) {
     let store = database.open().await;
     let durability = store.check_durability().await.expect("the database reports its settings");
-    assert!(!durability.note.is_empty());
+    assert!(!durability.note.english().is_empty());
     if let TestDatabase::Sqlite(_) = database {
         assert!(durability.crash && !durability.failover);
     }

@@ -153,7 +153,7 @@ impl From<ClusterStatus> for proto::ClusterStatus {
             groups: status.groups.into_iter().map(Into::into).collect(),
             database: Some(cluster_status::Database {
                 reachable: status.database.reachable,
-                note: status.database.description,
+                note: status.database.description.into(),
             }),
             unsettled: status.rebalancing_shards,
             size: status.max_routers,
@@ -174,7 +174,7 @@ impl TryFrom<proto::ClusterStatus> for ClusterStatus {
             routers: status.routers.into_iter().map(TryInto::try_into).collect::<Result<_, _>>()?,
             managers: status.managers.into_iter().map(Into::into).collect(),
             groups: status.groups.into_iter().map(Into::into).collect(),
-            database: DatabaseStatus { reachable: database.reachable, description: database.note },
+            database: DatabaseStatus { reachable: database.reachable, description: database.note.into() },
             rebalancing_shards: status.unsettled,
             max_routers: status.size,
             feature_level: status.level,

@@ -5,36 +5,25 @@ use vesta_xmpp::BareJid;
 
 use super::{MalformedMessage, parse_bare_jid, required_field};
 use crate::attach::{RequestId, ToManager, ToRouter};
-use crate::peers::{PeerCall, PeerReply, QueuePoll, QueuedStanza};
+use crate::peers::{ConnectionLog, PeerCall, PeerReply, QueuePoll, QueuedStanza};
 use crate::proto::peer_call::{self, Call, submit};
 use crate::proto::{self, peer_reply};
 
 pub(super) fn call_to_proto(request: RequestId, queue: &BareJid, call: PeerCall) -> proto::PeerCall {
     let call = match call {
-        PeerCall::Poll(QueuePoll {
-            stream_id: stream,
-            lease,
-            last_received_batch: received,
-            last_acked_batch: acknowledged,
-            authentication_method: authentication,
-            connection_log: steps,
-            is_closed,
-            is_rejected,
-        }) => {
-            let (authentication, steps) = (authentication.to_string(), steps.to_string());
-            Call::Poll(peer_call::Poll {
-                stream,
-                lease,
-                received,
-                acknowledged,
-                authentication,
-                steps,
-                closed: is_closed,
-                rejected: is_rejected,
-            })
-        }
-        PeerCall::Failed { connection_log: steps, is_permanent } => {
-            Call::Failed(peer_call::Failed { steps: steps.to_string(), permanent: is_permanent })
+        PeerCall::Poll(poll) => Call::Poll(peer_call::Poll {
+            stream: poll.stream_id,
+            lease: poll.lease,
+            received: poll.last_received_batch,
+            acknowledged: poll.last_acked_batch,
+            authentication: poll.authentication_method.to_string(),
+            steps: poll.connection_log.text.to_string(),
+            notices: poll.connection_log.notices.to_string(),
+            closed: poll.is_closed,
+            rejected: poll.is_rejected,
+        }),
+        PeerCall::Failed { connection_log: ConnectionLog { text, notices }, is_permanent: permanent } => {
+            Call::Failed(peer_call::Failed { steps: text.to_string(), notices: notices.to_string(), permanent })
         }
         PeerCall::Submit { stanzas, authentication_method: authentication } => {
             let stanzas = stanzas
@@ -49,30 +38,19 @@ pub(super) fn call_to_proto(request: RequestId, queue: &BareJid, call: PeerCall)
 
 pub(super) fn call_from_proto(frame: proto::PeerCall) -> Result<ToRouter, MalformedMessage> {
     let call = match frame.call.ok_or(MalformedMessage("peer_call.call"))? {
-        Call::Poll(peer_call::Poll {
-            stream,
-            lease,
-            received,
-            acknowledged,
-            authentication,
-            steps,
-            closed,
-            rejected,
-        }) => {
-            let (authentication, steps) = (authentication.into(), steps.into());
-            PeerCall::Poll(QueuePoll {
-                stream_id: stream,
-                lease,
-                last_received_batch: received,
-                last_acked_batch: acknowledged,
-                authentication_method: authentication,
-                connection_log: steps,
-                is_closed: closed,
-                is_rejected: rejected,
-            })
-        }
+        Call::Poll(poll) => PeerCall::Poll(QueuePoll {
+            stream_id: poll.stream,
+            lease: poll.lease,
+            last_received_batch: poll.received,
+            last_acked_batch: poll.acknowledged,
+            authentication_method: poll.authentication.into(),
+            connection_log: ConnectionLog { text: poll.steps.into(), notices: poll.notices.into() },
+            is_closed: poll.closed,
+            is_rejected: poll.rejected,
+        }),
         Call::Failed(failed) => {
-            PeerCall::Failed { connection_log: failed.steps.into(), is_permanent: failed.permanent }
+            let connection_log = ConnectionLog { text: failed.steps.into(), notices: failed.notices.into() };
+            PeerCall::Failed { connection_log, is_permanent: failed.permanent }
         }
         Call::Submit(submit) => {
             let stanza = |it: submit::Stanza| {

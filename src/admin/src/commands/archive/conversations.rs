@@ -109,7 +109,7 @@ async fn list(
 ) -> Result<Conversations> {
     let (owner, query) = selection.validate(&call)?;
     if selection.range.milliseconds().is_empty() {
-        return Err(invalid!("?", "the period ends before it begins"));
+        return Err(invalid!("period-reversed", "the period ends before it begins").at("end"));
     }
     let services = rooms::services(&call.to_module_call(), selection.domain.as_str())?;
     let mut tallies = BTreeMap::<_, Tally>::new();

@@ -19,7 +19,7 @@ use super::common::attribute_or_empty;
 use super::time_range::TimeRange;
 use crate::command_registry::Role::{Administrator, Operator};
 use crate::command_registry::{Call, Effect, Registry};
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::state::Admin;
 use crate::types::{Account, Address, Domain, Done, Page, Paging, Room, Time};
 
@@ -80,11 +80,13 @@ impl Selection {
     fn validate(&self, call: &Call) -> Result<(Option<BareJid>, StoredQuery)> {
         call.require_host(self.domain.as_str())?;
         if self.reason.trim().is_empty() {
-            return Err(invalid!("?", "a search needs a reason"));
+            return Err(invalid!("archive-reason-missing", "a search needs a reason").at("reason"));
         }
         let owner = match (self.account.as_deref(), self.room.as_deref()) {
-            (Some(_), Some(_)) => return Err(invalid!("?", "specify either an account or a room")),
-            (None, None) if self.with.is_some() => return Err(invalid!("?", "`with` needs an account")),
+            (Some(_), Some(_)) => return Err(account_or_room_error()),
+            (None, None) if self.with.is_some() => {
+                return Err(invalid!("archive-account-missing", "`with` needs an account").at("account"));
+            }
             (account, room) => account.or(room).cloned(),
         };
         let time = self.range.milliseconds();
@@ -172,7 +174,7 @@ fn upper_bound_from_cursor(paging: &Paging, end: StoredId) -> Result<(StoredId, 
     let Some(cursor) = &paging.cursor else { return Ok((end, String::new())) };
     let parsed =
         cursor.split_once(' ').and_then(|(id, archive)| Some((StoredId(id.parse().ok()?), format!("{archive} "))));
-    parsed.ok_or_else(|| invalid!("?", "invalid cursor"))
+    parsed.ok_or_else(|| invalid!("cursor-invalid", "invalid cursor").at("cursor"))
 }
 
 async fn message_page(call: &Call, paging: &Paging, messages: Vec<Message>) -> Result<Page<Message>> {
@@ -202,8 +204,15 @@ async fn search_by_sender(call: &Call, selection: &Selection, text: &str, paging
     Ok(Page { next: page.next.or(rest), ..page })
 }
 
-fn no_index_error() -> crate::error::Error {
-    invalid!("?", "a search for text needs storage.search_index; without it, specify an account or a room")
+fn account_or_room_error() -> Error {
+    invalid!("archive-ambiguous", "specify either an account or a room")
+}
+
+fn no_index_error() -> Error {
+    invalid!(
+        "search-index-required",
+        "a search for text needs storage.search_index; without it, specify an account or a room"
+    )
 }
 
 /// One archive's messages, newest first.
@@ -234,7 +243,7 @@ async fn search(call: Call, ArchiveSearch { selection, text, paging }: ArchiveSe
     let (domain, after, before) = (selection.domain, query.after, query.before);
     match (owner, text) {
         (Some(owner), text) => read_archive(&call, &owner, query, text.as_deref(), &paging).await,
-        (None, None) => Err(invalid!("?", "specify an account, a room or some text")),
+        (None, None) => Err(invalid!("archive-search-empty", "specify an account, a room or some text")),
         _ if !call.store.has_search_index() => Err(no_index_error()),
         (None, Some(text)) => {
             let rooms = rooms::services(&call.to_module_call(), domain.as_str())?;
@@ -261,7 +270,7 @@ struct RoomHistoryQuery {
 async fn list_room_history(call: Call, RoomHistoryQuery { room, paging }: RoomHistoryQuery) -> Result<Page<Message>> {
     rooms::check_room(&call.to_module_call(), &room)?;
     if !call.store.account_exists(&room).await? {
-        return Err(not_found!("?", "there is no room {room}", room));
+        return Err(not_found!("room-not-found", "there is no room {room}", room));
     }
     let mut page = read_archive(&call, &room, ALL_ARCHIVED_QUERY, None, &paging).await?;
     // Only a search, which needs a reason, shows what was retracted.
@@ -272,7 +281,7 @@ async fn list_room_history(call: Call, RoomHistoryQuery { room, paging }: RoomHi
 async fn reindex(call: Call, crate::types::OneDomain { domain }: crate::types::OneDomain) -> Result<Done> {
     call.require_host(domain.as_str())?;
     if !call.store.has_search_index() {
-        return Err(failure!(Conflict, "?", "storage.search_index is off"));
+        return Err(failure!(Conflict, "search-index-off", "storage.search_index is off"));
     }
     let (admin, rooms) = (call.admin.clone(), rooms::services(&call.to_module_call(), domain.as_str())?);
     call.router.spawn(async move {
@@ -283,7 +292,7 @@ async fn reindex(call: Call, crate::types::OneDomain { domain }: crate::types::O
             }
         }
     });
-    done!("?", "Indexing has begun. The log says when it is complete.")
+    done!("search-index-started", "Indexing has begun. The log says when it is complete.")
 }
 
 async fn index_domain(admin: &Admin, domain: &str) -> Result<usize> {

@@ -40,20 +40,15 @@ async fn start_trace(call: Call, StartTrace { account, duration }: StartTrace) -
     require_account(&call, &account).await?;
     let duration = duration.map_or(Duration::from_secs(600), |period| period.0);
     if duration > TRACE_DURATION_MAX {
-        return Err(invalid!("?", "a trace may last at most one hour"));
+        return Err(invalid!("trace-too-long", "a trace may last at most one hour").at("duration"));
     }
     if call.query_all_routers::<bool>(Request::Trace { account: account.clone(), duration }).await?.contains(&false) {
-        return Err(failure!(Conflict, "?", "too many accounts are being traced"));
+        return Err(failure!(Conflict, "trace-limit-reached", "too many accounts are being traced"));
     }
-    done!(
-        "?",
-        "{text}",
-        text = if duration.is_zero() {
-            format!("Stopped tracing {account}.")
-        } else {
-            format!("Tracing {account} for {}.", Period(duration))
-        }
-    )
+    if duration.is_zero() {
+        return done!("trace-stopped", "Stopped tracing {account}.", account);
+    }
+    done!("trace-started", "Tracing {account} for {duration}.", account, duration = Period(duration))
 }
 
 async fn list_traced_stanzas(call: Call, OneAccount { account }: OneAccount) -> Result<Page<Stanza>> {

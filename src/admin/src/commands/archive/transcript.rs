@@ -45,8 +45,9 @@ struct Transcript {
 
 async fn read(call: Call, TranscriptQuery { selection, position }: TranscriptQuery) -> Result<Transcript> {
     let (owner, mut query) = selection.validate(&call)?;
-    let owner = owner.ok_or_else(|| invalid!("?", "specify either an account or a room"))?;
-    let position = position.map_or(Ok(u64::MAX), |it| it.parse()).map_err(|_| invalid!("?", "invalid position"))?;
+    let owner = owner.ok_or_else(super::account_or_room_error)?;
+    let position = position.map_or(Ok(u64::MAX), |it| it.parse());
+    let position = position.map_err(|_| invalid!("archive-position-invalid", "invalid position").at("position"))?;
     let end = query.before;
     (query.before, query.limit) = (end.min(Some(StoredId(position))), CONTEXT_LENGTH as u32 + 1);
     let older = call.store.log_page(&owner, &query).await?;

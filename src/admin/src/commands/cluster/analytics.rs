@@ -124,5 +124,5 @@ async fn refresh_statistics(call: Call, OneDomain { domain }: OneDomain) -> Resu
             }
         });
     }
-    done!("?", "Updated today's figures.")
+    done!("analytics-refreshed", "Updated today's figures.")
 }

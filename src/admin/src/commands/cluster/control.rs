@@ -8,7 +8,7 @@ use vesta_wire::administration::{ClusterCommand, ClusterStatus, GroupStatus};
 use super::nodes::{LogFilter, all_warnings};
 use crate::command_registry::Role::{Administrator, Operator, Viewer};
 use crate::command_registry::{Call, Effect, Registry};
-use crate::error::Result;
+use crate::error::{Notice, Result};
 use crate::state::nodes::{Load, Order, TimeRange, Warning};
 use crate::types::{Done, Nothing, Page, Paging, Time};
 
@@ -106,7 +106,7 @@ pub(crate) fn register(registry: &mut Registry) {
 async fn clear_cache(call: Call, _: Nothing) -> Result<Done> {
     call.store.increment_cache_epoch().await?;
     call.router.clear_caches();
-    done!("?", "All routers clear their caches within a second.")
+    done!("cluster-cache-cleared", "All routers clear their caches within a second.")
 }
 
 async fn show_load(call: Call, _: Nothing) -> Result<Load> {
@@ -141,7 +141,7 @@ struct Health {
     size: Option<u32>,
     shards_moving: u32,
     shards_without_leader: usize,
-    database: String,
+    database: Notice,
     /// The number of shards.
     #[schemars(extend("x-column" = false))]
     shards: usize,
@@ -296,11 +296,11 @@ struct OneManager {
 
 async fn drain_manager(call: Call, OneManager { manager }: OneManager) -> Result<Done> {
     if call.nodes.reports().iter().all(|(name, report)| *name == manager || report.is_draining) {
-        return Err(failure!(Conflict, "?", "no other connection manager could take the clients"));
+        return Err(failure!(Conflict, "last-manager", "no other connection manager could take the clients"));
     }
     match call.nodes.queue_order(Some(&manager), Order::Stop) {
-        0 => Err(not_found!("?", "there is no connection manager {manager:?}", manager)),
-        _ => done!("?", "{manager} is being drained.", manager),
+        0 => Err(not_found!("manager-not-found", "there is no connection manager {manager:?}", manager).at("manager")),
+        _ => done!("manager-draining", "{manager} is being drained.", manager),
     }
 }
 
@@ -312,7 +312,7 @@ struct OneRouter {
 
 async fn decommission(call: Call, OneRouter { router }: OneRouter) -> Result<Done> {
     call.backend.run_cluster_command(ClusterCommand::Decommission { router: router.clone() }).await?;
-    done!("?", "{router} is handing over its shards.", router)
+    done!("router-leaving", "{router} is handing over its shards.", router)
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -323,14 +323,10 @@ struct ClusterSize {
 
 async fn resize_cluster(call: Call, ClusterSize { routers }: ClusterSize) -> Result<Done> {
     call.backend.run_cluster_command(ClusterCommand::Resize { size: routers }).await?;
-    done!(
-        "?",
-        "{text}",
-        text = routers.map_or_else(
-            || "The cluster has no maximum size.".into(),
-            |size| format!("The cluster has at most {size} routers."),
-        )
-    )
+    match routers {
+        Some(count) => done!("cluster-size-saved", "The cluster has at most {count} routers.", count),
+        None => done!("cluster-size-removed", "The cluster has no maximum size."),
+    }
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -341,13 +337,13 @@ struct ShardCount {
 
 async fn reshard(call: Call, ShardCount { shards }: ShardCount) -> Result<Done> {
     call.backend.run_cluster_command(ClusterCommand::Reshard { shards }).await?;
-    done!("?", "The number of shards is set to {shards}.", shards)
+    done!("cluster-reshard-started", "The number of shards is set to {count}.", count = shards)
 }
 
 async fn restart(call: Call, _: Nothing) -> Result<Done> {
-    done!("?", "Restarting {estart} nodes.", estart = call.nodes.queue_order(None, Order::Restart))
+    done!("cluster-restarting", "Restarting {count} nodes.", count = call.nodes.queue_order(None, Order::Restart))
 }
 
 async fn shutdown(call: Call, _: Nothing) -> Result<Done> {
-    done!("?", "Stopping {top} nodes.", top = call.nodes.queue_order(None, Order::Stop))
+    done!("cluster-stopping", "Stopping {count} nodes.", count = call.nodes.queue_order(None, Order::Stop))
 }

@@ -6,14 +6,14 @@ use std::time::Duration;
 use futures_util::FutureExt;
 use futures_util::future::join_all;
 use schemars::JsonSchema;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use vesta_engine::StoreError;
 
 use crate::command_registry::Role::Viewer;
-use crate::command_registry::{Call, Catalog, Registry, text_of};
+use crate::command_registry::{Call, Catalog, Input, Registry, text_of};
 use crate::commands::configuration::checklist;
-use crate::error::Result;
+use crate::error::{Notice, Result};
 use crate::types::{Nothing, Page, Time, now};
 
 /// A check that takes longer is reported as failed, so that it cannot hide the other checks' results.
@@ -69,11 +69,11 @@ struct Problem {
     /// The affected node, shard, domain, plug-in or webhook, the failed check, or the time of a rollback or of the last backup.
     subject: String,
     /// The cause, if it is known.
-    detail: String,
+    detail: Notice,
 }
 
 impl Kind {
-    fn of(self, subject: impl Into<String>, detail: impl Into<String>) -> Problem {
+    fn of(self, subject: impl Into<String>, detail: impl Into<Notice>) -> Problem {
         let severity = if self <= Kind::Plugin { "critical" } else { "warning" };
         Problem { kind: self, severity, subject: subject.into(), detail: detail.into() }
     }
@@ -102,8 +102,8 @@ async fn list_problems(call: Call, _: Nothing) -> Result<Page<Problem>> {
             running.push(async move {
                 match tokio::time::timeout(CHECK_TIMEOUT, check).await {
                     Ok(Ok(problems)) => problems,
-                    Ok(Err(error)) => vec![Kind::CheckFailed.of(name, error.to_string())],
-                    Err(_) => vec![Kind::CheckFailed.of(name, "the check timed out")],
+                    Ok(Err(error)) => vec![Kind::CheckFailed.of(name, error.notice)],
+                    Err(_) => vec![Kind::CheckFailed.of(name, notice!("check-timed-out", "the check timed out"))],
                 }
             });
         }
@@ -117,7 +117,7 @@ async fn list_problems(call: Call, _: Nothing) -> Result<Page<Problem>> {
 async fn check_cluster(call: &Call) -> Result<Vec<Problem>> {
     let status = call.backend.cluster_status().await?;
     let mut problems = Vec::from_iter(
-        (!status.database.reachable).then(|| Kind::Database.of("", status.database.description.as_str())),
+        (!status.database.reachable).then(|| Kind::Database.of("", status.database.description.clone())),
     );
     for group in status.groups.iter().filter(|group| super::control::working_leader(&status, group).is_none()) {
         problems
@@ -146,12 +146,13 @@ async fn check_outcomes(call: &Call) -> Result<Vec<Problem>> {
     Ok(kinds.into_iter().filter_map(|(kind, outcomes)| Some(kind.of("", outcomes.problem()?))).collect())
 }
 
+/// [`Kind::Database`] reports an outage.
+fn none_in_outage<T>(outcome: std::result::Result<Option<T>, StoreError>) -> Result<Option<T>> {
+    if matches!(outcome, Err(StoreError::Unavailable(_))) { Ok(None) } else { Ok(outcome?) }
+}
+
 async fn check_rollback(call: &Call) -> Result<Vec<Problem>> {
-    let rollback = match call.store.last_rollback().await {
-        // `Kind::Database` reports an outage.
-        Err(StoreError::Unavailable(_)) => None,
-        outcome => outcome?,
-    };
+    let rollback = none_in_outage(call.store.last_rollback().await)?;
     let time = rollback.map(|it| Time(it.recorded_at.0)).filter(|time| time.0 + RECENT_ROLLBACK_MS > now());
     Ok(Vec::from_iter(time.map(|time| Kind::DatabaseRolledBack.of(text_of(&json!(time)), ""))))
 }
@@ -159,20 +160,14 @@ async fn check_rollback(call: &Call) -> Result<Vec<Problem>> {
 /// The first backup is a step of the checklist. Only later ones can be overdue.
 async fn check_backup(call: &Call) -> Result<Vec<Problem>> {
     let Some(deployment) = call.configuration.deployment(&call.config.default_domain) else { return Ok(Vec::new()) };
-    let time = match checklist::last_backup(call, deployment.backup_record.as_deref()).await {
-        Err(StoreError::Unavailable(_)) => None,
-        outcome => outcome?,
-    };
+    let time = none_in_outage(checklist::last_backup(call, deployment.backup_record.as_deref()).await)?;
     let time =
         time.filter(|time| now().saturating_sub(time.0) > BACKUP_OVERDUE_MS && !checklist::is_backup_skipped(call));
     Ok(Vec::from_iter(time.map(|time| Kind::BackupOverdue.of(text_of(&json!(time)), ""))))
 }
 
 async fn check_secrets(call: &Call) -> Result<Vec<Problem>> {
-    let problem = match call.store.secrets_problem().await {
-        Err(StoreError::Unavailable(_)) => None,
-        outcome => outcome?,
-    };
+    let problem = none_in_outage(call.store.secrets_problem().await)?;
     Ok(Vec::from_iter(problem.map(|problem| Kind::SecretsLost.of(call.router.config.name.as_str(), problem))))
 }
 
@@ -187,17 +182,22 @@ async fn check_log(call: &Call) -> Result<Vec<Problem>> {
 async fn check_directories(call: &Call) -> Result<Vec<Problem>> {
     let mut problems = Vec::new();
     for host in call.hosts_with_provider("ldap") {
-        let report = call.admin.call_with_json(&call.caller, "ldap.status", json!({ "domain": host })).await?;
+        let input = Input::from_iter([("domain".into(), json!(host))]);
+        let report = call.admin.run(&call.caller, "ldap.status", input).await?;
         let kind = if report["pending_removal"].is_null() { Kind::DirectorySync } else { Kind::DirectoryRemoval };
-        problems.extend(report["problems"][0].as_str().map(|first| kind.of(host, first)));
+        problems.extend(report["problems"].get(0).map(|first| kind.of(host, notice_of(first))));
     }
     Ok(problems)
+}
+
+fn notice_of(field: &Value) -> Notice {
+    Notice::deserialize(field).unwrap_or_default()
 }
 
 type RowCheck = fn(&Value) -> Option<Problem>;
 
 async fn check_rows(call: &Call, command: &str, check: RowCheck) -> Result<Vec<Problem>> {
-    let rows = call.admin.call_list_command(&call.caller, command, json!({}), usize::MAX).await?;
+    let rows = call.admin.run_list(&call.caller, command, json!({}), usize::MAX).await?;
     Ok(rows.iter().filter_map(check).collect())
 }
 
@@ -218,16 +218,16 @@ fn check_domain(row: &Value) -> Option<Problem> {
 
 fn check_acme(row: &Value) -> Option<Problem> {
     (row["acme"] == "failed" && row["source"] != "upload")
-        .then(|| Kind::CertificateOrder.of(text_of(&row["name"]), text_of(&row["acme_error"])))
+        .then(|| Kind::CertificateOrder.of(text_of(&row["name"]), notice_of(&row["acme_error"])))
 }
 
 fn check_peer(row: &Value) -> Option<Problem> {
     let kind = if row["local"].is_null() { Kind::Component } else { Kind::Federation };
-    (row["status"] == "failing").then(|| kind.of(text_of(&row["peer"]), text_of(&row["description"])))
+    (row["status"] == "failing").then(|| kind.of(text_of(&row["peer"]), notice_of(&row["description"])))
 }
 
 fn check_plugin(row: &Value) -> Option<Problem> {
-    (row["status"] == "failing").then(|| Kind::Plugin.of(text_of(&row["name"]), text_of(&row["description"])))
+    (row["status"] == "failing").then(|| Kind::Plugin.of(text_of(&row["name"]), notice_of(&row["description"])))
 }
 
 fn check_webhook(row: &Value) -> Option<Problem> {

@@ -93,7 +93,7 @@ async fn list_certificates(
 async fn get_certificate(call: Call, OneDomain { domain }: OneDomain) -> Result<Certificate> {
     call.certificates()
         .remove(domain.as_str())
-        .ok_or_else(|| not_found!("?", "there is no certificate for {domain}", domain))
+        .ok_or_else(|| not_found!("certificate-not-found", "there is no certificate for {domain}", domain))
 }
 
 // The files are plain strings, because the error for an invalid `File` quotes the value.
@@ -124,9 +124,9 @@ async fn upload_certificate(
     {
         return Err(failure!(
             Conflict,
-            "?",
-            "the configuration file names the certificate of {host}; replace its files, or remove hosts.certificate and hosts.key",
-            host
+            "certificate-in-file",
+            "the configuration file names the certificate of {domain}; replace its files, or remove hosts.certificate and hosts.key",
+            domain
         ));
     }
     let Upload { pem, unused_count } =
@@ -135,34 +135,42 @@ async fn upload_certificate(
     let others_bytes: usize =
         entries.iter().filter(|it| it.key == UPLOAD_KEY && it.scope != host).map(|it| it.value.len()).sum();
     if others_bytes + pem.len() > ALL_UPLOADS_BYTES_MAX {
-        return Err(failure!(Conflict, "?", "all uploaded certificates together can have at most 4 MiB"));
+        return Err(failure!(
+            Conflict,
+            "certificate-storage-full",
+            "all uploaded certificates together can have at most 4 MiB"
+        ));
     }
     call.put_entry(host, UPLOAD_KEY, Some(&pem)).await?;
-    done!(
-        "?",
-        "{text}",
-        text = match (wait_for_managers(&call).await, unused_count) {
-            (false, _) =>
-                format!("Stored the certificate of {host}. Not all connection managers have confirmed it yet."),
-            (true, 0) => format!("{host} uses the new certificate."),
-            (true, _) => {
-                format!(
-                    "{host} uses the new certificate. Certificates outside its chain were left out: {unused_count}."
-                )
-            }
-        }
-    )
+    match (wait_for_managers(&call).await, unused_count) {
+        (false, _) => done!(
+            "certificate-stored",
+            "Stored the certificate of {domain}. Not all connection managers have confirmed it yet.",
+            domain
+        ),
+        (true, 0) => done!("certificate-uploaded", "{domain} uses the new certificate.", domain),
+        (true, count) => done!(
+            "certificate-uploaded-partly",
+            "{domain} uses the new certificate. Certificates outside its chain were left out: {count}.",
+            domain,
+            count
+        ),
+    }
 }
 
 async fn remove_certificate(call: Call, OneDomain { domain }: OneDomain) -> Result<Done> {
     let host = domain.as_str();
     check_may_change(&call, host)?;
     if !call.load_setting_entries().await?.iter().any(|it| it.key == UPLOAD_KEY && it.scope == host) {
-        return Err(not_found!("?", "there is no uploaded certificate for {host}", host));
+        return Err(not_found!(
+            "certificate-upload-not-found",
+            "there is no uploaded certificate for {domain}",
+            domain
+        ));
     }
     call.put_entry(host, UPLOAD_KEY, None).await?;
     wait_for_managers(&call).await;
-    done!("?", "The uploaded certificate of {host} is removed.", host)
+    done!("certificate-removed", "The uploaded certificate of {domain} is removed.", domain)
 }
 
 async fn retry_acme(call: Call, OneDomain { domain }: OneDomain) -> Result<Done> {
@@ -171,21 +179,16 @@ async fn retry_acme(call: Call, OneDomain { domain }: OneDomain) -> Result<Done>
         call.certificates().into_values().filter(|it| it.acme != AcmeState::Off && is_selected(&it.name)),
     );
     if certificates.is_empty() {
-        return Err(failure!(Conflict, "?", "{domain} does not get its certificate by ACME", domain));
+        return Err(failure!(Conflict, "acme-not-used", "{domain} does not get its certificate by ACME", domain));
     }
     let retries = certificates.iter().map(|it| (it.name.clone(), it.acme_failed_at.as_ref().map(|at| at.0)));
     call.nodes.queue_acme_retries(&retries.collect());
     let limited = certificates.iter().find_map(|it| Some((&it.name, it.acme_rate_limited_until.as_ref()?.0)));
-    done!(
-        "?",
-        "{text}",
-        text = match limited {
-            Some((name, until)) => {
-                format!("The CA's rate limit delays the order for {name} until {}.", DateTime::from_unix_ms(until))
-            }
-            None => format!("Contacting the CA for {domain} now."),
-        }
-    )
+    let Some((domain, until)) = limited else {
+        return done!("acme-retrying", "Contacting the CA for {domain} now.", domain);
+    };
+    let (date, time) = upload::date_and_time(&DateTime::from_unix_ms(until));
+    done!("acme-delayed", "The CA's rate limit delays the order for {domain} until {date}T{time}Z.", domain, date, time)
 }
 
 /// Refuses a domain's own administrator if other domains depend on its certificate. The first host's certificate is the default for
@@ -199,9 +202,9 @@ fn check_may_change(call: &Call, host: &str) -> Result<()> {
     if is_shared && call.caller.grant.domain.is_some() && call.hosts().len() > 1 {
         return Err(failure!(
             Forbidden,
-            "?",
-            "other domains depend on the certificate of {host}; ask an administrator of all domains",
-            host
+            "certificate-shared",
+            "other domains depend on the certificate of {domain}; ask an administrator of all domains",
+            domain = host
         ));
     }
     Ok(())

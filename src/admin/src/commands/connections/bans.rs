@@ -56,12 +56,9 @@ struct Network {
 
 impl Network {
     async fn ban_until(&self, call: &Call, until: u64) -> Result<IpAddr> {
-        let address: IpAddr = self
-            .network
-            .trim()
-            .parse()
-            .map_err(|_| invalid!("?", "{network:?} is not an IP address", network = self.network))?;
-        let network = vesta_common::client_address::network_of(address);
+        let error =
+            || invalid!("ip-address-invalid", "{text:?} is not an IP address", text = self.network).at("network");
+        let network = vesta_common::client_address::network_of(self.network.trim().parse().map_err(|_| error())?);
         call.put_entry(&network.to_string(), BAN_KEY, Some(&until.to_string())).await?;
         Ok(network)
     }
@@ -77,9 +74,10 @@ struct NewBan {
 
 async fn ban_network(call: Call, NewBan { network, duration }: NewBan) -> Result<Done> {
     let until = now() + duration.map_or(3_600_000, |duration| duration.as_millis() as u64);
-    done!("?", "Banned {range} until {name}.", range = network.ban_until(&call, until).await?, name = Time(until))
+    let network = network.ban_until(&call, until).await?;
+    done!("ban-added", "Banned {network} until {until}.", network, until = Time(until))
 }
 
 async fn lift_ban(call: Call, network: Network) -> Result<Done> {
-    done!("?", "{range} is not banned.", range = network.ban_until(&call, now()).await?)
+    done!("ban-lifted", "{network} is not banned.", network = network.ban_until(&call, now()).await?)
 }

@@ -9,8 +9,8 @@ use vesta_engine::DomainKind;
 use crate::command_registry::Role::{Operator, Viewer};
 use crate::command_registry::{Call, Registry};
 use crate::commands::common::Step;
-use crate::error::{ErrorKind, Result};
-use crate::services::peers::local::Peer;
+use crate::error::{ErrorKind, Notice, Result};
+use crate::services::peers::local::{Peer, PeerReport};
 use crate::services::peers::requests::Request;
 use crate::types::{Domain, Page, Paging, matches};
 
@@ -25,8 +25,9 @@ pub(crate) fn register(registry: &mut Registry) {
     registry.define("federation.test", "POST /federation/tests", Operator, text, test_peer);
 }
 
-async fn all_peers(call: &Call, dial: Option<String>) -> Result<Vec<(Peer, String)>> {
-    Ok(call.query_all_routers::<Vec<_>>(Request::Peers { dial }).await?.into_iter().flatten().collect())
+async fn all_peers(call: &Call, dial: Option<String>) -> Result<Vec<(Peer, Vec<Notice>)>> {
+    let reports = call.query_all_routers::<Vec<_>>(Request::Peers { dial }).await?;
+    Ok(reports.into_iter().flatten().map(PeerReport::into_peer_and_steps).collect())
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -61,30 +62,31 @@ struct TestPeer {
 async fn test_peer(call: Call, TestPeer { peer, local }: TestPeer) -> Result<Page<Step>> {
     let (engine, peer) = (call.router.engine().clone(), peer.to_string());
     let local = local.map_or_else(|| call.config.default_domain.clone(), |it| it.to_string());
-    let problem = match (engine.routes().kind(&local), engine.routes().kind(&peer)) {
-        _ if engine.settings().peers.federation.is_none() => Some("federation is off; set federation.starttls".into()),
-        (None | Some(DomainKind::Remote), _) => Some(format!("{local} is not a domain of this server")),
-        (_, None) => Some(format!("federation.allow or federation.deny excludes {peer}")),
-        (_, Some(DomainKind::Remote)) => None,
-        _ => Some(format!("{peer} is a domain of this server")),
-    };
-    if let Some(problem) = problem {
-        return Err(ErrorKind::Invalid.because(problem));
+    if engine.settings().peers.federation.is_none() {
+        return Err(invalid!("federation-disabled", "federation is off; set federation.starttls"));
     }
+    match (engine.routes().kind(&local), engine.routes().kind(&peer)) {
+        (None | Some(DomainKind::Remote), _) => {
+            Err(invalid!("domain-not-local", "{local} is not a domain of this server", local).at("local"))
+        }
+        (_, None) => {
+            Err(invalid!("peer-denied", "federation.allow or federation.deny excludes {peer}", peer).at("peer"))
+        }
+        (_, Some(DomainKind::Remote)) => Ok(()),
+        _ => Err(invalid!("peer-is-local", "{peer} is a domain of this server", peer).at("peer")),
+    }?;
     all_peers(&call, Some(format!("{local}@{peer}"))).await?;
     for _ in 0..PEER_TEST_POLL_SCHEDULE.1 {
         tokio::time::sleep(PEER_TEST_POLL_SCHEDULE.0).await;
         let has_outcome = |it: &Peer| it.peer == peer && it.local.as_ref() == Some(&local) && it.status != "connecting";
         if let Some((_, steps)) = all_peers(&call, None).await?.into_iter().find(|(it, _)| has_outcome(it)) {
-            let outcome =
-                |line: &str| line.strip_prefix("failed: ").map_or_else(|| Ok(line.into()), |cause| Err(cause.into()));
-            return Ok((1..).zip(steps.lines().map(outcome)).map(Step::new).collect());
+            return Ok((1..).zip(steps.into_iter().map(vesta_wire::peers::step_outcome)).map(Step::new).collect());
         }
     }
-    Err(failure!(
-        Unavailable,
-        "?",
+    let notice = notice!(
+        "peer-connecting",
         "still connecting to {peer}; `vesta ctl federation list` will show the outcome",
         peer
-    ))
+    );
+    Err(ErrorKind::Unavailable.because(notice))
 }

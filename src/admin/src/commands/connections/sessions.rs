@@ -80,7 +80,11 @@ fn check_supported(call: &Call, filter: &Filter, order: SortOrder) -> Result<()>
     if call.router.feature_level() >= levels::SESSION_QUERIES || (filter.is_basic() && order == SortOrder::default()) {
         return Ok(());
     }
-    Err(failure!(Conflict, "?", "this search, filter or order works once all routers are upgraded"))
+    Err(failure!(
+        Conflict,
+        "session-query-needs-upgrade",
+        "this search, filter or order works once all routers are upgraded"
+    ))
 }
 
 async fn list(call: Call, ListSessions { filter, order, paging }: ListSessions) -> Result<Page<Named<Row>>> {
@@ -122,7 +126,7 @@ async fn show_session(call: Call, OneSession { session }: OneSession) -> Result<
     rows.into_iter()
         .flatten()
         .find(|row| row.session == session.as_str())
-        .ok_or_else(|| not_found!("?", "there is no session {session}", session))
+        .ok_or_else(|| not_found!("session-not-found", "there is no session {session}", session))
 }
 
 async fn close(call: Call, OneSession { session }: OneSession) -> Result<Done> {
@@ -131,7 +135,7 @@ async fn close(call: Call, OneSession { session }: OneSession) -> Result<Done> {
         AccountAction::CloseSessions { resource: session.resource().map(str::to_owned) },
     )
     .await?;
-    done!("?", "Closed {session}.", session)
+    done!("session-closed", "Closed {session}.", session)
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -145,7 +149,7 @@ struct Message {
 async fn send_message(call: Call, Message { to, body }: Message) -> Result<Done> {
     require_account(&call, &Account(to.to_bare())).await.map_err(|error| error.at("to"))?;
     call.announce(to.domain(), &body, &[to.to_string()]).await?;
-    done!("?", "Sent the message to {to}.", to)
+    done!("message-sent", "Sent the message to {to}.", to)
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -161,7 +165,7 @@ async fn broadcast(call: Call, Broadcast { body, domain }: Broadcast) -> Result<
     let counts = call
         .query_all_routers::<usize>(Request::Broadcast { domain: domain.map(|it| it.to_string()), body: body.0 })
         .await?;
-    done!("?", "Sent the message to {name} sessions.", name = counts.iter().sum::<usize>())
+    done!("broadcast-sent", "Sent the message to {count} sessions.", count = counts.iter().sum::<usize>())
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -174,7 +178,10 @@ struct Announcement {
 
 async fn save_announcement(call: &Call, key: &str, Announcement { domain, body }: Announcement) -> Result<Done> {
     domains::change_setting(call, &Some(domain), key, body.as_ref().map(|body| body.as_str())).await?;
-    done!("?", "{text}", text = if body.is_some() { "Saved the message." } else { "Removed the message." })
+    match body {
+        Some(_) => done!("announcement-saved", "Saved the message."),
+        None => done!("announcement-removed", "Removed the message."),
+    }
 }
 
 async fn set_motd(call: Call, announcement: Announcement) -> Result<Done> {

@@ -4,9 +4,11 @@ use std::collections::BTreeMap;
 
 use schemars::JsonSchema;
 use serde::Serialize;
+use vesta_notice::Notice;
 
 use crate::state::Admin;
 use crate::state::certificates::{CertificateReport, CertificateSource};
+use crate::state::nodes::Nodes;
 use crate::types::{DAY_MS, Time, now};
 
 /// A certificate is `expiring` for this long.
@@ -57,7 +59,7 @@ pub(crate) struct Certificate {
     pub(crate) acme: AcmeState,
     acme_renewal: Option<Time>,
     pub(crate) acme_failed_at: Option<Time>,
-    pub(crate) acme_error: Option<String>,
+    pub(crate) acme_error: Option<Notice>,
     /// When the failed order is repeated.
     acme_next_attempt: Option<Time>,
     /// The CA's rate limits allow no order before this time.
@@ -87,13 +89,13 @@ impl Admin {
                 by_name.entry(certificate.name.clone()).or_default().push((manager.clone(), certificate));
             }
         }
-        by_name.into_iter().filter_map(|(name, reports)| Some((name, merge(&reports, now())?))).collect()
+        by_name.into_iter().filter_map(|(name, reports)| Some((name, merge(&self.nodes, &reports, now())?))).collect()
     }
 }
 
-fn merge(reports: &[(String, CertificateReport)], now: u64) -> Option<Certificate> {
+fn merge(nodes: &Nodes, reports: &[(String, CertificateReport)], now: u64) -> Option<Certificate> {
     let (_, worst) = reports.iter().min_by_key(|(_, it)| (it.status(now), it.validity.end))?;
-    let (_, latest) = reports.iter().max_by_key(|(_, it)| &it.acme_failure)?;
+    let (reporter, latest) = reports.iter().max_by_key(|(_, it)| &it.acme_failure)?;
     let failure = latest.acme_failure.as_ref();
     let managers = |has_worst: bool| {
         let matching = reports.iter().filter(|(_, it)| (it.fingerprint == worst.fingerprint) == has_worst);
@@ -119,7 +121,8 @@ fn merge(reports: &[(String, CertificateReport)], now: u64) -> Option<Certificat
         },
         acme_renewal: worst.acme_renewal.map(Time),
         acme_failed_at: failure.map(|(at, _)| Time(*at)),
-        acme_error: failure.map(|(_, cause)| cause.clone()),
+        acme_error: failure
+            .map(|(_, cause)| nodes.acme_error(reporter, &latest.name).unwrap_or_else(|| cause.as_str().into())),
         acme_next_attempt: latest.acme_next_attempt.map(Time),
         acme_rate_limited_until: latest.acme_rate_limited_until.filter(|until| *until > now).map(Time),
     })

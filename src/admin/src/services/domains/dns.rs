@@ -7,7 +7,8 @@ use futures_util::future::join_all;
 use schemars::JsonSchema;
 use serde::Serialize;
 use tokio::time::{Instant, timeout_at};
-use vesta_dns::Resolver;
+use vesta_dns::{LookupError, Resolver};
+use vesta_notice::Notice;
 
 use crate::state::deployment::{Deployment, Service, ascii_name, is_local};
 
@@ -53,8 +54,12 @@ impl Checker {
     /// # Errors
     /// DNS does not answer.
     pub async fn find(&self, service: &Service) -> Result<Finding, String> {
+        Ok(self.look_up(service).await?)
+    }
+
+    async fn look_up(&self, service: &Service) -> Result<Finding, Notice> {
         let domain = ascii_name(&service.domain);
-        let mut records = self.0.srv_records(service.name, &domain).await.map_err(|error| error.to_string())?;
+        let mut records = self.0.srv_records(service.name, &domain).await.map_err(lookup_failed)?;
         if records.is_empty() {
             return Ok(if self.has_fallback(service, &domain).await? { Finding::Fallback } else { Finding::Absent });
         }
@@ -79,7 +84,7 @@ impl Checker {
     }
 
     /// Whether the domain's address makes up for an absent SRV record.
-    async fn has_fallback(&self, service: &Service, domain: &str) -> Result<bool, String> {
+    async fn has_fallback(&self, service: &Service, domain: &str) -> Result<bool, Notice> {
         let role = match (service.name, service.port) {
             ("xmpp-client", 5222) => "client",
             ("xmpp-server", 5269) => "server",
@@ -89,8 +94,8 @@ impl Checker {
         Ok((found.uses_fallback || !found.targets.is_empty()) && !addresses?.is_empty())
     }
 
-    async fn addresses(&self, name: &str) -> Result<Vec<String>, String> {
-        let addresses = self.0.addresses(&format!("{name}.")).await.map_err(|error| error.to_string())?;
+    async fn addresses(&self, name: &str) -> Result<Vec<String>, Notice> {
+        let addresses = self.0.addresses(&format!("{name}.")).await.map_err(lookup_failed)?;
         Ok(addresses.iter().map(ToString::to_string).collect())
     }
 }
@@ -141,7 +146,7 @@ pub(crate) struct Record {
     add: Option<String>,
     /// The listener's port.
     port: Option<u16>,
-    error: Option<String>,
+    error: Option<Notice>,
 }
 
 /// Checks all records of a host. A local host has none.
@@ -153,9 +158,9 @@ pub(crate) async fn check_host(host: &str, deployment: &Deployment) -> Result<Ve
     let mut findings = Vec::new();
     for services in deployment.services.chunks(CONCURRENT_LOOKUPS_MAX) {
         let deadline = deadline - ADDRESS_LOOKUP_RESERVE;
-        findings.extend(join_all(services.iter().map(|service| before(deadline, checker.find(service)))).await);
+        findings.extend(join_all(services.iter().map(|service| before(deadline, checker.look_up(service)))).await);
     }
-    let target = suggested_target(host, &findings);
+    let target = known_target(&findings).unwrap_or_else(|| ascii_name(host));
     let mut records = vec![address_record("address", &target, before(deadline, checker.addresses(&target)).await)];
     if let Some(name) = deployment.web_name.as_ref().filter(|name| **name != target && !is_local(name)) {
         records.push(address_record("web", name, before(deadline, checker.addresses(name)).await));
@@ -170,24 +175,29 @@ pub(crate) async fn check_host(host: &str, deployment: &Deployment) -> Result<Ve
 
 /// The target for new SRV records: that of the existing ones, because the domain's own address may be a web site's.
 pub fn suggested_target(host: &str, findings: &[Result<Finding, String>]) -> String {
-    let known_target = findings.iter().find_map(|finding| match finding {
-        Ok(Finding::Targets(targets) | Finding::SomeTargets(targets, _)) => {
-            targets.first().map(|(target, _)| target.clone())
-        }
-        _ => None,
-    });
-    known_target.unwrap_or_else(|| ascii_name(host))
+    known_target(findings).unwrap_or_else(|| ascii_name(host))
 }
 
-async fn before<T>(deadline: Instant, lookup: impl Future<Output = Result<T, String>>) -> Result<T, String> {
-    timeout_at(deadline, lookup).await.unwrap_or_else(|_| Err("the DNS server did not answer in time".into()))
+fn known_target<E>(findings: &[Result<Finding, E>]) -> Option<String> {
+    findings.iter().flatten().find_map(|finding| match finding {
+        Finding::Targets(targets) | Finding::SomeTargets(targets, _) => Some(targets.first()?.0.clone()),
+        _ => None,
+    })
+}
+
+fn lookup_failed(error: LookupError) -> Notice {
+    notice!("dns-lookup-failed", "{error}", name = error.name, cause = error.cause)
+}
+
+async fn before<T>(deadline: Instant, lookup: impl Future<Output = Result<T, Notice>>) -> Result<T, Notice> {
+    timeout_at(deadline, lookup).await.map_err(|_| notice!("dns-timed-out", "the DNS server did not answer in time"))?
 }
 
 fn address_line(name: &str) -> String {
     format!("{name}. IN A ADDRESS")
 }
 
-fn address_record(purpose: &'static str, name: &str, addresses: Result<Vec<String>, String>) -> Record {
+fn address_record(purpose: &'static str, name: &str, addresses: Result<Vec<String>, Notice>) -> Record {
     let (status, add, error) = match &addresses {
         Ok(addresses) if addresses.is_empty() => (RecordStatus::Missing, Some(address_line(name)), None),
         Ok(_) => (RecordStatus::Ok, None, None),
@@ -196,7 +206,7 @@ fn address_record(purpose: &'static str, name: &str, addresses: Result<Vec<Strin
     Record { status, purpose, name: name.into(), found: addresses.unwrap_or_default(), add, port: None, error }
 }
 
-fn service_record(service: &Service, finding: Result<Finding, String>, target: &str, is_optional: bool) -> Record {
+fn service_record(service: &Service, finding: Result<Finding, Notice>, target: &str, is_optional: bool) -> Record {
     let (name, error) = (service.record_name(), finding.as_ref().err().cloned());
     let line = Some(format!("{name}. IN SRV 0 0 {} {target}.", service.port));
     let (status, found, add) = match finding {

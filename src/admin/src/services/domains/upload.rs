@@ -43,10 +43,14 @@ pub(crate) fn prepare(domain: &str, files: &[(&str, Option<String>)]) -> Result<
     certificates.sort();
     certificates.dedup();
     let key = match &keys[..] {
-        _ if certificates.is_empty() => return Err(invalid!("?", "the files hold no certificate")),
-        [] => return Err(invalid!("?", "the files hold no private key")),
+        _ if certificates.is_empty() => {
+            return Err(invalid!("certificate-missing", "the files hold no certificate").at("certificate"));
+        }
+        [] => return Err(invalid!("private-key-missing", "the files hold no private key").at("private_key")),
         [key] => key,
-        _ => return Err(invalid!("?", "the files hold more than one private key")),
+        _ => {
+            return Err(invalid!("private-key-ambiguous", "the files hold more than one private key").at("private_key"));
+        }
     };
     let mut candidates = Vec::from_iter(
         certificates
@@ -57,9 +61,8 @@ pub(crate) fn prepare(domain: &str, files: &[(&str, Option<String>)]) -> Result<
     candidates.sort_by_key(|it| {
         (!it.x509.validity().is_valid(), it.is_issued_by(it), -it.x509.validity().not_after.timestamp())
     });
-    let mut last = candidates.remove(position_of_leaf(&candidates, key)?);
-    check_name(&last, domain)?;
-    check_usable(&last.x509)?;
+    let mut last = candidates.remove(position_of_leaf(&candidates, key).map_err(|error| error.at("private_key"))?);
+    check_name(&last, domain).and_then(|()| check_usable(&last.x509)).map_err(|error| error.at("certificate"))?;
     let mut pem = encode_pem("CERTIFICATE", last.der);
     while !last.is_issued_by(&last)
         && let Some(issuer) = candidates.iter().position(|it| last.is_issued_by(it))
@@ -74,27 +77,34 @@ pub(crate) fn prepare(domain: &str, files: &[(&str, Option<String>)]) -> Result<
     };
     pem += &encode_pem(label, key.secret_der());
     if pem.len() > PEM_BYTES_MAX {
-        return Err(invalid!("?", "the certificate with its chain and key must be at most 32 KiB"));
+        return Err(invalid!("certificate-too-large", "the certificate with its chain and key must be at most 32 KiB")
+            .at("certificate"));
     }
     Ok(Upload { pem, unused_count: candidates.len() })
 }
 
 fn position_of_leaf(candidates: &[Candidate<'_>], key: &PrivateKeyDer<'_>) -> Result<usize> {
     let signer = any_supported_type(key).map_err(|_| {
-        invalid!("?", "the key must be RSA with 2048 to 8192 bits, ECDSA with P-256, P-384 or P-521, or Ed25519")
+        invalid!(
+            "private-key-unsupported",
+            "the key must be RSA with 2048 to 8192 bits, ECDSA with P-256, P-384 or P-521, or Ed25519"
+        )
     })?;
     let public_key = signer.public_key();
     let position = candidates.iter().position(|it| public_key.as_deref() == Some(it.x509.public_key().raw));
-    position.ok_or_else(|| invalid!("?", "the key does not belong to the certificate"))
+    position.ok_or_else(|| invalid!("private-key-mismatch", "the key does not belong to the certificate"))
 }
 
 fn check_name(leaf: &Candidate<'_>, domain: &str) -> Result<()> {
     let Ok(Some(extension)) = leaf.x509.subject_alternative_name() else {
-        return Err(invalid!("?", "the certificate has no subject alternative name, so clients would reject it"));
+        return Err(invalid!(
+            "certificate-unnamed",
+            "the certificate has no subject alternative name, so clients would reject it"
+        ));
     };
     let der = CertificateDer::from(leaf.der);
     let parsed = ParsedCertificate::try_from(&der)
-        .map_err(|error| invalid!("?", "the certificate cannot be used: {error}", error))?;
+        .map_err(|cause| invalid!("certificate-unusable", "the certificate cannot be used: {cause}", cause))?;
     if ServerName::try_from(ascii_name(domain)).is_ok_and(|name| verify_server_name(&parsed, &name).is_ok()) {
         return Ok(());
     }
@@ -106,22 +116,31 @@ fn check_name(leaf: &Candidate<'_>, domain: &str) -> Result<()> {
         names.truncate(5);
         names.push("…".into());
     }
-    Err(invalid!("?", "the certificate is for {name}, not for {domain}", domain, name = names.join(", ")))
+    let names = names.join(", ");
+    Err(invalid!("certificate-wrong-name", "the certificate is for {names}, not for {domain}", names, domain))
 }
 
 fn check_usable(leaf: &X509Certificate<'_>) -> Result<()> {
     let time = |time: ASN1Time| Time(u64::try_from(time.timestamp()).unwrap_or(0) * 1000);
     let (start, end) = (time(leaf.validity().not_before), time(leaf.validity().not_after));
     if end.0 < now() {
-        return Err(invalid!("?", "the certificate expired at {end}", end));
+        return Err(invalid!("certificate-expired", "the certificate expired at {end}", date = date_and_time(&end).0));
     }
     if start.0 > now() {
-        return Err(invalid!("?", "the certificate is not valid before {start}", start));
+        let (date, time) = date_and_time(&start);
+        return Err(invalid!("certificate-not-yet-valid", "the certificate is not valid before {start}", date, time));
     }
     if leaf.extended_key_usage().ok().flatten().is_some_and(|usage| !usage.value.server_auth && !usage.value.any) {
-        return Err(invalid!("?", "the certificate is not issued for TLS servers"));
+        return Err(invalid!("certificate-wrong-usage", "the certificate is not issued for TLS servers"));
     }
     Ok(())
+}
+
+/// Splits an RFC 3339 timestamp in UTC.
+pub(crate) fn date_and_time(timestamp: &impl ToString) -> (String, String) {
+    let text = timestamp.to_string();
+    let (date, time) = text.trim_end_matches('Z').split_once('T').unwrap_or_default();
+    (date.into(), time.into())
 }
 
 fn encode_pem(label: &str, der: &[u8]) -> String {

@@ -5,9 +5,10 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use vesta_router::views::SessionView;
+use vesta_wire::peers::ConnectionLog;
 use vesta_xmpp::BareJid;
 
-use crate::error::Result;
+use crate::error::{Notice, Result};
 use crate::state::Admin;
 use crate::types::{Account, Time};
 
@@ -29,14 +30,36 @@ pub(crate) struct Peer {
     /// The connection manager of each stream.
     pub(crate) managers: Vec<String>,
     /// The last step of the last attempt to connect.
-    pub(crate) description: String,
+    pub(crate) description: Notice,
+}
+
+/// A peer and [`ConnectionLog::text`], as routers exchange them.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct PeerReport(PeerWithNotices, String);
+
+#[derive(Serialize, Deserialize)]
+struct PeerWithNotices {
+    /// Its description has no code, because earlier releases expect a string.
+    #[serde(flatten)]
+    peer: Peer,
+    #[serde(default)]
+    notices: String,
+}
+
+impl PeerReport {
+    pub(crate) fn into_peer_and_steps(self) -> (Peer, Vec<Notice>) {
+        let Self(PeerWithNotices { peer, notices }, text) = self;
+        let steps = ConnectionLog { text: text.into(), notices: notices.into() }.steps();
+        (Peer { description: steps.last().cloned().unwrap_or_default(), ..peer }, steps)
+    }
 }
 
 /// Returns the status of the outgoing queues to other servers and components that this router leads, each with the steps of its last
 /// connection attempt. If `dial` names a queue, a connection attempt for that queue starts first.
-pub(crate) fn local_peers(admin: &Admin, dial: Option<&str>) -> Vec<(Peer, String)> {
+pub(crate) fn local_peers(admin: &Admin, dial: Option<&str>) -> Vec<PeerReport> {
     dial.and_then(|queue| BareJid::parse(queue).ok()).iter().for_each(|queue| admin.router.dial_peer(queue));
     let peers = admin.router.peer_statuses().into_iter().map(|(queue, it)| {
+        let ConnectionLog { text, notices } = it.connection_trace;
         let peer = Peer {
             peer: queue.domain().into(),
             local: queue.local().map(Into::into),
@@ -46,9 +69,9 @@ pub(crate) fn local_peers(admin: &Admin, dial: Option<&str>) -> Vec<(Peer, Strin
             queued: it.stored_message_count,
             waiting_since: it.oldest_queued_at.map(|since| Time(since.0)),
             managers: it.managers.iter().map(ToString::to_string).collect(),
-            description: it.connection_trace.lines().last().unwrap_or_default().into(),
+            description: text.lines().last().unwrap_or_default().into(),
         };
-        (peer, it.connection_trace.to_string())
+        PeerReport(PeerWithNotices { peer, notices: notices.to_string() }, text.to_string())
     });
     peers.collect()
 }

@@ -47,7 +47,11 @@ pub(crate) struct Batch {
 /// All online accounts of a domain.
 pub(crate) async fn in_domain(admin: &Admin, domain: &str) -> Result<Vec<String>> {
     if admin.router.feature_level() < levels::SESSION_QUERIES {
-        return Err(failure!(Unavailable, "?", "the online state is unknown until all routers are upgraded"));
+        return Err(failure!(
+            Unavailable,
+            "online-state-needs-upgrade",
+            "the online state is unknown until all routers are upgraded"
+        ));
     }
     let (mut online, mut next) = (BTreeSet::new(), Some(String::new()));
     while let Some(from) = next {

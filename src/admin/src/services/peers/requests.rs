@@ -51,8 +51,9 @@ pub(crate) enum Request {
 impl Admin {
     /// Sends a request to all routers, including this one, and returns their answers.
     pub(crate) async fn query_all_routers<T: DeserializeOwned>(&self, request: Request) -> Result<Vec<T>> {
-        let on_parse_error =
-            |error: serde_json::Error| failure!(Unavailable, "?", "cannot read a router's answer: {error}", error);
+        let on_parse_error = |cause: serde_json::Error| {
+            failure!(Unavailable, "router-answer-unreadable", "cannot read a router's answer: {cause}", cause)
+        };
         let others = self.router.call_other_routers(json!(request).to_string().into());
         let (own, others) = tokio::join!(self.answer_locally(request), others);
         let others = others.iter().map(|answer| serde_json::from_slice::<Result<T>>(answer).map_err(on_parse_error)?);

@@ -7,9 +7,10 @@ pub mod process;
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use parking_lot::Mutex;
+use parking_lot::{Mutex, MutexGuard};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use vesta_notice::Notice;
 
 use self::history::LoadHistory;
 pub(crate) use self::history::TimeRange;
@@ -105,6 +106,18 @@ pub struct Report {
     pub load_report: serde_json::Value,
 }
 
+/// A [`Report`] with the fields that it cannot gain, because all of its own are public.
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct ExtendedReport {
+    /// The fields that every release reads.
+    #[serde(flatten)]
+    pub report: Report,
+    /// The cause of each name's last failed ACME order, with its code.
+    #[serde(default)]
+    pub acme_errors: BTreeMap<String, Notice>,
+}
+
 /// An administrator's order to stop or restart a connection manager.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Order {
@@ -142,6 +155,7 @@ pub(crate) struct Nodes(Mutex<State>);
 struct State {
     reports: BTreeMap<String, (u64, Report, Option<Order>)>,
     acme_retries_by_manager: BTreeMap<String, AcmeRetries>,
+    acme_errors_by_manager: BTreeMap<String, BTreeMap<String, Notice>>,
     history: LoadHistory,
     /// The connection managers that stopped reporting while they had sessions, with the time of their last report.
     lost: VecDeque<(String, u64)>,
@@ -160,6 +174,7 @@ impl State {
         self.lost.retain(|(name, at)| at + LOST_LIFETIME_MS > now && !self.reports.contains_key(name));
         self.lost.truncate(LOST_MANAGERS_MAX);
         self.acme_retries_by_manager.retain(|name, _| self.reports.contains_key(name));
+        self.acme_errors_by_manager.retain(|name, _| self.reports.contains_key(name));
     }
 
     fn total_load(&self) -> Load {
@@ -168,12 +183,21 @@ impl State {
 }
 
 impl Nodes {
+    /// Locks the state, and removes the expired reports.
+    fn current(&self) -> MutexGuard<'_, State> {
+        let mut state = self.0.lock();
+        state.remove_expired();
+        state
+    }
+
     /// Stores a report, and returns the pending order for that connection manager, if any.
-    pub(crate) fn receive_report(&self, manager: &str, report: Report) -> Option<Order> {
+    pub(crate) fn receive_report(&self, manager: &str, report: ExtendedReport) -> Option<Order> {
+        let ExtendedReport { report, acme_errors } = report;
         let (mut state, now) = (self.0.lock(), now());
         let order = state.reports.get(manager).and_then(|(.., order)| *order);
         let report = Report { is_draining: report.is_draining || order.is_some(), ..report };
         state.reports.insert(manager.to_owned(), (now, report, None));
+        state.acme_errors_by_manager.insert(manager.to_owned(), acme_errors);
         state.remove_expired();
         let total = state.total_load();
         state.history.record(now, &total);
@@ -182,8 +206,7 @@ impl Nodes {
 
     /// Queues an order for one manager, or for all, to be sent in the answer to its next report. Returns the number of managers.
     pub(crate) fn queue_order(&self, manager: Option<&str>, order: Order) -> usize {
-        let mut state = self.0.lock();
-        state.remove_expired();
+        let mut state = self.current();
         let targets = state.reports.iter_mut().filter(|(name, _)| manager.is_none_or(|manager| manager == *name));
         targets.fold(0, |count, (_, (_, report, pending))| {
             report.is_draining = true;
@@ -204,45 +227,40 @@ impl Nodes {
         self.0.lock().acme_retries_by_manager.remove(manager).unwrap_or_default()
     }
 
+    pub(crate) fn acme_error(&self, manager: &str, name: &str) -> Option<Notice> {
+        self.0.lock().acme_errors_by_manager.get(manager)?.get(name).cloned()
+    }
+
     pub(crate) fn reports(&self) -> Vec<(String, Report)> {
-        let mut state = self.0.lock();
-        state.remove_expired();
-        state.reports.iter().map(|(name, (_, report, _))| (name.clone(), report.clone())).collect()
+        self.current().reports.iter().map(|(name, (_, report, _))| (name.clone(), report.clone())).collect()
     }
 
     pub(crate) fn load_reports<'a>(&self, managers: impl Iterator<Item = &'a str>) -> Vec<serde_json::Value> {
-        let mut state = self.0.lock();
-        state.remove_expired();
+        let state = self.current();
         managers.filter_map(|name| state.reports.get(name)).map(|(_, report, _)| report.load_report.clone()).collect()
     }
 
     /// Whether a connection manager reports an active ban of this network.
     pub(crate) fn is_ban_reported(&self, network: &str) -> bool {
-        let (mut state, now) = (self.0.lock(), now());
-        state.remove_expired();
+        let (state, now) = (self.current(), now());
         let mut bans = state.reports.values().flat_map(|(_, report, _)| &report.bans);
         bans.any(|(banned, until)| banned == network && *until > now)
     }
 
     pub(crate) fn total_load(&self) -> Load {
-        let mut state = self.0.lock();
-        state.remove_expired();
-        state.total_load()
+        self.current().total_load()
     }
 
     /// The recent outcomes of all connection managers' messages and logins.
     pub(crate) fn total_outcomes(&self) -> (Outcomes, Outcomes) {
-        let mut state = self.0.lock();
-        state.remove_expired();
+        let state = self.current();
         state.reports.values().fold((Outcomes::default(), Outcomes::default()), |(messages, logins), (_, report, _)| {
             (messages.plus(report.messages), logins.plus(report.logins))
         })
     }
 
     pub(crate) fn lost_managers(&self) -> Vec<String> {
-        let mut state = self.0.lock();
-        state.remove_expired();
-        state.lost.iter().map(|(name, _)| name.clone()).collect()
+        self.current().lost.iter().map(|(name, _)| name.clone()).collect()
     }
 
     pub(crate) fn samples(&self, range: TimeRange) -> Vec<(u64, Load)> {

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use vesta_notice::Notice;
 
 /// The period that a connection manager's report covers.
 pub const WINDOW: Duration = Duration::from_secs(120);
@@ -49,13 +50,14 @@ impl Outcomes {
     }
 
     /// Describes the counts if one exceeds its limit.
-    pub(crate) fn problem(self) -> Option<String> {
+    pub(crate) fn problem(self) -> Option<Notice> {
         let Self { total, failed, slow } = self;
         // A slow message may have been sent before the window began.
         let total = total.max(failed).max(slow);
         let exceeds = |count: u64, percent: u64| count * 100 > total.max(TOTAL_MIN) * percent;
-        (exceeds(failed, FAILED_PERCENT_MAX) || exceeds(slow, SLOW_PERCENT_MAX))
-            .then(|| format!("{failed} failed and {slow} slow, of {total} in two minutes"))
+        (exceeds(failed, FAILED_PERCENT_MAX) || exceeds(slow, SLOW_PERCENT_MAX)).then(|| {
+            notice!("outcomes-poor", "{failed} failed and {slow} slow, of {total} in two minutes", failed, slow, total)
+        })
     }
 }
 

@@ -247,7 +247,7 @@ fn status() -> ClusterStatus {
                 next_voters: vec![NodeId(2)],
             },
         ],
-        database: DatabaseStatus { reachable: true, description: "SQLite".to_owned() },
+        database: DatabaseStatus { reachable: true, description: "SQLite".into() },
         rebalancing_shards: 2,
         max_routers: Some(3),
         feature_level: 1,
