@@ -29,6 +29,11 @@ impl Refusal {
         Self { error: StanzaError::new(condition).with_text(notice.english()), detail: None, notice: Some(notice) }
     }
 
+    /// The notice for a command that applies a service's rules itself.
+    pub(crate) fn into_notice(self) -> Notice {
+        self.notice.unwrap_or_default().reworded(|_| self.error.to_string())
+    }
+
     /// The error for an administrator's request.
     pub(crate) fn explain(self, context: &Context<'_>) -> StanzaError {
         StanzaError { text: self.notice.map(|it| context.explain(it)).or(self.error.text), ..self.error }

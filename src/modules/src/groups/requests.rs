@@ -99,12 +99,6 @@ vesta_engine::shard_requests! {
     set BookmarksChanged = "bookmarks-changed" {} -> LedShards;
 }
 
-impl GroupChanged {
-    pub(crate) fn parse(payload: &Element) -> Option<Self> {
-        Self::decode(payload)
-    }
-}
-
 /// The shards of the responding router, which need not be told any more.
 pub(crate) struct LedShards(pub(super) Vec<u32>);
 

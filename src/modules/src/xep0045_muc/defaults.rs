@@ -29,7 +29,7 @@ pub(super) async fn read(store: &dyn Store, service: &BareJid) -> Result<RoomCon
 /// # Errors
 /// A field of the form is invalid.
 pub fn put_room_defaults(form: &Form) -> Result<Change, StanzaError> {
-    Ok(store_change(&RoomConfig::default().with_form(form).map_err(|it| it.error)?))
+    Ok(store_change(&RoomConfig::default().with_form(form)?))
 }
 
 fn store_change(config: &RoomConfig) -> Change {

@@ -9,6 +9,7 @@ use vesta_xmpp::payload::muc::{Affiliation, Item, admin, owner};
 use vesta_xmpp::{BareJid, Element, Jid, ns};
 
 use super::subscription::{self, Nodes, protocol};
+use crate::entity::Flag;
 
 shard_requests! {
     pub(crate) enum RoomRequest in NAMESPACE;
@@ -25,7 +26,7 @@ shard_requests! {
     set RemoveMessage = "remove-message" { id: String = Text, reason: Option<String> = "reason" } -> ();
     /// Invites users in the room's own name.
     set Invite = "invite" {
-        users: Vec<BareJid> = Each("user", Text), reason: Option<String> = "reason", with_password: bool = WithPassword,
+        users: Vec<BareJid> = Each("user", Text), reason: Option<String> = "reason", with_password: bool = Flag("with-password"),
     } -> Banned;
     /// Asks whether the room belongs in the inbox of a user who has no subscription.
     set CheckInbox = "inbox-access" { account: BareJid = "jid", is_bookmarked: bool = "bookmarked" } -> Option<InInbox>;
@@ -138,10 +139,6 @@ places! {
     AffiliationName(it, affiliation: Affiliation) {
         it.with("affiliation", affiliation.name()),
         Affiliation::from_name(it.attribute("affiliation")?),
-    }
-    WithPassword(it, is_wanted: bool) {
-        it.with_optional("with-password", is_wanted.then_some("true")),
-        Some(it.attribute("with-password").is_some()),
     }
     NameAndIds(it, author: Author) {
         it.with("jid", &author.name).with("ids", Vec::from_iter(author.ids.iter().map(AccountId::as_str)).join(" ")),

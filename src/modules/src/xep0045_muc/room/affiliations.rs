@@ -14,9 +14,9 @@ use vesta_xmpp::{BareJid, Jid, MessageType, StanzaError};
 use super::broadcast::PresenceUpdate;
 use super::privileges::{AffiliationChange, Privilege, RoleChange, has_privilege, initial_role};
 use super::records::creator_key;
-use super::refusal::Refusal;
 use super::subscriber_list::Audience;
 use super::{Affiliate, Effects, Occupant, Room};
+use crate::refusal::Refusal;
 use crate::xep0045_muc::subscription::Node;
 
 /// The maximum number of affiliations per room.
@@ -132,7 +132,7 @@ impl Room {
         if query.items.iter().filter_map(|item| item.reason.as_ref()).any(|reason| reason.len() > REASON_BYTES_MAX) {
             let notice =
                 notice!("room-reason-too-long", "The reason is longer than {count} bytes.", count = REASON_BYTES_MAX);
-            return Err(Refusal::new(Condition::PolicyViolation, notice.at("reason")));
+            return Err(Refusal::because(Condition::PolicyViolation, notice.at("reason")));
         }
         let changes: Vec<_> =
             query.items.iter().map(|item| self.authorize_change(requester, item)).collect::<Result<_, _>>()?;
@@ -277,7 +277,7 @@ impl Room {
                         "affiliation-of-domain",
                         "A domain can be banned, but cannot be a member, admin or owner."
                     );
-                    return Err(Refusal::new(Condition::NotAcceptable, notice.at("member")));
+                    return Err(Refusal::because(Condition::NotAcceptable, notice.at("member")));
                 }
                 AffiliationChange { requester: requester_affiliation, target, new_affiliation: to }.authorize()?;
                 if to == Affiliation::None {
@@ -301,7 +301,7 @@ impl Room {
                 "{user} has this affiliation through a group. Change the group, or give the user another affiliation.",
                 user
             );
-            return Err(Refusal::new(Condition::NotAllowed, notice.at("member")));
+            return Err(Refusal::because(Condition::NotAllowed, notice.at("member")));
         }
         Ok(())
     }
@@ -324,7 +324,7 @@ impl Room {
         }
         if needs_owner && owners.is_empty() {
             let notice = notice!("room-owner-required", "A room needs an owner.");
-            return Err(Refusal::new(Condition::Conflict, notice.at("affiliation")));
+            return Err(Refusal::because(Condition::Conflict, notice.at("affiliation")));
         }
         Ok(())
     }

@@ -10,7 +10,7 @@ use vesta_xmpp::payload::muc::Role;
 use vesta_xmpp::stanza_error::Condition;
 
 use super::history::HISTORY_MESSAGES_MAX;
-use super::refusal::Refusal;
+use crate::refusal::Refusal;
 
 /// The maximum size in bytes of a text setting, such as the name, description or password.
 const TEXT_BYTES_MAX: usize = 1_024;
@@ -188,7 +188,7 @@ impl RoomConfig {
     /// # Errors
     /// `not-acceptable` (§10.2) for an invalid value, or for a password-protected room with an empty password.
     pub(crate) fn with_form(&self, form: &Form) -> Result<Self, Refusal> {
-        let refused = |notice| Refusal::new(Condition::NotAcceptable, notice);
+        let refused = |notice| Refusal::because(Condition::NotAcceptable, notice);
         let mut config = self.clone();
         let mut submitted = Vec::new();
         for (name, _, accessor) in FIELDS {

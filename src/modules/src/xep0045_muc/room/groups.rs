@@ -11,9 +11,9 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Jid};
 
 use super::broadcast::PresenceUpdate;
-use super::refusal::Refusal;
 use super::{Effects, Room};
 use crate::groups::reference_key;
+use crate::refusal::Refusal;
 use crate::xep0045_muc::requests::GroupAffiliation;
 
 const GROUPS_PER_ROOM_MAX: usize = 1_000;
@@ -50,7 +50,7 @@ impl RoomGroups {
         } else {
             let notice =
                 notice!("room-groups-full", "A room can refer to {count} groups.", count = GROUPS_PER_ROOM_MAX);
-            return Err(Refusal::new(Condition::PolicyViolation, notice.at("group")));
+            return Err(Refusal::because(Condition::PolicyViolation, notice.at("group")));
         }
         Ok(())
     }

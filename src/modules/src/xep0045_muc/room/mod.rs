@@ -35,7 +35,6 @@ mod presence;
 pub(super) mod privileges;
 mod rate_limits;
 mod records;
-mod refusal;
 mod registration;
 pub(super) mod stored;
 mod subscriber_list;

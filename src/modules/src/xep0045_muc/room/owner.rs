@@ -15,9 +15,9 @@ use vesta_xmpp::{BareJid, Jid, MessageType, StanzaError};
 use super::broadcast::PresenceUpdate;
 use super::config::{RoomConfig, SUBSCRIPTION_FIELD};
 use super::privileges::initial_role;
-use super::refusal::Refusal;
 use super::subscriber_list::Audience;
 use super::{Effects, Room};
+use crate::refusal::Refusal;
 use crate::xep0045_muc::subscription::Node;
 
 /// The configuration form's field that lists the owners.

@@ -68,7 +68,7 @@ impl Room {
             return match affiliation {
                 Affiliation::Outcast | Affiliation::None => Err(Condition::RegistrationRequired.into()),
                 Affiliation::Member => {
-                    self.check_not_only_by_group(&person).map_err(|it| it.error)?;
+                    self.check_not_only_by_group(&person)?;
                     self.set_affiliation(&person, Affiliation::None, None, &PresenceUpdate::default(), &mut effects);
                     Ok(effects)
                 }

@@ -37,7 +37,7 @@ impl MucService {
         room: &mut Room,
         payload: &Element,
     ) -> Result<Option<Effects>, StanzaError> {
-        let grant = match (GroupAffiliation::decode(payload), GroupChanged::parse(payload)) {
+        let grant = match (GroupAffiliation::decode(payload), GroupChanged::decode(payload)) {
             (Some(_), _) if context.has_routers_before_version_7() => return Err(upgrade_pending_error()),
             (Some(grant), _) => grant,
             (_, Some(GroupChanged { name, is_deleted: true })) => {
