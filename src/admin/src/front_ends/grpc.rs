@@ -16,6 +16,7 @@ use vesta_wire::administration::{
 use vesta_xmpp::{BareJid, Element};
 
 use crate::command_registry::{Caller, Input, router_stopping};
+use crate::error::Error;
 use crate::services::audit;
 use crate::state::Admin;
 
@@ -60,7 +61,7 @@ impl Service {
                 }
             }
             let outcome = action.await;
-            let error = outcome.as_ref().err().map(ToString::to_string);
+            let error = outcome.as_ref().err().map(|it| Error::from(it.clone()).notice.reworded(|_| it.to_string()));
             let mut finish = pin!(maybe_done(async {
                 entry.as_mut().await;
                 match entry.as_mut().take_output() {

@@ -29,6 +29,8 @@ pub struct ListedEntry {
     pub input: String,
     /// As [`Entry::outcome`].
     pub outcome: String,
+    /// As [`Entry::mentioned_accounts`].
+    pub mentioned_accounts: Option<String>,
 }
 
 /// The most terms in a [`Filter`].
@@ -136,11 +138,15 @@ impl SqlStore {
     ) -> Result<Vec<ListedEntry>, StoreError> {
         let sql = match is_oldest_first {
             true => {
-                filtered!(filter, "id, at, actor, via, command, input, outcome", "AND id >= $66 ORDER BY id LIMIT $67")
+                filtered!(
+                    filter,
+                    "id, at, actor, via, command, input, outcome, subjects",
+                    "AND id >= $66 ORDER BY id LIMIT $67"
+                )
             }
             false => filtered!(
                 filter,
-                "id, at, actor, via, command, input, outcome",
+                "id, at, actor, via, command, input, outcome, subjects",
                 "AND id <= $66 ORDER BY id DESC LIMIT $67"
             ),
         };
@@ -153,6 +159,7 @@ impl SqlStore {
                 command: row.text("command")?,
                 input: row.text("input")?,
                 outcome: row.text("outcome")?,
+                mentioned_accounts: row.get("subjects")?,
             })
         };
         self.query_audit_log(sql, filter, &[start, limit]).await?.iter().map(entry).collect()
@@ -171,17 +178,25 @@ impl SqlStore {
         row.ok_or_else(|| StoreError::Broken("the database returned no id for the audit entry".into()))?.number("id")
     }
 
-    /// Sets an audit entry's outcome to `outcome`. `subjects` lists the accounts that the entry mentioned when it was appended. If erasing
-    /// an account has changed that list since, `if_erased` is written instead.
+    /// Sets an audit entry's `outcome` and `new_subjects`. `subjects` lists the accounts that the entry mentioned when it was appended. If
+    /// erasing an account has changed that list since, it stays, and the outcome is `if_erased`.
     pub async fn set_audit_outcome(
         &self,
         id: u64,
         subjects: &str,
+        new_subjects: &str,
         outcome: &str,
         if_erased: &str,
     ) -> Result<(), StoreError> {
-        let sql = "UPDATE audit_log SET outcome = CASE WHEN subjects = $2 THEN $3 ELSE $4 END WHERE id = $1";
-        let values = [Value::from_u64(id), Value::Text(subjects), Value::Text(outcome), Value::Text(if_erased)];
+        let sql = "UPDATE audit_log SET outcome = CASE WHEN subjects = $2 THEN $3 ELSE $4 END, \
+                   subjects = CASE WHEN subjects = $2 THEN $5 ELSE subjects END WHERE id = $1";
+        let values = [
+            Value::from_u64(id),
+            Value::Text(subjects),
+            Value::Text(outcome),
+            Value::Text(if_erased),
+            Value::Text(new_subjects),
+        ];
         self.query(sql, &values).await?;
         self.changed.notify_one();
         Ok(())

@@ -13,7 +13,8 @@ use crate::command_registry::Role::Administrator;
 use crate::command_registry::{Call, Catalog, Effect, Registry};
 use crate::commands::common::domain_or_empty;
 use crate::commands::time_range::TimeRange;
-use crate::error::Result;
+use crate::error::{Notice, Result};
+use crate::services::audit::failures;
 use crate::support::pages::Language;
 use crate::types::{Page, Time};
 
@@ -55,7 +56,7 @@ struct Entry {
     #[schemars(extend("format" = "json"))]
     input: String,
     /// `done`, `failed` with the cause, or `started` if the outcome is unknown.
-    outcome: String,
+    outcome: Notice,
     #[schemars(extend("x-column" = false))]
     id: u64,
 }
@@ -132,15 +133,16 @@ async fn list_entries(call: Call, input: AuditSearch) -> Result<Page<Entry>> {
     } else {
         None
     };
-    let entry = |ListedEntry { id, recorded_at, actor, interface: via, command, input, outcome }| Entry {
-        time: Time(recorded_at),
-        actor,
-        via,
-        command,
-        input,
-        outcome,
-        id,
-    };
+    let entry =
+        |ListedEntry { id, recorded_at, actor, interface: via, command, input, outcome, mentioned_accounts }| Entry {
+            time: Time(recorded_at),
+            actor,
+            via,
+            command,
+            input,
+            outcome: mentioned_accounts.and_then(|it| failures::read(&it)).unwrap_or_default().reworded(|_| outcome),
+            id,
+        };
     let entries = rows.into_iter().map(entry).collect();
     Ok(Page { total, ..paging.build_page(entries, |entry: &Entry| entry.id.to_string()) })
 }

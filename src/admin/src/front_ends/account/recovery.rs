@@ -114,7 +114,7 @@ async fn send_link(admin: &Arc<Admin>, account: &BareJid, request: &ResetRequest
         json!({ "account": account.as_str(), "address": request.client }),
     );
     // The mail server's reply may quote the email address, which an erasure would not find in the audit log.
-    let error = outcome.is_err().then(|| "the email was not sent".to_owned());
+    let error = outcome.is_err().then(|| notice!("mail-not-sent", "the email was not sent"));
     audit::record_entry(admin, &caller, "user.reset-link", domain, &input, error).await;
     outcome.map(|()| true)
 }

@@ -4,9 +4,11 @@
 //! |---|---|
 //! | `subjects` | which accounts an entry names, and where |
 //! | `pseudonyms` | replaces an erased account in those places |
+//! | `failures` | keeps a failure's notice for the console |
 //! | `repeats` | omits a back end's repeated calls for one conversation |
 //! | `retention` | deletes old entries |
 
+pub(crate) mod failures;
 pub(crate) mod pseudonyms;
 mod repeats;
 pub(crate) mod retention;
@@ -19,7 +21,7 @@ use serde_json::{Value, json};
 use vesta_storage::audit::Entry;
 
 use crate::command_registry::{Call, Caller, Command, Input, text_of};
-use crate::error::Result;
+use crate::error::{Notice, Result};
 use crate::state::Admin;
 use crate::state::setting_details::{HIDDEN, is_secret_key, is_url_key, redact_url};
 use crate::types::now;
@@ -41,7 +43,7 @@ pub(crate) fn run_command(command: &Command, call: Call, domain: String, input: 
         let recorded = redacted_input(command, &input);
         let entry = begin_entry(&admin, &call.caller, command.name, &domain, &recorded).await?;
         let outcome = command.execute(call, input).await;
-        finish_entry(&admin, entry, outcome.as_ref().err().map(ToString::to_string)).await;
+        finish_entry(&admin, entry, outcome.as_ref().err().map(|error| error.notice.clone())).await;
         if let Some(key) = repeat_key.filter(|_| outcome.is_ok()) {
             admin.audited_calls.insert(key);
         }
@@ -139,13 +141,15 @@ pub(crate) async fn begin_entry(
     Ok(PendingEntry { id: admin.store.append_audit_entry(now(), caller.front_end, &entry).await?, subjects })
 }
 
-pub(crate) async fn finish_entry(admin: &Admin, PendingEntry { id, subjects }: PendingEntry, error: Option<String>) {
+pub(crate) async fn finish_entry(admin: &Admin, PendingEntry { id, subjects }: PendingEntry, error: Option<Notice>) {
+    let new_subjects =
+        error.as_ref().and_then(|it| failures::append(&subjects, it)).unwrap_or_else(|| subjects.clone());
     // The error text may name an account that was erased while the command ran. In that case, `if_erased` is stored instead.
     let (outcome, if_erased) = match error {
-        Some(error) => (format!("failed: {}", redacted_error(&error).escape_debug()), "failed: (erased)"),
+        Some(error) => (format!("failed: {}", redacted_error(error.english()).escape_debug()), "failed: (erased)"),
         None => ("done".into(), "done"),
     };
-    if let Err(error) = admin.store.set_audit_outcome(id, &subjects, &outcome, if_erased).await {
+    if let Err(error) = admin.store.set_audit_outcome(id, &subjects, &new_subjects, &outcome, if_erased).await {
         tracing::warn!(entry = id, %error, "cannot record a command's outcome; its audit entry stays \"started\"");
     }
 }
@@ -166,7 +170,7 @@ pub(crate) async fn record_entry(
     command: &str,
     domain: &str,
     input: &Value,
-    error: Option<String>,
+    error: Option<Notice>,
 ) {
     match begin_entry(admin, caller, command, domain, &input.to_string()).await {
         Ok(entry) => finish_entry(admin, entry, error).await,
