@@ -97,6 +97,9 @@ pub enum CommandOutcome {
     Answered(Element),
 }
 
+/// The error that a manager logs about its file store. The list of problems omits it, because it reports the store itself.
+pub const FILE_STORE_FAILING: &str = "the file store is failing";
+
 /// Why a command failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum AdministrationError {

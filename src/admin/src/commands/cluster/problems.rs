@@ -175,7 +175,7 @@ async fn check_log(call: &Call) -> Result<Vec<Problem>> {
     let newest_first = super::nodes::all_warnings(call).await?.into_iter().rev();
     let errors = newest_first.filter(|it| it.level == "error" && it.time.0 + RECENT_ERROR_MS > now());
     // `Kind::FileStore` reports this error for as long as it lasts.
-    let errors = errors.filter(|it| !it.message.starts_with("the file store is failing"));
+    let errors = errors.filter(|it| !it.message.starts_with(vesta_wire::administration::FILE_STORE_FAILING));
     Ok(errors.map(|it| Kind::RecentErrors.of(it.node, it.message)).collect())
 }
 

@@ -101,7 +101,7 @@ pub(super) async fn check_password(call: &Call, account: &str) -> Result<()> {
     let engine = call.admin.router.engine();
     match engine.login_policy(account.rsplit('@').next().unwrap_or_default()) {
         Some(policy) if is_internal && policy.has(INTERNAL_PROVIDER) => {
-            policy.passwords.check_usable(&Secret::from(password)).map_err(|cause| ErrorKind::Invalid.because(cause))
+            policy.passwords.require_usable(&Secret::from(password)).map_err(|cause| ErrorKind::Invalid.because(cause))
         }
         _ => Err(invalid!("password-external", "an identity provider manages the password of {account}", account)),
     }

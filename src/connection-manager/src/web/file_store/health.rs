@@ -11,6 +11,7 @@ use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 use vesta_common::backoff::Backoff;
+use vesta_wire::administration::FILE_STORE_FAILING;
 
 use super::diagnosis::Operation;
 use crate::metrics::Metrics;
@@ -59,7 +60,7 @@ impl Health {
             let previous = std::mem::replace(&mut *self.problem.lock(), problem.clone());
             match &problem {
                 _ if problem == previous => {}
-                Some(problem) => tracing::error!(%problem, "the file store is failing"),
+                Some(problem) => tracing::error!(%problem, "{FILE_STORE_FAILING}"),
                 None => tracing::info!("the file store works again"),
             }
             self.checked.cancel();
