@@ -17,10 +17,9 @@
 //!
 //! The feature `testing` adds an in-memory test environment and transcript tests.
 
-#[macro_use]
-mod data;
 mod api;
 mod compat;
+mod data;
 pub mod engine;
 mod rfc6121;
 #[cfg(any(test, feature = "testing"))]
@@ -39,11 +38,12 @@ pub use data::writes::Logged;
 pub use data::writes::WriteContinuation;
 pub use data::{
     account_id, archive_ids, audit, dedup, extension, host, message_store, ports, push, rename, retraction, session,
-    shard_request, store, submission, writes,
+    store, submission, writes,
 };
 pub use engine::{Engine, Settings};
 pub use login::verify_password;
 pub use rfc6121::accounts::{admin_requests, grants};
+pub use vesta_requests::{self as shard_request, encoded, shard_requests};
 
 /// Feeds: the messages that a service entity, such as a room, stores once and sends to subscribed accounts.
 pub mod feed {

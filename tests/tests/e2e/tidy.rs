@@ -19,10 +19,10 @@ const ALLOWED_DEPENDENCIES: &[(&str, &str)] = &[
     ("vesta-common", ""),
     (
         "vesta-connection-manager",
-        "vesta-common vesta-dns vesta-notice vesta-telemetry vesta-wire vesta-xmpp [vesta-client]",
+        "vesta-common vesta-dns vesta-notice vesta-requests vesta-telemetry vesta-wire vesta-xmpp [vesta-client]",
     ),
     ("vesta-dns", ""),
-    ("vesta-engine", "vesta-notice vesta-xmpp"),
+    ("vesta-engine", "vesta-notice vesta-requests vesta-xmpp"),
     ("vesta-example-extension", "vesta-server"),
     ("vesta-identity", "vesta-common vesta-engine vesta-notice vesta-telemetry vesta-xmpp"),
     ("vesta-loadtest", "vesta-client vesta-xmpp"),
@@ -32,6 +32,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &str)] = &[
     ("vesta-notice", ""),
     ("vesta-plugins", "vesta-common vesta-engine vesta-notice vesta-telemetry vesta-xmpp"),
     ("vesta-push", "vesta-common vesta-engine vesta-telemetry vesta-xmpp"),
+    ("vesta-requests", "vesta-xmpp"),
     (
         "vesta-router",
         "vesta-common vesta-engine vesta-notice vesta-telemetry vesta-wire vesta-xmpp [vesta-connection-manager vesta-modules vesta-storage vesta-tests]",

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use vesta_requests::{Encoded, ShardRequest};
 use vesta_xmpp::envelope::Name;
 use vesta_xmpp::{BareJid, Element, Envelope, Flags, IqType, Jid};
 
@@ -12,7 +13,6 @@ use crate::data::delivery_class::DeliveryClass;
 use crate::data::host::DomainKind;
 use crate::data::ports::OutcomeUnknown;
 use crate::data::session::SessionKey;
-use crate::data::shard_request::{Encoded, ShardRequest};
 use crate::data::store::StoreError;
 
 /// A signal (a message between modules) travels as an IQ result between two bare JIDs. No client can send such a stanza, and routers of

@@ -11,7 +11,6 @@
 //! | `audit`, `retraction` | the parts of a stored message that only administrators see; the XML of retractions |
 //! | `feed` | an entity's messages to subscribed accounts |
 //! | `account_id`, `rename` | an account's permanent id; its change of name |
-//! | `shard_request` | typed requests to another shard |
 //! | `submission` | messages that a command sends in the name of an account or a room |
 //! | `errors`, `secrets`, `time` | errors as senders see them; shared keys; timestamps |
 
@@ -40,8 +39,6 @@ pub(crate) mod roster;
 pub(crate) mod secrets;
 pub mod session;
 pub(crate) mod settings;
-#[macro_use]
-pub mod shard_request;
 pub mod store;
 pub mod submission;
 pub(crate) mod subscription_state;

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use vesta_requests::Encoded;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Envelope, Flags, IqType, Jid, MessageType, StanzaError, StanzaType, ns};
 
@@ -15,7 +16,6 @@ use super::{app_tokens, grants, lifecycle, ownership, provisioning, renaming, re
 use crate::api::hooks::{Context, Hooks, IqAnswer, IqHandler, IqRequest, Scope};
 use crate::data::access::INTERNAL_PROVIDER;
 use crate::data::delivery_class::DeliveryClass;
-use crate::data::shard_request::Encoded;
 use crate::data::store::AccessChange;
 use crate::data::time::Timestamp;
 use crate::rfc6121::roster::saving;

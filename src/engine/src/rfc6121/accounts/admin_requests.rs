@@ -1,6 +1,6 @@
 //! Administrators' requests to an account or a host, and their XML. They arrive as [`AdminCommand::Ask`](crate::engine::AdminCommand).
 
-use vesta_xmpp::sasl::{decode_base64, encode_base64};
+use vesta_requests::{Child, Children, Each, Encoded, ShardRequest, Text, Whole, encoded, scalar, shard_requests};
 use vesta_xmpp::{BareJid, Element, Jid, Secret};
 
 use super::revocation::RevocationCause;
@@ -8,7 +8,6 @@ pub use crate::data::identity::NAMESPACE;
 use crate::data::identity::{DirectoryLookup, Identity};
 use crate::data::rename::{Rename, RenameStep};
 use crate::data::roster::Subscription;
-use crate::data::shard_request::{Child, Children, Each, Encoded, ShardRequest, Text, Whole};
 use crate::data::time::Timestamp;
 
 shard_requests! {
@@ -40,7 +39,7 @@ shard_requests! {
     /// Revokes the [grants](super::grants) to a removed account. Entities accept it too.
     set Forget = "forget" { grantee: BareJid = "jid" } -> ();
     /// Runs a step of a rename. Entities accept it too. `holder` is an address whose domain is not served.
-    set RunRenameStep = "rename" { step: (Rename, RenameStep) = Whole, holder: Option<BareJid> = "holder" } -> Option<Busy>;
+    set RunRenameStep = "rename" { step: StepOf = Whole, holder: Option<BareJid> = "holder" } -> Option<Busy>;
     /// Sends the response to a [deferred](crate::hooks::DeferredIq) request.
     set Respond = "respond" { response: Element = Child } -> ();
 }
@@ -69,7 +68,7 @@ const SUBSCRIPTIONS: [(Subscription, &str); 4] = [
 
 scalar!(Subscription: |it| SUBSCRIPTIONS[*it as usize].1.into(), |text| Some(SUBSCRIPTIONS.iter().find(|it| it.1 == text)?.0));
 scalar!(RevocationCause: |it| it.name().into(), |text| Self::from_name(text).or(Some(Self::Lock)));
-scalar!(Secret: |it| encode_base64(it.expose()), |text| decode_base64(text).ok().map(Self::new));
+scalar!(Timestamp: |time| time.0.to_string(), |text| text.parse().ok().map(Self));
 
 /// Creates or updates the account of an external identity.
 pub struct Provision<'a>(pub &'a Identity, pub Option<&'a DirectoryLookup>);
@@ -118,17 +117,20 @@ impl Encoded for LoginCheck {
 impl Rename {
     /// The request for one step.
     pub fn step(&self, step: RenameStep) -> RunRenameStep {
-        RunRenameStep { step: (self.clone(), step), holder: None }
+        RunRenameStep { step: StepOf(self.clone(), step), holder: None }
     }
 }
 
-impl Encoded for (Rename, RenameStep) {
+/// A rename, and one of its steps.
+pub struct StepOf(pub Rename, pub RenameStep);
+
+impl Encoded for StepOf {
     fn encode(&self) -> Element {
         self.0.request(self.1)
     }
 
     fn decode(element: &Element) -> Option<Self> {
-        Rename::parse_request(element)
+        Rename::parse_request(element).map(|(rename, step)| Self(rename, step))
     }
 }
 

@@ -1,10 +1,11 @@
 //! The shard leaders' [steps](RenameStep) of a rename. The administration layer sends them in order, so no account waits for another.
 
+use vesta_requests::Encoded;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{BareJid, Envelope, PresenceType, StanzaError, StanzaType, StreamError};
 
-use super::admin_requests::Busy;
+use super::admin_requests::{Busy, StepOf};
 use super::grants::is_granted_to;
 use super::revocation::RevocationCause;
 use super::{lifecycle, ownership, revocation};
@@ -14,14 +15,13 @@ use crate::data::delivery_class::DeliveryClass;
 use crate::data::identity::identity_key;
 use crate::data::rename::{Rename, RenameStep, StoredValues};
 use crate::data::roster::{RosterItem, Subscription, is_subscribed_to_contact};
-use crate::data::shard_request::Encoded;
 use crate::data::store::{Change, StoreError};
 use crate::rfc6121::roster::saving;
 use crate::rfc6121::routing::filter;
 
 pub(super) async fn run_step(
     context: &mut Context<'_>,
-    (rename, step): (Rename, RenameStep),
+    StepOf(rename, step): StepOf,
     holder: Option<BareJid>,
 ) -> IqAnswer {
     let pending = context.store().pending_rename(&rename.old).await?.filter(|it| it.rename == rename);

@@ -1,12 +1,11 @@
 //! Typed requests to the shard of an account, a host or a service entity, in the XML that routers of earlier releases also speak.
 //!
-//! A module declares its requests once, with [`shard_requests!`](crate::shard_requests), and their responses with
-//! [`encoded!`](crate::encoded). Each field names its [`Place`] in the XML.
+//! A module declares its requests once, with [`shard_requests!`], and their responses with
+//! [`encoded!`]. Each field names its [`Place`] in the XML.
 
 pub use vesta_xmpp::Element;
-use vesta_xmpp::{BareJid, Jid};
-
-use super::time::Timestamp;
+use vesta_xmpp::sasl::{decode_base64, encode_base64};
+use vesta_xmpp::{BareJid, Jid, Secret};
 
 /// A request, as its caller sees it.
 pub trait ShardRequest: Send + Sync {
@@ -72,7 +71,7 @@ pub trait Scalar: Sized {
 #[macro_export]
 macro_rules! scalar {
     ($($type:ty),+: $write:expr, $read:expr) => {$(
-        impl $crate::shard_request::Scalar for $type {
+        impl $crate::Scalar for $type {
             fn to_text(&self) -> Option<String> {
                 Some(self).map($write)
             }
@@ -86,7 +85,7 @@ macro_rules! scalar {
 
 scalar!(String, bool, u32, u64, usize: ToString::to_string, |text| text.parse().ok());
 scalar!(Jid, BareJid: ToString::to_string, |text| Self::parse(text).ok());
-scalar!(Timestamp: |time| time.0.to_string(), |text| text.parse().ok().map(Self));
+scalar!(Secret: |it| encode_base64(it.expose()), |text| decode_base64(text).ok().map(Self::new));
 
 impl<T: Scalar> Scalar for Option<T> {
     fn to_text(&self) -> Option<String> {
@@ -170,16 +169,16 @@ macro_rules! encoded {
         #[allow(missing_docs)]
         $visibility struct $name { $($visibility $field: $type),* }
 
-        impl $crate::shard_request::Encoded for $name {
-            fn encode(&self) -> $crate::shard_request::Element {
-                let element = $crate::shard_request::Element::new($namespace, $element);
-                $(let element = $crate::shard_request::Place::write($place, &self.$field, element);)*
+        impl $crate::Encoded for $name {
+            fn encode(&self) -> $crate::Element {
+                let element = $crate::Element::new($namespace, $element);
+                $(let element = $crate::Place::write($place, &self.$field, element);)*
                 element
             }
 
-            fn decode(element: &$crate::shard_request::Element) -> Option<Self> {
+            fn decode(element: &$crate::Element) -> Option<Self> {
                 element.is($namespace, $element).then_some(())?;
-                Some(Self { $($field: $crate::shard_request::Place::read($place, element)?),* })
+                Some(Self { $($field: $crate::Place::read($place, element)?),* })
             }
         }
     )*};
@@ -194,23 +193,24 @@ macro_rules! shard_requests {
     )*) => {
         $crate::encoded!($visibility in $namespace; $($(#[$doc])* $name = $element { $($field: $type = $place),* })*);
 
-        $(impl $crate::shard_request::ShardRequest for $name {
+        $(impl $crate::ShardRequest for $name {
             type Response = $response;
 
-            fn to_iq(&self) -> (bool, $crate::shard_request::Element) {
-                (stringify!($kind) == "set", $crate::shard_request::Encoded::encode(self))
+            fn to_iq(&self) -> (bool, $crate::Element) {
+                (stringify!($kind) == "set", $crate::Encoded::encode(self))
             }
         })*
 
         #[allow(clippy::large_enum_variant, reason = "a request is decoded and handled at once")]
-        pub(crate) enum $all { $($name { $($field: $type),* }),* }
+        #[allow(missing_docs)]
+        $visibility enum $all { $($name { $($field: $type),* }),* }
 
         impl $all {
             /// Reads the first request that fits. The IQ's type only decides between requests of the same element.
-            pub(crate) fn decode(is_set: bool, payload: &$crate::shard_request::Element) -> Option<Self> {
+            $visibility fn decode(is_set: bool, payload: &$crate::Element) -> Option<Self> {
                 for is_set in [is_set, !is_set] {
                     $(if is_set == (stringify!($kind) == "set")
-                        && let Some($name { $($field),* }) = $crate::shard_request::Encoded::decode(payload)
+                        && let Some($name { $($field),* }) = $crate::Encoded::decode(payload)
                     {
                         return Some(Self::$name { $($field),* });
                     })*
