@@ -10,7 +10,8 @@ use vesta_engine::StoreError;
 use vesta_engine::hooks::{AccountError, Context, Hooks, IqAnswer};
 use vesta_engine::module::{Module, Spec};
 use vesta_engine::service::Service;
-use vesta_engine::shard_request::{Encoded, Text};
+use vesta_engine::shard_request::Encoded;
+use vesta_engine::shard_request::shared_state::{Granted, Lease, Request, Value};
 use vesta_engine::store::Change;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Envelope};
@@ -22,24 +23,7 @@ use crate::refusal::respond;
 pub(crate) const MANIFEST: Manifest = Manifest::new(&[("", "system", "cluster", 21)]);
 
 const SUBDOMAIN: &str = "shared-state";
-const NAMESPACE: &str = "urn:vesta:shared-state";
 const VALUE_KEY: &str = "value";
-
-vesta_engine::shard_requests! {
-    enum Request in NAMESPACE;
-    set Get = "get" {} -> Option<Value>;
-    /// An empty text removes the value.
-    set Put = "put" { text: String = Text } -> ();
-    /// The response is empty while another holder has the lease.
-    set Acquire = "lease" { holder: String = "holder", seconds: u64 = "seconds" } -> Option<Granted>;
-}
-
-vesta_engine::encoded! {
-    in NAMESPACE;
-    Value = "value" { text: String = Text }
-    Lease = "lease" { holder: String = "holder", until: u64 = "until" }
-    Granted = "granted" {}
-}
 
 /// The module that serves shared values and leases to connection managers.
 pub struct SharedState;

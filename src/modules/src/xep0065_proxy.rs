@@ -3,11 +3,6 @@
 //! Connection managers hold the sockets. The requester and the target may connect to different managers, so both managers report, through
 //! [`Service::call`], to an internal JID that is named after the bytestream's address. The router that serves that JID keeps the pairing in
 //! memory only, for one minute.
-//!
-//! | request | response |
-//! |---|---|
-//! | `<connect manager='' socket=''/>` | nothing for the first party, and `<second/>` for the second |
-//! | `<poll/>` | nothing until the activation, and then the first party's `<connect/>` |
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -17,6 +12,8 @@ use vesta_engine::DomainKind;
 use vesta_engine::hooks::{AccountError, Context, DiscoItem, Hooks, IqAnswer};
 use vesta_engine::module::{Module, Spec, Status};
 use vesta_engine::service::Service;
+use vesta_engine::shard_request::Encoded;
+use vesta_engine::shard_request::proxy::{Connect, Request, Second};
 use vesta_xmpp::bytestreams::{self, NAMESPACE};
 use vesta_xmpp::payload::disco::{Identity, Info, Items};
 use vesta_xmpp::stanza_error::Condition;
@@ -54,7 +51,7 @@ pub struct Config {
 }
 
 struct Pairing {
-    first_connect_request: Element,
+    first_party: Connect,
     has_second_party: bool,
     is_active: bool,
     expires_at_ms: u64,
@@ -170,13 +167,13 @@ impl Service for Proxy {
             pairings.retain(|_, it| it.expires_at_ms > now);
         }
         let is_full = pairings.len() >= PAIRINGS_MAX;
-        match (request.name(), pairings.get_mut(stream)) {
-            ("connect", None) if is_full => Err(Condition::ResourceConstraint.into()),
-            ("connect", None) => {
+        match (Request::decode(true, request).ok_or(Condition::NotAllowed)?, pairings.get_mut(stream)) {
+            (Request::Connect { .. }, None) if is_full => Err(Condition::ResourceConstraint.into()),
+            (Request::Connect { manager, socket }, None) => {
                 pairings.insert(
                     stream.into(),
                     Pairing {
-                        first_connect_request: request.clone(),
+                        first_party: Connect { manager, socket },
                         has_second_party: false,
                         is_active: false,
                         expires_at_ms: now + PAIRING_TIMEOUT_MS,
@@ -184,12 +181,12 @@ impl Service for Proxy {
                 );
                 Ok(None)
             }
-            ("connect", Some(Pairing { has_second_party: has_second_party @ false, .. })) => {
+            (Request::Connect { .. }, Some(Pairing { has_second_party: has_second_party @ false, .. })) => {
                 *has_second_party = true;
-                Ok(Some(Element::new(request.namespace(), "second")))
+                Ok(Some(Second {}.encode()))
             }
-            ("poll", Some(Pairing { is_active: false, .. })) => Ok(None),
-            ("poll", Some(_)) => Ok(pairings.remove(stream).map(|it| it.first_connect_request)),
+            (Request::Poll {}, Some(Pairing { is_active: false, .. })) => Ok(None),
+            (Request::Poll {}, Some(_)) => Ok(pairings.remove(stream).map(|it| it.first_party.encode())),
             _ => Err(Condition::NotAllowed.into()),
         }
     }

@@ -1,7 +1,13 @@
 //! Typed requests to the shard of an account, a host or a service entity, in the XML that routers of earlier releases also speak.
 //!
 //! A module declares its requests once, with [`shard_requests!`], and their responses with
-//! [`encoded!`]. Each field names its [`Place`] in the XML.
+//! [`encoded!`]. Each field names its [`Place`] in the XML. The requests of connection managers are declared here,
+//! because that tier does not depend on the modules.
+
+pub mod http;
+pub mod proxy;
+pub mod shared_state;
+pub mod upload;
 
 pub use vesta_xmpp::Element;
 use vesta_xmpp::sasl::{decode_base64, encode_base64};
@@ -83,9 +89,10 @@ macro_rules! scalar {
     )+};
 }
 
-scalar!(String, bool, u32, u64, usize: ToString::to_string, |text| text.parse().ok());
+scalar!(String, bool, u16, u32, u64, usize: ToString::to_string, |text| text.parse().ok());
 scalar!(Jid, BareJid: ToString::to_string, |text| Self::parse(text).ok());
 scalar!(Secret: |it| encode_base64(it.expose()), |text| decode_base64(text).ok().map(Self::new));
+scalar!(Vec<u8>: |it| encode_base64(it), |text| decode_base64(text).ok());
 
 impl<T: Scalar> Scalar for Option<T> {
     fn to_text(&self) -> Option<String> {

@@ -2,14 +2,15 @@
 
 use std::time::Duration;
 
+use vesta_requests::ShardRequest;
+use vesta_requests::shared_state::{Acquire, Get, Put};
 use vesta_xmpp::sasl::Hash;
-use vesta_xmpp::{BareJid, Element, StanzaError};
+use vesta_xmpp::{BareJid, StanzaError};
 
 use super::ManagerState;
 use crate::random::encode_hex;
 
 const SUBDOMAIN: &str = "shared-state";
-const NAMESPACE: &str = "urn:vesta:shared-state";
 /// How long the lease of a job outlasts a manager that has stopped.
 const JOB_LEASE_DURATION: Duration = Duration::from_secs(30);
 
@@ -25,12 +26,12 @@ impl<'a> SharedState<'a> {
     }
 
     pub(crate) async fn get(self, key: &str) -> Result<Option<String>, StanzaError> {
-        Ok(self.send_request(key, Element::new(NAMESPACE, "get")).await?.map(|value| value.text()))
+        Ok(self.send_request(key, Get {}).await?.map(|value| value.text))
     }
 
     /// Stores a value. An empty value removes the key.
     pub(crate) async fn put(self, key: &str, value: &str) -> Result<(), StanzaError> {
-        self.send_request(key, Element::new(NAMESPACE, "put").with_text(value)).await.map(drop)
+        self.send_request(key, Put { text: value.into() }).await
     }
 
     /// Acquires a lease unless one is active. It is neither renewed nor released, so it also limits how often a job is attempted.
@@ -64,15 +65,14 @@ impl<'a> SharedState<'a> {
     }
 
     async fn request_lease(self, key: &str, holder: &str, duration: Duration) -> Result<bool, StanzaError> {
-        let request =
-            Element::new(NAMESPACE, "lease").with("holder", holder).with("seconds", duration.as_secs().to_string());
+        let request = Acquire { holder: holder.into(), seconds: duration.as_secs() };
         Ok(self.send_request(key, request).await?.is_some())
     }
 
-    async fn send_request(self, key: &str, request: Element) -> Result<Option<Element>, StanzaError> {
+    async fn send_request<R: ShardRequest>(self, key: &str, request: R) -> Result<R::Response, StanzaError> {
         self.shared
             .uplink
-            .call_service((Some(&localpart_for_key(key)), SUBDOMAIN, &self.shared.feature_offer().hosts[0]), &request)
+            .call_service((Some(&localpart_for_key(key)), SUBDOMAIN, &self.shared.feature_offer().hosts[0]), request)
             .await
     }
 }

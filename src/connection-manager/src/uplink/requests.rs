@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use vesta_common::backoff::Backoff;
+use vesta_requests::{Encoded, ShardRequest};
 use vesta_telemetry::Trace;
 use vesta_wire::attach::{RequestId, StreamDetails, ToManager, ToRouter};
 use vesta_wire::peers::{PeerCall, PeerReply};
@@ -14,7 +15,7 @@ use vesta_xmpp::management::{Counters, Refusal};
 use vesta_xmpp::sasl::SaslCondition;
 use vesta_xmpp::sasl::login::{Attempt, Credential, Verdict};
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{BareJid, Element, Envelope, IqType, Jid, StanzaError, ns};
+use vesta_xmpp::{BareJid, Envelope, IqType, Jid, StanzaError, ns};
 
 use super::session::link::Reply;
 use super::{BoundSessionHandle, Uplink, resumption};
@@ -179,23 +180,28 @@ impl Uplink {
     ///
     /// # Errors
     /// The service's error, or `resource-constraint` if no router answers in time.
-    pub(crate) async fn call_service(
+    pub(crate) async fn call_service<R: ShardRequest>(
         &self,
         (local, subdomain, host): (Option<&str>, &str, &str),
-        request: &Element,
-    ) -> Result<Option<Element>, StanzaError> {
+        request: R,
+    ) -> Result<R::Response, StanzaError> {
         let entity = Jid::from_parts(local, &format!("{subdomain}.{host}"), None);
         let entity = entity.ok().and_then(|jid| jid.as_bare()).ok_or(Condition::JidMalformed)?;
         self.call_entity(entity, request).await
     }
 
     /// Like [`Uplink::call_service`], but for any bare JID.
-    pub(crate) async fn call_entity(&self, entity: BareJid, request: &Element) -> Result<Option<Element>, StanzaError> {
-        let response = self.register(entity, Envelope::iq(IqType::Set, "call", Some(request))).await;
+    pub(crate) async fn call_entity<R: ShardRequest>(
+        &self,
+        entity: BareJid,
+        request: R,
+    ) -> Result<R::Response, StanzaError> {
+        let response = self.register(entity, Envelope::iq(IqType::Set, "call", Some(&request.to_iq().1))).await;
         let response = response.and_then(|it| it.to_element().ok()).ok_or(Condition::InternalServerError)?;
         match response.child(ns::CLIENT, "error") {
             Some(error) => Err(StanzaError::from_element(error)),
-            None => Ok(response.children().next().cloned()),
+            None => Encoded::decode(response.children().next().unwrap_or(&().encode()))
+                .ok_or(Condition::InternalServerError.into()),
         }
     }
 

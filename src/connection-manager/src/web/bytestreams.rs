@@ -18,12 +18,11 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 use vesta_common::backoff::Backoff;
 use vesta_common::client_address::network_of;
-use vesta_xmpp::Element;
+use vesta_requests::proxy::{Connect, Poll};
 use vesta_xmpp::bytestreams::{METHOD_REPLY, REQUEST_BYTES, parse_request};
 
 use crate::state::ManagerState;
 
-const INTERNAL_NAMESPACE: &str = "urn:vesta:proxy";
 const CHUNK_BYTES: usize = 64 * 1024;
 /// How long a connection may wait for its activation.
 const ACTIVATION_TIMEOUT: Duration = Duration::from_secs(60);
@@ -85,14 +84,9 @@ impl Bytestreams {
         let ((reads, read_queue), (writes, write_queue), host) =
             (mpsc::channel(1), mpsc::channel(1), shared.feature_offer().hosts[0].clone());
         self.sockets.lock().insert(number, [reads, writes]);
-        let call = |request: Element| {
-            let entity = (Some(address.as_str()), "proxy", &*host);
-            async move { shared.uplink.call_service(entity, &request).await.ok() }
-        };
-        let connect = Element::new(INTERNAL_NAMESPACE, "connect")
-            .with("manager", shared.uplink.incarnation().to_string())
-            .with("socket", number.to_string());
-        let is_second_party = call(connect).await?.is_some();
+        let entity = (Some(address.as_str()), "proxy", &*host);
+        let connect = Connect { manager: shared.uplink.incarnation(), socket: number };
+        let is_second_party = shared.uplink.call_service(entity, connect).await.ok()?.is_some();
         stream.write_all(&reply).await.ok()?;
         let (deadline, (reader, writer)) = (Mutex::new(Instant::now() + ACTIVATION_TIMEOUT), stream.split());
         let reset_idle_timer = || *deadline.lock() = Instant::now() + IDLE_TIMEOUT;
@@ -108,13 +102,11 @@ impl Bytestreams {
             let mut backoff = Backoff::new(Duration::from_millis(5), Duration::from_secs(1));
             let first = loop {
                 sleep(backoff.next_delay()).await;
-                if let Some(first) = call(Element::new(INTERNAL_NAMESPACE, "poll")).await? {
+                if let Some(first) = shared.uplink.call_service(entity, Poll {}).await.ok()? {
                     break first;
                 }
             };
-            let [manager, socket] =
-                ["manager", "socket"].map(|name| first.attribute(name).and_then(|it| it.parse().ok()));
-            self.relay_stream(shared, (manager?, socket?), (reader, writer), reset_idle_timer).await
+            self.relay_stream(shared, (first.manager, first.socket), (reader, writer), reset_idle_timer).await
         };
         let expired = async {
             while let until = { *deadline.lock() }

@@ -4,15 +4,13 @@
 //! other work. So a route is for small pages and forms. Anybody can call a route.
 
 use async_trait::async_trait;
-use vesta_xmpp::sasl::{decode_base64, encode_base64};
+use vesta_requests::Encoded;
+use vesta_requests::http::{Forward, NAMESPACE, Reply};
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{Element, Envelope, StanzaError};
+use vesta_xmpp::{Envelope, StanzaError};
 
 use super::hooks::{Context, IqAnswer};
 
-/// The namespace of a connection manager's `<request method='' path='' query=''/>` and its `<response status='' type=''/>`. Their texts are
-/// the bodies, in base64.
-const NAMESPACE: &str = "urn:vesta:http";
 /// The largest body of a response.
 pub const RESPONSE_BYTES_MAX: usize = 128 * 1024;
 
@@ -61,18 +59,17 @@ pub(crate) fn is_request(stanza: &Envelope) -> bool {
 
 pub(crate) async fn respond(context: &mut Context<'_>, stanza: &Envelope) -> IqAnswer {
     let request = stanza.payload_element().ok().flatten().ok_or(Condition::BadRequest)?;
-    let [method, path, query] = ["method", "path", "query"].map(|name| request.attribute(name).unwrap_or_default());
+    let Forward { method, path, query, body } = Forward::decode(&request).ok_or(Condition::BadRequest)?;
     let covers = |route: &str| route == path || (route.ends_with('/') && path.starts_with(route));
     let route =
         context.hooks.http_routes.iter().find(|(route_method, route, _)| *route_method == method && covers(route));
     let (.., handler) = route.filter(|_| context.account.jid.is_domain()).ok_or(Condition::ItemNotFound)?;
-    let body = decode_base64(&request.text()).map_err(|_| Condition::BadRequest)?;
-    let response = handler.respond(context, HttpRequest { path: path.into(), query: query.into(), body }).await?;
+    let response = handler.respond(context, HttpRequest { path, query, body }).await?;
     if response.body.len() > RESPONSE_BYTES_MAX {
         return Err(
             StanzaError::new(Condition::InternalServerError).with_text("The module's response is larger than 128 KiB.")
         );
     }
-    let head = Element::new(NAMESPACE, "response").with("status", response.status.to_string());
-    Ok(Some(head.with("type", response.content_type).with_text(encode_base64(&response.body))))
+    let HttpResponse { status, content_type, body } = response;
+    Ok(Some(Reply { status, media_type: content_type.into(), body }.encode()))
 }

@@ -8,7 +8,6 @@ pub(crate) mod commands;
 mod owners;
 mod plain;
 mod records;
-mod requests;
 mod service;
 pub mod stored;
 #[cfg(test)]
@@ -39,8 +38,6 @@ pub const SPEC: Spec = Spec {
 };
 
 pub(crate) const SUBDOMAIN: &str = "upload";
-/// The namespace of stored file metadata and of the connection managers' requests.
-const INTERNAL_NAMESPACE: &str = "urn:vesta:upload";
 
 /// Key `upload`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

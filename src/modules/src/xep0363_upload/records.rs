@@ -7,13 +7,12 @@ use vesta_engine::store::Change;
 use vesta_xmpp::StanzaError;
 use vesta_xmpp::stanza_error::Condition;
 
-use super::INTERNAL_NAMESPACE;
 use crate::entity::{Flag, decode_stored};
 
 pub(crate) const FILE_KEY_PREFIX: &str = "file:";
 
 vesta_engine::encoded! {
-    pub(crate) in INTERNAL_NAMESPACE;
+    pub(crate) in vesta_engine::shard_request::upload::NAMESPACE;
     #[derive(Clone, Debug)]
     FileRecord = "file" {
         id: String = "id",

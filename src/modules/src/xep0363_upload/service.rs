@@ -8,6 +8,7 @@ use vesta_engine::StoreError;
 use vesta_engine::hooks::{AccountError, Context, IqAnswer};
 use vesta_engine::service::{Service, is_service_itself};
 use vesta_engine::shard_request::Encoded;
+use vesta_engine::shard_request::upload::{FileList, FileRequest, Purge, Request, Resolved};
 use vesta_xmpp::payload::data_form::{Field, Form, FormKind};
 use vesta_xmpp::payload::date_time::DateTime;
 use vesta_xmpp::payload::disco::{Identity, Info, Items};
@@ -15,7 +16,6 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope, IqType, Jid, StanzaError, StanzaType, ns};
 
 use super::records::{self, FILE_KEY_PREFIX, FileRecord};
-use super::requests::{FileList, FileRequest, Purge, Request, Resolved};
 use super::token::{self, FileId, Signer};
 use super::{Upload, owners};
 use crate::entity::{hash_name, payload_of};

@@ -4,14 +4,13 @@ use axum::response::{IntoResponse, Response};
 use http::{HeaderValue, StatusCode, header};
 use http_body_util::{BodyExt, LengthLimitError, Limited};
 use tokio::time::timeout;
-use vesta_xmpp::sasl::{decode_base64, encode_base64};
-use vesta_xmpp::{BareJid, Element};
+use vesta_requests::http::{Forward, Reply};
+use vesta_xmpp::BareJid;
 
 use crate::web::error::HttpError;
 use crate::web::state::{Request, WebServer};
 
 pub(crate) const PATH_PREFIX: &str = "/modules/";
-const NAMESPACE: &str = "urn:vesta:http";
 const BODY_BYTES_MAX: usize = 16 * 1024;
 const REQUEST_TARGET_BYTES_MAX: usize = 4 * 1024;
 /// Forbids scripts, because module responses share their origin with the chat page.
@@ -39,20 +38,16 @@ pub(crate) async fn respond(web: &WebServer, request: Request) -> Result<Respons
             }
             _ => return Err(HttpError::new(StatusCode::BAD_REQUEST, "The request is incomplete.")),
         };
-    let request = Element::new(NAMESPACE, "request").with("method", head.method.as_str()).with("path", path);
-    let request = request.with("query", query).with_text(encode_base64(&body));
-    let response = web.shared.uplink.call_entity(host, &request).await?;
-    response
-        .as_ref()
-        .and_then(parse_response)
+    let request =
+        Forward { method: head.method.to_string(), path: path.into(), query: query.into(), body: body.into() };
+    to_response(web.shared.uplink.call_entity(host, request).await?)
         .ok_or_else(|| HttpError::new(StatusCode::BAD_GATEWAY, "The module's response is invalid."))
 }
 
-fn parse_response(response: &Element) -> Option<Response> {
-    let status: StatusCode = response.attribute("status")?.parse().ok()?;
+fn to_response(reply: Reply) -> Option<Response> {
     let headers = [
-        (header::CONTENT_TYPE, HeaderValue::from_str(response.attribute("type")?).ok()?),
+        (header::CONTENT_TYPE, HeaderValue::from_str(&reply.media_type).ok()?),
         (header::CONTENT_SECURITY_POLICY, HeaderValue::from_static(CONTENT_SECURITY_POLICY)),
     ];
-    Some((status, headers, decode_base64(&response.text()).ok()?).into_response())
+    Some((StatusCode::from_u16(reply.status).ok()?, headers, reply.body).into_response())
 }

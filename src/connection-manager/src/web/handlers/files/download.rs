@@ -10,6 +10,7 @@ use http::request::Parts;
 use http::{HeaderMap, Method, StatusCode, header};
 use object_store::GetOptions;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use vesta_requests::upload::{Download, Get};
 
 use super::File;
 use crate::metrics::DirectionLabel;
@@ -44,8 +45,7 @@ pub(crate) async fn download(web: &WebServer, client: IpAddr, request: Parts) ->
     let permit = admission.budgets.downloads.try_take(admission.quota_key(client), 1);
     let permit = permit.ok_or_else(|| web.over_quota_error("Too many downloads are in progress from this address."))?;
     let file = File::resolve(web, &request.uri, None).await?;
-    let record = file.call_upload_service(web, file.build_request("get")).await?.ok_or_else(HttpError::not_found)?;
-    let size: u64 = record.attribute("size").and_then(|size| size.parse().ok()).ok_or_else(HttpError::not_found)?;
+    let Download { size, media_type } = file.call(web, Get { id: file.id.clone(), name: file.name.clone() }).await?;
     let Ok(part) = requested_range(&request.headers, size) else {
         return Ok(
             (StatusCode::RANGE_NOT_SATISFIABLE, [(header::CONTENT_RANGE, format!("bytes */{size}"))]).into_response()
@@ -75,7 +75,7 @@ pub(crate) async fn download(web: &WebServer, client: IpAddr, request: Parts) ->
             counter.inc_by(bytes.len() as u64);
         }))
     };
-    let (media_type, disposition) = content_headers(record.attribute("type").unwrap_or_default());
+    let (media_type, disposition) = content_headers(media_type.as_deref().unwrap_or_default());
     let name = utf8_percent_encode(&file.name, NON_ALPHANUMERIC);
     let headers = [
         (header::CONTENT_TYPE, media_type),

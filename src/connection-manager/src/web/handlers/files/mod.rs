@@ -11,7 +11,9 @@ use std::sync::Arc;
 use http::Uri;
 use object_store::path::Path;
 use percent_encoding::percent_decode_str;
-use vesta_xmpp::{Element, StanzaError};
+use vesta_requests::ShardRequest;
+use vesta_requests::upload::{Resolve, Resolved};
+use vesta_xmpp::StanzaError;
 
 pub(crate) use self::download::download;
 pub(crate) use self::sweep::sweep;
@@ -22,7 +24,6 @@ use crate::web::state::WebServer;
 pub(crate) const PATH_PREFIX: &str = "/upload/";
 
 const SUBDOMAIN: &str = "upload";
-const NAMESPACE: &str = "urn:vesta:upload";
 
 pub(crate) async fn monitor(web: Arc<WebServer>) {
     if let Some(files) = &web.files {
@@ -46,19 +47,13 @@ impl File {
         let Some([host, token, name]) = segments.as_deref() else { return Err(HttpError::not_found()) };
         let offer = web.shared.feature_offer();
         let host = offer.hosts.iter().find(|known| *known == host).ok_or_else(HttpError::not_found)?;
-        let request = Element::new(NAMESPACE, "resolve").with("token", token).with_optional("signature", signature);
-        let file = web.shared.uplink.call_service((None, SUBDOMAIN, host), &request).await?;
-        let attribute = |name| Some(file.as_ref()?.attribute(name)?.to_owned());
-        let (owner, id) = attribute("owner").zip(attribute("id")).ok_or_else(HttpError::not_found)?;
+        let request = Resolve { token: token.to_string(), signature: signature.map(Into::into) };
+        let Resolved { id, owner } = web.shared.uplink.call_service((None, SUBDOMAIN, host), request).await?;
         Ok(Self { host: host.clone(), owner, id, name: name.to_string() })
     }
 
-    fn build_request(&self, verb: &str) -> Element {
-        Element::new(NAMESPACE, verb).with("id", &self.id).with("name", &self.name)
-    }
-
-    async fn call_upload_service(&self, web: &WebServer, request: Element) -> Result<Option<Element>, StanzaError> {
-        web.shared.uplink.call_service((Some(&self.owner), SUBDOMAIN, &self.host), &request).await
+    async fn call<R: ShardRequest>(&self, web: &WebServer, request: R) -> Result<R::Response, StanzaError> {
+        web.shared.uplink.call_service((Some(&self.owner), SUBDOMAIN, &self.host), request).await
     }
 
     /// The owner's bare JID, to which the upload's resource use is charged.

@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use object_store::path::Path;
 use object_store::{ListResult, ObjectStoreExt};
-use vesta_xmpp::Element;
+use vesta_requests::upload::List;
 
-use super::{NAMESPACE, SUBDOMAIN};
+use super::SUBDOMAIN;
 use crate::state::shared_state::SharedState;
 use crate::web::file_store::Files;
 use crate::web::file_store::diagnosis::{Operation, is_missing_object};
@@ -68,10 +68,8 @@ impl HostSweep<'_> {
         // List the stored objects before the router's file metadata. Metadata is created before its object, so the second list covers every
         // object that must stay.
         let objects = self.list(folder).await?.objects;
-        let list = Element::new(NAMESPACE, "list");
-        let list = self.web.shared.uplink.call_service((folder.filename(), SUBDOMAIN, self.host), &list).await?;
-        let list = list.ok_or("the router sent no list")?;
-        let live: HashSet<_> = list.children().filter_map(|file| file.attribute("id")).collect();
+        let list = self.web.shared.uplink.call_service((folder.filename(), SUBDOMAIN, self.host), List {}).await?;
+        let live: HashSet<_> = list.ids.into_iter().collect();
         for object in objects.iter().filter(|it| it.location.filename().is_some_and(|id| !live.contains(id))) {
             match self.files.store.delete(&object.location).await {
                 Ok(()) => self.deleted += 1,

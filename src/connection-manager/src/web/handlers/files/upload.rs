@@ -10,6 +10,7 @@ use object_store::buffered::BufWriter;
 use tokio::io::AsyncWriteExt;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
+use vesta_requests::upload::{Claim, Release, Stored};
 
 use super::File;
 use crate::admission::budgets::UPLOADS_PER_ACCOUNT;
@@ -51,17 +52,17 @@ async fn receive_upload(web: &WebServer, request: Request) -> Result<(), HttpErr
         return Err(web.over_quota_error(text));
     };
     let attempt = random::encode_hex(&random::bytes::<8>());
-    let step = |verb| file.build_request(verb).with("attempt", &attempt);
-    let claim = step("claim").with("size", size.to_string()).with_optional("type", value(header::CONTENT_TYPE));
-    file.call_upload_service(web, claim).await.map_err(|error| forbidden(error.into()))?;
+    let (id, media_type) = (file.id.clone(), value(header::CONTENT_TYPE).map(Into::into));
+    let claim = Claim { id: id.clone(), attempt: attempt.clone(), name: file.name.clone(), size, media_type };
+    file.call(web, claim).await.map_err(|error| forbidden(error.into()))?;
     if let Err(failure) = store_file(web, files, &file, body, size).await {
-        if let Err(error) = file.call_upload_service(web, step("release")).await {
+        if let Err(error) = file.call(web, Release { id, attempt }).await {
             tracing::debug!(%error, "cannot release an upload slot; the client needs a new one");
         }
         return Err(failure);
     }
     // If this call fails, the periodic cleanup deletes the stored file.
-    file.call_upload_service(web, step("stored")).await.map_err(|error| forbidden(error.into()))?;
+    file.call(web, Stored { id, attempt }).await.map_err(|error| forbidden(error.into()))?;
     Ok(())
 }
 

@@ -1,13 +1,14 @@
 //! The requests of connection managers and accounts to the upload service, and their XML encoding.
 
-use vesta_engine::shard_request::Each;
 use vesta_xmpp::BareJid;
 
-use super::INTERNAL_NAMESPACE;
-use super::records::FileRecord;
+use crate::Each;
 
-vesta_engine::shard_requests! {
-    pub(super) enum Request in INTERNAL_NAMESPACE;
+/// The namespace of these requests, and of stored file records.
+pub const NAMESPACE: &str = "urn:vesta:upload";
+
+crate::shard_requests! {
+    pub enum Request in NAMESPACE;
     /// Asks the service whether a URL is authentic. Only uploads have a signature.
     set Resolve = "resolve" { token: String = "token", signature: Option<String> = "signature" } -> Resolved;
     /// Asks an owner for the files whose bytes must be kept.
@@ -16,8 +17,8 @@ vesta_engine::shard_requests! {
     set Purge = "purge" { account: Option<BareJid> = "account" } -> ();
 }
 
-vesta_engine::shard_requests! {
-    pub(super) enum FileRequest in INTERNAL_NAMESPACE;
+crate::shard_requests! {
+    pub enum FileRequest in NAMESPACE;
     /// Succeeds if the slot is unused and the upload matches it.
     set Claim = "claim" {
         id: String = "id", attempt: String = "attempt",
@@ -27,11 +28,13 @@ vesta_engine::shard_requests! {
     set Stored = "stored" { id: String = "id", attempt: String = "attempt" } -> ();
     /// The upload has failed.
     set Release = "release" { id: String = "id", attempt: String = "attempt" } -> ();
-    set Get = "get" { id: String = "id", name: String = "name" } -> FileRecord;
+    set Get = "get" { id: String = "id", name: String = "name" } -> Download;
 }
 
-vesta_engine::encoded! {
-    pub(super) in INTERNAL_NAMESPACE;
+crate::encoded! {
+    pub in NAMESPACE;
     Resolved = "file" { id: String = "id", owner: String = "owner" }
+    /// The part of a file's record that a download needs.
+    Download = "file" { size: u64 = "size", media_type: Option<String> = "type" }
     FileList = "list" { ids: Vec<String> = Each("file", "id") }
 }
