@@ -25,6 +25,7 @@ fn every_error_has_a_code_a_field_and_arguments() {
             ("GET /users/a@b@c", Value::Null, 400, "account-invalid", Some("account")),
             ("POST /tokens", token("king", "1h"), 400, "choice-unknown", Some("role")),
             ("POST /tokens", token("viewer", "long"), 400, "duration-invalid", Some("lifetime")),
+            ("DELETE /tokens/none", Value::Null, 404, "token-not-found", Some("id")),
             (&show, Value::Null, 404, "account-not-found", Some("account")),
         ] {
             let (_, problem) = api.request(route, body).await;

@@ -6,9 +6,12 @@ use vesta_management::command::Input;
 use vesta_management::types::{Account, Address, Day, Domain, File, Password, Period, Room, Time};
 
 use super::fields::{FILE_BYTES_MAX, Field, Kind, text_of};
-use crate::error::{Error, Result};
+use crate::error::{Error, ErrorKind, Result};
 
 const TEXT_BYTES_MAX: usize = 64 * 1024;
+/// The arguments that can name a missing object, the most specific first.
+const IDENTIFIERS: [&str; 11] =
+    ["id", "jid", "key", "node", "session", "router", "subdomain", "name", "account", "room", "domain"];
 
 fn is_forbidden(character: char) -> bool {
     (character < ' ' && !matches!(character, '\t' | '\n' | '\r')) || matches!(character, '\u{fffe}' | '\u{ffff}')
@@ -61,7 +64,7 @@ pub(super) fn validate_input(fields: &[Field], input: &Input) -> Result<()> {
     Ok(())
 }
 
-/// Adds the field to a handler's error about a missing object. Serde's error gets a specific code too, and keeps its English.
+/// Adds the field to a handler's error about a missing object or a malformed value. Serde's error gets a specific code too, and keeps its English.
 pub(super) fn locate_error(fields: &[Field], input: &Input, error: Error) -> Error {
     let given = input.iter().filter_map(|(name, value)| Some((fields.iter().find(|it| it.name == *name)?, value)));
     let mut values = given.flat_map(|(field, value)| {
@@ -75,10 +78,15 @@ pub(super) fn locate_error(fields: &[Field], input: &Input, error: Error) -> Err
             let found = candidates.min_by_key(|it| it.notice.english() != error.notice.english());
             found.map(|it| error.kind.because(it.notice.reworded(|_| error.to_string())))
         }
-        "account-not-found" | "domain-not-found" | "group-not-found" | "room-not-found" => {
-            let missing = ["account", "room", "name", "domain"].into_iter().find_map(|it| error.notice.argument(it));
-            let is_missing = |text: &str| missing.is_some_and(|it| it.to_lowercase() == text.trim().to_lowercase());
-            values.find(|(_, value)| is_missing(&text_of(value))).map(|(field, _)| error.clone().at(&field.name))
+        "refused" | "room-setting-invalid" | "configuration-invalid" if error.kind == ErrorKind::Invalid => {
+            values.find(|(field, value)| format_error(field, value).is_some()).map(|it| error.clone().at(&it.0.name))
+        }
+        code if error.kind == ErrorKind::NotFound || code == "domain-not-served" => {
+            let missing = IDENTIFIERS.into_iter().find_map(|it| error.notice.argument(it)).map(str::to_lowercase);
+            let is_missing =
+                |text: String| missing.as_deref().is_some_and(|it| it == text || text.rsplit('@').next() == Some(it));
+            let found = values.find(|(_, value)| is_missing(text_of(value).trim().to_lowercase()));
+            found.map(|(field, _)| error.clone().at(&field.name))
         }
         _ => None,
     };

@@ -80,7 +80,14 @@ async fn subscribe(
         call.require_account(&account).await.map_err(|error| error.at("member"))?;
     }
     let nodes = events.iter().map(|name| parse_node(name)).collect::<Result<Nodes>>()?;
-    let nick = send_to_room(&call, &room, Subscribe { account: account.clone(), nick, nodes }).await?.nick;
+    let is_foreign = !engine.routes().is_host(account.domain());
+    let locate = |error: vesta_management::coded::Error| match error.notice.argument("condition") {
+        Some(_) if is_foreign => error.at("member"),
+        Some("conflict" | "jid-malformed") => error.at("nick"),
+        _ => error,
+    };
+    let request = Subscribe { account: account.clone(), nick, nodes };
+    let nick = send_to_room(&call, &room, request).await.map_err(locate)?.nick;
     done!("room-subscribed", "Subscribed {account} to {room} as {nick:?}.", account, room, nick)
 }
 
