@@ -124,4 +124,4 @@ turn-secret-missing = Setzen Sie zuerst das TURN-Geheimnis in der Konfigurations
 webhook-retried = Erneut zu sendende Ereignisse: { $count }.
 webhook-secret-invalid = Der Teil des Geheimnisses nach whsec_ ist kein Base64.
 webhook-secret-missing = Der Webhook braucht ein Geheimnis.
-webhook-url-refused = { $rest } Siehe plugins.private_ranges.
+webhook-url-refused = Die URL ist nicht zulässig, siehe plugins.private_ranges. Ursache: { $rest }

@@ -124,4 +124,4 @@ turn-secret-missing = Defina primero el secreto TURN en el archivo de configurac
 webhook-retried = Eventos por reenviar: { $count }.
 webhook-secret-invalid = La parte del secreto tras whsec_ no es base64.
 webhook-secret-missing = El webhook necesita un secreto.
-webhook-url-refused = { $rest } Consulte plugins.private_ranges.
+webhook-url-refused = La URL no está permitida; consulte plugins.private_ranges. Causa: { $rest }
