@@ -23,9 +23,9 @@ fn every_error_has_a_code_a_field_and_arguments() {
             ("GET /audit?limit=many", Value::Null, 400, "field-not-integer", Some("limit")),
             ("GET /audit?limit=-1", Value::Null, 400, "number-out-of-range", Some("limit")),
             ("GET /users/a@b@c", Value::Null, 400, "account-invalid", Some("account")),
+            ("DELETE /tokens/none", Value::Null, 404, "token-not-found", Some("id")),
             ("POST /tokens", token("king", "1h"), 400, "choice-unknown", Some("role")),
             ("POST /tokens", token("viewer", "long"), 400, "duration-invalid", Some("lifetime")),
-            ("DELETE /tokens/none", Value::Null, 404, "token-not-found", Some("id")),
             (&show, Value::Null, 404, "account-not-found", Some("account")),
         ] {
             let (_, problem) = api.request(route, body).await;
