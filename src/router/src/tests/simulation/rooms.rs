@@ -66,9 +66,13 @@ pub(super) async fn run(seed: u64, bug: Option<InjectedBug>) -> RunOutcome {
     })
     .await;
     harness.wait_until_acked().await;
-    // All faults have healed. Each remaining occupant sends one more message to each room.
-    for occupant in harness.users[..OCCUPANT_COUNT].iter_mut().filter(|it| !has_lost_session(it)) {
-        (0..ROOM_COUNT).for_each(|room| occupant.send_message(room_number(room)));
+    // All faults have healed. Each remaining occupant sends one more message to each room. They take turns, because a
+    // tiny forwarding queue rightly refuses a burst.
+    for (at, room) in (0..OCCUPANT_COUNT).flat_map(|at| (0..ROOM_COUNT).map(move |room| (at, room))) {
+        if !has_lost_session(&harness.users[at]) {
+            harness.users[at].send_message(room_number(room));
+            harness.wait_until_acked().await;
+        }
     }
     harness.wait_until_quiescent().await;
     let seen = harness
