@@ -2,6 +2,9 @@
 
 #![no_main]
 
+#[macro_use]
+extern crate vesta_notice;
+
 #[allow(dead_code, reason = "the target uses a part of the file")]
 #[path = "../../../src/migration/src/delimited.rs"]
 mod delimited;
@@ -15,18 +18,22 @@ mod table;
 use std::fmt::Display;
 
 use libfuzzer_sys::fuzz_target;
+use vesta_notice::Notice;
 
 // Stubs for the items that these files import from their own crate.
-enum Error {
-    Input(String),
+enum Outcome {
+    Changed,
+    Skipped,
 }
 
-type Result<T> = std::result::Result<T, Error>;
+fn is_among(word: &str, list: &str) -> bool {
+    list.split(' ').any(|it| it == word)
+}
 
 struct Report;
 
 impl Report {
-    fn record_changed(&mut self, _kind: &str, _subject: impl Display, _reason: impl Into<String>) {}
+    fn record(&mut self, _outcome: Outcome, _kind: &str, _subject: impl Display, _reason: Notice) {}
 
     fn record_skipped(&mut self, _kind: &str, _subject: impl Display, _reason: impl Into<String>) {}
 }
@@ -35,9 +42,9 @@ fuzz_target!(|input: &[u8]| {
     let mut last = 0;
     let outcome = table::read(input, &mut Report, &mut |row| {
         assert!(std::mem::replace(&mut last, row.line) < row.line);
-        row.get(header::Column::Account).map(drop).ok_or_else(String::new)
+        row.get(header::Column::Account).map(drop).ok_or_else(Notice::default)
     });
-    if let Err(Error::Input(reason)) = outcome {
-        assert!(!reason.is_empty());
+    if let Err(reason) = outcome {
+        assert!(!reason.english().is_empty());
     }
 });
