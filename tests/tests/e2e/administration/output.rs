@@ -62,6 +62,7 @@ async fn an_import_report_escapes_imported_text() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: tests/run"]
 async fn released_arguments_work_with_json() {
     let cluster = Cluster::start().await;
     let ctl = async |line: &str, input: &str| -> Value {
