@@ -26,7 +26,7 @@ use crate::senders::{Senders, is_local_occupant};
 const SEARCH_MESSAGES_MAX: u32 = 10_000;
 const SEARCH_BYTES_MAX: usize = 16 << 20;
 const PAGE_MESSAGES: u32 = 64;
-/// After a search in vain, that peer's retractions search only one page for this long.
+/// After a failed search, that peer's retractions search only one page for this long.
 const SEARCH_PAUSE_MS: u64 = 5_000;
 /// The most time between the sender's and the recipient's copy of a message.
 const COPY_DELAY_MS_MAX: u64 = 60_000;
@@ -65,7 +65,7 @@ fn tombstone(context: &Context<'_>, id: &str, keeps_original: bool) -> Tombstone
     }
 }
 
-/// The peer and the time of the account's last search in vain.
+/// The peer and the time of the account's last failed search.
 struct FailedSearch(BareJid, Timestamp);
 
 struct Retractor(RetractedMessages);

@@ -119,7 +119,7 @@ async fn applying_twice_and_replacing_the_ca_lose_no_message() {
     let plan = Workload { account_pairs: 4, offline_accounts: 0, message_interval: Duration::from_secs(1) };
     let workload = start_workload(plan, "secrets", &access).await;
 
-    // Argo CD runs the Jobs anew at every sync.
+    // Argo CD reruns the Jobs at every sync.
     release.kubectl("delete jobs --all").await;
     apply(&release, 0).await;
     apply(&release, 0).await;

@@ -18,7 +18,7 @@ use crate::xep0045_muc::room::{Effects, Room};
 use crate::xep0045_muc::subscription::protocol::Request;
 use crate::xep0045_muc::subscription::{MODULE_NAME, SubscribeOthers, subscriptions_of};
 
-/// The account's value that lists the rooms that it has left, one per line. It is not in the room, which its owner can create anew.
+/// The account's value that lists the rooms that it has left, one per line. It is not in the room, which its owner can recreate.
 const LEFT_ROOMS_KEY: &str = "mucsub-left";
 const LEFT_ROOMS_MAX: usize = 1_000;
 /// The signal from a room to an account that has unsubscribed.
