@@ -31,6 +31,17 @@ pub struct Request {
     pub input: Input,
 }
 
+/// A [`Request`] with the options that release 0.1.2 ignores.
+#[derive(Serialize, Deserialize)]
+pub struct RequestWithOptions {
+    /// The command and its input.
+    #[serde(flatten)]
+    pub request: Request,
+    /// Returns the output's notices as values, and not in English.
+    #[serde(default)]
+    pub with_notices: bool,
+}
+
 /// The gRPC service.
 pub struct Service(pub Arc<Admin>);
 
@@ -133,9 +144,10 @@ impl Administration for Service {
     }
 
     async fn run_json_command(&self, request: Bytes) -> Result<Bytes> {
-        let request: Request =
+        let RequestWithOptions { request, with_notices } =
             serde_json::from_slice(&request).map_err(|error| AdministrationError::Invalid(error.to_string().into()))?;
-        let outcome = self.0.call_with_json(&Caller::ctl(), &request.command, request.input.into()).await;
+        let outcome = self.0.run(&Caller::ctl(), &request.command, request.input).await;
+        let outcome = if with_notices { outcome } else { outcome.map(vesta_notice::in_english) };
         Ok(json!(outcome).to_string().into())
     }
 }

@@ -131,8 +131,9 @@ fn command_input(room: &str, fields: &Value, default_flag: Option<bool>) -> Resu
 /// Runs `room.create` or `room.update`. An error names the caller's field.
 async fn save(call: &Call, command: &str, input: Value) -> Result<Value> {
     call.run(command, input).await.map_err(|mut error| {
-        for (name, field) in FORM_FIELDS {
-            error.notice = error.notice.reworded(|it| it.replace(name, field));
+        if let Some((_, field)) = FORM_FIELDS.iter().find(|(name, _)| error.notice.argument("setting") == Some(name)) {
+            let condition = error.notice.argument("condition").map(|it| format!("{it}: ")).unwrap_or_default();
+            error.notice = error.notice.reworded(|_| format!("{condition}The value of {field} is invalid."));
         }
         error
     })

@@ -10,6 +10,7 @@ use vesta_management::list::Page;
 use vesta_management::people::{Named, Person, page_with_names};
 use vesta_management::types::{Address, Done, Room};
 use vesta_management::{CommandContext, Declarations};
+use vesta_notice::notice;
 use vesta_xmpp::payload::muc::{Affiliation, Item, Role};
 use vesta_xmpp::{BareJid, Jid};
 
@@ -168,14 +169,9 @@ async fn set_affiliation(
     };
     let item = Item { reason, ..affiliation_item(&member, to) };
     send_to_room(&call, &room, ChangeItems { items: vec![item], invites: true }).await?;
-    if groups.is_empty() {
-        return done!("affiliation-set", "The affiliation of {member} is now {affiliation}.", member, affiliation);
-    }
-    done!(
-        "affiliation-kept",
-        "The affiliation of {member} is now none. The user keeps the affiliation of a group: {groups}.",
-        groups
-    )
+    let set = notice!("affiliation-set", "The affiliation of {member} is now {affiliation}.", member, affiliation);
+    let kept = notice!("affiliation-kept", "The user keeps the affiliation of a group: {groups}.", groups);
+    Ok(if groups.is_empty() { set } else { set.followed_by(kept) }.into())
 }
 
 #[derive(Deserialize, JsonSchema)]

@@ -72,10 +72,7 @@ impl Failure {
     pub(crate) fn print(&self) {
         let has_layout = match self {
             Failure::Config(_) | Failure::Compose(ComposeError::Config(_)) => true,
-            // The reports of the TOML and regular expression parsers, on a setting or a rule.
-            Failure::Refused(Error { kind: ErrorKind::Invalid, notice }) => {
-                notice.english().ends_with("`\n") || notice.english().contains("regex parse error:\n")
-            }
+            Failure::Refused(error) => error.code() == "configuration-invalid",
             _ => false,
         };
         let text = format!("vesta: {self}");

@@ -177,7 +177,7 @@ pub(super) async fn call(
     input: Input,
     is_json: bool,
 ) -> Result<Value, Failure> {
-    let answer = send_command(server, name, input).await?;
+    let answer = send_command(server, name, input, false).await?;
     if let Some(error) = answer.as_ref().err().filter(|_| is_json) {
         output::print_json(&json!({ "error": { "kind": error.kind, "detail": error.to_string() } }));
     }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use vesta_admin::grpc::Request;
+use vesta_admin::grpc::{Request, RequestWithOptions};
 use vesta_admin::registry::{Input, command, text_of};
 use vesta_management::coded::{Error, ErrorKind};
 use vesta_wire::administration::{Administration, notice_from_text};
@@ -17,8 +17,10 @@ pub(super) async fn send_command(
     server: &AdministrationClient,
     name: &str,
     input: Input,
+    with_notices: bool,
 ) -> Result<Result<Value, Error>, Failure> {
-    let request = json!(Request { command: name.into(), input }).to_string();
+    let request = Request { command: name.into(), input };
+    let request = json!(RequestWithOptions { request, with_notices }).to_string();
     let reply = with_wait_notice(server.run_json_command(request.into())).await?;
     let outcome: Result<Value, Error> = serde_json::from_slice(&reply)
         .map_err(|error| Failure::Unreachable(format!("cannot read the server's answer: {error}")))?;
@@ -30,13 +32,22 @@ pub(super) async fn send_command(
 
 /// Runs an administration command with a JSON object as its input, and returns its result.
 pub(super) async fn call_command(server: &AdministrationClient, name: &str, input: Value) -> Result<Value, Failure> {
+    call_with_notices(server, name, input).await.map(vesta_notice::in_english)
+}
+
+/// Like [`call_command`], with the result's notices as values.
+pub(super) async fn call_with_notices(
+    server: &AdministrationClient,
+    name: &str,
+    input: Value,
+) -> Result<Value, Failure> {
     // These subcommands exit with 1, not 64, if a room, group or node has refused a value.
     let is_refusal = |error: &Error| error.notice.argument("condition").is_some();
-    send_command(server, name, input.as_object().cloned().unwrap_or_default()).await?.map_err(|error| {
-        match error.kind {
-            ErrorKind::Invalid if is_refusal(&error) => Failure::Unreachable(error.to_string()),
-            _ => error.into(),
-        }
+    send_command(server, name, input.as_object().cloned().unwrap_or_default(), true).await?.map_err(|error| match error
+        .kind
+    {
+        ErrorKind::Invalid if is_refusal(&error) => Failure::Unreachable(error.to_string()),
+        _ => error.into(),
     })
 }
 

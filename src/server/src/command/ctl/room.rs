@@ -5,9 +5,10 @@ use std::io::IsTerminal;
 use clap::Subcommand;
 use serde_json::{Value, json};
 use vesta_admin::registry::text_of;
+use vesta_notice::Notice;
 use vesta_wire::grpc::AdministrationClient;
 
-use super::request::{call_command, format_setting, list_all_pages, parse_address, print_rows};
+use super::request::{call_command, call_with_notices, format_setting, list_all_pages, parse_address, print_rows};
 use crate::command::common::{Failure, output, parse_account};
 
 /// The defaults of the settings that release 0.1.1 lacks. Piped output omits these lines, so that it stays the same for scripts.
@@ -112,14 +113,15 @@ pub async fn run(server: &AdministrationClient, action: &Action) -> Result<(), F
             output::print_line(format_args!("{} was made.", parse_address(room)?));
         }
         Action::Configure { room, settings } => {
-            let answer = call_command(server, "room.configure", json!({ "room": room, "settings": settings })).await?;
+            let answer =
+                call_with_notices(server, "room.configure", json!({ "room": room, "settings": settings })).await?;
             output::print_line(format_args!("{} was configured.", parse_address(room)?));
             print_note(&answer);
         }
         Action::Affiliation { room, account, affiliation, reason } => {
             let (member, to) = (parse_address(account)?.to_string(), affiliation.to_ascii_lowercase());
             let input = json!({ "room": room, "member": member, "affiliation": to, "reason": reason });
-            let answer = call_command(server, "room.affiliation", input).await?;
+            let answer = call_with_notices(server, "room.affiliation", input).await?;
             output::print_line(format_args!("{account} is {affiliation} of {room} from now on."));
             print_note(&answer);
         }
@@ -142,9 +144,12 @@ async fn is_existing_room(server: &AdministrationClient, room: &str, code: &str)
         || (code == "conflict" && call_command(server, "room.show", json!({ "room": room })).await.is_ok())
 }
 
-/// Prints the sentences after the first of the server's message to standard error.
+/// Prints the notice that follows the server's confirmation to standard error.
 fn print_note(answer: &Value) {
-    if let Some((_, note)) = answer["message"].as_str().and_then(|message| message.split_once(". ")) {
+    let message: Notice = serde_json::from_value(answer["message"].clone()).unwrap_or_default();
+    // Release 0.1.2 sends only text.
+    let text = answer["message"].as_str().and_then(|it| Some(it.split_once(". ")?.1));
+    if let Some(note) = message.argument("next").or(text) {
         output::print_error_line(note);
     }
 }

@@ -1,5 +1,5 @@
 affiliation-from-group = { $user } hat diese Berechtigung durch eine Gruppe. Ändern Sie die Gruppe, oder vergeben Sie eine andere Berechtigung.
-affiliation-kept = Entfernt. Die Berechtigung einer Gruppe gilt weiter: { $groups }.
+affiliation-kept = Die Berechtigung einer Gruppe gilt weiter: { $groups }.
 affiliation-of-domain = Eine Domain kann gesperrt werden, aber nicht Mitglied, Administrator oder Eigentümer sein.
 affiliation-set =
     { $affiliation ->

@@ -1,5 +1,5 @@
 affiliation-from-group = { $user } has this affiliation through a group. Change the group, or give the user another affiliation.
-affiliation-kept = Removed. The permission of a group still applies: { $groups }.
+affiliation-kept = The permission of a group still applies: { $groups }.
 affiliation-of-domain = A domain can be banned, but cannot be a member, admin or owner.
 affiliation-set =
     { $affiliation ->

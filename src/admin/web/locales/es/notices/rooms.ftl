@@ -1,5 +1,5 @@
 affiliation-from-group = { $user } tiene este permiso por un grupo. Cambie el grupo o asigne otro permiso al usuario.
-affiliation-kept = Quitado. Sigue vigente el permiso de un grupo: { $groups }.
+affiliation-kept = Sigue vigente el permiso de un grupo: { $groups }.
 affiliation-of-domain = Un dominio se puede vetar, pero no puede ser miembro, administrador ni propietario.
 affiliation-set =
     { $affiliation ->
