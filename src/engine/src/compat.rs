@@ -62,6 +62,12 @@ impl Contacts<'_> {
 }
 
 impl Context<'_> {
+    /// Whether a rolling upgrade from a release before protocol version 7 is unfinished.
+    #[deprecated(note = "use `supports_group_signals`")]
+    pub fn has_routers_before_version_7(&self) -> bool {
+        !self.supports_group_signals()
+    }
+
     /// The former name of [`Self::send_admin_iq`].
     #[deprecated(note = "renamed to `send_admin_iq`")]
     pub async fn administer(&self, entity: &BareJid, payload: Element) -> Result<Option<Element>, OutcomeUnknown> {

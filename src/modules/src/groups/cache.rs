@@ -99,7 +99,7 @@ impl HostGroups {
     fn is_valid(&self, context: &Context<'_>) -> bool {
         let (validity, fence) = (lock(&self.validity), context.fence());
         validity.checked_leaderships.get(&fence.shard) == Some(&fence)
-            || (validity.checked_second == Some(context.now().0 / 1_000) && context.has_routers_before_version_7())
+            || (validity.checked_second == Some(context.now().0 / 1_000) && !context.supports_group_signals())
     }
 
     async fn revalidate(&self, context: &Context<'_>) -> Result<(), StoreError> {
@@ -112,7 +112,7 @@ impl HostGroups {
             return Ok(());
         }
         let (invalidation_count, is_upgrading) =
-            (lock(&self.validity).invalidation_count, context.has_routers_before_version_7());
+            (lock(&self.validity).invalidation_count, !context.supports_group_signals());
         self.read_changed_groups(context).await?;
         self.read_changed_bookmarks(context).await?;
         let mut validity = lock(&self.validity);

@@ -40,7 +40,7 @@ fn store_change(config: &RoomConfig) -> Change {
 pub(super) async fn change(context: &mut Context<'_>, form: Option<Form>) -> Result<(), StanzaError> {
     match form {
         None => context.remove_entity().await?,
-        Some(_) if context.has_routers_before_version_7() => {
+        Some(_) if !context.supports_group_signals() => {
             return Err(context.refusal(Condition::NotAcceptable, upgrade_pending()));
         }
         Some(form) => {

@@ -45,7 +45,7 @@ impl PendingChanges {
         groups.reload_bookmarks(context).await?;
         // During a rolling upgrade, the upgraded routers compare versions every second instead.
         let has_told_routers =
-            context.has_routers_before_version_7() || tell_other_routers(context, &BookmarksChanged {}).await;
+            !context.supports_group_signals() || tell_other_routers(context, &BookmarksChanged {}).await;
         let list = groups.bookmarks();
         for before in &self.earlier {
             let mut to = recipients(context, &groups, before);
@@ -59,7 +59,7 @@ impl PendingChanges {
             signal(context, &[before.target.as_str()], to).await?;
         }
         if !has_told_routers {
-            return Err(unreachable_router_error());
+            return Err(unreachable_router_error(context));
         }
         Ok(context.write(vec![Change::DataRemove { key: PENDING_CHANGE_KEY.into() }]).await?)
     }
@@ -102,5 +102,5 @@ pub(crate) async fn forget_group(context: &Context<'_>, name: &str) -> Result<()
         .ask_shard(&entity, ForgetGroup { name: name.into() })
         .await
         .map(drop)
-        .map_err(|_| unreachable_router_error())
+        .map_err(|_| unreachable_router_error(context))
 }

@@ -9,6 +9,7 @@ use futures_util::future::join_all;
 use vesta_engine::hooks::Context;
 use vesta_engine::shard_request::ShardRequest;
 use vesta_engine::store::Change;
+use vesta_notice::notice;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Jid, StanzaError};
 
@@ -31,13 +32,17 @@ pub(crate) fn reference_key(group: &str) -> String {
     [REFERENCE_KEY_PREFIX, &hash_name(group)].concat()
 }
 
-pub(crate) fn upgrade_pending_error() -> StanzaError {
-    StanzaError::new(Condition::NotAllowed).with_text("this use of groups is possible once all routers are upgraded")
+pub(crate) fn upgrade_pending_error(context: &Context<'_>) -> StanzaError {
+    let notice = notice!("groups-need-upgrade", "this use of groups is possible once all routers are upgraded");
+    context.refusal(Condition::NotAllowed, notice)
 }
 
-pub(crate) fn unreachable_router_error() -> StanzaError {
-    let text = "the change is saved, but a router does not answer; it is told again every few seconds";
-    StanzaError::new(Condition::ResourceConstraint).with_text(text)
+pub(crate) fn unreachable_router_error(context: &Context<'_>) -> StanzaError {
+    let notice = notice!(
+        "group-change-pending",
+        "the change is saved, but a router does not answer; it is told again every few seconds"
+    );
+    context.refusal(Condition::ResourceConstraint, notice)
 }
 
 /// The difference between a stored group and its previous version.
@@ -83,7 +88,7 @@ impl PendingChange {
         };
         let before = LoadedGroup::new(self.before.clone(), members.into_iter().map(|it| (it, String::new())).collect());
         let (event, after) = (GroupChanged { name, is_deleted: after.is_none() }, after.unwrap_or_default());
-        if context.has_routers_before_version_7() {
+        if !context.supports_group_signals() {
             signal_members(context, &before, &after);
         } else {
             let has_told_routers = tell_other_routers(context, &event).await;
@@ -98,7 +103,7 @@ impl PendingChange {
             // Rooms come first, because a client joins as soon as it gets a bookmark.
             signal_moved_members(context, &groups.bookmarks(), &before, &after).await?;
             if !(has_told_rooms && has_told_routers) {
-                return Err(unreachable_router_error());
+                return Err(unreachable_router_error(context));
             }
             if event.is_deleted {
                 forget_group(context, &event.name).await?;

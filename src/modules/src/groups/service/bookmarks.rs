@@ -49,7 +49,7 @@ async fn change_bookmarks(
     request: BookmarkRequest,
 ) -> Result<(), StanzaError> {
     match request {
-        BookmarkRequest::Create { .. } if context.has_routers_before_version_7() => Err(upgrade_pending_error()),
+        BookmarkRequest::Create { .. } if !context.supports_group_signals() => Err(upgrade_pending_error(context)),
         BookmarkRequest::Create { bookmark } if list.contains(&bookmark.name) => {
             Err(context
                 .refusal(Condition::Conflict, notice!("bookmark-exists", "the bookmark exists already").at("name")))

@@ -128,8 +128,8 @@ impl Groups {
             Request::Configure { label, sharing } => {
                 let checked = label.as_deref().map_or(Ok(()), check_name);
                 checked.map_err(|cause| context.refusal(Condition::BadRequest, cause.at("label")))?;
-                if !matches!(sharing, Sharing::Nobody | Sharing::Members) && context.has_routers_before_version_7() {
-                    return Err(upgrade_pending_error());
+                if !matches!(sharing, Sharing::Nobody | Sharing::Members) && !context.supports_group_signals() {
+                    return Err(upgrade_pending_error(context));
                 }
                 (header.label, header.sharing) = (label, sharing);
             }

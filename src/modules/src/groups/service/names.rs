@@ -41,7 +41,7 @@ async fn read_name(context: &Context<'_>, member: &Jid) -> Result<String, StoreE
 #[async_trait]
 impl VCardExtension for Groups {
     async fn before_save(&self, context: &mut Context<'_>, card: &Element) -> Result<(), StanzaError> {
-        if context.session.is_some() || context.has_routers_before_version_7() {
+        if context.session.is_some() || !context.supports_group_signals() {
             return Ok(());
         }
         let (member, name) = (Jid::from(context.account.jid.clone()), full_name(card));

@@ -38,7 +38,7 @@ impl MucService {
         payload: &Element,
     ) -> Result<Option<Effects>, StanzaError> {
         let grant = match (GroupAffiliation::decode(payload), GroupChanged::decode(payload)) {
-            (Some(_), _) if context.has_routers_before_version_7() => return Err(upgrade_pending_error()),
+            (Some(_), _) if !context.supports_group_signals() => return Err(upgrade_pending_error(context)),
             (Some(grant), _) => grant,
             (_, Some(GroupChanged { name, is_deleted: true })) => {
                 GroupAffiliation { group: name, affiliation: Affiliation::None }
