@@ -7,10 +7,19 @@ use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
 use rustls::{ClientConfig, RootCertStore};
 
+/// Reads the operating system's CA certificates, without those that rustls cannot use.
+pub fn system_certificates() -> Vec<CertificateDer<'static>> {
+    let found = rustls_native_certs::load_native_certs();
+    for error in &found.errors {
+        tracing::warn!(%error, "cannot read some of the system's CA certificates");
+    }
+    found.certs.into_iter().filter(|certificate| RootCertStore::empty().add(certificate.clone()).is_ok()).collect()
+}
+
 /// The operating system's CAs, read once.
 pub static SYSTEM_ROOTS: LazyLock<Arc<RootCertStore>> = LazyLock::new(|| {
     let mut roots = RootCertStore::empty();
-    roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
+    roots.add_parsable_certificates(system_certificates());
     Arc::new(roots)
 });
 

@@ -10,6 +10,7 @@ use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::{AlertDescription, CertificateError, ClientConfig, Error, RootCertStore};
+use vesta_common::tls::system_certificates;
 
 use super::verifier::{Roots, Verifier};
 
@@ -58,7 +59,7 @@ impl TlsSettings {
     fn load_roots(&self, provider: &Arc<CryptoProvider>) -> Result<Option<Roots>, String> {
         let certificates = match &self.trust {
             Trust::Anyone => return Ok(None),
-            Trust::System => system_roots(),
+            Trust::System => system_certificates(),
             Trust::File(path) => read_pem("sslrootcert", path)?,
         };
         let mut store = RootCertStore::empty();
@@ -86,19 +87,10 @@ fn read_pem<T: PemObject>(parameter: &str, source: &str) -> Result<Vec<T>, Strin
     items.ok_or_else(|| format!("{parameter} has no usable content; it must be an unencrypted PEM file"))
 }
 
-/// The operating system's CA certificates, without those that rustls cannot use.
-fn system_roots() -> Vec<CertificateDer<'static>> {
-    let found = rustls_native_certs::load_native_certs();
-    for error in &found.errors {
-        tracing::warn!(%error, "cannot read some of the system's CA certificates");
-    }
-    found.certs.into_iter().filter(|certificate| RootCertStore::empty().add(certificate.clone()).is_ok()).collect()
-}
-
 /// The operating system's CA certificates in the form that sqlx takes.
 pub(super) fn system_roots_pem() -> Vec<u8> {
     let pem = |der| format!("-----BEGIN CERTIFICATE-----\n{}\n-----END CERTIFICATE-----\n", STANDARD.encode(der));
-    system_roots().into_iter().map(pem).collect::<String>().into_bytes()
+    system_certificates().into_iter().map(pem).collect::<String>().into_bytes()
 }
 
 /// The cause of a failed handshake, with its remedy.
