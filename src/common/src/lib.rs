@@ -10,6 +10,7 @@
 //! | [`pool`] | resource pools with a quota per address, account or server |
 //! | [`logins`] | login attempts on their way to the login history |
 //! | [`backoff`] | the delays between retries |
+//! | [`jobs`] | the schedules of periodic jobs |
 //! | [`text`] | sanitizing and escaping untrusted text |
 //! | [`tls`] | the trusted CAs for outbound TLS |
 //! | [`http`] | the HTTP client for outbound requests |
@@ -18,6 +19,7 @@ pub mod address;
 pub mod backoff;
 pub mod client_address;
 pub mod http;
+pub mod jobs;
 pub mod logins;
 pub mod per_address;
 pub mod pool;

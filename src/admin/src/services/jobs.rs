@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use vesta_common::jobs::Schedule;
 use vesta_management::job::Job;
 use vesta_xmpp::BareJid;
 
@@ -17,8 +18,9 @@ pub(crate) fn start(admin: &Arc<Admin>) {
 
 async fn run_periodically(admin: Arc<Admin>, job: &'static Job) {
     admin.router.metrics.declare_module_events(job.module, &["job_done", "job_failed"]);
+    let schedule = Schedule::new(&job.module.replace('_', "-"));
     loop {
-        tokio::time::sleep(job.interval.max(JOB_INTERVAL_MIN)).await;
+        schedule.wait(job.interval.max(JOB_INTERVAL_MIN)).await;
         for host in admin.hosts().iter().filter_map(|host| BareJid::parse(host).ok()) {
             let is_enabled = admin.router.engine().hooks(host.as_str()).is_some_and(|it| it.has_module(job.module));
             if is_enabled && admin.router.leads_shard_of(&host) {
