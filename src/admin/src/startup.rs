@@ -65,6 +65,7 @@ impl Admin {
         admin.router.spawn(services::cache_epoch::poll_cache_epoch(admin.clone()));
         admin.router.spawn(services::statistics::run(admin.clone()));
         admin.router.spawn(services::directory::run(admin.clone()));
+        admin.router.spawn(services::backfills::run(admin.clone()));
         admin.router.spawn(services::rename::complete_interrupted(admin.clone()));
         admin.router.spawn(services::user_index::update_periodically(admin.clone()));
         admin.router.spawn(crate::front_ends::account::recovery::run(admin.clone(), reset_requests));

@@ -43,3 +43,5 @@ pub const BROADCAST_PARTS: u32 = 10;
 pub const ACCOUNT_IDS: u32 = 10;
 /// Routers read encrypted secrets.
 pub const ENCRYPTION: u32 = 10;
+/// Routers maintain the index tables that backfills fill.
+pub const INDEX_TABLES: u32 = 10;

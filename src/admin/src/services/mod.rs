@@ -6,13 +6,14 @@
 //! | `audit`, `statistics` | the audit log; the daily roll-ups |
 //! | `settings`, `secrets`, `domains` | run-time settings; the encryption of stored secrets; certificates and DNS records |
 //! | `erasure`, `rename`, `listed_names` | erase and rename accounts; update the settings and rules that name them |
-//! | `directory`, `user_index` | the LDAP synchronization; the index of users' names |
+//! | `directory`, `user_index`, `backfills` | the LDAP synchronization; the index of users' names; indexes over older data |
 //! | `peers`, `cache_epoch` | queries to all routers; drops the router's caches after an import |
 //! | `module_port`, `jobs`, `plugins`, `bridges` | the interfaces and tasks for modules, plug-ins, webhooks, rules and bridges |
 
 pub mod access;
 pub(crate) mod account_pages;
 pub(crate) mod audit;
+pub(crate) mod backfills;
 pub mod bridges;
 pub(crate) mod cache_epoch;
 pub(crate) mod directory;

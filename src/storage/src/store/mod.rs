@@ -3,6 +3,7 @@
 pub(crate) mod accounts;
 pub mod administration;
 pub mod audit;
+mod backfills;
 pub(crate) mod cache_epoch;
 pub(crate) mod erasure;
 mod load;

@@ -14,7 +14,7 @@ use crate::store::SqlStore;
 
 /// The tables to copy, in an order that satisfies their foreign keys. `fences` is left out, because its fencing tokens apply only to the
 /// old cluster's shard leaders. The target's triggers fill `user_index`.
-const COPIED_TABLES: [&str; 29] = [
+const COPIED_TABLES: &[&str] = &[
     "accounts",
     "account_ids",
     "credentials",
@@ -97,7 +97,7 @@ impl SqliteCopy {
             .bind(CLUSTER_SECRET_NAME)
             .execute(&mut source)
             .await?;
-        for table in COPIED_TABLES {
+        for &table in COPIED_TABLES {
             let count: i64 =
                 source.fetch_one(AssertSqlSafe(format!("SELECT COUNT(*) FROM {table}"))).await?.try_get(0)?;
             tables.push((table, count.unsigned_abs()));
@@ -137,14 +137,14 @@ impl SqliteCopy {
         // The old content's retention must not expire the new content, and work tables must not keep its messages.
         target.execute("SELECT archive_discard_rewrite(); DELETE FROM archive_cutoffs").await?;
         let truncated_tables =
-            Vec::from_iter(COPIED_TABLES.into_iter().filter(|table| *table != "deployment_secrets")).join(", ");
+            Vec::from_iter(COPIED_TABLES.iter().copied().filter(|table| *table != "deployment_secrets")).join(", ");
         target.execute(AssertSqlSafe(format!("TRUNCATE archive_cutoffs, user_index, {truncated_tables}"))).await?;
         sqlx::query("DELETE FROM deployment_secrets WHERE name <> $1")
             .persistent(false)
             .bind(CLUSTER_SECRET_NAME)
             .execute(&mut *target)
             .await?;
-        for table in COPIED_TABLES {
+        for &table in COPIED_TABLES {
             copy_table(&mut self.source, target, table, progress).await?;
         }
         // Counters only rise. For example, temporary rooms record the generation of the Raft group that they were created in, so the new

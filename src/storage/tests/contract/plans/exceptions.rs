@@ -5,6 +5,7 @@ pub const SMALL_TABLES: &[(&str, &str)] = &[
     ("admin_roles", "an administrator"),
     ("archive_cutoffs", "a domain"),
     ("archive_maintenance", "the deployment"),
+    ("backfills", "a backfill in the code"),
     ("bridge_reports", "a bridge"),
     ("deployment_counters", "a counter in the code"),
     ("deployment_secrets", "a secret in the code or a certificate"),

@@ -1,0 +1,53 @@
+//! Adds the data of earlier releases to new index tables, a batch at a time, on one router. It waits until all routers maintain those tables.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::BoxFuture;
+use tokio::time::Instant;
+use vesta_common::jobs::{Schedule, Trigger};
+use vesta_wire::levels;
+use vesta_xmpp::BareJid;
+
+use crate::error::Result;
+use crate::state::Admin;
+
+const CHECK_INTERVAL: Duration = Duration::from_secs(10);
+
+/// Indexes one batch after a position, which is empty at first. Returns the next position, or `None` at the end. A batch can be repeated,
+/// and runs beside other writes.
+type Step = for<'a> fn(&'a Arc<Admin>, &'a str) -> BoxFuture<'a, Result<Option<String>>>;
+
+/// The backfills, in the order in which they run.
+const BACKFILLS: &[(&str, Step)] = &[];
+
+pub(crate) async fn run(admin: Arc<Admin>) {
+    let (schedule, mut pause) = (Schedule::new("backfill"), Duration::from_secs(1));
+    loop {
+        let trigger = schedule.wait(pause).await;
+        pause = advance(&admin, trigger).await.unwrap_or_else(|error| {
+            tracing::warn!(%error, "cannot index the data of an earlier release; will retry");
+            CHECK_INTERVAL
+        });
+    }
+}
+
+/// Returns the pause before the next run. Unless it was requested, a backfill works half of the time.
+async fn advance(admin: &Arc<Admin>, trigger: Trigger) -> Result<Duration> {
+    let (router, started) = (&admin.router, Instant::now());
+    let first_host = admin.hosts().iter().min().and_then(|host| BareJid::parse(host).ok());
+    let is_upgraded = router.config.is_single_node() || router.feature_level() >= levels::INDEX_TABLES;
+    if !is_upgraded || router.store.is_away() || !first_host.is_some_and(|host| router.leads_shard_of(&host)) {
+        return Ok(CHECK_INTERVAL);
+    }
+    for (name, step) in BACKFILLS {
+        while let Some(position) = admin.store.backfill_position(name).await? {
+            let next = step(admin, &position).await?;
+            admin.store.advance_backfill(name, &position, next.as_deref()).await?;
+            if next.is_some() && trigger == Trigger::Timer {
+                return Ok(started.elapsed());
+            }
+        }
+    }
+    Ok(CHECK_INTERVAL)
+}
