@@ -45,3 +45,5 @@ pub const ACCOUNT_IDS: u32 = 10;
 pub const ENCRYPTION: u32 = 10;
 /// Routers maintain the index tables that backfills fill.
 pub const INDEX_TABLES: u32 = 10;
+/// Routers list, start and postpone their jobs on request.
+pub const JOBS: u32 = 10;

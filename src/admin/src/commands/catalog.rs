@@ -74,6 +74,7 @@ fn builtin_registry() -> Registry {
         archive::register,
         cluster::analytics::register,
         cluster::control::register,
+        cluster::jobs::register,
         cluster::nodes::register,
         cluster::problems::register,
         configuration::secrets::register,

@@ -2,5 +2,6 @@
 
 pub(crate) mod analytics;
 pub(crate) mod control;
+pub(crate) mod jobs;
 pub(crate) mod nodes;
 pub(crate) mod problems;

@@ -43,6 +43,7 @@ pub(crate) enum Request {
     Plugins,
     FlushStatistics,
     StartTime,
+    Jobs(super::jobs::Action),
     Peers {
         dial: Option<String>,
     },
@@ -83,6 +84,7 @@ impl Admin {
                 json!((&self.router.config.name, Process::current(crate::types::Time(self.started_at))))
             }
             Request::StartTime => json!((&self.router.config.name, self.started_at)),
+            Request::Jobs(action) => json!(super::jobs::apply_locally(self, &action).await),
             Request::Plugins => json!(self.plugin_hub.statuses()),
             Request::FlushStatistics => json!(crate::services::statistics::flush(self).await?),
         })

@@ -115,3 +115,6 @@ trace-limit-reached = Es laufen zu viele Mitschnitte.
 trace-started = Der Mitschnitt für { $account } läuft.
 trace-stopped = Der Mitschnitt für { $account } wurde beendet.
 trace-too-long = Ein Mitschnitt darf höchstens eine Stunde dauern.
+job-not-found = Keine Aufgabe hat diesen Namen.
+job-postponed-too-long = Eine Aufgabe kann höchstens { $max } Minuten warten.
+jobs-need-upgrade = Aufgaben lassen sich verwalten, sobald alle Router aktualisiert sind.

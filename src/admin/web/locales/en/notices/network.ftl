@@ -118,3 +118,6 @@ trace-limit-reached = Too many accounts are being traced.
 trace-started = Started tracing { $account }.
 trace-stopped = Stopped tracing { $account }.
 trace-too-long = A trace may last at most one hour.
+job-not-found = No job has this name.
+job-postponed-too-long = A job can wait at most { $max } minutes.
+jobs-need-upgrade = Jobs can be managed once all routers are upgraded.

@@ -118,3 +118,6 @@ trace-limit-reached = Hay demasiadas trazas en curso.
 trace-started = Se ha iniciado la traza de { $account }.
 trace-stopped = Se ha detenido la traza de { $account }.
 trace-too-long = Una traza puede durar una hora como máximo.
+job-not-found = Ninguna tarea tiene este nombre.
+job-postponed-too-long = Una tarea puede esperar como máximo { $max } minutos.
+jobs-need-upgrade = Las tareas se podrán gestionar cuando todos los routers estén actualizados.
