@@ -37,6 +37,7 @@ pub(crate) struct Metrics {
     errors: Family<OperationLabel, Counter>,
     pub(crate) writes: Counter,
     pub(crate) statements: Counter,
+    pub(crate) sqlite_steps: Counter,
     pub(crate) worker_transactions: Counter,
     pub(crate) worker_rollbacks: Counter,
     pub(crate) batched_reads: Counter,
@@ -112,6 +113,11 @@ pub fn register(registry: &mut Registry) {
     registry.register("errors", "Failed attempts at a read statement or a write transaction", metrics.errors.clone());
     registry.register("writes", "Writes committed. One transaction holds many", metrics.writes.clone());
     registry.register("statements", "SQL statements sent, including BEGIN and COMMIT", metrics.statements.clone());
+    registry.register(
+        "sqlite_steps",
+        "Steps of SQLite's virtual machine. 0 on PostgreSQL",
+        metrics.sqlite_steps.clone(),
+    );
     registry.register("batched_reads", "Reads of the kinds that can share a statement", metrics.batched_reads.clone());
     let help = "Transactions committed on Citus workers. Each uses exactly one worker";
     registry.register("worker_transactions", help, metrics.worker_transactions.clone());

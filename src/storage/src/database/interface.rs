@@ -130,6 +130,7 @@ impl Database {
         let pool = SqlitePoolOptions::new()
             .max_connections(SQLITE_READER_COUNT)
             .test_before_acquire(false)
+            .after_connect(|connection, _| Box::pin(count_steps(connection)))
             .connect_lazy_with(readers);
         Database::Sqlite { options: Box::new(options), pool, file: SyncHandle::default() }
     }
@@ -142,7 +143,11 @@ impl Database {
     /// Opens a connection for a writer.
     pub(crate) async fn connect(&self) -> Result<Connection, DatabaseFault> {
         match self {
-            Database::Sqlite { options, .. } => Ok(Connection::Sqlite(Box::new(options.connect().await?))),
+            Database::Sqlite { options, .. } => {
+                let mut connection = options.connect().await?;
+                count_steps(&mut connection).await?;
+                Ok(Connection::Sqlite(Box::new(connection)))
+            }
             Database::Postgres(server) => Ok(Connection::Postgres(Box::new(server.connect().await?))),
         }
     }
@@ -198,6 +203,16 @@ impl Database {
             Database::Postgres(postgres::Server { pool, .. }) => pool.close().await,
         }
     }
+}
+
+/// Adds a connection's work to the metrics.
+async fn count_steps(connection: &mut sqlx::SqliteConnection) -> sqlx::Result<()> {
+    const STEPS_PER_CALL: u8 = 100;
+    connection.lock_handle().await?.set_progress_handler(STEPS_PER_CALL.into(), || {
+        METRICS.sqlite_steps.inc_by(STEPS_PER_CALL.into());
+        true
+    });
+    Ok(())
 }
 
 /// A second handle to the SQLite file. It stays open as long as the database, because closing a file releases all of the process's locks
