@@ -308,6 +308,7 @@ def storage() -> Rows:
                 "ops",
                 {"statements": rate("vesta_database_statements_total"), "batched reads": rate("vesta_database_batched_reads_total")},
             ),
+            graph("SQLite's work", "ops", {"steps": rate("vesta_database_sqlite_steps_total")}),
             graph(
                 "Citus workers",
                 "ops",
