@@ -6,19 +6,18 @@ VESTA_BINARY and VESTA_LOADTEST_BINARY name the programs; default: those of targ
 the directory of PostgreSQL's programs.
 """
 
-import os
 import sys
 import time
 from argparse import ArgumentParser, Namespace
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, closing, contextmanager
+from contextlib import ExitStack, closing
 from pathlib import Path
 from statistics import mean, median
-from tempfile import TemporaryDirectory
 
 import harness
-from harness import Figures, Server, progress, sql
+from harness import Figures, Server
+from programs import postgres, progress, sql
 from readers import Administrator, Owner
 
 DAY = 86_400
@@ -26,31 +25,11 @@ PARTITIONS = 10
 PARTITION_DAYS = 12
 SPAN_DAYS = PARTITIONS * PARTITION_DAYS
 SETTINGS = """
-shared_preload_libraries = pg_stat_statements
 pg_stat_statements.track_planning = on
 wal_level = minimal
 max_wal_senders = 0
 """
 LATENCIES = ["p50_ms", "p99_ms", "max_ms", "acknowledged_p99_ms"]
-
-
-@contextmanager
-def postgres(options: Namespace) -> Iterator[str]:
-    with TemporaryDirectory() as parent:
-        os.chmod(parent, 0o755)
-        script = harness.ROOT / "tests/postgres"
-        variables = {
-            "VESTA_POSTGRES_DIR": f"{parent}/server",
-            "VESTA_POSTGRES_FSYNC": "on",
-            "VESTA_POSTGRES_PROGRAMS": os.environ.get("VESTA_POSTGRES_PROGRAMS", ""),
-            "VESTA_POSTGRES_SETTINGS": f"{SETTINGS}shared_buffers = {options.shared_buffers}",
-        }
-        try:
-            url = harness.run(script, "start", **variables)
-            sql(url, "CREATE EXTENSION pg_stat_statements")
-            yield url
-        finally:
-            harness.run(script, "stop", **variables)
 
 
 def fill(url: str, rows: int, options: Namespace) -> list[int]:
@@ -179,7 +158,7 @@ def compare(before: Figures, after: Figures) -> list[str]:
 
 def measure(rows: int, options: Namespace) -> dict[str, Figures]:
     """Prints the effect of the expiry, and returns the cost of each operation."""
-    with postgres(options) as url:
+    with postgres(f"{SETTINGS}shared_buffers = {options.shared_buffers}") as url:
         bounds = fill(url, rows, options)
         with harness.serve(url, options, search_index=True) as server:
             wait_for_row(url, "SELECT 1 WHERE NOT EXISTS (SELECT FROM user_index WHERE change_id <> 0)")

@@ -4,7 +4,6 @@ import json
 import os
 import re
 import shlex
-import subprocess
 import sys
 import time
 from argparse import ArgumentParser, Namespace
@@ -16,32 +15,9 @@ from pathlib import Path
 from statistics import median
 from tempfile import TemporaryDirectory
 
+from programs import LOADTEST, ROOT, VESTA, progress, run, sql
+
 Figures = dict[str, float]
-
-ROOT = Path(__file__).resolve().parents[2]
-VESTA = Path(os.environ.get("VESTA_BINARY", ROOT / "target/dist/vesta")).resolve()
-LOADTEST = Path(os.environ.get("VESTA_LOADTEST_BINARY", ROOT / "target/dist/vesta-loadtest")).resolve()
-# Vesta takes every variable with its prefix for configuration.
-ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith("VESTA_")}
-
-
-def run(*command: object, stdin: str = "", **variables: str) -> str:
-    """Returns a command's output, and exits if it fails."""
-    words = [str(word) for word in command]
-    environment = ENVIRONMENT | variables
-    result = subprocess.run(words, input=stdin, env=environment, text=True, capture_output=True, check=False)
-    if result.returncode != 0:
-        sys.exit(f"{words[0]} failed:\n{result.stderr}")
-    return result.stdout.strip()
-
-
-def sql(url: str, text: str, **variables: object) -> str:
-    options = [f"--set={name}={value}" for name, value in variables.items()]
-    return run("psql", "-XqAt", "--set=ON_ERROR_STOP=1", *options, url, stdin=text)
-
-
-def progress(text: str) -> None:
-    print(time.strftime("%T"), text, file=sys.stderr, flush=True)
 
 
 def print_table(header: list[str], rows: Iterable[Iterable[object]]) -> None:
