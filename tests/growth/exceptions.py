@@ -1,0 +1,41 @@
+"""The operations that the growth test does not hold to its limit, each with the reason."""
+
+# Commands that it does not run.
+UNMEASURED = {
+    "analytics.refresh": "recounts a domain on request",
+    "archive.reindex": "rebuilds the index of every message",
+    "cluster.reshard": "moves every account",
+    "domain.adopt-emails": "copies the address of every account",
+    "ldap.confirm": "applies a comparison with the whole directory",
+    "ldap.sync": "compares all accounts with the whole directory",
+    "secrets.encrypt": "rewrites every stored secret",
+    "secrets.reset": "deletes every encrypted secret",
+    "cluster.run-job": "is measured once for each job",
+    "console.setup": "works only while there is no administrator",
+    **dict.fromkeys(
+        ["cluster.decommission", "cluster.drain", "cluster.restart", "cluster.shutdown", "cluster.size"],
+        "starts or stops nodes, which is measured as a start and a takeover",
+    ),
+    **dict.fromkeys(
+        [
+            "certificate.retry",
+            "domain.dns",
+            "federation.test",
+            "jwt.test",
+            "ldap.test",
+            "mail.test",
+            "oidc.test",
+            "push.test",
+            "webhook.test",
+        ],
+        "calls another system, and reads at most one account",
+    ),
+    **dict.fromkeys(["certificate.remove", "certificate.upload"], "needs a certificate, and writes one setting"),
+    **dict.fromkeys(
+        ["jwt.add-user", "jwt.revoke", "push.remove-device", "user.revoke"],
+        "needs an issuer or a device, and changes one account",
+    ),
+}
+
+# Measured operations that may grow.
+MAY_GROW = {}
