@@ -72,7 +72,8 @@ pub(crate) fn entry_to_wire(entry: Entry) -> wire::Entry {
 pub(crate) fn entry_from_wire(entry: wire::Entry) -> Result<Entry, BadMembership> {
     let payload = match entry.payload {
         wire::Payload::Blank => EntryPayload::Blank,
-        wire::Payload::Command(bytes) => EntryPayload::Normal(CommandBatch(bytes)),
+        // Copied, so that the log does not keep the link's read buffer alive.
+        wire::Payload::Command(bytes) => EntryPayload::Normal(CommandBatch(bytes.to_vec().into())),
         wire::Payload::Membership(membership) => EntryPayload::Membership(membership_from_wire(membership)?),
     };
     Ok(Entry { log_id: log_id_from_wire(entry.id), payload })

@@ -2,7 +2,7 @@
 //!
 //! The snapshot policy bounds memory: all but a few of the entries that a snapshot covers are purged. Reads never touch the disk.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::fmt::Debug;
 use std::io;
 use std::ops::RangeBounds;
@@ -31,6 +31,18 @@ struct Log {
     last_committed: Option<LogId>,
     last_purged: Option<LogId>,
     entries: BTreeMap<u64, Entry>,
+    /// The purged entries that are still on disk, oldest first. Each append deletes some, because deleting a long log at once would stall
+    /// the writer thread of all groups. After a restart they are part of the log again.
+    undeleted: VecDeque<LogId>,
+}
+
+impl Log {
+    /// The changes that delete up to `count` purged entries from the disk, and leave no gap there.
+    fn take_deletions(&mut self, count: usize) -> Vec<Change> {
+        let deleted = Vec::from_iter(self.undeleted.drain(..count.min(self.undeleted.len())));
+        let marker = deleted.last().map(Change::set_last_purged);
+        marker.into_iter().chain(deleted.iter().map(|id| Change::remove(id.index()))).collect()
+    }
 }
 
 impl LogStore {
@@ -42,7 +54,8 @@ impl LogStore {
     /// A log that continues from the data recovered from disk.
     pub(crate) fn on_disk(disk: GroupDisk, stored: StoredGroup) -> Self {
         let StoredGroup { vote, last_committed, last_purged, entries, snapshot: _ } = stored;
-        LogStore { log: Arc::new(Mutex::new(Log { vote, last_committed, last_purged, entries })), disk: Some(disk) }
+        let log = Log { vote, last_committed, last_purged, entries, undeleted: VecDeque::new() };
+        LogStore { log: Arc::new(Mutex::new(log)), disk: Some(disk) }
     }
 
     /// The entries after `index`, or all entries if it is `None`.
@@ -129,6 +142,7 @@ impl RaftLogStorage<Types> for LogStore {
         }
         let committed = {
             let mut log = self.log.lock();
+            changes.extend(log.take_deletions(DELETIONS_PER_APPENDED_ENTRY * entries.len()));
             log.entries.extend(entries.into_iter().map(|entry| (entry.log_id.index(), entry)));
             log.last_committed
         };
@@ -151,14 +165,23 @@ impl RaftLogStorage<Types> for LogStore {
     }
 
     async fn purge(&mut self, upto: LogId) -> Result<(), io::Error> {
-        let removed = {
+        let changes = {
             let mut log = self.log.lock();
-            log.last_purged = log.last_purged.max(Some(upto));
+            if log.last_purged >= Some(upto) {
+                return Ok(());
+            }
+            log.last_purged = Some(upto);
             let kept = log.entries.split_off(&(upto.index() + 1));
-            std::mem::replace(&mut log.entries, kept)
+            let removed = std::mem::replace(&mut log.entries, kept);
+            log.undeleted.extend(removed.into_values().map(|entry| entry.log_id));
+            if log.undeleted.back() == Some(&upto) {
+                log.take_deletions(DELETIONS_PER_PURGE)
+            } else {
+                // A snapshot from the leader has replaced the log, so the next entry will not follow the stored ones.
+                let deletions = log.undeleted.drain(..).map(|id| Change::remove(id.index()));
+                [Change::set_last_purged(&upto)].into_iter().chain(deletions).collect()
+            }
         };
-        let mut changes = vec![Change::set_last_purged(&upto)];
-        changes.extend(removed.into_keys().map(Change::remove));
         self.write_without_sync(changes).await
     }
 }
@@ -173,7 +196,7 @@ pub(crate) fn commands_of(entries: impl IntoIterator<Item = Entry>) -> Vec<Bytes
     batches.flat_map(|batch| codec::decode_batch(&batch).unwrap_or_default()).collect()
 }
 
-fn size_of_payload(entry: &Entry) -> usize {
+pub(super) fn size_of_payload(entry: &Entry) -> usize {
     match &entry.payload {
         EntryPayload::Normal(batch) => batch.0.len(),
         EntryPayload::Blank | EntryPayload::Membership(_) => 0,
@@ -182,3 +205,8 @@ fn size_of_payload(entry: &Entry) -> usize {
 
 /// Limit on the bytes of commands in one AppendEntries. The last entry may exceed it.
 const APPEND_ENTRIES_BYTES_MAX: usize = 1024 * 1024;
+
+/// How many entries a purge deletes from the disk at once.
+const DELETIONS_PER_PURGE: usize = 2048;
+/// How many of the remaining purged entries are deleted with each new entry.
+const DELETIONS_PER_APPENDED_ENTRY: usize = 16;

@@ -12,8 +12,15 @@ use tokio::sync::watch;
 
 use super::codec;
 use super::disk::{Change, GroupDisk};
+use super::log::size_of_payload;
 use super::types::{CommandBatch, Entry, LogId, Snapshot, SnapshotMeta, StoredMembership, Types};
 use crate::metrics::raft::RAFT_METRICS;
+
+/// A snapshot is due when the log has grown by this multiple of the previous snapshot's size. So a command's share of the snapshots does
+/// not grow with the state, and the log's memory stays in proportion to the state's.
+const LOG_BYTES_PER_SNAPSHOT_BYTE: usize = 2;
+/// Roughly the memory that a log entry takes besides its commands.
+const ENTRY_OVERHEAD_BYTES: usize = 200;
 
 /// The deterministic state of a group. The same commands in the same order give the same state and replies on every replica, in every
 /// release that may take part. A machine must not use clocks, randomness or I/O. It chooses its own encoding of commands, replies and
@@ -144,18 +151,19 @@ impl<M: Machine> State<M> {
 pub(crate) struct StateMachine<M> {
     replica: Arc<Replica<M>>,
     snapshots: SnapshotStore,
+    log_bytes_until_snapshot: usize,
 }
 
 impl<M: Machine> StateMachine<M> {
     /// A state machine that keeps its snapshots in memory only.
     pub(crate) fn in_memory(replica: Arc<Replica<M>>) -> Self {
-        StateMachine { replica, snapshots: SnapshotStore::new(None, None) }
+        StateMachine { replica, snapshots: SnapshotStore::new(None, None), log_bytes_until_snapshot: 0 }
     }
 
     /// A state machine that keeps its snapshots on disk. openraft installs `stored`, the snapshot found there, before it applies later
     /// entries.
     pub(crate) fn on_disk(replica: Arc<Replica<M>>, disk: GroupDisk, stored: Option<Snapshot>) -> Self {
-        StateMachine { replica, snapshots: SnapshotStore::new(stored, Some(disk)) }
+        StateMachine { replica, snapshots: SnapshotStore::new(stored, Some(disk)), log_bytes_until_snapshot: 0 }
     }
 }
 
@@ -173,6 +181,8 @@ impl<M: Machine> RaftStateMachine<Types> for StateMachine<M> {
         S: Stream<Item = Result<EntryResponder<Types>, io::Error>> + Unpin + OptionalSend,
     {
         while let Some((entry, responder)) = entries.try_next().await? {
+            let entry_bytes = ENTRY_OVERHEAD_BYTES + size_of_payload(&entry);
+            self.log_bytes_until_snapshot = self.log_bytes_until_snapshot.saturating_sub(entry_bytes);
             let replies = self.replica.apply(entry).map_err(io::Error::other)?;
             if let Some(responder) = responder {
                 responder.send(replies);
@@ -181,16 +191,23 @@ impl<M: Machine> RaftStateMachine<Types> for StateMachine<M> {
         Ok(())
     }
 
+    /// After a refusal, openraft asks again when [`super::RaftSettings::entries_between_snapshots`] more entries are committed.
+    async fn try_create_snapshot_builder(&mut self, force: bool) -> Option<SnapshotBuilder> {
+        if force || self.log_bytes_until_snapshot == 0 { Some(self.get_snapshot_builder().await) } else { None }
+    }
+
     async fn get_snapshot_builder(&mut self) -> SnapshotBuilder {
         let started = tokio::time::Instant::now();
         let snapshot = self.replica.snapshot();
         RAFT_METRICS.snapshot_duration.observe(started.elapsed());
         RAFT_METRICS.snapshot_bytes.inc_by(snapshot.snapshot.len() as u64);
+        self.log_bytes_until_snapshot = LOG_BYTES_PER_SNAPSHOT_BYTE * snapshot.snapshot.len();
         SnapshotBuilder { snapshot, snapshots: self.snapshots.clone() }
     }
 
     async fn install_snapshot(&mut self, meta: &SnapshotMeta, snapshot: Bytes) -> Result<(), io::Error> {
         self.replica.restore(meta, &snapshot).map_err(io::Error::other)?;
+        self.log_bytes_until_snapshot = LOG_BYTES_PER_SNAPSHOT_BYTE * snapshot.len();
         self.snapshots.save(Snapshot { meta: meta.clone(), snapshot }).await
     }
 

@@ -17,7 +17,8 @@ pub struct RaftSettings {
     pub proposal_timeout: Duration,
     /// Timeout for sending a snapshot to another member. Default: 60 s.
     pub snapshot_timeout: Duration,
-    /// The number of log entries between snapshots. All of them are also held in memory, at about 400 bytes each. Default: 1,024.
+    /// The number of log entries between checks whether a snapshot is due. One is due when the log, which is also held in memory, has grown
+    /// by twice the size of the previous snapshot. Default: 1,024.
     pub entries_between_snapshots: u64,
     /// The number of entries that stay in the log after a snapshot covers them, so that a slightly lagging follower needs no snapshot.
     /// Default: 256.

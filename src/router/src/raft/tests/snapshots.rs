@@ -1,16 +1,24 @@
-//! Tests the race between building a snapshot and installing a newer one.
+//! Tests when snapshots are taken, which one is kept, and how the entries that they cover are deleted.
 
 use std::sync::Arc;
 
-use openraft::RaftSnapshotBuilder;
-use openraft::storage::RaftStateMachine;
+use bytes::Bytes;
+use futures_util::stream;
+use openraft::storage::{RaftLogStorage, RaftLogStorageExt, RaftStateMachine};
+use openraft::{EntryPayload, RaftSnapshotBuilder};
+use vesta_engine::session::AvailablePresence;
+use vesta_engine::{SessionChange, SessionKey, Timestamp};
 use vesta_wire::raft::GroupId;
+use vesta_wire::{ManagerName, StreamId};
+use vesta_xmpp::{Envelope, FullJid, PresenceType, StanzaType};
 
 use super::cluster::{RecordingMachine, panic_on_failure};
-use crate::raft::Machine;
 use crate::raft::disk::Disk;
+use crate::raft::log::LogStore;
 use crate::raft::machine::{Replica, StateMachine};
-use crate::raft::types::{SnapshotMeta, log_id};
+use crate::raft::types::{Entry, SnapshotMeta, log_id};
+use crate::raft::{Machine, RaftSettings, codec};
+use crate::shard::state::{Command, ShardMachine};
 
 const GROUP: GroupId = GroupId(7);
 
@@ -44,4 +52,66 @@ async fn an_older_snapshot_never_replaces_a_newer_one() {
             .await;
         assert_eq!(disk.load(GROUP).unwrap().snapshot.unwrap().meta.last_log_id, Some(log_id(1, 9)));
     }
+}
+
+fn presence_change(number: u64) -> Command {
+    let stanza = Arc::new(Envelope::new(StanzaType::Presence(PresenceType::Available)));
+    let change = SessionChange::Presence(Some(AvailablePresence { priority: 0, stanza, since: Timestamp(1) }));
+    Command::Change { key: SessionKey { number, epoch: 1 }, change }
+}
+
+/// The snapshot bytes per presence change in a shard whose sessions take about 500 bytes each.
+async fn snapshot_bytes_per_change(sessions: u64) -> u64 {
+    let mut shard = ShardMachine::default();
+    for number in 1..=sessions {
+        shard.0.apply(Command::Bind {
+            jid: FullJid::from_prepared(&format!("user-{number}@example.com/phone")).unwrap(),
+            manager: ManagerName { name: "cm-1".into(), incarnation: 1 },
+            stream: StreamId(number),
+            bound_at: Timestamp(1),
+            session_number_floor: 0,
+            login_data: Bytes::from_static(&[b'x'; 400]),
+        });
+        shard.0.apply(presence_change(number));
+    }
+    let mut machine = StateMachine::in_memory(Arc::new(Replica::new(shard)));
+    assert!(machine.try_create_snapshot_builder(false).await.is_some());
+    let payload = EntryPayload::Normal(codec::encode_batch(&[presence_change(1).encode()]));
+    for index in 1..=10 * sessions {
+        let entry = Entry { log_id: log_id(1, index), payload: payload.clone() };
+        machine.apply(stream::iter([Ok((entry, None))])).await.unwrap();
+        if index.is_multiple_of(RaftSettings::default().entries_between_snapshots)
+            && let Some(mut builder) = machine.try_create_snapshot_builder(false).await
+        {
+            return builder.build_snapshot().await.unwrap().snapshot.len() as u64 / index;
+        }
+    }
+    panic!("the log has outgrown the state of {sessions} sessions");
+}
+
+#[tokio::test]
+async fn snapshot_bytes_per_presence_change_do_not_grow_with_the_sessions() {
+    let (small, large) = (snapshot_bytes_per_change(400).await, snapshot_bytes_per_change(4_000).await);
+    assert!(large <= 2 * small, "{small} and {large} bytes");
+}
+
+#[tokio::test]
+async fn long_log_is_deleted_in_steps_and_never_has_a_gap_on_disk() {
+    let directory = tempfile::tempdir().unwrap();
+    let disk = Disk::open(directory.path(), panic_on_failure()).unwrap();
+    let mut log = LogStore::on_disk(disk.for_group(GROUP), Default::default());
+    let blank = |index| Entry { log_id: log_id(1, index), payload: EntryPayload::Blank };
+    let first_stored = || disk.load(GROUP).unwrap().entries.into_keys().next();
+    log.blocking_append((0..5_000).map(blank)).await.unwrap();
+    log.purge(log_id(1, 2_499)).await.unwrap();
+    log.blocking_append([blank(5_000)]).await.unwrap();
+    assert!(first_stored() > Some(0) && first_stored() < Some(2_500));
+    log.blocking_append((5_001..5_100).map(blank)).await.unwrap();
+    assert_eq!(first_stored(), Some(2_500));
+
+    // A snapshot from the leader arrives while deletions are pending.
+    log.purge(log_id(1, 5_000)).await.unwrap();
+    log.purge(log_id(1, 9_000)).await.unwrap();
+    log.blocking_append([blank(9_001)]).await.unwrap();
+    assert_eq!(first_stored(), Some(9_001));
 }
