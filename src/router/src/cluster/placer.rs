@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use tokio::task::JoinSet;
+use tokio::task::{JoinError, JoinSet};
 use vesta_wire::attach::{PROTOCOL_VERSION, RouterInfo};
 use vesta_wire::cluster::{ClusterId, ShardChange};
 use vesta_wire::{NodeId, ShardId};
@@ -154,15 +154,23 @@ impl Placer {
             }
             tokio::select! {
                 changed = applied.changed() => if changed.is_err() { return },
-                Some(done) = self.tasks.join_next() => match done {
-                    Ok(key) => drop(self.running_tasks.remove(&key)),
-                    // A task that panicked does not return its `TaskKey`, so all keys are cleared.
-                    Err(_) => self.running_tasks.clear(),
-                },
+                Some(done) = self.tasks.join_next() => self.finish_task(done),
                 () = tokio::time::sleep(CHECK_INTERVAL) => {}
+            }
+            // Planning reads all shards, so one plan serves all tasks that have ended.
+            while let Some(done) = self.tasks.try_join_next() {
+                self.finish_task(done);
             }
         }
         self.tasks.shutdown().await;
+    }
+
+    fn finish_task(&mut self, outcome: Result<TaskKey, JoinError>) {
+        match outcome {
+            Ok(key) => drop(self.running_tasks.remove(&key)),
+            // A task that panicked does not return its `TaskKey`, so all keys are cleared.
+            Err(_) => self.running_tasks.clear(),
+        }
     }
 
     /// Whether a router has responded within `ROUTER_LOST_AFTER`.

@@ -10,17 +10,19 @@
 //! planning terminates.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use vesta_wire::{NodeId, ShardId};
 
 /// Replicas per shard, if the cluster has that many routers.
 pub const REPLICAS_PER_SHARD: usize = 3;
-/// Maximum number of shards whose voters change concurrently.
-const CONCURRENT_MOVES_MAX: usize = 4;
-/// Maximum number of concurrent leadership transfers.
-const CONCURRENT_HANDOVERS_MAX: usize = 4;
+/// A router may take part in this many moves or leadership transfers at a time, however few shards it has.
+const STEPS_PER_ROUTER_MIN: usize = 4;
+/// A router with many shards may take part in one move or transfer at a time for this many shards that it should lead.
+const SHARDS_PER_STEP: usize = 16;
+/// The most voter swaps that one plan adds to those in progress, because each takes a search of all shards.
+const SWAPS_PER_PLAN_MAX: usize = 4;
 
 /// A router, as input to the planner.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -82,7 +84,7 @@ pub fn plan(view: &ClusterView) -> Vec<Step> {
     planner.plan_repairs();
     planner.rebalance();
     // Leaderships are balanced only when no shard is moving.
-    if planner.steps.is_empty() && planner.moves_in_progress == 0 {
+    if planner.steps.is_empty() && planner.step_counts.is_empty() {
         planner.balance_leaders();
     }
     planner.steps
@@ -139,8 +141,10 @@ struct Planner<'a> {
     members: BTreeMap<NodeId, &'a Member>,
     /// How many shards each router will hold once all running and planned moves complete.
     replica_counts: BTreeMap<NodeId, usize>,
-    /// The number of moves in progress.
-    moves_in_progress: usize,
+    /// How many running and planned steps each router takes part in.
+    step_counts: BTreeMap<NodeId, usize>,
+    /// Whether the next move must wait for a busy router. Later moves wait too, so that the limit does not affect the placement.
+    is_blocked: bool,
     steps: Vec<Step>,
 }
 
@@ -153,8 +157,12 @@ impl<'a> Planner<'a> {
                 *load += 1;
             }
         }
-        let moves_in_progress = view.shards.iter().filter(|shard| !shard.target_voters.is_empty()).count();
-        Self { view, members, replica_counts, moves_in_progress, steps: Vec::new() }
+        let mut step_counts = BTreeMap::new();
+        let moving = view.shards.iter().filter(|shard| !shard.target_voters.is_empty());
+        for node in moving.flat_map(|shard| shard.routers_in_move(&shard.target_voters)) {
+            *step_counts.entry(node).or_default() += 1;
+        }
+        Self { view, members, replica_counts, step_counts, is_blocked: false, steps: Vec::new() }
     }
 
     fn shards(&self) -> impl Iterator<Item = (ShardId, &'a ShardReplicas)> + use<'a> {
@@ -173,8 +181,24 @@ impl<'a> Planner<'a> {
         2 * voters.iter().filter(|node| self.is_reachable(**node)).count() > voters.len()
     }
 
-    fn can_start_move(&self) -> bool {
-        self.moves_in_progress < CONCURRENT_MOVES_MAX
+    /// Counts a step for each of these routers, unless one of them is at its limit.
+    fn try_reserve(&mut self, routers: &[NodeId]) -> bool {
+        let share = self.view.shards.len() / self.members.len().max(1);
+        let limit = STEPS_PER_ROUTER_MIN.max(share / SHARDS_PER_STEP);
+        let are_free = routers.iter().all(|node| self.step_counts.get(node).is_none_or(|count| *count < limit));
+        if are_free {
+            routers.iter().for_each(|node| *self.step_counts.entry(*node).or_default() += 1);
+        }
+        are_free
+    }
+
+    /// Adds a move, unless it is a new one and must wait for a busy router.
+    fn try_add_move(&mut self, shard: ShardId, from: &ShardReplicas, target_voters: Vec<NodeId>) {
+        if !from.target_voters.is_empty() || self.try_reserve(&from.routers_in_move(&target_voters)) {
+            self.add_move(shard, from, target_voters);
+        } else {
+            self.is_blocked = true;
+        }
     }
 
     fn add_move(&mut self, shard: ShardId, from: &ShardReplicas, target_voters: Vec<NodeId>) {
@@ -184,7 +208,6 @@ impl<'a> Planner<'a> {
             }
         }
         target_voters.iter().for_each(|node| *self.replica_counts.entry(*node).or_default() += 1);
-        self.moves_in_progress += usize::from(from.target_voters.is_empty());
         self.steps.push(Step::Move { shard, target_voters });
     }
 
@@ -195,12 +218,12 @@ impl<'a> Planner<'a> {
             // A move in progress gets a new target only if one of its incoming voters is unreachable.
             let is_stuck =
                 replicas.target_voters.iter().any(|node| !replicas.voters.contains(node) && !self.is_reachable(*node));
-            if if is_moving { !is_stuck } else { !self.can_start_move() } {
+            if if is_moving { !is_stuck } else { self.is_blocked } {
                 continue;
             }
             let to = self.repaired_voters(shard, &replicas.voters);
             if !same_voters(&to, replicas.final_voters()) && self.has_quorum(&replicas.voters) && self.has_quorum(&to) {
-                self.add_move(shard, replicas, to);
+                self.try_add_move(shard, replicas, to);
             }
         }
     }
@@ -251,23 +274,29 @@ impl<'a> Planner<'a> {
 
     /// Swaps one voter for another where that puts a shard in more zones or balances the routers' loads.
     fn rebalance(&mut self) {
-        while self.can_start_move() && self.may_need_rebalancing() {
-            let planned: Vec<_> = self.steps.iter().map(Step::shard).collect();
+        for _ in 0..SWAPS_PER_PLAN_MAX {
+            let least_load = self.candidates(&[]).map(|node| self.replica_counts[&node]).min();
+            let Some(least_load) = least_load.filter(|_| !self.is_blocked) else { return };
+            let planned: BTreeSet<_> = self.steps.iter().map(Step::shard).collect();
             let idle = self.shards().filter(|(shard, replicas)| {
-                replicas.target_voters.is_empty() && !planned.contains(shard) && self.has_quorum(&replicas.voters)
+                self.may_improve(replicas, least_load)
+                    && replicas.target_voters.is_empty()
+                    && !planned.contains(shard)
+                    && self.has_quorum(&replicas.voters)
             });
             let best =
                 idle.flat_map(|(shard, replicas)| self.voter_swaps(shard, replicas)).max_by_key(|(gain, ..)| *gain);
             let Some((_, shard, to)) = best else { return };
-            self.add_move(shard, &self.view.shards[shard.0 as usize], to);
+            self.try_add_move(shard, &self.view.shards[shard.0 as usize], to);
         }
     }
 
-    /// Whether rebalancing might help. This cheap check skips the search in a balanced cluster.
-    fn may_need_rebalancing(&self) -> bool {
-        let replica_counts = || self.candidates(&[]).map(|node| self.replica_counts[&node]);
-        let has_zones = self.members.values().any(|member| !member.zone.is_empty());
-        has_zones || replica_counts().max() > replica_counts().min().map(|least| least + 1)
+    /// Whether a swap might help. This cheap check skips the search among all routers for a well-placed shard.
+    fn may_improve(&self, replicas: &ShardReplicas, least_load: usize) -> bool {
+        replicas.voters.iter().any(|node| {
+            self.replica_counts.get(node).is_some_and(|load| *load > least_load + 1)
+                || self.count_in_same_zone(*node, &replicas.voters) > 0
+        })
     }
 
     /// The voter swaps that improve the placement, each with its gain.
@@ -307,9 +336,11 @@ impl<'a> Planner<'a> {
         if leaders.len() < self.view.shards.len() {
             return;
         }
-        while self.steps.len() < CONCURRENT_HANDOVERS_MAX
-            && let Some(chain) = self.handover_chain(&leaders)
-        {
+        while let Some(chain) = self.handover_chain(&leaders) {
+            let routers: Vec<_> = chain.iter().flat_map(|(shard, to)| [leaders[shard.0 as usize], *to]).collect();
+            if !self.try_reserve(&routers) {
+                return;
+            }
             for (shard, to) in chain {
                 leaders[shard.0 as usize] = to;
                 self.steps.retain(|step| step.shard() != shard);
@@ -356,6 +387,15 @@ impl<'a> Planner<'a> {
 type SwapGain = (isize, isize, bool, u64);
 
 impl ShardReplicas {
+    /// The routers that do the work of a move: the leader, which sends the state, and the new voters. Any voter stands in for an unknown
+    /// leader.
+    fn routers_in_move(&self, target_voters: &[NodeId]) -> Vec<NodeId> {
+        let sender = self.leader.or(self.voters.first().copied());
+        let receivers =
+            target_voters.iter().copied().filter(|node| !self.voters.contains(node) && Some(*node) != sender);
+        receivers.chain(sender).collect()
+    }
+
     /// The shard's voters once any move in progress completes.
     fn final_voters(&self) -> &[NodeId] {
         if self.target_voters.is_empty() { &self.voters } else { &self.target_voters }

@@ -250,6 +250,34 @@ fn adding_or_removing_a_router_moves_only_its_share_of_replicas() {
 }
 
 #[test]
+fn moves_are_limited_per_router() {
+    // Each of ten routers has the only replica of ten shards.
+    let mut cluster = ModelCluster::bootstrapped(100, 1);
+    cluster.join_up_to(10);
+    for (replicas, node) in cluster.view.shards.iter_mut().zip((1..=10).map(NodeId).cycle()) {
+        (replicas.voters, replicas.leader) = (vec![node], Some(node));
+    }
+    assert!(cluster.plan_and_start_steps() >= 10);
+    assert_eq!(cluster.plan_and_start_steps(), 0);
+    assert_eq!(Planner::new(&cluster.view).step_counts.into_values().max(), Some(STEPS_PER_ROUTER_MIN));
+}
+
+#[test]
+fn placing_more_shards_takes_about_as_many_rounds() {
+    let [few, many] = [192, 1024].map(|shards| {
+        let (mut cluster, mut rounds) = (ModelCluster::bootstrapped(shards, 1), 0);
+        cluster.join_up_to(3);
+        while cluster.plan_and_start_steps() > 0 {
+            (0..shards).for_each(|shard| cluster.finish_move(shard));
+            rounds += 1;
+        }
+        cluster.assert_balanced();
+        rounds
+    });
+    assert!(many <= 2 * few, "{few} and {many} rounds");
+}
+
+#[test]
 fn unreachable_router_keeps_its_replicas() {
     let mut cluster = ModelCluster::bootstrapped(16, 8);
     cluster.join_up_to(5);
