@@ -3,8 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use vesta_wire::ShardId;
+
 use crate::clock;
 use crate::router::Router;
+use crate::time_slice::TimeSlice;
 
 const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
 /// Every tenth sweep looks at all sessions, which is expensive and rarely finds anything.
@@ -17,7 +20,9 @@ pub async fn run(router: Arc<Router>) {
         let now = clock::monotonic_now();
         let is_full_scan = round.is_multiple_of(SWEEPS_PER_FULL_SCAN);
         let (mut sessions, mut detached, mut hibernating) = (0, 0, 0);
-        for leader in router.active_shard_leaders() {
+        let mut slice = TimeSlice::default();
+        for shard in 0..router.shard_count() {
+            let Some(leader) = router.active_shard_leader(ShardId(shard)) else { continue };
             sessions += leader.state.read(|state| state.len());
             if is_full_scan {
                 detached += leader
@@ -27,6 +32,7 @@ pub async fn run(router: Arc<Router>) {
             }
             leader.failover.sweep(now, is_full_scan);
             leader.clean_up_ended_sessions();
+            slice.yield_if_expired().await;
         }
         router.managers.forget_lost_managers(now, router.config.manager_grace);
         router.metrics.sessions.set(sessions as i64);

@@ -7,7 +7,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use tokio::sync::oneshot;
+use futures_util::future::join_all;
+use tokio::sync::{Semaphore, oneshot};
 use tracing::{Instrument, Span, info_span};
 use vesta_engine::store::Fence;
 use vesta_wire::administration::{AdministrationError, CommandOutcome};
@@ -35,6 +36,12 @@ pub(super) const NODE_REMOVED_KEY: &str = "let-go";
 const DELIVERY_ACK_TIMEOUT: Duration = Duration::from_millis(250);
 /// Delay before proposing a group's initial state again.
 const RETRY_DELAY: Duration = Duration::from_millis(500);
+/// How many replicas are opened together, so that new groups share their fsyncs.
+const REPLICAS_PER_BATCH: usize = 32;
+/// How many leaderships a stopping router transfers at a time. A shard serves nobody during its transfer, whose steps have short timeouts.
+const CONCURRENT_TRANSFERS_MAX: usize = 64;
+/// After this time the remaining transfers all start, so that unresponsive successors do not delay the stop for minutes.
+const TRANSFER_QUEUE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Keeps the local replicas in line with the placement until shutdown.
 pub async fn run(router: Arc<Router>, host: RaftHost) {
@@ -66,19 +73,24 @@ pub async fn run(router: Arc<Router>, host: RaftHost) {
         }
         layout::adopt(&router, &host, &state).await;
         let mut inherited = layout::inherited_states(&state);
-        for (shard, placement) in wanted {
+        let mut opening = Vec::new();
+        for (&shard, placement) in &wanted {
             let Entry::Vacant(vacant) = open.entry(shard) else { continue };
             let mut surviving = surviving
                 .remove(&shard)
-                .or_else(|| load_surviving_state(&host, own_node, &placement))
+                .or_else(|| load_surviving_state(&host, own_node, placement))
                 .or_else(|| inherited.remove(&shard));
-            if state.starts_without_entities(&placement) {
+            if state.starts_without_entities(placement) {
                 surviving = surviving.map(ShardState::without_entities);
             }
-            if !open_shard(&router, &host, &state, shard, &placement, surviving).await {
+            opening.push(open_shard(&router, &host, &state, shard, placement, surviving));
+            vacant.insert(placement.clone());
+            if opening.len() == REPLICAS_PER_BATCH && join_all(std::mem::take(&mut opening)).await.contains(&false) {
                 return;
             }
-            vacant.insert(placement);
+        }
+        if join_all(opening).await.contains(&false) {
+            return;
         }
         let present: Vec<_> = state.routers().cloned().collect();
         router.announcements.forget_committed(&present);
@@ -306,15 +318,23 @@ async fn can_take_over(router: &Router, successor: &RouterInfo) -> bool {
 #[tracing::instrument(name = "hand over the shards", skip_all, fields(vesta.shards = router.active_shard_leaders().len()))]
 pub async fn transfer_all_leaderships(router: &Router) {
     router.set_stopping();
-    let shards = router.active_shard_leaders();
-    let shards = futures_util::future::join_all(
-        shards.iter().map(|shard_leader| transfer_shard_leadership(router.node_id(), shard_leader)),
-    );
+    let (shards, permits) = (router.active_shard_leaders(), Semaphore::new(CONCURRENT_TRANSFERS_MAX));
+    let shards = join_all(shards.iter().map(|leader| transfer_in_turn(router, leader, &permits)));
     tokio::join!(shards, async {
         if let Some(meta) = router.meta_group() {
             transfer_meta_leadership(meta).await;
         }
     });
+}
+
+/// Waits for a permit, and transfers the shard's leadership. `leader` serves the shard meanwhile, and its term may end.
+async fn transfer_in_turn(router: &Router, leader: &ShardLeader, permits: &Semaphore) {
+    let _permit = tokio::time::timeout(TRANSFER_QUEUE_TIMEOUT, permits.acquire()).await;
+    match router.active_shard_leader(leader.shard) {
+        Some(current) => transfer_shard_leadership(router.node_id(), &current).await,
+        None if leader.may_be_deposed() => {}
+        None => leader.wait_until_forwarded().await,
+    }
 }
 
 /// Transfers one shard's leadership, and waits until its queued work has been forwarded to the next leader.
@@ -346,7 +366,7 @@ async fn suspend_and_await_acks(shard_leader: &Arc<ShardLeader>) {
     shard_leader.set_transferring();
     set_leader_active(&shard_leader.router, shard_leader, false);
     let links = shard_leader.router.managers.links();
-    let receipts = futures_util::future::join_all(links.iter().map(|link| link.wait_for_receipts()));
+    let receipts = join_all(links.iter().map(|link| link.wait_for_receipts()));
     if tokio::time::timeout(DELIVERY_ACK_TIMEOUT, receipts).await.is_err() {
         tracing::warn!(shard = %shard_leader.shard, "a connection manager has not confirmed all deliveries; transferring the shard's leadership anyway");
     }

@@ -72,7 +72,7 @@ pub(crate) async fn run<M: Machine>(
             (server.state, server.membership_config.nodes().count() == 1)
         };
         let wait = match state {
-            ServerState::Leader if !is_alone => time_until_next_heartbeat(settings.heartbeat_interval),
+            ServerState::Leader if !is_alone => time_until_next_heartbeat(group, settings.heartbeat_interval),
             ServerState::Follower | ServerState::Candidate => {
                 election_timer.remaining(&last_contact, settings.lease_duration())
             }
@@ -173,11 +173,33 @@ fn election_rank(group: GroupId, node: u64, survivors: &[u64]) -> u32 {
     (index + group.0 % count) % count
 }
 
-/// Time until the next heartbeat. All leaders in this process send theirs at the same moment, so that heartbeats to one router are batched
-/// (`vesta_wire::grpc`).
-fn time_until_next_heartbeat(interval: Duration) -> Duration {
+/// How many consecutive groups send their heartbeats at the same moment, so that those to one router are batched (`vesta_wire::grpc`). A
+/// larger burst would delay stanzas.
+const GROUPS_PER_HEARTBEAT_BURST: u32 = 64;
+
+/// A group's offset within the heartbeat interval. Reversing the bits gives 0, ½, ¼, ¾ and so on, which spreads any number of bursts.
+fn heartbeat_phase(group: GroupId, interval: Duration) -> Duration {
+    let burst = (group.0.saturating_sub(1) / GROUPS_PER_HEARTBEAT_BURST) as u8;
+    interval * u32::from(burst.reverse_bits()) / 256
+}
+
+fn time_until_next_heartbeat(group: GroupId, interval: Duration) -> Duration {
     static FIRST_HEARTBEAT_AT: LazyLock<Instant> = LazyLock::new(clock::monotonic_now);
-    let since = clock::monotonic_now().saturating_duration_since(*FIRST_HEARTBEAT_AT).as_nanos();
+    let since = clock::monotonic_now().saturating_duration_since(*FIRST_HEARTBEAT_AT);
+    let since = (since + heartbeat_phase(group, interval)).as_nanos();
     let interval = interval.as_nanos().max(1);
     Duration::from_nanos(u64::try_from(interval - since % interval).unwrap_or(u64::MAX))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn heartbeats_of_many_groups_are_spread_evenly() {
+        let phase = |group| heartbeat_phase(GroupId(group), Duration::from_secs(16));
+        assert!((0..=64).all(|group| phase(group).is_zero()));
+        let phases = std::collections::BTreeSet::from_iter((0..=1024).map(phase));
+        assert!(phases.into_iter().eq((0..16).map(Duration::from_secs)));
+    }
 }
