@@ -7,7 +7,7 @@
 //! | `start`, [`administration`], [`views`], [`sampler`] | the router's tasks; requests of operators and other routers; gauges |
 //! | [`cluster`] | joining the cluster, placing shards, leaderships |
 //! | `links`, `login` | the links to connection managers and other routers; SASL |
-//! | `sweep`, `retention`, `empty_entities`, `removals` | periodic work |
+//! | `sweep`, `retention`, `empty_entities`, `removals`, `stored_queues` | periodic work |
 //! | [`router`] | the node, with its replicas and leaderships |
 //! | `shard` | a shard's sessions and entities, and the work of its leader |
 //! | `federation` | the queues for other servers and components |
@@ -35,6 +35,7 @@ mod routing;
 pub mod sampler;
 mod shard;
 mod start;
+mod stored_queues;
 mod sweep;
 #[cfg(test)]
 mod tests;

@@ -17,6 +17,7 @@ impl Router {
         router.spawn(crate::retention::run(router.clone()));
         router.spawn(crate::empty_entities::run(router.clone()));
         router.spawn(crate::removals::run(router.clone()));
+        router.spawn(crate::stored_queues::run(router.clone()));
         router
     }
 }

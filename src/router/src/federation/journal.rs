@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tokio::sync::mpsc;
-use vesta_engine::StoreError;
 use vesta_engine::message_store::{DedupHash, MessageEntry, StoredId, StoredMessage, StoredQuery, View};
 use vesta_engine::store::{Change, Credentials};
+use vesta_engine::{Store, StoreError};
 use vesta_wire::peers::QueuedStanza;
 use vesta_xmpp::hash::digest128;
 use vesta_xmpp::{BareJid, Envelope};
@@ -51,16 +51,10 @@ pub(super) struct Journal {
 }
 
 /// The addresses of all stored queues.
-pub(super) async fn stored_queues(leader: &dyn PeerQueueLeader) -> Result<Vec<BareJid>, StoreError> {
-    leader.await_earlier_writes(&placeholder_account("")).await?;
+pub async fn stored_queues(store: &dyn Store) -> Result<Vec<BareJid>, StoreError> {
     let (mut queues, mut after) = (Vec::new(), None);
     loop {
-        let page = leader
-            .peer_queues()
-            .router
-            .store
-            .data_by_account(PLACEHOLDER_DOMAIN, QUEUE_JID_KEY, after.as_ref(), 1_000)
-            .await?;
+        let page = store.data_by_account(PLACEHOLDER_DOMAIN, QUEUE_JID_KEY, after.as_ref(), 1_000).await?;
         let Some((last, _)) = page.last() else { return Ok(queues) };
         after = Some(last.clone());
         queues.extend(page.iter().filter_map(|(_, address)| BareJid::parse(&String::from_utf8_lossy(address)).ok()));
@@ -72,7 +66,7 @@ fn parse_stored_message(entry: &StoredMessage) -> Option<(u128, Envelope)> {
     Some((u128::from_str_radix(str::from_utf8(id).ok()?, 16).ok()?, Envelope::read_standalone(stanza).ok()?))
 }
 
-fn placeholder_account(queue_jid: &str) -> BareJid {
+pub(super) fn placeholder_account(queue_jid: &str) -> BareJid {
     BareJid::parse(&format!("{:032x}@{PLACEHOLDER_DOMAIN}", digest128(&[queue_jid.as_bytes()])))
         .expect("digits are a valid localpart")
 }

@@ -17,6 +17,7 @@ mod window;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use futures_util::FutureExt;
@@ -30,12 +31,12 @@ use vesta_engine::message_store::DedupHash;
 use vesta_engine::{Fence, StoreError, Timestamp};
 use vesta_wire::attach::{RequestId, ToManager};
 use vesta_wire::forward::IngressId;
-use vesta_wire::ids::shard_of;
 use vesta_wire::peers::{ConnectionLog, PeerCall, PeerReply};
 use vesta_wire::{ShardId, levels};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Envelope};
 
+pub use self::journal::stored_queues;
 use self::task::Event;
 use crate::routing::managers::ManagerHandle;
 use crate::routing::{RoutedStanza, RouterCore, account_overloaded_error};
@@ -116,6 +117,8 @@ pub struct PeerQueues {
     leadership_ended: CancellationToken,
     /// The shard's deduplication window.
     dedup_table: Arc<DedupTable>,
+    /// Set from when earlier leaders are fenced until the queues that they have stored are running.
+    pub awaits_stored_queues: AtomicBool,
     queues: Mutex<BTreeMap<BareJid, QueueHandle>>,
     queue_permits_by_sender: Pool<String>,
     queue_permits_by_domain: Pool<String>,
@@ -133,6 +136,7 @@ impl PeerQueues {
             fence,
             leadership_ended,
             dedup_table,
+            awaits_stored_queues: AtomicBool::new(false),
             queues: Mutex::default(),
             queue_permits_by_sender: Pool::new(QUEUE_BUDGET),
             queue_permits_by_domain: Pool::new(QUEUE_BUDGET),
@@ -246,7 +250,7 @@ impl dyn PeerQueueLeader {
         None
     }
 
-    /// Starts the tasks of the queues that earlier leaders have left in the database.
+    /// Fences earlier leaders, and then has the router look for the queues that they have left in the database.
     pub fn recover_stored_queues(self: &Arc<Self>) {
         if !self.peer_queues().router.engine().routes().has_peers() {
             return;
@@ -257,21 +261,19 @@ impl dyn PeerQueueLeader {
                 .leadership_ended
                 .clone()
                 .run_until_cancelled_owned(async move {
-                    let queues = loop {
-                        match journal::stored_queues(&*leader).await {
-                            Ok(queues) => break queues,
-                            // The store logs its own outages.
-                            Err(_) => tokio::time::sleep(Duration::from_secs(2)).await,
-                        }
-                    };
-                    let own = queues.iter().filter(|queue_jid| {
-                        shard_of(queue_jid.as_str(), leader.peer_queues().router.shard_count())
-                            == ShardId(leader.peer_queues().fence.shard)
-                    });
-                    own.for_each(|queue_jid| leader.dispatch(queue_jid, Event::Wake));
+                    // The store logs its own outages.
+                    while leader.await_earlier_writes(&journal::placeholder_account("")).await.is_err() {
+                        tokio::time::sleep(Duration::from_secs(2)).await;
+                    }
+                    leader.peer_queues().awaits_stored_queues.store(true, Ordering::SeqCst);
                 })
                 .map(drop),
         );
+    }
+
+    /// Starts the task of a stored queue.
+    pub fn wake(self: &Arc<Self>, queue_jid: &BareJid) {
+        self.dispatch(queue_jid, Event::Wake);
     }
 
     pub fn dial(self: &Arc<Self>, queue_jid: &BareJid) {

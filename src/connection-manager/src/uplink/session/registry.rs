@@ -14,7 +14,8 @@ use super::Session;
 /// The number of lock stripes. It equals the default number of shards, so that links of different shards do not contend for a lock.
 const STRIPE_COUNT: usize = 64;
 
-type Stripe = Mutex<HashMap<SessionId, Arc<Session>>>;
+/// Sessions by shard, so that a leader change reads only those of its shard.
+type Stripe = Mutex<HashMap<ShardId, HashMap<SessionId, Arc<Session>>>>;
 
 /// The session table. Its size is bounded by the admitted connections, plus ended sessions whose end no router has accepted yet.
 #[derive(Debug)]
@@ -35,32 +36,34 @@ impl Registry {
 
     /// Inserts a session. Returns the entry that it replaces, which is the same session on an earlier stream.
     pub(crate) fn insert(&self, session: &Arc<Session>) -> Option<Arc<Session>> {
-        self.stripe(session.id.shard).lock().insert(session.id, session.clone())
+        self.stripe(session.id.shard).lock().entry(session.id.shard).or_default().insert(session.id, session.clone())
     }
 
     /// Removes a session, unless another has replaced it.
     pub(crate) fn remove(&self, session: &Arc<Session>) {
         let mut stripe = self.stripe(session.id.shard).lock();
-        if stripe.get(&session.id).is_some_and(|stored| Arc::ptr_eq(stored, session)) {
-            stripe.remove(&session.id);
+        if let Some(sessions) = stripe.get_mut(&session.id.shard)
+            && sessions.get(&session.id).is_some_and(|stored| Arc::ptr_eq(stored, session))
+        {
+            sessions.remove(&session.id);
         }
     }
 
     /// Looks up a session by id.
     pub(crate) fn find(&self, id: SessionId) -> Option<Arc<Session>> {
-        self.stripe(id.shard).lock().get(&id).cloned()
+        self.stripe(id.shard).lock().get(&id.shard)?.get(&id).cloned()
     }
 
     /// The sessions of a shard.
     pub(crate) fn sessions_of_shard(&self, shard: ShardId) -> Vec<Arc<Session>> {
         let stripe = self.stripe(shard).lock();
-        stripe.values().filter(|session| session.id.shard == shard).cloned().collect()
+        stripe.get(&shard).into_iter().flat_map(HashMap::values).cloned().collect()
     }
 
     /// Visits all sessions, one stripe at a time.
     pub(crate) fn for_each(&self, mut visit: impl FnMut(&Arc<Session>)) {
         for stripe in &self.stripes {
-            let sessions: Vec<_> = stripe.lock().values().cloned().collect();
+            let sessions: Vec<_> = stripe.lock().values().flat_map(HashMap::values).cloned().collect();
             sessions.iter().for_each(&mut visit);
         }
     }
