@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use vesta_common::jobs::{Schedule, Trigger};
 use vesta_engine::service::REMOVE_WHEN_EMPTY_KEY;
 use vesta_engine::{DomainKind, StoreError};
 use vesta_wire::ids::shard_of;
@@ -22,12 +23,16 @@ const BATCH_PAUSE: Duration = Duration::from_millis(200);
 
 /// Checks for empty temporary service entities, such as rooms, each time this router becomes a shard's leader, until shutdown.
 pub async fn run(router: Arc<Router>) {
+    let schedule = Schedule::new("empty-entities");
     router.wait_until_bootstrapped().await;
-    let mut tick = tokio::time::interval(CHECK_INTERVAL);
+    let mut pause = Duration::ZERO;
     // The leaderships that have already been checked.
     let mut checked: BTreeMap<ShardId, Term> = BTreeMap::new();
     loop {
-        tick.tick().await;
+        if schedule.wait(pause).await == Trigger::Request {
+            checked.clear();
+        }
+        pause = CHECK_INTERVAL;
         let led_terms = router.active_shard_leaders().into_iter().map(|leader| (leader.shard, leader.state.term()));
         let new: BTreeMap<_, _> = led_terms.filter(|(shard, term)| checked.get(shard) != Some(term)).collect();
         if new.is_empty() {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::oneshot;
+use vesta_common::jobs::Schedule;
 use vesta_engine::StoreError;
 use vesta_engine::engine::AdminCommand;
 use vesta_wire::ids::shard_of;
@@ -19,9 +20,10 @@ const PAGE_SIZE: u32 = 100;
 
 /// Runs until the router stops.
 pub async fn run(router: Arc<Router>) {
+    let schedule = Schedule::new("account-removals");
     router.wait_until_bootstrapped().await;
     loop {
-        tokio::time::sleep(REMOVAL_CHECK_INTERVAL).await;
+        schedule.wait(REMOVAL_CHECK_INTERVAL).await;
         // An unavailable database is reported elsewhere.
         if !router.store.is_away()
             && let Err(error) = finish_pending_removals(&router).await
