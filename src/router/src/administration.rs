@@ -40,18 +40,17 @@ impl Router {
     fn local_sessions(&self, host: Option<&str>, limit: u32) -> Vec<SessionRecord> {
         let limit = limit.min(ROWS_PER_QUERY_MAX) as usize;
         let mut rows = Vec::new();
-        for leading in self.active_shard_leaders() {
-            leading.state.read(|state| {
-                let wanted = state.all_records().filter(|it| host.is_none_or(|host| it.session.jid.domain() == host));
-                rows.extend(wanted.take(limit - rows.len()).map(|record| SessionRecord {
-                    jid: record.session.jid.clone(),
-                    manager: record.manager.name.to_string(),
-                    shard: leading.shard,
-                    bound_at_ms: record.session.bound_at.0,
-                    priority: record.session.priority(),
-                }));
-            });
-        }
+        self.visit_sessions_from(host, "", false, |view| {
+            let has_room = rows.len() < limit;
+            rows.extend(has_room.then(|| SessionRecord {
+                jid: view.session.jid.clone(),
+                manager: view.manager.into(),
+                shard: view.shard,
+                bound_at_ms: view.session.bound_at.0,
+                priority: view.session.priority(),
+            }));
+            has_room
+        });
         rows
     }
 

@@ -16,7 +16,7 @@ use crate::shard::state::ReplicatedSession;
 /// A session of a shard that this router leads.
 pub struct SessionView<'a> {
     /// The engine's record of the session.
-    pub session: &'a Session,
+    pub session: &'a Arc<Session>,
     /// The name of the session's connection manager.
     pub manager: &'a str,
     /// The shard of the session's account.
@@ -25,6 +25,18 @@ pub struct SessionView<'a> {
     pub is_resumable: bool,
     /// Whether the session has lost its connection and awaits resumption.
     pub is_detached: bool,
+}
+
+impl<'a> SessionView<'a> {
+    fn new(shard: ShardId, record: &'a ReplicatedSession) -> Self {
+        Self {
+            session: &record.session,
+            manager: &record.manager.name,
+            shard,
+            is_resumable: record.resumption.is_some(),
+            is_detached: record.resumption_if_detached().is_some(),
+        }
+    }
 }
 
 impl Router {
@@ -37,20 +49,46 @@ impl Router {
             None => self.active_shard_leaders(),
         };
         for leader in leaders {
-            let view = |record: &ReplicatedSession| {
-                visit(SessionView {
-                    session: &record.session,
-                    manager: &record.manager.name,
-                    shard: leader.shard,
-                    is_resumable: record.resumption.is_some(),
-                    is_detached: record.resumption_if_detached().is_some(),
-                });
-            };
+            let view = |record: &ReplicatedSession| visit(SessionView::new(leader.shard, record));
             leader.state.read(|state| match account {
                 Some(account) => state.records_of_account(account).for_each(view),
                 None => state.all_records().for_each(view),
             });
         }
+    }
+
+    /// Like [`Self::visit_sessions`], but in runs that are sorted by JID: one for each shard and domain. A run begins at `start`
+    /// inclusive, and ends when `visit` returns `false`.
+    pub fn visit_sessions_from(
+        &self,
+        domain: Option<&str>,
+        start: &str,
+        is_descending: bool,
+        mut visit: impl FnMut(SessionView<'_>) -> bool,
+    ) {
+        for leader in self.active_shard_leaders() {
+            leader.state.read(|state| {
+                for sessions in state.jid_index().domains(domain) {
+                    let mut run =
+                        sessions.numbers_from(start, is_descending).filter_map(|it| state.record_by_number(it));
+                    run.all(|record| visit(SessionView::new(leader.shard, record)));
+                }
+            });
+        }
+    }
+
+    /// How many sessions the shards that this router leads have, and how many accounts these belong to.
+    pub fn session_and_account_counts(&self, domain: Option<&str>) -> (u64, u64) {
+        let (mut sessions, mut accounts) = (0, 0);
+        for leader in self.active_shard_leaders() {
+            leader.state.read(|state| {
+                for of_domain in state.jid_index().domains(domain) {
+                    sessions += of_domain.session_count() as u64;
+                    accounts += of_domain.account_count as u64;
+                }
+            });
+        }
+        (sessions, accounts)
     }
 
     /// Whether this router leads an address's shard.

@@ -54,8 +54,8 @@ pub(super) async fn close(call: &Call) -> Outcome<()> {
 }
 
 pub(super) async fn count(call: &Call) -> Outcome<Value> {
-    let (cluster, mut local) = (call.run("session.count", json!({ "domain": call.domain })).await?, 0);
-    call.admin.router.visit_sessions(None, |view| local += u64::from(view.session.jid.domain() == call.domain));
+    let cluster = call.run("session.count", json!({ "domain": call.domain })).await?;
+    let (local, _) = call.admin.router.session_and_account_counts(Some(&call.domain));
     Ok(json!({ "localSessions": local, "clusterSessions": cluster["sessions"] }))
 }
 

@@ -15,6 +15,8 @@ use crate::state::Admin;
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(3);
 /// The size at which a router splits its answer.
 const BATCH_BYTES: usize = 512 * 1024;
+/// The most accounts in one answer.
+const BATCH_ACCOUNTS_MAX: usize = 20_000;
 
 /// Those of `accounts` that are online. `None` if a router is too old or too slow to tell.
 pub(crate) async fn among(admin: &Admin, accounts: Vec<String>) -> Result<Option<BTreeSet<String>>> {
@@ -46,6 +48,11 @@ pub(crate) struct Batch {
 
 /// All online accounts of a domain.
 pub(crate) async fn in_domain(admin: &Admin, domain: &str) -> Result<Vec<String>> {
+    page(admin, domain, "", usize::MAX).await
+}
+
+/// The first `limit` online accounts of a domain in JID order, from `start` inclusive.
+pub(crate) async fn page(admin: &Admin, domain: &str, start: &str, limit: usize) -> Result<Vec<String>> {
     if admin.router.feature_level() < levels::SESSION_QUERIES {
         return Err(failure!(
             Unavailable,
@@ -53,25 +60,31 @@ pub(crate) async fn in_domain(admin: &Admin, domain: &str) -> Result<Vec<String>
             "the online state is unknown until all routers are upgraded"
         ));
     }
-    let (mut online, mut next) = (BTreeSet::new(), Some(String::new()));
-    while let Some(from) = next {
-        let batches = admin.query_all_routers::<Batch>(Request::OnlineInDomain { domain: domain.into(), from }).await?;
+    let (mut online, mut next) = (Vec::new(), Some(start.to_owned()));
+    while let Some(from) = next.filter(|_| online.len() < limit) {
+        let request = Request::OnlineInDomain { domain: domain.into(), from, limit: Some(limit) };
+        let batches = admin.query_all_routers::<Batch>(request).await?;
         next = batches.iter().filter_map(|batch| batch.next.clone()).min();
-        online.extend(batches.into_iter().flat_map(|batch| batch.accounts));
+        let accounts = batches.into_iter().flat_map(|batch| batch.accounts);
+        online.extend(BTreeSet::from_iter(accounts.filter(|it| next.as_ref().is_none_or(|next| it < next))));
     }
-    Ok(online.into_iter().collect())
+    online.truncate(limit);
+    Ok(online)
 }
 
-pub(crate) fn local_batch(admin: &Admin, domain: &str, from: &str) -> Batch {
-    let mut sessions = Vec::new();
-    admin.router.visit_sessions(None, |view| {
-        sessions.extend((view.session.jid.domain() == domain).then(|| view.session.jid.clone()));
+pub(crate) fn local_batch(admin: &Admin, domain: &str, from: &str, limit: Option<usize>) -> Batch {
+    let limit = limit.unwrap_or(usize::MAX).min(BATCH_ACCOUNTS_MAX);
+    // One more than the limit, to begin the next batch. Within a domain, sessions sort like their accounts.
+    let mut accounts = BTreeSet::<String>::new();
+    admin.router.visit_sessions_from(Some(domain), from, false, |view| {
+        let account = view.session.jid.bare_str();
+        accounts.extend((account >= from).then(|| account.to_owned()));
+        accounts.len() <= limit + 1 || accounts.pop_last().is_some_and(|displaced| displaced != account)
     });
-    let accounts = sessions.iter().map(|jid| jid.to_bare().to_string()).filter(|it| it.as_str() >= from);
     let (mut batch, mut bytes) = (Batch::default(), 0);
-    for account in BTreeSet::from_iter(accounts) {
+    for account in accounts {
         bytes += account.len();
-        if bytes > BATCH_BYTES {
+        if bytes > BATCH_BYTES || batch.accounts.len() == limit {
             return Batch { next: Some(account), ..batch };
         }
         batch.accounts.push(account);

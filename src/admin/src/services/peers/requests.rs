@@ -37,6 +37,8 @@ pub(crate) enum Request {
     OnlineInDomain {
         domain: String,
         from: String,
+        /// Earlier releases neither send nor apply it.
+        limit: Option<usize>,
     },
     Warnings,
     Process,
@@ -72,7 +74,9 @@ impl Admin {
                 json!(self.router.inspection.stanza_tracer.start_trace(&account, duration))
             }
             Request::OnlineAmong(accounts) => json!(online_users::local_among(self, &accounts)),
-            Request::OnlineInDomain { domain, from } => json!(online_users::local_batch(self, &domain, &from)),
+            Request::OnlineInDomain { domain, from, limit } => {
+                json!(online_users::local_batch(self, &domain, &from, limit))
+            }
             Request::EraseQueued(account) => json!(super::queues::erase_locally(self, &account).await?),
             Request::Stanzas(account) => json!(local::local_traced_stanzas(self, &account)),
             Request::Warnings => {

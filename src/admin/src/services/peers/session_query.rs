@@ -1,7 +1,11 @@
 //! Filters, counts and sorts the sessions of the shards that this router leads.
+//!
+//! Shards index their sessions by domain and JID. Any other order or condition reads all sessions that the domain, the account and the
+//! prefix select: an index for it would make every replica parse each presence change.
 
 use std::collections::{BTreeMap, HashSet};
 use std::net::IpAddr;
+use std::sync::Arc;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -48,7 +52,19 @@ impl Filter {
     }
 
     fn search_anywhere(&self) -> Option<&str> {
-        self.search.as_deref().filter(|_| self.anywhere)
+        self.search.as_deref().filter(|search| self.anywhere && !search.trim().is_empty())
+    }
+
+    /// The text that a session's JID must start with.
+    fn prefix(&self) -> String {
+        let prefix = self.search.as_deref().filter(|_| !self.anywhere).unwrap_or_default().trim();
+        prefix
+            .split_once('/')
+            .map_or_else(|| prefix.to_lowercase(), |(bare, resource)| format!("{}/{resource}", bare.to_lowercase()))
+    }
+
+    fn selects_whole_domains(&self) -> bool {
+        self.is_basic() && self.account.is_none() && self.away.is_none() && self.prefix().is_empty()
     }
 
     fn matches_connection(&self, view: &SessionView<'_>) -> bool {
@@ -71,21 +87,37 @@ impl Filter {
                 || matches(search, &client_name(session)))
     }
 
-    /// Slow conditions and a slow `visit` run on copies, so that they hold neither a shard's lock nor the thread for long.
-    async fn for_each_match(&self, admin: &Admin, is_visit_slow: bool, mut visit: impl FnMut(&SessionView<'_>)) {
-        let prefix = self.search.as_deref().filter(|_| !self.anywhere).unwrap_or_default().trim();
-        let prefix = prefix
-            .split_once('/')
-            .map_or_else(|| prefix.to_lowercase(), |(bare, resource)| format!("{}/{resource}", bare.to_lowercase()));
-        let is_slow = is_visit_slow
+    /// Visits at least the matches from the cursor `from` on. `visit` returns whether it needs sessions that are later in `order`.
+    ///
+    /// Slow conditions and orders run on copies, so that they hold neither a shard's lock nor the thread for long.
+    async fn for_each_match(
+        &self,
+        admin: &Admin,
+        order: SortOrder,
+        from: &str,
+        mut visit: impl FnMut(&SessionView<'_>) -> bool,
+    ) {
+        let prefix = self.prefix();
+        let is_slow = !order.is_by_jid()
             || self.search_anywhere().is_some()
             || !matches!(self, Self { away: None, presence: None, client: None, .. });
         let mut copies = Vec::new();
-        admin.router.visit_sessions(self.account.as_deref(), |view| {
-            if view.session.jid.as_str().starts_with(&prefix) && self.matches_connection(&view) {
-                if is_slow { copies.push(SessionCopy::new(&view)) } else { visit(&view) }
+        let mut select = |view: SessionView<'_>| {
+            let has_prefix = view.session.jid.as_str().starts_with(&prefix);
+            if has_prefix && self.matches_connection(&view) {
+                if !is_slow {
+                    return visit(&view);
+                }
+                copies.push(SessionCopy::new(&view));
             }
-        });
+            has_prefix
+        };
+        if self.account.is_some() {
+            admin.router.visit_sessions(self.account.as_deref(), |view| _ = select(view));
+        } else {
+            let (domain, start) = (self.domain.as_ref().map(|it| it.as_str()), order.first_jid(&prefix, from));
+            admin.router.visit_sessions_from(domain, &start, order.descending, select);
+        }
         let mut names = BTreeMap::new();
         if self.search_anywhere().is_some() {
             let accounts = copies.iter().map(|it| it.session.jid.bare_str()).collect();
@@ -102,7 +134,7 @@ impl Filter {
 
 /// An owned [`SessionView`].
 struct SessionCopy {
-    session: Session,
+    session: Arc<Session>,
     manager: String,
     shard: ShardId,
     is_resumable: bool,
@@ -143,6 +175,21 @@ pub(crate) struct SortOrder {
 }
 
 impl SortOrder {
+    fn is_by_jid(self) -> bool {
+        matches!(self.sort, None | Some(SortField::Session))
+    }
+
+    /// Where to begin reading the JIDs with `prefix`, for the page at the cursor `from`.
+    fn first_jid(self, prefix: &str, from: &str) -> String {
+        let from = if self.is_by_jid() { from } else { "" };
+        let end = format!("{prefix}{}", char::MAX);
+        match self.descending {
+            false => from.max(prefix).into(),
+            true if from.is_empty() => end,
+            true => end.min(from.into()),
+        }
+    }
+
     /// A unique text that sorts like the field. `None` if that is the JID.
     fn key(self, view: &SessionView<'_>) -> Option<String> {
         let session = view.session;
@@ -193,16 +240,17 @@ pub(crate) async fn local_session_page(
         let key = order.key(view);
         let key = key.as_deref().unwrap_or(view.session.jid.as_str());
         if !from.is_empty() && precedes(key, from) {
-            return;
+            return true;
         }
         if page.len() >= limit {
             let last = if order.descending { page.first_entry() } else { page.last_entry() };
-            let Some(displaced) = last.filter(|last| precedes(key, last.key())) else { return };
+            let Some(displaced) = last.filter(|last| precedes(key, last.key())) else { return false };
             displaced.remove();
         }
         page.insert(key.into(), SessionCopy::new(view));
+        true
     };
-    filter.for_each_match(admin, order.sort.is_some(), visit).await;
+    filter.for_each_match(admin, order, from, visit).await;
     page.into_iter().map(|(key, copy)| SortedRow { key: Some(key), row: Row::new(&copy.view()) }).collect()
 }
 
@@ -214,11 +262,30 @@ pub(crate) struct Count {
 }
 
 pub(crate) async fn local_session_count(admin: &Admin, filter: &Filter) -> Count {
+    if filter.selects_whole_domains() {
+        let (sessions, users) = admin.router.session_and_account_counts(filter.domain.as_ref().map(|it| it.as_str()));
+        return Count { sessions, users };
+    }
     let (mut sessions, mut users) = (0, HashSet::new());
     let visit = |view: &SessionView<'_>| {
         sessions += 1;
         users.insert(view.session.jid.to_bare());
+        true
     };
-    filter.for_each_match(admin, false, visit).await;
+    filter.for_each_match(admin, SortOrder::default(), "", visit).await;
     Count { sessions, users: users.len() as u64 }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn page_begins_at_the_later_of_prefix_and_cursor() {
+        let starts =
+            |sort, descending| ["", "a", "bob", "c"].map(|from| SortOrder { sort, descending }.first_jid("b", from));
+        assert_eq!(starts(None, false), ["b", "b", "bob", "c"]);
+        assert_eq!(starts(None, true), ["b\u{10ffff}", "a", "bob", "b\u{10ffff}"]);
+        assert_eq!(starts(Some(SortField::Since), false), ["b"; 4]);
+    }
 }

@@ -9,6 +9,7 @@
 mod codec;
 mod command;
 mod entities;
+mod jid_index;
 mod replicated;
 #[cfg(test)]
 mod tests;
@@ -28,6 +29,7 @@ use vesta_xmpp::{BareJid, FullJid, Jid};
 
 pub use command::{Checkpoint, Command, Outcome, Redelivery, UnackedMessages};
 pub use entities::{EntityRecords, split_into_chunks};
+use jid_index::JidIndex;
 pub use replicated::{ReplicatedState, ShardMachine, max_session_before, session_number_offset, term_in_generation};
 pub use window::DedupWindowStart;
 
@@ -98,6 +100,7 @@ pub struct ShardState {
     departed_by_account: BTreeSet<(BareJid, u64)>,
     /// Each account's session numbers, in bind order.
     session_numbers_by_account: HashMap<BareJid, SmallVec<[u64; 2]>>,
+    jid_index: JidIndex,
     /// How many sessions each manager holds.
     session_counts_by_manager: HashMap<ManagerName, u64>,
     entities: EntityRecords,
@@ -328,10 +331,9 @@ impl ShardState {
 
     fn insert(&mut self, record: ReplicatedSession) {
         *self.session_counts_by_manager.entry(record.manager.clone()).or_default() += 1;
-        self.session_numbers_by_account
-            .entry(record.session.jid.to_bare())
-            .or_default()
-            .push(record.session.key.number);
+        let numbers = self.session_numbers_by_account.entry(record.session.jid.to_bare()).or_default();
+        self.jid_index.insert(&record.session.jid, record.session.key.number, numbers.is_empty());
+        numbers.push(record.session.key.number);
         self.sessions.insert(record.session.key.number, record);
     }
 
@@ -340,6 +342,7 @@ impl ShardState {
         let account = record.session.jid.bare_str();
         if let Some(numbers) = self.session_numbers_by_account.get_mut(account) {
             numbers.retain(|it| *it != number);
+            self.jid_index.remove(&record.session.jid, numbers.is_empty());
             if numbers.is_empty() {
                 self.session_numbers_by_account.remove(account);
             }
@@ -381,6 +384,10 @@ impl ShardState {
 
     pub fn session_count(&self, account: &BareJid) -> usize {
         self.session_numbers_by_account.get(account).map_or(0, SmallVec::len)
+    }
+
+    pub fn jid_index(&self) -> &JidIndex {
+        &self.jid_index
     }
 
     pub fn entities(&self) -> &EntityRecords {

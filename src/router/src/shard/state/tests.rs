@@ -35,6 +35,26 @@ fn the_newest_stream_takes_a_resource_over() {
 }
 
 #[test]
+fn jid_index_follows_binds_replacements_ends_and_snapshots() {
+    let mut state = ShardState::default();
+    let jids = ["c@x.org/1", "a@x.org/2", "a@x.org/1", "b@y.org/1", "c@x.org/1", "b@x.org/1", "a@z.org/1"];
+    for (jid, stream) in jids.into_iter().zip(1..) {
+        bind(&mut state, jid, stream);
+    }
+    for number in [6, 7, 7] {
+        state.apply(Command::End { key: SessionKey { number, epoch: 1 } });
+    }
+    for state in [ShardState::decode(&state.encode()).expect("a snapshot"), state] {
+        let counts = state.jid_index().domains(None).map(|it| (it.session_count(), it.account_count));
+        assert_eq!(Vec::from_iter(counts), [(3, 2), (1, 1)]);
+        for (is_descending, expected) in [(false, [2, 5]), (true, [2, 3])] {
+            let domains = state.jid_index().domains(Some("x.org"));
+            assert_eq!(Vec::from_iter(domains.flat_map(|it| it.numbers_from("a@x.org/2", is_descending))), expected);
+        }
+    }
+}
+
+#[test]
 fn repeated_bind_gets_the_same_session() {
     let mut state = ShardState::default();
     let first = bind(&mut state, "juliet@example.com/balcony", 1);
