@@ -129,7 +129,7 @@ impl Connection {
         Ok(rows)
     }
 
-    /// Runs a bulk statement. `values` holds the input rows consecutively.
+    /// Runs a bulk statement, unless it has no input. `values` holds the input rows consecutively.
     pub(crate) async fn execute_bulk(
         &mut self,
         bulk: &'static BulkStatement,
@@ -141,6 +141,7 @@ impl Connection {
                     chunk.bind()?.execute(&mut **connection).await?;
                 }
             }
+            Connection::Postgres(_) if values.is_empty() => {}
             Connection::Postgres(connection) => {
                 connection.execute(bulk.bind_arrays(values)?).await?;
             }

@@ -1,0 +1,69 @@
+//! Runs a statement for many sets of parameters: on PostgreSQL in one round trip, and on SQLite, which has no network, one by one.
+
+use std::sync::OnceLock;
+
+use super::{BulkStatement, ColumnType, Connection, Row, Value};
+use crate::fault::DatabaseFault;
+
+/// The columns of the bulk form that replace `$1`, `$2` and so on.
+const PARAMETER_COLUMNS: [&str; 4] = ["p1", "p2", "p3", "p4"];
+/// PostgreSQL expects one row after this limit, which removes none. So it plans a lookup per row, as for the single statement, and does not
+/// scan a table that is small at the time.
+const INPUT_ROWS: &str = "(SELECT * FROM rows LIMIT cardinality($1)) rows";
+
+/// A `SELECT`, or an `UPDATE` or `DELETE` without a join, that has `N` parameters.
+pub(crate) struct RepeatedStatement<const N: usize> {
+    /// The statement for one set of parameters.
+    pub(crate) sql: &'static str,
+    types: [ColumnType; N],
+    bulk_sql: Option<&'static str>,
+    bulk: OnceLock<BulkStatement>,
+}
+
+impl<const N: usize> RepeatedStatement<N> {
+    pub(crate) const fn new(types: [ColumnType; N], sql: &'static str) -> Self {
+        Self::with_bulk_form(types, sql, None)
+    }
+
+    /// `bulk_sql` replaces the derived bulk form. It finds the parameters in the columns `p1`, `p2` and so on of `rows`.
+    pub(crate) const fn with_bulk_form(
+        types: [ColumnType; N],
+        sql: &'static str,
+        bulk_sql: Option<&'static str>,
+    ) -> Self {
+        assert!(N <= PARAMETER_COLUMNS.len());
+        Self { sql, types, bulk_sql, bulk: OnceLock::new() }
+    }
+
+    /// Returns the rows of all repetitions. Their order is undefined, and a row that several of them match may change only once.
+    pub(crate) async fn run(
+        &'static self,
+        connection: &mut Connection,
+        parameters: &[[Value<'_>; N]],
+    ) -> Result<Vec<Row>, DatabaseFault> {
+        if parameters.len() > 1 && matches!(connection, Connection::Postgres(_)) {
+            return connection.query_bulk(self.bulk(), parameters.as_flattened()).await;
+        }
+        let mut rows = Vec::new();
+        for values in parameters {
+            rows.extend(connection.fetch_rows(self.sql, values).await?);
+        }
+        Ok(rows)
+    }
+
+    fn bulk(&self) -> &BulkStatement {
+        self.bulk.get_or_init(|| {
+            let sql = self.sql.replace('$', "rows.p");
+            let sql = match sql.split(' ').next() {
+                Some("UPDATE") => sql.replacen(" WHERE ", &[" FROM", INPUT_ROWS, "WHERE "].join(" "), 1),
+                Some("DELETE") => sql.replacen(" WHERE ", &[" USING", INPUT_ROWS, "WHERE "].join(" "), 1),
+                // OFFSET keeps the planner from merging the subquery into a join.
+                _ => format!("SELECT found.* FROM rows, LATERAL ({sql} OFFSET 0) found"),
+            };
+            BulkStatement::new(
+                &Vec::from_iter(PARAMETER_COLUMNS.into_iter().zip(self.types)),
+                self.bulk_sql.unwrap_or(&sql),
+            )
+        })
+    }
+}
