@@ -1,4 +1,4 @@
-//! The SQL for ordered collections: an account's keyed items, sorted by position.
+//! Reads ordered collections: an account's keyed items, sorted by position.
 
 use std::ops::RangeInclusive;
 
@@ -8,44 +8,8 @@ use vesta_engine::store::ItemEntry;
 use vesta_xmpp::BareJid;
 
 use crate::database::reads::Reader;
-use crate::database::{Connection, Row, Value};
+use crate::database::{Row, Value};
 use crate::fault::DatabaseFault;
-
-pub(crate) async fn put_item(
-    connection: &mut Connection,
-    account: &BareJid,
-    collection: &str,
-    key: &str,
-    position: u64,
-    value: &[u8],
-) -> Result<(), DatabaseFault> {
-    let sql = "INSERT INTO collection_items (account, collection, key, place, value) VALUES ($1, $2, $3, $4, $5) \
-               ON CONFLICT (account, collection, key) DO UPDATE SET place = excluded.place, value = excluded.value";
-    let values = [
-        Value::Text(account.as_str()),
-        Value::Text(collection),
-        Value::Text(key),
-        Value::from_u64(position),
-        Value::Bytes(value),
-    ];
-    connection.execute(sql, &values).await.map(drop)
-}
-
-pub(crate) async fn remove_items(
-    connection: &mut Connection,
-    account: &BareJid,
-    collection: &str,
-    positions: &RangeInclusive<u64>,
-) -> Result<(), DatabaseFault> {
-    let sql = "DELETE FROM collection_items WHERE account = $1 AND collection = $2 AND place BETWEEN $3 AND $4";
-    let values = [
-        Value::Text(account.as_str()),
-        Value::Text(collection),
-        Value::from_u64(*positions.start()),
-        Value::from_u64(*positions.end()),
-    ];
-    connection.execute(sql, &values).await.map(drop)
-}
 
 pub(crate) async fn list_item_entries(
     reader: &Reader,

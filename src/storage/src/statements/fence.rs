@@ -1,11 +1,10 @@
 //! Fencing, which ensures that only a shard's newest leader writes. Each write carries a fence: its leader's (generation, term). A
 //! transaction advances each shard's stored fence to that of its writes, and skips writes whose fence is older than the stored one.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 use std::sync::LazyLock;
 
 use vesta_engine::Fence;
-use vesta_xmpp::hash::HashMap;
 
 use crate::database::{BulkStatement, ColumnType, Connection, Value};
 use crate::fault::DatabaseFault;
@@ -25,51 +24,26 @@ static ADVANCE_FENCES: LazyLock<BulkStatement> = LazyLock::new(|| {
     BulkStatement::new(&FENCE_COLUMNS, statement)
 });
 
-/// The results of one transaction's fence checks. The shards' fence rows stay locked until the transaction ends.
-pub(crate) struct FenceChecks {
-    /// For each shard, the last fence checked and whether it passed.
-    outcomes_by_shard: HashMap<u32, (Fence, bool)>,
-}
-
-impl FenceChecks {
-    /// Checks the first fencing token that `fences` has for each shard, and advances the shard's stored token to it. Runs one SQL
-    /// statement, in shard order.
-    pub(crate) async fn check(
-        connection: &mut Connection,
-        fences: impl Iterator<Item = Fence>,
-    ) -> Result<Self, DatabaseFault> {
-        let mut first_fence_by_shard = BTreeMap::new();
-        for fence in fences {
-            first_fence_by_shard.entry(fence.shard).or_insert(fence);
+/// Checks the fences of a transaction's writes in order, and returns whether each write may proceed. The shards' rows are locked in shard
+/// order, until the transaction ends. One statement checks the first leader of every shard, a second their successors, if any, and so on.
+pub(crate) async fn check(connection: &mut Connection, fences: &[Fence]) -> Result<Vec<bool>, DatabaseFault> {
+    let mut leaders_by_shard = BTreeMap::<u32, Vec<Fence>>::new();
+    // For each write, its leader's index and its shard. `None` if it follows a write of a newer leader.
+    let mut checks = Vec::with_capacity(fences.len());
+    for fence in fences {
+        let leaders = leaders_by_shard.entry(fence.shard).or_default();
+        if leaders.last().is_none_or(|last| (last.generation, last.term) < (fence.generation, fence.term)) {
+            leaders.push(*fence);
         }
-        let mut checks = Self { outcomes_by_shard: HashMap::default() };
-        checks.advance_all(connection, first_fence_by_shard.into_values().collect()).await?;
-        Ok(checks)
+        checks.push((leaders.last() == Some(fence)).then_some((leaders.len() - 1, u64::from(fence.shard))));
     }
-
-    /// Whether a write with this fence may proceed. If a transaction has writes from several leaders of one shard, their fences are
-    /// checked in order.
-    pub(crate) async fn allows(&mut self, connection: &mut Connection, fence: Fence) -> Result<bool, DatabaseFault> {
-        if self.outcome(fence).is_none() {
-            self.advance_all(connection, vec![fence]).await?;
+    let mut passed = HashSet::new();
+    let leaders_max = leaders_by_shard.values().map(Vec::len).max().unwrap_or(0);
+    for index in 0..leaders_max {
+        let values = Vec::from_iter(leaders_by_shard.values().filter_map(|it| it.get(index)).flat_map(fence_values));
+        for row in connection.query_bulk(&ADVANCE_FENCES, &values).await? {
+            passed.insert((index, row.get_u64("shard")?));
         }
-        Ok(self.outcome(fence) == Some(true))
     }
-
-    fn outcome(&self, fence: Fence) -> Option<bool> {
-        self.outcomes_by_shard
-            .get(&fence.shard)
-            .filter(|(checked_fence, _)| *checked_fence == fence)
-            .map(|(_, passed)| *passed)
-    }
-
-    async fn advance_all(&mut self, connection: &mut Connection, fences: Vec<Fence>) -> Result<(), DatabaseFault> {
-        let values: Vec<_> = fences.iter().flat_map(fence_values).collect();
-        let rows = connection.query_bulk(&ADVANCE_FENCES, &values).await?;
-        let passed = rows.iter().map(|row| row.get_u64("shard")).collect::<Result<Vec<_>, _>>()?;
-        for fence in fences {
-            self.outcomes_by_shard.insert(fence.shard, (fence, passed.contains(&fence.shard.into())));
-        }
-        Ok(())
-    }
+    Ok(checks.into_iter().map(|check| check.is_some_and(|it| passed.contains(&it))).collect())
 }

@@ -7,7 +7,7 @@ use vesta_engine::store::Change;
 use vesta_xmpp::{BareJid, Element};
 
 use super::operation::Operation;
-use crate::database::{Connection, Value};
+use crate::database::{ColumnType, Connection, RepeatedStatement, Value};
 use crate::fault::DatabaseFault;
 use crate::statements::message_store::peer;
 
@@ -21,6 +21,10 @@ const INSERT_POSTGRES: &str = "INSERT INTO search_entries (owner, id, words, dom
 const INSERT_SQLITE: &str = "INSERT INTO search_entries (owner, id, words, domain_key) \
     SELECT l.number, e.value ->> 1, e.value ->> 2, e.value ->> 3 \
     FROM json_each($1) e CROSS JOIN logs l WHERE l.account = e.value ->> 0 ON CONFLICT DO NOTHING";
+static DELETE_ENTRY: RepeatedStatement<2> = RepeatedStatement::new(
+    [ColumnType::Text, ColumnType::Integer],
+    "DELETE FROM search_entries WHERE owner = (SELECT number FROM logs WHERE account = $1) AND id = $2",
+);
 
 pub(crate) const REINDEX_POSTGRES: &str = "INSERT INTO search_entries AS s (owner, id, words, domain_key) \
     SELECT $2::integer, (e ->> 1)::bigint, array_to_tsvector(string_to_array(e ->> 2, ' ')), (e ->> 3)::integer \
@@ -79,7 +83,9 @@ pub(crate) async fn update_index(
                 Change::Log(it) if has_search_index && it.archived => {
                     added.extend(index_entry(account, it.id, &it.stanza))
                 }
-                Change::LogReplace { id, stanza } if indexed_words(stanza).is_none() => replaced.push((*account, *id)),
+                Change::LogReplace { id, stanza } if indexed_words(stanza).is_none() => {
+                    replaced.push([Value::Jid(account), Value::from_u64(id.0)])
+                }
                 _ => {}
             }
         }
@@ -89,9 +95,5 @@ pub(crate) async fn update_index(
         connection.execute(sql, &[Value::Text(&serde_json::Value::Array(added).to_string())]).await?;
     }
     // A retracted message must not be found by its former text, even if the index is switched off now.
-    for (account, id) in replaced {
-        let sql = "DELETE FROM search_entries WHERE owner = (SELECT number FROM logs WHERE account = $1) AND id = $2";
-        connection.execute(sql, &[Value::Text(account.as_str()), Value::from_u64(id.0)]).await?;
-    }
-    Ok(())
+    DELETE_ENTRY.run(connection, &replaced).await.map(drop)
 }

@@ -5,7 +5,6 @@
 //! database refuses is retried once: the retry omits writes for missing accounts, and tolerates messages that are already stored. If it is
 //! refused again, it is split by shard and then in halves until the refused write is alone.
 
-use std::collections::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -15,21 +14,20 @@ use tokio_util::sync::CancellationToken;
 use tracing::warn;
 use vesta_engine::store::Change;
 use vesta_engine::{Fence, StoreError};
-use vesta_xmpp::BareJid;
 
+use super::apply::{ACCEPTED, Batch};
 use super::checkpoint;
 use super::commit_batches::Batches;
-use super::operation::{Operation, OperationOutput};
+use super::operation::Operation;
 use super::queue::{ByteBudget, QueuedWrite, WriteOutcome, WriteQueue};
 use crate::database::retry::RetryPolicy;
-use crate::database::{Connection, Database, OPERATION_TIMEOUT, Value};
+use crate::database::{Connection, Database, OPERATION_TIMEOUT};
 use crate::fault::DatabaseFault;
 use crate::metrics::METRICS;
-use crate::statements::fence::FenceChecks;
-use crate::statements::message_store::append::PendingEntries;
+use crate::statements::fence;
 use crate::statements::message_store::fenced_append::{self, FencedEntry};
 
-/// Owns one connection and runs the writes from its queue, in order within each shard.
+/// Owns one connection and runs the writes from its queue, in order for each account.
 pub(crate) struct Writer {
     database: Arc<Database>,
     has_search_index: Arc<AtomicBool>,
@@ -165,7 +163,7 @@ impl Writer {
         let outcomes = match self.entries_for_one_statement(sub_batch) {
             Some(entries) => {
                 self.run_statement(connection, &entries).await?;
-                vec![Ok(OperationOutput::Done(true)); sub_batch.len()]
+                vec![ACCEPTED; sub_batch.len()]
             }
             None => self.run_transaction(connection, sub_batch).await?,
         };
@@ -271,51 +269,13 @@ async fn execute_batch(
     has_search_index: bool,
 ) -> Result<Vec<WriteOutcome>, DatabaseFault> {
     connection.begin().await?;
-    let mut fences = FenceChecks::check(connection, sub_batch.iter().map(|write| write.fence)).await?;
-    let mut pending = PendingEntries::new(is_retry);
-    let mut outcomes = Vec::with_capacity(sub_batch.len());
-    let mut existence = AccountExistenceCache::default();
-    for write in sub_batch {
-        outcomes.push(if !fences.allows(connection, write.fence).await? {
-            Err(StoreError::Fenced)
-        } else if is_retry && existence.is_account_missing(connection, write).await? {
-            Err(StoreError::Broken(format!("the account {} does not exist", write.account)))
-        } else {
-            Ok(write.operation.apply(&write.account, connection, &mut pending).await?)
-        });
-    }
-    pending.flush(connection).await?;
-    let applied = sub_batch.iter().zip(&outcomes).filter(|(_, outcome)| outcome.is_ok());
-    let applied: Vec<_> = applied.map(|(write, _)| (&write.account, &write.operation)).collect();
+    let fences = Vec::from_iter(sub_batch.iter().map(|write| write.fence));
+    let passed = fence::check(connection, &fences).await?;
+    let outcomes = passed.into_iter().map(|passed| if passed { ACCEPTED } else { Err(StoreError::Fenced) }).collect();
+    let mut batch = Batch { writes: sub_batch, outcomes, is_retry, locations: None };
+    let applied = batch.apply(connection).await?;
     super::search_index::update_index(connection, &applied, has_search_index).await?;
-    Ok(outcomes)
-}
-
-/// Caches which accounts exist at the current point of a transaction.
-#[derive(Default)]
-struct AccountExistenceCache<'a>(HashMap<&'a BareJid, bool>);
-
-impl<'a> AccountExistenceCache<'a> {
-    /// Whether the database would refuse the write because its account does not exist. Called for every write, in order.
-    async fn is_account_missing(
-        &mut self,
-        connection: &mut Connection,
-        write: &'a QueuedWrite,
-    ) -> Result<bool, DatabaseFault> {
-        if !matches!(write.operation, Operation::Change(_)) {
-            self.0.remove(&write.account);
-        }
-        if !write.operation.needs_account() {
-            return Ok(false);
-        }
-        if let Some(exists) = self.0.get(&write.account) {
-            return Ok(!exists);
-        }
-        let sql = "SELECT account FROM accounts WHERE account = $1";
-        let exists = !connection.fetch_rows(sql, &[Value::Text(write.account.as_str())]).await?.is_empty();
-        self.0.insert(&write.account, exists);
-        Ok(!exists)
-    }
+    Ok(batch.outcomes)
 }
 
 /// Splits a failed batch if smaller batches may succeed: by shard, because shards' locks are independent, and within a shard in halves, if

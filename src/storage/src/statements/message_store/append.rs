@@ -1,12 +1,10 @@
 //! Writes to an account's message store. All writes are idempotent: an existing entry stays unchanged.
 
-use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
-use vesta_engine::message_store::{DedupHash, MessageEntry, StoredId};
+use vesta_engine::message_store::{DedupHash, MessageEntry};
 use vesta_xmpp::BareJid;
 
-use super::owners::{NO_OWNER, Owner};
 use super::peer;
 use crate::database::{BulkStatement, ColumnType, Connection, Value};
 use crate::fault::DatabaseFault;
@@ -23,15 +21,6 @@ static APPEND_IF_MISSING: LazyLock<BulkStatement> = LazyLock::new(|| insert_stat
 static APPEND_TO_SHARD: LazyLock<ShardInsert> = LazyLock::new(|| {
     let target = "log_entries (owner, id, peer_hash, peer, ingress, origin, archived, waiting, stanza)";
     ShardInsert::new(target, "(?, ?, ?, ?, ?, ?, ?, ?, ?)")
-});
-
-/// Stores the values that are written together with messages.
-static PUT_VALUES: LazyLock<BulkStatement> = LazyLock::new(|| {
-    BulkStatement::new(
-        &[("account", ColumnType::Text), ("key", ColumnType::Text), ("value", ColumnType::OptionalBytes)],
-        "INSERT INTO account_data (account, key, value) SELECT account, key, value FROM rows WHERE account IS NOT NULL \
-         ON CONFLICT (account, key) DO UPDATE SET value = excluded.value",
-    )
 });
 
 /// The input columns of an insert. [`entry_values`] gives their values.
@@ -64,8 +53,6 @@ pub(super) fn insert_sql(condition: &str) -> String {
 /// Message store entries of many accounts that are not written yet, so that they can share a few SQL statements.
 pub(crate) struct PendingEntries<'a> {
     entries: Vec<(&'a BareJid, &'a MessageEntry)>,
-    /// The newest of the values that come with the entries, by account and key.
-    values: BTreeMap<(&'a str, &'a str), &'a [u8]>,
     /// Whether any of the entries may already be stored.
     is_retry: bool,
     /// The locations of the transaction's accounts, if the archive is distributed.
@@ -75,51 +62,16 @@ pub(crate) struct PendingEntries<'a> {
 impl<'a> PendingEntries<'a> {
     /// Creates an empty batch. Set `is_retry` if the entries may have been written before.
     pub(crate) fn new(is_retry: bool) -> Self {
-        Self { entries: Vec::new(), values: BTreeMap::new(), is_retry, locations: None }
+        Self { entries: Vec::new(), is_retry, locations: None }
     }
 
     /// Creates an empty batch for a distributed archive.
     pub(crate) fn distributed(locations: &'a Locations) -> Self {
-        Self { entries: Vec::new(), values: BTreeMap::new(), is_retry: true, locations: Some(locations) }
-    }
-
-    /// How the transaction's statements name an account's entries.
-    pub(crate) fn owner(&self, account: &'a BareJid) -> Owner<'a> {
-        match self.locations {
-            Some(locations) => Owner::Number(locations.get(account).map_or(NO_OWNER, |it| it.owner)),
-            None => Owner::Account(account),
-        }
+        Self { entries: Vec::new(), is_retry: true, locations: Some(locations) }
     }
 
     pub(crate) fn push(&mut self, account: &'a BareJid, entry: &'a MessageEntry) {
         self.entries.push((account, entry));
-    }
-
-    /// Whether the newest entry belongs to `account`.
-    pub(crate) fn ends_with(&self, account: &BareJid) -> bool {
-        self.entries.last().is_some_and(|(owner, _)| *owner == account)
-    }
-
-    /// Adds a value of an account that has an entry in the batch.
-    pub(crate) fn push_value(&mut self, account: &'a BareJid, key: &'a str, value: &'a [u8]) {
-        self.values.insert((account.as_str(), key), value);
-    }
-
-    /// Drops a value, because a later change replaces or removes it.
-    pub(crate) fn drop_value(&mut self, account: &'a BareJid, key: &'a str) {
-        self.values.remove(&(account.as_str(), key));
-    }
-
-    /// Writes the whole batch if it has an entry of `account`, so that the next operation sees that entry.
-    pub(crate) async fn flush_if_contains(
-        &mut self,
-        account: &BareJid,
-        connection: &mut Connection,
-    ) -> Result<(), DatabaseFault> {
-        match self.entries.iter().any(|(owner, _)| *owner == account) {
-            true => self.flush(connection).await,
-            false => Ok(()),
-        }
     }
 
     /// Writes the whole batch.
@@ -131,13 +83,6 @@ impl<'a> PendingEntries<'a> {
         match self.locations {
             Some(locations) => insert_into_shards(connection, locations, &others).await?,
             None => insert_entries(connection, &APPEND_IF_MISSING, &others).await?,
-        }
-        if !self.values.is_empty() {
-            let rows = std::mem::take(&mut self.values).into_iter();
-            let values = Vec::from_iter(
-                rows.flat_map(|((account, key), value)| [Value::Text(account), Value::Text(key), Value::Bytes(value)]),
-            );
-            connection.execute_bulk(&PUT_VALUES, &values).await?;
         }
         let count = |predicate: fn(&MessageEntry) -> bool| {
             new.iter().chain(&others).filter(|(_, entry)| predicate(entry)).count()
@@ -202,50 +147,4 @@ pub(super) fn entry_values<'a>(
         Value::Boolean(entry.waiting),
         Value::Bytes(&entry.stanza),
     ]
-}
-
-/// Replaces an entry's stanza.
-pub(crate) async fn replace_stanza(
-    connection: &mut Connection,
-    owner: Owner<'_>,
-    id: StoredId,
-    stanza: &[u8],
-) -> Result<(), DatabaseFault> {
-    let sql = "UPDATE log_entries SET stanza = $3 \
-               WHERE owner = (SELECT number FROM logs WHERE account = $1) AND id = $2";
-    owner.run(connection, sql, &[Value::from_u64(id.0), Value::Bytes(stanza)]).await.map(drop)
-}
-
-/// Marks an entry as an offline message.
-pub(crate) async fn mark_offline(
-    connection: &mut Connection,
-    owner: Owner<'_>,
-    id: StoredId,
-) -> Result<(), DatabaseFault> {
-    let sql = "UPDATE log_entries SET waiting = TRUE \
-               WHERE owner = (SELECT number FROM logs WHERE account = $1) AND id = $2";
-    owner.run(connection, sql, &[Value::from_u64(id.0)]).await.map(drop)
-}
-
-/// Marks the offline messages from `from` to `up_to` inclusive as delivered: deletes the unarchived ones and clears the flag on the rest.
-pub(crate) async fn mark_delivered(
-    connection: &mut Connection,
-    owner: Owner<'_>,
-    from: StoredId,
-    up_to: StoredId,
-) -> Result<(), DatabaseFault> {
-    let range = [Value::from_u64(from.0), Value::from_u64(up_to.0)];
-    let sql = "DELETE FROM log_entries WHERE owner = (SELECT number FROM logs WHERE account = $1) \
-               AND waiting AND NOT archived AND id BETWEEN $2 AND $3 RETURNING id";
-    let deleted = owner.run(connection, sql, &range).await?;
-    let deleted_ids = deleted.iter().map(|row| row.get("id")).collect::<Result<Vec<i64>, _>>()?;
-    // The newest entry may have been deleted, so record its id to prevent reuse.
-    if let Some(newest) = deleted_ids.into_iter().max() {
-        let sql =
-            "UPDATE logs SET last_id = $2 WHERE number = (SELECT number FROM logs WHERE account = $1) AND last_id < $2";
-        owner.run(connection, sql, &[Value::Integer(newest)]).await?;
-    }
-    let sql = "UPDATE log_entries SET waiting = FALSE WHERE owner = (SELECT number FROM logs WHERE account = $1) \
-               AND waiting AND id BETWEEN $2 AND $3";
-    owner.run(connection, sql, &range).await.map(drop)
 }

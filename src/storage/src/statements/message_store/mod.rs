@@ -1,5 +1,5 @@
 //! The SQL of the message store. `append` writes entries, `page` reads them, `offline` finds accounts with offline messages, and `prune`
-//! deletes expired entries. `state` loads the last id for a new leader. `owners` adapts statements to a distributed archive.
+//! deletes expired entries. `updates` changes entries, and `state` loads the last id. `owners` adapts statements to a distributed archive.
 //! `cutoffs` and `partition_plan` decide which entries expire with their partition instead.
 
 pub(crate) mod append;
@@ -12,3 +12,4 @@ pub(crate) mod partition_plan;
 pub(crate) mod peer;
 pub(crate) mod prune;
 pub(crate) mod state;
+pub(crate) mod updates;

@@ -58,6 +58,14 @@ pub(crate) enum Owner<'a> {
 }
 
 impl<'a> Owner<'a> {
+    /// `locations` are those of the transaction's accounts, if the archive is distributed.
+    pub(crate) fn of(account: &'a BareJid, locations: Option<&Locations>) -> Self {
+        match locations {
+            Some(locations) => Owner::Number(locations.get(account).map_or(NO_OWNER, |it| it.owner)),
+            None => Owner::Account(account),
+        }
+    }
+
     /// Runs a statement. `values` are its parameters from `$2` on.
     pub(crate) async fn run(
         self,

@@ -1,26 +1,50 @@
 //! Creates an account's message store, and loads the state that the account needs before writing.
 
+use std::collections::HashMap;
+use std::sync::LazyLock;
+
 use vesta_engine::StoreError;
 use vesta_engine::message_store::{DedupHash, MessageStoreState, StoredId};
 use vesta_xmpp::BareJid;
 
 use super::owners::{NO_OWNER, Owner};
 use crate::database::reads::Reader;
-use crate::database::{Connection, Row, Value};
+use crate::database::{BulkStatement, ColumnType, Connection, RepeatedStatement, Row, Value};
 use crate::fault::DatabaseFault;
+use crate::statements::citus::location::Locations;
 
-/// Creates an account's message store. Accounts created by a node of an older version have none yet.
-pub(crate) async fn create_store(
+static INSERT_STORES: LazyLock<BulkStatement> = LazyLock::new(|| {
+    BulkStatement::new(
+        &[("account", ColumnType::Text)],
+        "INSERT INTO logs (account) SELECT account FROM rows \
+         WHERE (SELECT 1 FROM accounts a WHERE a.account = rows.account) IS NOT NULL \
+         ON CONFLICT DO NOTHING RETURNING CAST(number AS BIGINT) AS number",
+    )
+});
+static SELECT_STATE: RepeatedStatement<2> = RepeatedStatement::new(
+    [ColumnType::Text, ColumnType::Integer],
+    "SELECT l.account, l.last_id, e.id, e.ingress, e.origin, (SELECT COUNT(*) FROM log_entries \
+     WHERE owner = (SELECT number FROM logs WHERE account = $1) AND waiting) AS waiting \
+     FROM logs l LEFT JOIN (SELECT id, ingress, origin FROM log_entries \
+     WHERE owner = (SELECT number FROM logs WHERE account = $1) ORDER BY id DESC LIMIT $2 + 0) e ON TRUE \
+     WHERE l.account = $1",
+);
+
+/// Creates the message stores of those accounts that exist. Accounts created by a node of an older version have none yet.
+pub(crate) async fn create_stores(
     connection: &mut Connection,
-    account: &BareJid,
-    owner: Owner<'_>,
+    accounts: &[&BareJid],
+    is_distributed: bool,
 ) -> Result<(), DatabaseFault> {
-    let sql = "INSERT INTO logs (account) SELECT account FROM accounts WHERE account = $1 ON CONFLICT DO NOTHING \
-               RETURNING CAST(number AS BIGINT) AS number";
-    while let Some(row) = connection.fetch_rows(sql, &[Value::Text(account.as_str())]).await?.pop() {
-        let is_distributed = matches!(owner, Owner::Number(_));
-        if !is_distributed || !retire_if_used(connection, row.get("number")?).await? {
-            break;
+    let accounts = Vec::from_iter(accounts.iter().map(|account| Value::Jid(account)));
+    if !is_distributed {
+        return connection.execute_bulk(&INSERT_STORES, &accounts).await;
+    }
+    for account in accounts {
+        while let Some(row) = connection.query_bulk(&INSERT_STORES, &[account]).await?.pop() {
+            if !retire_if_used(connection, row.get("number")?).await? {
+                break;
+            }
         }
     }
     Ok(())
@@ -38,42 +62,37 @@ async fn retire_if_used(connection: &mut Connection, number: i64) -> Result<bool
     Ok(is_used)
 }
 
-/// Loads the state of an account's message store. The state is empty if the account does not exist.
+/// Loads the states of distinct accounts, each with its number of recent deduplication keys. A missing account's state is empty.
 pub(crate) async fn load(
     connection: &mut Connection,
-    account: &BareJid,
-    owner: Owner<'_>,
-    recent: u32,
-) -> Result<MessageStoreState, DatabaseFault> {
+    reads: &[(&BareJid, u32)],
+    locations: Option<&Locations>,
+) -> Result<Vec<MessageStoreState>, DatabaseFault> {
     // Always read the newest entry, because its id may be greater than `last_id`.
-    let limit = Value::Integer(recent.max(1).into());
-    let state = match owner {
-        Owner::Account(_) => load_locally(connection, account, limit).await?,
-        Owner::Number(NO_OWNER) => None,
-        Owner::Number(number) => load_from_worker(connection, number, limit).await?,
-    };
-    let Some(mut state) = state else {
-        create_store(connection, account, owner).await?;
-        return Ok(MessageStoreState::default());
-    };
-    state.recent.sort_unstable_by_key(|(id, ..)| std::cmp::Reverse(*id));
-    state.last = state.recent.first().map_or(state.last, |(newest, ..)| state.last.max(*newest));
-    state.recent.truncate(recent as usize);
-    Ok(state)
-}
-
-async fn load_locally(
-    connection: &mut Connection,
-    account: &BareJid,
-    limit: Value<'_>,
-) -> Result<Option<MessageStoreState>, DatabaseFault> {
-    let sql = "SELECT l.last_id, e.id, e.ingress, e.origin, (SELECT COUNT(*) FROM log_entries \
-               WHERE owner = (SELECT number FROM logs WHERE account = $1) AND waiting) AS waiting \
-               FROM logs l LEFT JOIN (SELECT id, ingress, origin FROM log_entries \
-               WHERE owner = (SELECT number FROM logs WHERE account = $1) ORDER BY id DESC LIMIT $2 + 0) e ON TRUE \
-               WHERE l.account = $1";
-    let rows = connection.fetch_rows(sql, &[Value::Text(account.as_str()), limit]).await?;
-    rows.first().map(|log| read_state(log, &rows)).transpose()
+    let limit = |recent: u32| Value::Integer(recent.max(1).into());
+    let mut local_rows = HashMap::<String, Vec<Row>>::new();
+    if locations.is_none() {
+        let parameters = Vec::from_iter(reads.iter().map(|&(account, recent)| [Value::Jid(account), limit(recent)]));
+        for row in SELECT_STATE.run(connection, &parameters).await? {
+            local_rows.entry(row.get("account")?).or_default().push(row);
+        }
+    }
+    let (mut states, mut missing) = (Vec::with_capacity(reads.len()), Vec::new());
+    for &(account, recent) in reads {
+        let state = match Owner::of(account, locations) {
+            Owner::Account(_) => local_rows.get(account.as_str()).map(|rows| read_state(&rows[0], rows)).transpose()?,
+            Owner::Number(NO_OWNER) => None,
+            Owner::Number(number) => load_from_worker(connection, number, limit(recent)).await?,
+        };
+        missing.extend(state.is_none().then_some(account));
+        let mut state = state.unwrap_or_default();
+        state.recent.sort_unstable_by_key(|(id, ..)| std::cmp::Reverse(*id));
+        state.last = state.recent.first().map_or(state.last, |(newest, ..)| state.last.max(*newest));
+        state.recent.truncate(recent as usize);
+        states.push(state);
+    }
+    create_stores(connection, &missing, locations.is_some()).await?;
+    Ok(states)
 }
 
 async fn load_from_worker(

@@ -12,7 +12,7 @@ use crate::database::{Connection, WorkerId};
 use crate::fault::DatabaseFault;
 use crate::statements::citus::location::{Locations, WorkerHints};
 use crate::statements::citus::settings;
-use crate::statements::message_store::append::PendingEntries;
+use crate::writes::apply::{ACCEPTED, Batch};
 use crate::writes::queue::{QueuedWrite, WriteOutcome};
 
 /// The result of a transaction's statements.
@@ -97,9 +97,7 @@ async fn apply(
     locations: &Locations,
     has_search_index: bool,
 ) -> Result<Vec<WriteOutcome>, DatabaseFault> {
-    let mut pending = PendingEntries::distributed(locations);
     let mut outcomes = Vec::with_capacity(writes.len());
-    let mut applied = Vec::with_capacity(writes.len());
     for QueuedWrite { fence, account, operation, .. } in writes {
         outcomes.push(if fences.compare(*fence).is_lt() {
             Err(StoreError::Fenced)
@@ -109,11 +107,11 @@ async fn apply(
         {
             Err(missing.into())
         } else {
-            applied.push((account, operation));
-            Ok(operation.apply(account, connection, &mut pending).await?)
+            ACCEPTED
         });
     }
-    pending.flush(connection).await?;
+    let mut batch = Batch { writes, outcomes, is_retry: false, locations: Some(locations) };
+    let applied = batch.apply(connection).await?;
     search_index::update(connection, &applied, locations, has_search_index).await?;
-    Ok(outcomes)
+    Ok(batch.outcomes)
 }

@@ -1,0 +1,158 @@
+//! Applies a batch of writes in an open transaction, one [round](super::rounds) after the other.
+
+use vesta_engine::StoreError;
+use vesta_engine::store::Change;
+use vesta_xmpp::BareJid;
+
+use super::operation::{Operation, OperationOutput};
+use super::queue::{QueuedWrite, WriteOutcome};
+use super::rounds::{Plan, Step};
+use crate::database::Connection;
+use crate::fault::DatabaseFault;
+use crate::statements::account_lifecycle::{self, AccountChanges, NewAccount};
+use crate::statements::accounts;
+use crate::statements::citus::location::Locations;
+use crate::statements::data_changes::DataChanges;
+use crate::statements::message_store::append::PendingEntries;
+use crate::statements::message_store::state;
+use crate::statements::message_store::updates::MessageUpdates;
+
+/// The outcome of a write until one of its steps has another.
+pub(super) const ACCEPTED: WriteOutcome = Ok(OperationOutput::Done(true));
+
+/// The writes of one transaction.
+pub(super) struct Batch<'a> {
+    pub(super) writes: &'a [QueuedWrite],
+    /// For each write, initially [`ACCEPTED`] or the reason for leaving it out.
+    pub(super) outcomes: Vec<WriteOutcome>,
+    /// Whether to leave out the writes for missing accounts, and to tolerate messages that are already stored.
+    pub(super) is_retry: bool,
+    /// The accounts' locations, if the archive is distributed.
+    pub(super) locations: Option<&'a Locations>,
+}
+
+impl<'a> Batch<'a> {
+    /// Runs the writes and sets their outcomes. Returns the writes that were not left out.
+    pub(super) async fn apply(
+        &mut self,
+        connection: &mut Connection,
+    ) -> Result<Vec<(&'a BareJid, &'a Operation)>, DatabaseFault> {
+        let mut plan = Plan::default();
+        for (index, write) in self.writes.iter().enumerate().filter(|(index, _)| self.outcomes[*index].is_ok()) {
+            plan.add(index, &write.account, &write.operation);
+        }
+        for round in plan.rounds {
+            self.change_accounts(connection, &round.operations).await?;
+            if self.is_retry {
+                self.refuse_missing_accounts(connection, &round.changes).await?;
+            }
+            self.change_data(connection, &round.changes).await?;
+            let reads = Vec::from_iter(round.reads.iter().map(|step| (step.account, step.action)));
+            let states = state::load(connection, &reads, self.locations).await?;
+            for (step, state) in round.reads.iter().zip(states) {
+                self.outcomes[step.write] = Ok(OperationOutput::MessageStoreState(state));
+            }
+        }
+        let applied = self.writes.iter().zip(&self.outcomes).filter(|(_, outcome)| outcome.is_ok());
+        Ok(applied.map(|(write, _)| (&write.account, &write.operation)).collect())
+    }
+
+    /// Renames and revocations of logins are rare, and have their own statements.
+    async fn change_accounts(
+        &mut self,
+        connection: &mut Connection,
+        steps: &[Step<'a, &'a Operation>],
+    ) -> Result<(), DatabaseFault> {
+        let (mut changes, mut changed_singly) = (AccountChanges::default(), Vec::new());
+        for &Step { account, action, .. } in steps {
+            match action {
+                Operation::Create { credentials, id, now } => {
+                    changes.created.push(NewAccount {
+                        account,
+                        credentials: Some(credentials),
+                        id: id.as_ref(),
+                        now: *now,
+                    });
+                }
+                Operation::Replace { now, .. } => {
+                    changes.removed.push(account);
+                    changes.created.push(NewAccount { account, credentials: None, id: None, now: *now });
+                }
+                Operation::SetCredentials(credentials) => changes.credentials.push((account, credentials)),
+                Operation::Remove => changes.removed.push(account),
+                Operation::BeginRemoval => {
+                    changes.removed.push(account);
+                    changes.begun_removals.push(account);
+                }
+                Operation::FinishRemoval => changes.finished_removals.push(account),
+                Operation::IncrementGeneration(change) => {
+                    let exists = accounts::increment_generation(connection, account, change).await?;
+                    changed_singly.extend(exists.then(|| account.to_string()));
+                    changes.credentials.extend(change.credentials.as_ref().map(|it| (account, it)));
+                }
+                Operation::BeginRename { new, now, .. } => {
+                    let has_moved = accounts::move_account(connection, account, new, *now).await?;
+                    changed_singly.extend(has_moved.then(|| account.to_string()));
+                }
+                Operation::Change(_) | Operation::ReadMessageStoreState(_) => {}
+            }
+        }
+        let mut changed = changes.write(connection, self.locations.is_some()).await?;
+        changed.extend(changed_singly);
+        for step in steps {
+            self.outcomes[step.write] = Ok(OperationOutput::Done(changed.contains(step.account.as_str())));
+        }
+        Ok(())
+    }
+
+    async fn refuse_missing_accounts(
+        &mut self,
+        connection: &mut Connection,
+        steps: &[Step<'a, &'a Change>],
+    ) -> Result<(), DatabaseFault> {
+        let mut steps = Vec::from_iter(steps);
+        steps.dedup_by_key(|step| step.write);
+        steps.retain(|step| self.writes[step.write].operation.needs_account());
+        let mut accounts = Vec::from_iter(steps.iter().map(|step| step.account));
+        accounts.sort_unstable();
+        accounts.dedup();
+        let existing = account_lifecycle::existing(connection, &accounts).await?;
+        for step in steps.iter().filter(|step| !existing.contains(step.account.as_str())) {
+            self.outcomes[step.write] = Err(StoreError::Broken(format!("the account {} does not exist", step.account)));
+        }
+        Ok(())
+    }
+
+    /// Skips the changes of refused writes, and of operations that have had no effect.
+    async fn change_data(
+        &self,
+        connection: &mut Connection,
+        steps: &[Step<'a, &'a Change>],
+    ) -> Result<(), DatabaseFault> {
+        let mut entries =
+            self.locations.map_or_else(|| PendingEntries::new(self.is_retry), PendingEntries::distributed);
+        let (mut updates, mut data) = (MessageUpdates::default(), DataChanges::default());
+        for &Step { account, action, .. } in steps.iter().filter(|step| self.outcomes[step.write] == ACCEPTED) {
+            let name = account.as_str();
+            match action {
+                Change::Log(entry) => entries.push(account, entry),
+                Change::LogReplace { id, stanza } => updates.replace_stanza(account, *id, stanza),
+                Change::LogWait(id) => updates.mark_offline(account, *id),
+                Change::LogSettle { from, up_to } => updates.mark_delivered(account, *from, *up_to),
+                Change::RosterPut { version, item } => {
+                    data.set_contact([name, item.contact.as_str()], *version, Some(item))
+                }
+                Change::RosterRemove { version, contact } => data.set_contact([name, contact.as_str()], *version, None),
+                Change::DataPut { key, value } => data.set_value([name, key], Some(value)),
+                Change::DataRemove { key } => data.set_value([name, key], None),
+                Change::ItemPut { collection, key, position, value } => {
+                    data.put_item([name, collection], key, *position, value)
+                }
+                Change::ItemsRemove { collection, positions } => data.remove_items([name, collection], positions),
+            }
+        }
+        entries.flush(connection).await?;
+        updates.write(connection, self.locations).await?;
+        data.write(connection).await
+    }
+}
