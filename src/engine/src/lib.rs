@@ -13,7 +13,7 @@
 //! | `rfc6121` | routing, presence, rosters, accounts and logins | [`admin_requests`], [`grants`], [`login`] |
 //! | `api` | the module API | [`module`], [`hooks`], [`account`], [`service`], [`http`], [`roster`] |
 //! | `data` | data types and ports | [`ports`], [`store`], [`extension`], [`push`], [`session`], [`host`], [`rename`] |
-//! | | the data of stored messages | [`message_store`], [`writes`], [`dedup`], [`archive_ids`] |
+//! | | the data of stored messages | [`message_store`], [`writes`], [`dedup`], [`archive_ids`], [`inbox_index`] |
 //!
 //! The feature `testing` adds an in-memory test environment and transcript tests.
 
@@ -37,8 +37,8 @@ pub use data::time::Timestamp;
 pub use data::writes::Logged;
 pub use data::writes::WriteContinuation;
 pub use data::{
-    account_id, archive_ids, audit, dedup, extension, host, message_store, ports, push, rename, retraction, session,
-    store, submission, writes,
+    account_id, archive_ids, audit, dedup, extension, host, inbox_index, message_store, ports, push, rename,
+    retraction, session, store, submission, writes,
 };
 pub use engine::{Engine, Settings};
 pub use login::verify_password;

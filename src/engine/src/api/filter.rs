@@ -45,6 +45,12 @@ pub trait Rules: Debug + Send + Sync {
         None
     }
 
+    /// The domains, bare JIDs and full JIDs whose stanzas the rules may stop. With `None`, an inbox has to read and check each of its
+    /// conversations.
+    fn filtered_addresses(&self) -> Option<Vec<&str>> {
+        None
+    }
+
     /// The approximate memory use, which counts against `storage.cache_size` while the account is offline. Must be cheap to call.
     fn size_bytes(&self) -> usize {
         1024
@@ -83,6 +89,14 @@ impl RuleSet {
 
     pub(crate) fn allows(&self, account: &BareJid, direction: Direction, stanza: &Envelope) -> bool {
         matches!(self.evaluate(account, direction, stanza), FilterDecision::Pass)
+    }
+}
+
+impl Context<'_> {
+    /// The [filtered addresses](Rules::filtered_addresses) of all of the account's loaded rules.
+    pub fn filtered_addresses(&self) -> Option<Vec<&str>> {
+        let rules = self.account.filter_rules.iter().flat_map(|rules| &rules.0);
+        rules.map(|rules| rules.filtered_addresses()).collect::<Option<Vec<_>>>().map(|lists| lists.concat())
     }
 }
 

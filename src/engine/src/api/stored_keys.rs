@@ -4,6 +4,8 @@
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use crate::data::inbox_index::UNLISTED_KEY_PREFIX;
+
 /// The cached set of keys is reloaded each time it has grown by this many keys, because it does not notice removals.
 const NEW_KEYS_PER_RELOAD: usize = 256;
 
@@ -21,7 +23,9 @@ impl StoredKeys {
 
     /// Whether the key may have a value. `None` if the keys are not loaded.
     pub(super) fn contains(&self, key: &str) -> Option<bool> {
-        self.hashes().as_ref().map(|hashes| hashes.binary_search(&hash(key)).is_ok())
+        self.hashes()
+            .as_ref()
+            .map(|hashes| key.starts_with(UNLISTED_KEY_PREFIX) || hashes.binary_search(&hash(key)).is_ok())
     }
 
     pub(super) fn is_loaded(&self) -> bool {
@@ -30,7 +34,7 @@ impl StoredKeys {
 
     pub(super) fn insert(&self, key: &str) {
         let mut loaded = self.hashes();
-        let Some(hashes) = loaded.as_mut() else { return };
+        let Some(hashes) = loaded.as_mut().filter(|_| !key.starts_with(UNLISTED_KEY_PREFIX)) else { return };
         if let Err(at) = hashes.binary_search(&hash(key)) {
             hashes.insert(at, hash(key));
             loaded.take_if(|hashes| hashes.len() % NEW_KEYS_PER_RELOAD == 0);

@@ -8,6 +8,7 @@
 //! | `roster`, `subscription_state`, `audience` | a roster; the tables of RFC 6121 appendix A; sets of recipients |
 //! | `message_store`, `writes`, `dedup`, `archive_ids` | stored messages, pending writes, deduplication, and the ids that clients see |
 //! | `access`, `identity`, `passwords`, `login_cache` | who may use an account; the cache between SCRAM's two steps |
+//! | `inbox_index` | the order and the totals of an account's conversations |
 //! | `audit`, `retraction` | the parts of a stored message that only administrators see; the XML of retractions |
 //! | `feed` | an entity's messages to subscribed accounts |
 //! | `account_id`, `rename` | an account's permanent id; its change of name |
@@ -27,6 +28,7 @@ pub mod extension;
 pub(crate) mod feed;
 pub mod host;
 pub(crate) mod identity;
+pub mod inbox_index;
 pub(crate) mod login_cache;
 pub mod message_store;
 pub(crate) mod passwords;

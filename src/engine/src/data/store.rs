@@ -11,6 +11,7 @@ use vesta_xmpp::{BareJid, Jid, Secret};
 
 use super::access::{AccountAccess, CredentialGeneration};
 use super::account_id::{AccountId, IdOwner, NameOwner};
+use super::inbox_index::{End, IndexedChat, Selection, Totals};
 use super::message_store::{DedupHash, MessageEntry, MessageStoreState, StoredId, StoredMessage, StoredQuery};
 use super::rename::{PendingRename, Rename};
 use super::roster::RosterItem;
@@ -308,7 +309,8 @@ pub trait Store: Send + Sync + 'static {
         Ok(None)
     }
 
-    /// [`Store::data_keys`] and the account's stored id, in one query.
+    /// [`Store::data_keys`] and the account's stored id, in one query. The [inbox's keys](super::inbox_index::UNLISTED_KEY_PREFIX) may be
+    /// left out.
     async fn data_keys_and_id(&self, account: &BareJid) -> Result<(Vec<String>, Option<AccountId>), StoreError> {
         Ok((self.data_keys(account).await?, None))
     }
@@ -428,8 +430,30 @@ pub trait Store: Send + Sync + 'static {
     /// The keys of all values that modules have stored for an account.
     async fn data_keys(&self, account: &BareJid) -> Result<Vec<String>, StoreError>;
 
-    /// An account's stored values whose keys start with `prefix`, in the order of their keys. The prefix must end with `:`.
+    /// An account's stored values whose keys start with `prefix`, in the order of their keys. The prefix must end with `:`. A store
+    /// with an [inbox index](Store::inbox_totals) also accepts `/`.
     async fn data_with_prefix(&self, account: &BareJid, prefix: &str) -> Result<Vec<(String, Bytes)>, StoreError>;
+
+    /// The totals of an account's conversations. `None` if the store has no complete [index](super::inbox_index) of them.
+    async fn inbox_totals(&self, _: &BareJid) -> Result<Option<Totals>, StoreError> {
+        Ok(None)
+    }
+
+    /// At most `limit` of an account's indexed conversations, in order from one end.
+    async fn inbox_chats(
+        &self,
+        _: &BareJid,
+        _: &Selection,
+        _: End,
+        _limit: u64,
+    ) -> Result<Vec<IndexedChat>, StoreError> {
+        Ok(Vec::new())
+    }
+
+    /// Counts some of an account's indexed conversations.
+    async fn inbox_count(&self, _: &BareJid, _: &Selection) -> Result<u64, StoreError> {
+        Ok(0)
+    }
 
     /// How many accounts of a host have a value under one key.
     async fn data_count(&self, host: &str, key: &str) -> Result<u64, StoreError>;

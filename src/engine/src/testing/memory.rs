@@ -10,8 +10,10 @@ use bytes::Bytes;
 use vesta_xmpp::sasl::Hash;
 use vesta_xmpp::{BareJid, Secret};
 
+use super::inbox_index;
 use crate::Timestamp;
 use crate::data::account_id::{AccountId, IdOwner, NameOwner};
+use crate::inbox_index::{End, IndexedChat, KEY_PREFIX, Selection, Totals};
 use crate::login::{AccountAccess, CredentialGeneration};
 use crate::message_store::{MessageEntry, MessageStoreState, StoredId, StoredMessage, StoredQuery, View};
 use crate::roster::RosterItem;
@@ -222,6 +224,11 @@ impl MemoryStore {
 }
 
 impl StoreState {
+    fn chats(&self, account: &BareJid) -> Vec<(String, Bytes)> {
+        let values = self.accounts.get(account).into_iter().flat_map(|row| row.values.clone());
+        values.filter(|(key, _)| key.starts_with(KEY_PREFIX)).collect()
+    }
+
     /// Deletes expired messages. `cutoff` gets an account's own retention in days.
     fn prune(&mut self, host: &str, limit: u32, cutoff: impl Fn(u32) -> StoredId) -> u64 {
         let mut pruned = 0;
@@ -593,6 +600,29 @@ impl Store for MemoryStore {
 
     async fn data_with_prefix(&self, account: &BareJid, prefix: &str) -> Result<Vec<(String, Bytes)>, StoreError> {
         Ok(self.all_data(account).await?.into_iter().filter(|(key, _)| key.starts_with(prefix)).collect())
+    }
+
+    async fn inbox_totals(&self, account: &BareJid) -> Result<Option<Totals>, StoreError> {
+        Ok(Some(inbox_index::totals(&self.begin_call("inbox_totals")?.chats(account))))
+    }
+
+    async fn inbox_chats(
+        &self,
+        account: &BareJid,
+        selection: &Selection,
+        end: End,
+        limit: u64,
+    ) -> Result<Vec<IndexedChat>, StoreError> {
+        let mut chats = inbox_index::select(self.begin_call("inbox_chats")?.chats(account), selection);
+        if end == End::Newest {
+            chats.reverse();
+        }
+        chats.truncate(limit as usize);
+        Ok(chats)
+    }
+
+    async fn inbox_count(&self, account: &BareJid, selection: &Selection) -> Result<u64, StoreError> {
+        Ok(inbox_index::select(self.begin_call("inbox_count")?.chats(account), selection).len() as u64)
     }
 
     async fn data_count(&self, host: &str, key: &str) -> Result<u64, StoreError> {

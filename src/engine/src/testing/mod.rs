@@ -16,6 +16,7 @@
 //! only with [`World::advance`], and there is no randomness and no threading.
 
 mod compat;
+mod inbox_index;
 mod memory;
 mod transcript;
 mod world;
