@@ -19,7 +19,9 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 type Step = for<'a> fn(&'a Arc<Admin>, &'a str) -> BoxFuture<'a, Result<Option<String>>>;
 
 /// The backfills, in the order in which they run.
-const BACKFILLS: &[(&str, Step)] = &[];
+const BACKFILLS: &[(&str, Step)] = &[(vesta_storage::SqlStore::INBOX_BACKFILL, |admin, position| {
+    Box::pin(async move { Ok(admin.store.backfill_inboxes(position).await?) })
+})];
 
 pub(crate) async fn run(admin: Arc<Admin>) {
     let (schedule, mut pause) = (Schedule::new("backfill"), Duration::from_secs(1));

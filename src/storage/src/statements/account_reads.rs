@@ -5,6 +5,7 @@ use std::sync::LazyLock;
 use bytes::Bytes;
 use vesta_engine::StoreError;
 use vesta_engine::account_id::AccountId;
+use vesta_engine::inbox_index::{Totals, UNLISTED_KEY_PREFIX};
 use vesta_engine::roster::{RosterItem, Subscription};
 use vesta_engine::store::{ItemEntry, StoredRoster};
 use vesta_telemetry::QueueLevel;
@@ -22,10 +23,21 @@ pub(crate) static SELECT_ROSTER: LazyLock<BulkStatement> = LazyLock::new(|| {
         "LEFT JOIN accounts a ON a.account = rows.account LEFT JOIN roster_items i ON i.account = rows.account",
     )
 });
+/// Reads the keys before and after those that begin with the argument and a colon.
 pub(crate) static SELECT_DATA_KEYS: LazyLock<BulkStatement> = LazyLock::new(|| {
     batched_read_statement(
         "d.key, i.id",
-        "LEFT JOIN account_ids i ON i.account = rows.account LEFT JOIN account_data d ON d.account = rows.account",
+        "LEFT JOIN account_ids i ON i.account = rows.account \
+         LEFT JOIN account_data d ON d.account = rows.account AND d.key < rows.argument || ':' WHERE rows.request IS NOT NULL \
+         UNION ALL SELECT rows.request, d.key, NULL FROM rows \
+         LEFT JOIN account_data d ON d.account = rows.account AND d.key >= rows.argument || ';'",
+    )
+});
+static SELECT_INBOX_TOTALS: LazyLock<BulkStatement> = LazyLock::new(|| {
+    batched_read_statement(
+        "(SELECT COUNT(*) FROM backfills WHERE name = rows.argument AND position IS NULL) AS is_backfilled, \
+         t.chats, t.accepted, t.unread_chats, t.unread",
+        "LEFT JOIN inbox_totals t ON t.account = rows.account",
     )
 });
 pub(crate) static SELECT_DATA_VALUE: LazyLock<BulkStatement> = LazyLock::new(|| {
@@ -50,6 +62,7 @@ pub(crate) struct AccountReads {
     keys: BatchedRead,
     values: BatchedRead,
     last_items: BatchedRead,
+    inbox_totals: BatchedRead,
 }
 
 impl AccountReads {
@@ -59,11 +72,15 @@ impl AccountReads {
             keys: start(&SELECT_DATA_KEYS),
             values: start(&SELECT_DATA_VALUE),
             last_items: start(&SELECT_LAST_ITEM),
+            inbox_totals: start(&SELECT_INBOX_TOTALS),
         }
     }
 
     pub(crate) fn queue_level(&self) -> QueueLevel {
-        [&self.rosters, &self.keys, &self.values, &self.last_items].into_iter().map(BatchedRead::queue_level).collect()
+        [&self.rosters, &self.keys, &self.values, &self.last_items, &self.inbox_totals]
+            .into_iter()
+            .map(BatchedRead::queue_level)
+            .collect()
     }
 
     pub(crate) async fn roster(&self, account: &BareJid) -> Result<StoredRoster, StoreError> {
@@ -75,8 +92,8 @@ impl AccountReads {
     }
 
     pub(crate) async fn keys_and_id(&self, account: &BareJid) -> Result<(Vec<String>, Option<AccountId>), StoreError> {
-        let rows = self.keys.fetch_rows(account, "").await?;
-        let id = rows.first().map_or(Ok(None), |row| row.get::<Option<String>>("id"))?;
+        let rows = self.keys.fetch_rows(account, UNLISTED_KEY_PREFIX.trim_end_matches(':')).await?;
+        let id = rows.iter().find_map(|row| row.get::<Option<String>>("id").transpose()).transpose()?;
         let keys = rows.iter().filter_map(|row| row.get::<Option<String>>("key").transpose());
         Ok((keys.collect::<Result<_, DatabaseFault>>()?, id.as_deref().map(AccountId::new)))
     }
@@ -84,6 +101,19 @@ impl AccountReads {
     pub(crate) async fn value(&self, account: &BareJid, key: &str) -> Result<Option<Bytes>, StoreError> {
         let Some(row) = self.values.fetch_rows(account, key).await?.pop() else { return Ok(None) };
         Ok(row.get::<Option<Vec<u8>>>("value")?.map(Bytes::from))
+    }
+
+    /// `None` until the backfill with this name is complete.
+    pub(crate) async fn inbox_totals(&self, account: &BareJid, backfill: &str) -> Result<Option<Totals>, StoreError> {
+        let Some(row) = self.inbox_totals.fetch_rows(account, backfill).await?.pop() else { return Ok(None) };
+        let sum = |column| row.get::<Option<i64>>(column).map(|it| it.unwrap_or(0).unsigned_abs());
+        let totals = Totals {
+            chats: sum("chats")?,
+            accepted: sum("accepted")?,
+            unread_chats: sum("unread_chats")?,
+            unread: sum("unread")?,
+        };
+        Ok((row.get_u64("is_backfilled")? > 0).then_some(totals))
     }
 
     /// The item with the highest sort position in one of an account's ordered collections.

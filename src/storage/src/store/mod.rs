@@ -6,6 +6,7 @@ pub mod audit;
 mod backfills;
 pub(crate) mod cache_epoch;
 pub(crate) mod erasure;
+mod inbox_index;
 mod load;
 pub(crate) mod partitions;
 mod port;

@@ -9,6 +9,7 @@ use crate::writes::queue::{Callback, WriteQueue};
 use async_trait::async_trait;
 use bytes::Bytes;
 use vesta_engine::account_id::{AccountId, IdOwner, NameOwner};
+use vesta_engine::inbox_index::{End, IndexedChat, Selection, Totals};
 use vesta_engine::login::{AccountAccess, CredentialGeneration};
 use vesta_engine::message_store::{MessageStoreState, StoredId, StoredMessage, StoredQuery};
 use vesta_engine::rename::{PendingRename, Rename};
@@ -268,7 +269,8 @@ impl Store for SqlStore {
     }
 
     async fn data_keys(&self, account: &BareJid) -> Result<Vec<String>, StoreError> {
-        Ok(self.account_reads.keys_and_id(account).await?.0)
+        let sql = "SELECT key FROM account_data WHERE account = $1";
+        self.reader.fetch_rows(sql, &[Value::Jid(account)]).await?.iter().map(|row| row.text("key")).collect()
     }
 
     async fn data_keys_and_id(&self, account: &BareJid) -> Result<(Vec<String>, Option<AccountId>), StoreError> {
@@ -277,11 +279,29 @@ impl Store for SqlStore {
 
     async fn data_with_prefix(&self, account: &BareJid, prefix: &str) -> Result<Vec<(String, Bytes)>, StoreError> {
         let sql = "SELECT key, value FROM account_data WHERE account = $1 AND key >= $2 AND key < $3 ORDER BY key";
-        // `;` follows `:` in ASCII, so `end` is the exclusive upper bound of all keys with the prefix.
-        let end = [prefix.trim_end_matches(':'), ";"].concat();
+        // `0` follows `/` and `;` follows `:` in ASCII, so `end` is the exclusive upper bound of all keys with the prefix.
+        let end = prefix.strip_suffix('/').map_or([prefix.trim_end_matches(':'), ";"], |start| [start, "0"]).concat();
         let values = [Value::Text(account.as_str()), Value::Text(prefix), Value::Text(&end)];
         let rows = self.reader.fetch_rows(sql, &values).await?;
         rows.iter().map(|row| Ok((row.get("key")?, row.get::<Vec<u8>>("value")?.into()))).collect()
+    }
+
+    async fn inbox_totals(&self, account: &BareJid) -> Result<Option<Totals>, StoreError> {
+        self.account_reads.inbox_totals(account, Self::INBOX_BACKFILL).await
+    }
+
+    async fn inbox_chats(
+        &self,
+        account: &BareJid,
+        selection: &Selection,
+        end: End,
+        limit: u64,
+    ) -> Result<Vec<IndexedChat>, StoreError> {
+        self.read_inbox_chats(account, selection, end, limit).await
+    }
+
+    async fn inbox_count(&self, account: &BareJid, selection: &Selection) -> Result<u64, StoreError> {
+        self.count_inbox_chats(account, selection).await
     }
 
     async fn data_count(&self, host: &str, key: &str) -> Result<u64, StoreError> {

@@ -13,7 +13,7 @@ use crate::fault::{DatabaseFault, OpenError};
 use crate::store::SqlStore;
 
 /// The tables to copy, in an order that satisfies their foreign keys. `fences` is left out, because its fencing tokens apply only to the
-/// old cluster's shard leaders. The target's triggers fill `user_index`.
+/// old cluster's shard leaders. The target's triggers fill `inbox_chats`, `inbox_totals` and `user_index`.
 const COPIED_TABLES: &[&str] = &[
     "accounts",
     "account_ids",
@@ -138,7 +138,11 @@ impl SqliteCopy {
         target.execute("SELECT archive_discard_rewrite(); DELETE FROM archive_cutoffs").await?;
         let truncated_tables =
             Vec::from_iter(COPIED_TABLES.iter().copied().filter(|table| *table != "deployment_secrets")).join(", ");
-        target.execute(AssertSqlSafe(format!("TRUNCATE archive_cutoffs, user_index, {truncated_tables}"))).await?;
+        target
+            .execute(AssertSqlSafe(format!(
+                "TRUNCATE archive_cutoffs, inbox_chats, inbox_totals, user_index, {truncated_tables}"
+            )))
+            .await?;
         sqlx::query("DELETE FROM deployment_secrets WHERE name <> $1")
             .persistent(false)
             .bind(CLUSTER_SECRET_NAME)
@@ -234,6 +238,6 @@ mod tests {
         let sql = "SELECT name FROM sqlite_schema WHERE type = 'table' AND name NOT LIKE '%sql%' AND name NOT LIKE 'search_words%' ORDER BY name";
         let mut tables: Vec<String> = sqlx::query_scalar(sql).fetch_all(&mut copy.source).await.unwrap();
         tables.retain(|table| !COPIED_TABLES.contains(&table.as_str()));
-        assert_eq!(tables, ["deployment_counters", "fences", "user_index"]);
+        assert_eq!(tables, ["backfills", "deployment_counters", "fences", "inbox_chats", "inbox_totals", "user_index"]);
     }
 }

@@ -10,8 +10,8 @@ use sqlx::{AssertSqlSafe, ConnectOptions, Connection, Executor, PgConnection, Ro
 use crate::database::SQLITE_MIGRATIONS;
 use crate::tools::citus_setup::layout::{self, Layout};
 
-/// SQLite has its own migrations, fences apply only to the running cluster, and triggers fill `user_index`.
-const SKIPPED_TABLES: [&str; 3] = ["_sqlx_migrations", "fences", "user_index"];
+/// SQLite has its own migrations, fences apply only to the running cluster, and triggers fill the other tables.
+const SKIPPED_TABLES: [&str; 5] = ["_sqlx_migrations", "fences", "inbox_chats", "inbox_totals", "user_index"];
 const ROWS_PER_INSERT: usize = 64;
 const OWNERS_PER_READ: usize = 200;
 

@@ -1,0 +1,94 @@
+//! Reads and backfills the [inbox index](vesta_engine::inbox_index), which triggers maintain.
+
+use std::sync::LazyLock;
+
+use vesta_engine::StoreError;
+use vesta_engine::inbox_index::{End, IndexedChat, KEY_PREFIX, Selection};
+use vesta_xmpp::BareJid;
+
+use super::SqlStore;
+use crate::database::{BulkStatement, ColumnType, OPERATION_TIMEOUT, Profile, Row, Value};
+
+/// The backfill locks accounts in another order than the writers. It gives up long before PostgreSQL would abort one of them as deadlocked.
+const YIELDS_TO_WRITERS: Profile = Profile { settings: &[("lock_timeout", "50")], timeout: OPERATION_TIMEOUT };
+
+static FIRE_TRIGGERS: LazyLock<BulkStatement> = LazyLock::new(|| {
+    BulkStatement::new(
+        &[("account", ColumnType::Text), ("key", ColumnType::Text)],
+        "UPDATE account_data SET value = value WHERE (account, key) IN (SELECT account, key FROM rows)",
+    )
+});
+
+/// The statement for a [`Selection`].
+macro_rules! select {
+    ($selection:expr, $columns:literal, $order:literal) => {
+        if $selection.is_unread_only { select!(@sql $columns, " AND unread > 0", $order) } else { select!(@sql $columns, "", $order) }
+    };
+    (@sql $columns:literal, $filter:literal, $order:literal) => {
+        concat!("SELECT ", $columns, " FROM inbox_chats c WHERE account = $1 AND last_id BETWEEN $2 AND $3", $filter, $order)
+    };
+}
+
+macro_rules! select_chats {
+    ($selection:expr, $order:literal) => {
+        select!(
+            $selection,
+            "last_id, key, (SELECT value FROM account_data d WHERE d.account = c.account AND d.key = c.key) AS value",
+            $order
+        )
+    };
+}
+
+fn parameters<'a>(account: &'a BareJid, Selection { last_ids, .. }: &Selection) -> [Value<'a>; 3] {
+    [Value::Jid(account), Value::from_u64(*last_ids.start()), Value::from_u64(*last_ids.end())]
+}
+
+fn read_chat(row: &Row) -> Result<IndexedChat, StoreError> {
+    Ok(IndexedChat { last_id: row.number("last_id")?, key: row.text("key")?, value: row.bytes("value")?.into() })
+}
+
+impl SqlStore {
+    /// The name of the backfill that runs [`SqlStore::backfill_inboxes`].
+    pub const INBOX_BACKFILL: &str = "inboxes";
+
+    pub(super) async fn read_inbox_chats(
+        &self,
+        account: &BareJid,
+        selection: &Selection,
+        end: End,
+        limit: u64,
+    ) -> Result<Vec<IndexedChat>, StoreError> {
+        let sql = match end {
+            End::Oldest => select_chats!(selection, " ORDER BY last_id LIMIT $4 + 0"),
+            End::Newest => select_chats!(selection, " ORDER BY last_id DESC LIMIT $4 + 0"),
+        };
+        let [account, first, last] = parameters(account, selection);
+        self.reader.fetch_rows(sql, &[account, first, last, limit.into()]).await?.iter().map(read_chat).collect()
+    }
+
+    pub(super) async fn count_inbox_chats(&self, account: &BareJid, selection: &Selection) -> Result<u64, StoreError> {
+        let sql = select!(selection, "COUNT(*) AS found", "");
+        let row = self.reader.fetch_optional_row(sql, &parameters(account, selection)).await?;
+        row.map_or(Ok(0), |row| row.number("found"))
+    }
+
+    /// Indexes a batch of the conversations that are older than the index. Returns the next position, or `None` at the end.
+    pub async fn backfill_inboxes(&self, position: &str) -> Result<Option<String>, StoreError> {
+        let (account, key) = position.split_once(' ').unwrap_or(("", KEY_PREFIX));
+        let sql = "SELECT key, account, (SELECT last_id FROM inbox_chats c WHERE c.key = d.key AND c.account = d.account) AS last_id \
+                   FROM account_data d WHERE (key, account) > ($1, $2) ORDER BY key, account LIMIT 250";
+        let (mut missing, mut next) = (Vec::new(), None);
+        for row in self.query(sql, &[key.into(), account.into()]).await? {
+            let (account, key) = (row.text("account")?, row.text("key")?);
+            next = key.starts_with(KEY_PREFIX).then(|| format!("{account} {key}"));
+            if next.is_some() && row.get::<Option<i64>>("last_id")?.is_none() {
+                missing.extend([account, key]);
+            }
+        }
+        if !missing.is_empty() {
+            let values = Vec::from_iter(missing.iter().map(|text| Value::Text(text)));
+            self.reader.ready_database()?.fetch_bulk_rows_with(&YIELDS_TO_WRITERS, &FIRE_TRIGGERS, &values).await?;
+        }
+        Ok(next)
+    }
+}
