@@ -142,6 +142,10 @@ impl Rules for BlockList {
         Some(self.addresses().filter_map(|jid| Jid::from_prepared(jid).ok()).filter(|jid| !jid.is_full()).collect())
     }
 
+    fn filtered_addresses(&self) -> Option<Vec<&str>> {
+        self.addresses().map(|it| (it != Self::EVERYONE).then_some(it)).collect()
+    }
+
     fn size_bytes(&self) -> usize {
         self.addresses().map(|jid| 2 * size_of::<String>() + jid.len()).sum()
     }

@@ -10,7 +10,7 @@ use vesta_engine::{StoreError, Timestamp};
 use vesta_xmpp::{BareJid, Envelope, Flags, MessageType, StanzaType};
 
 use super::NAME;
-use super::chats::Chats;
+use super::cache::Chats;
 use super::groups::{self, Group, Selection};
 use super::message::{Kind, Summary, hash};
 use crate::xep0045_muc::mucsub;
@@ -64,8 +64,10 @@ pub(crate) async fn unread_total(context: &mut Context<'_>) -> Result<Option<u64
     if !context.hooks.has_module(NAME) {
         return Ok(None);
     }
-    let (chats, cutoff) = (Chats::take(context).await?, context.archive_cutoff(&context.host.domain));
+    let (mut chats, cutoff) = (Chats::take(context).await?, context.archive_cutoff(&context.host.domain));
+    chats.load_hidden(context, cutoff).await?;
     let mut total: u64 = chats.visible(context).map(|(_, chat)| chat.timeline.unread(chat.read, cutoff)).sum();
+    total += chats.unloaded.unread;
     chats.cache(context);
     if context.hooks.has_module("mucsub") {
         let now = context.now();

@@ -245,7 +245,7 @@ impl Request for Forget {
 #[async_trait]
 impl Respond<Forget, Error> for Lister {
     async fn respond(&self, context: &mut Context<'_>, Forget(peer): Forget) -> Result<()> {
-        Ok(super::chats::Chats::delete(context, &[peer.0]).await?)
+        Ok(super::cache::Chats::delete(context, &[peer.0]).await?)
     }
 }
 
@@ -253,6 +253,6 @@ impl Respond<Forget, Error> for Lister {
 pub async fn forget_conversation(call: &CommandContext, account: &BareJid, occupant: vesta_xmpp::Jid) -> Result<()> {
     match call.engine().hooks(account.domain()).is_some_and(|hooks| hooks.has_module(NAME)) {
         true => call.send_json(account, Forget(Address(occupant))).await,
-        false => Ok(call.database().delete_uncached_value(account, &super::chats::key(&occupant, false)).await?),
+        false => Ok(call.database().delete_uncached_value(account, &super::cache::key(&occupant, false)).await?),
     }
 }

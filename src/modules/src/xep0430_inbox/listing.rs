@@ -5,12 +5,13 @@ use std::ops::Range;
 
 use vesta_engine::StoreError;
 use vesta_engine::hooks::Context;
+use vesta_engine::inbox_index::{End, Selection, Totals};
 use vesta_engine::message_store::{StoredId, StoredMessage, StoredQuery};
 use vesta_xmpp::Envelope;
 
 use super::archive::{Conversation, QUERY};
-use super::chats::Chats;
-use super::groups::{self, Selection};
+use super::cache::{Chat, Chats};
+use super::groups;
 use super::message::hash;
 use super::timeline::Timeline;
 use super::{NAME, badge};
@@ -58,6 +59,13 @@ pub(super) struct PageRequest {
     pub(super) limit: usize,
 }
 
+impl PageRequest {
+    /// How many of these conversations are in the requested list.
+    fn count_matching(&self, totals: Totals) -> usize {
+        (if self.is_unread_only { totals.unread_chats } else { totals.chats }) as usize
+    }
+}
+
 pub(super) struct Entry {
     pub(super) conversation: Conversation,
     pub(super) cursor: Cursor,
@@ -94,11 +102,16 @@ pub(super) async fn read_page(context: &mut Context<'_>, request: PageRequest) -
     context.wait_for_writes().await?;
     context.load_former_names().await?;
     context.load_filters().await;
-    let mut all = all_entries(context).await?;
-    let (total, unread_messages) = (all.len(), all.iter().map(|entry| entry.unread).sum());
-    let unread_conversations = all.iter().filter(|entry| entry.unread > 0).count();
+    let (mut chats, cutoff) = (Chats::take(context).await?, context.archive_cutoff(&context.host.domain));
+    chats.load_hidden(context, cutoff).await?;
+    load_page(context, &mut chats, &request, cutoff).await?;
+    let (unloaded, unloaded_above) = (chats.unloaded, count_unloaded_above(context, &chats, &request).await?);
+    let mut all = loaded_entries(context, chats, cutoff).await?;
+    let total = all.len() + unloaded.chats as usize;
+    let unread_messages = all.iter().map(|entry| entry.unread).sum::<u64>() + unloaded.unread;
+    let unread_conversations = all.iter().filter(|entry| entry.unread > 0).count() + unloaded.unread_chats as usize;
     all.retain(|entry| entry.unread > 0 || !request.is_unread_only);
-    let (matching, range) = (all.len(), select(&all, &request));
+    let (matching, range) = (all.len() + request.count_matching(unloaded), select(&all, &request));
     let (mut entries, mut first_index) = (Vec::from_iter(all.drain(range.clone())), range.start);
     if request.wants_messages && matches!(request.place, Place::Before(_) | Place::Last) {
         entries.reverse();
@@ -108,12 +121,63 @@ pub(super) async fn read_page(context: &mut Context<'_>, request: PageRequest) -
     } else if request.wants_messages {
         add_messages(context, &mut entries).await?;
     }
+    first_index += unloaded_above;
     Ok(Page { entries, first_index, matching, total, unread_conversations, unread_messages })
 }
 
-/// All conversations, newest first. Deletes the one-to-one conversations whose messages have expired.
-async fn all_entries(context: &mut Context<'_>) -> Result<Vec<Entry>, StoreError> {
-    let (chats, cutoff) = (Chats::take(context).await?, context.archive_cutoff(&context.host.domain));
+/// Loads the one-to-one conversations that can be on the page. No write may be pending.
+async fn load_page(
+    context: &Context<'_>,
+    chats: &mut Chats,
+    request: &PageRequest,
+    cutoff: StoredId,
+) -> Result<(), StoreError> {
+    // A cursor's own conversation is in the range.
+    let (last_ids, end, skipped) = match request.place {
+        Place::Index(index) => (cutoff.0..=u64::MAX, End::Newest, index),
+        Place::After(cursor) => (cutoff.0..=cursor.activity.0, End::Newest, 1),
+        Place::Before(cursor) => (cursor.activity.0..=u64::MAX, End::Oldest, 1),
+        Place::Last => (cutoff.0..=u64::MAX, End::Oldest, 0),
+    };
+    let selection = Selection { last_ids, is_unread_only: request.is_unread_only };
+    let is_listed = |Chat { timeline, read, .. }: &Chat| {
+        !timeline.is_expired(cutoff) && (!request.is_unread_only || timeline.unread(*read, cutoff) > 0)
+    };
+    let mut limit = 0;
+    // The index also returns conversations that are not listed, and a read can reveal more of them.
+    while !chats.is_complete() {
+        let selected = chats.loaded.values().filter(|chat| chat.is_in(&selection)).count();
+        let listed = chats.visible(context).filter(|(_, chat)| chat.is_in(&selection) && is_listed(chat)).count();
+        let needed = skipped + request.limit.min(PAGE_ENTRIES_MAX) + selected - listed;
+        if needed <= limit {
+            break;
+        }
+        limit = needed;
+        chats.load_range(context, &selection, end, limit as u64).await?;
+    }
+    Ok(())
+}
+
+/// How many unloaded conversations precede a loaded page in the list.
+async fn count_unloaded_above(
+    context: &Context<'_>,
+    chats: &Chats,
+    request: &PageRequest,
+) -> Result<usize, StoreError> {
+    match request.place {
+        Place::After(cursor) | Place::Before(cursor) if !chats.is_complete() => {
+            let selection =
+                Selection { last_ids: cursor.activity.0..=u64::MAX, is_unread_only: request.is_unread_only };
+            let stored = context.store().inbox_count(&context.account.jid, &selection).await? as usize;
+            Ok(stored.saturating_sub(chats.loaded.values().filter(|chat| chat.is_in(&selection)).count()))
+        }
+        Place::Last => Ok(request.count_matching(chats.unloaded)),
+        _ => Ok(0),
+    }
+}
+
+/// The groups and the loaded one-to-one conversations, newest first. Deletes those of the latter whose messages have expired.
+async fn loaded_entries(context: &mut Context<'_>, chats: Chats, cutoff: StoredId) -> Result<Vec<Entry>, StoreError> {
     let (mut entries, mut expired) = (Vec::new(), Vec::new());
     for (peer, chat) in chats.visible(context) {
         let unread = chat.timeline.unread(chat.read, cutoff);
@@ -124,7 +188,7 @@ async fn all_entries(context: &mut Context<'_>) -> Result<Vec<Entry>, StoreError
     }
     chats.cache(context);
     Chats::delete(context, &expired).await?;
-    for group in groups::load_all(context, Selection::SubscribedOrJoined).await? {
+    for group in groups::load_all(context, groups::Selection::SubscribedOrJoined).await? {
         badge::refresh(context, &group);
         let mut entry =
             Entry::new(Conversation::Group(group.room.clone()), &group.timeline, group.unread(), group.cutoff);

@@ -10,7 +10,7 @@ use vesta_xmpp::payload::stanza_id::StanzaId;
 use vesta_xmpp::{Element, Flags, Jid, ns};
 
 use super::archive::Conversation;
-use super::chats::Chats;
+use super::cache::Chats;
 use super::groups::Group;
 use super::timeline::{Position, Timeline};
 use super::{NAME, TotalObserver, badge};
@@ -51,8 +51,8 @@ async fn store_marker(context: &mut Context<'_>, peer: &Jid, id: Option<&str>) -
         return Ok(Some(Marked { conversation, advanced_to: position.map(|it| it.id), unread: group.unread() }));
     }
     let mut chats = Chats::take(context).await?;
-    let (peer, mut marked) = (chats.peer_for(peer), None);
-    if let Some(mut chat) = chats.0.get(&peer).cloned() {
+    let (peer, mut marked) = (chats.load_for(context, peer).await?, None);
+    if let Some(mut chat) = chats.loaded.get(&peer).cloned() {
         let conversation = Conversation::Chat(peer.clone());
         let position = advance(context, &conversation, &chat.timeline, chat.read, id).await?;
         chat.read = position.unwrap_or(chat.read);

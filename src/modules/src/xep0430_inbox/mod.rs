@@ -6,7 +6,7 @@
 //! |---|---|
 //! | `message` | which messages count |
 //! | `timeline` | a conversation's counter, and read positions |
-//! | `chats` | an account's one-to-one conversations |
+//! | `cache`, `chats` | an account's one-to-one conversations, and how messages change them |
 //! | `room`, `groups` | the values that a room writes, and how an account reads them |
 //! | `archive` | bounded reads of the archive |
 //! | `badge` | the cached total for push notifications |
@@ -16,6 +16,7 @@
 
 mod archive;
 mod badge;
+mod cache;
 mod chats;
 pub(crate) mod commands;
 mod groups;
@@ -136,7 +137,7 @@ impl Indexer for Inbox {
     }
 
     fn discard(&self, context: &mut Context<'_>) {
-        context.account.forget_cached::<chats::Chats>();
+        context.account.forget_cached::<cache::Chats>();
         context.account.forget_cached::<timeline::Timeline>();
     }
 }

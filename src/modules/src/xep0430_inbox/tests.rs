@@ -171,6 +171,60 @@ fn paging_continues_after_a_conversation_has_moved() {
     }
 }
 
+/// Ann gets one message each from `u10` to `u29`, in that order.
+fn fill_inbox(world: &World) -> Vec<Actor<'_>> {
+    let senders = Vec::from_iter((10..30).flat_map(|number| online_users(world, [format!("u{number}").as_str()])));
+    senders.iter().for_each(|sender| send(world, sender, ANN, 1..=1));
+    senders
+}
+
+/// Runs an action on empty caches, and fails if it reads all conversations.
+#[track_caller]
+fn uncached(world: &World, action: impl FnOnce()) {
+    world.forget_caches();
+    world.store().take_calls();
+    action();
+    let calls = world.store().take_calls();
+    assert!(calls.contains(&"inbox_totals") && !calls.contains(&"all_data"), "{calls:?}");
+}
+
+#[test]
+fn uncached_inbox_loads_only_the_conversations_that_it_needs() {
+    let world = world("");
+    let [ann] = online_users(&world, ["ann"]);
+    let senders = fill_inbox(&world);
+    set(&ann, "", "<block xmlns='urn:xmpp:blocking'><item jid='u28@example.com'/></block>");
+    uncached(&world, || send(&world, &senders[0], ANN, 2..=2));
+    uncached(&world, || mark(&ann, "u26@example.com", "1"));
+    uncached(&world, || ask(&ann, "", "<max>3</max>"));
+    let fin = assert_receives(&ann, &["jid='u10@", "jid='u29@", "jid='u27@", "total='19' unread='18' all-unread='19'"]);
+    let last = text_between(&fin, "<last>", '<');
+    for (attributes, place, expected) in [
+        ("", format!("<after>{last}</after>"), ["jid='u26@", "index='3' <count>19<"]),
+        ("unread-only='1'", format!("<after>{last}</after>"), ["jid='u25@", "index='3' <count>18<"]),
+        ("", format!("<before>{last}</before>"), ["jid='u29@", "index='1'"]),
+        ("", "<index>4</index>".into(), ["jid='u25@", "index='4'"]),
+        ("", "<before/>".into(), ["jid='u11@", "index='18'"]),
+    ] {
+        uncached(&world, || ask(&ann, attributes, &format!("<max>1</max>{place}")));
+        assert_receives(&ann, &expected);
+    }
+}
+
+#[test]
+fn uncached_inbox_drops_its_oldest_and_its_expired_conversations() {
+    let world = world("inbox.conversations_max = 3\narchive.retention_days = 1");
+    let [ann] = online_users(&world, ["ann"]);
+    let _senders = fill_inbox(&world);
+    world.advance(DAY_MS / 2);
+    for number in 10..14 {
+        uncached(&world, || send(&world, &ann, &format!("u{number}@example.com"), number..=number));
+    }
+    world.advance(DAY_MS * 3 / 4);
+    uncached(&world, || ask(&ann, "", "<max>1</max><before/>"));
+    assert_receives(&ann, &["jid='u11@", "total='3' all-unread='0' index='2'"]);
+}
+
 #[test]
 fn inbox_page_is_limited_in_bytes() {
     let world = world("");

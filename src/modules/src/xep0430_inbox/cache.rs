@@ -1,0 +1,262 @@
+//! The cache of an account's one-to-one conversations. It holds those that were needed so far, and the totals of the others.
+//!
+//! A conversation is loaded before it changes. So the store is current for all the others, and loading one waits for no write.
+//!
+//! An entry's key ends in the peer's JID, so the engine moves it when the peer is renamed, and deletes it when the peer is removed.
+//! A guest is removed on leaving, and its address is never reused, so that entry has a key which the engine leaves alone.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use bytes::Bytes;
+use futures_util::future::try_join;
+use vesta_engine::StoreError;
+use vesta_engine::dedup::KeyHash;
+use vesta_engine::hooks::Context;
+use vesta_engine::inbox_index::{End, KEY_PREFIX, Selection, Totals};
+use vesta_engine::message_store::StoredId;
+use vesta_engine::store::Change;
+use vesta_xmpp::{Envelope, Jid, MessageType, StanzaType};
+
+use super::timeline::{Position, Timeline, decode, encode};
+
+/// Stands before a guest's JID in a key. No JID begins with it.
+const GUEST_MARK: &str = "@";
+/// The approximate memory use of a cached conversation, and of an address without one.
+const CHAT_BYTES: usize = 448;
+const ABSENT_BYTES: usize = 96;
+/// With more addresses that have no conversation, the cache is dropped.
+const ABSENT_MAX: usize = 1_024;
+/// Reading this many conversations at once costs about as much as looking one up.
+const CHATS_PER_LOOKUP: u64 = 8;
+
+/// A one-to-one conversation. The store's [index](vesta_engine::inbox_index) depends on its encoding.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Chat {
+    pub(super) timeline: Timeline,
+    pub(super) read: Position,
+    /// Whether the user has written to the peer, or the peer was a contact when the conversation began.
+    pub(super) is_accepted: bool,
+    pub(super) is_with_guest: bool,
+}
+
+impl Chat {
+    fn from_numbers(numbers: &[u64]) -> Option<Self> {
+        let ([is_accepted, read @ ..], timeline) = numbers.split_first_chunk::<3>()?;
+        let (read, timeline) = (Position::from_numbers(read)?, Timeline::from_numbers(timeline)?);
+        Some(Self { timeline, read, is_accepted: *is_accepted != 0, is_with_guest: false })
+    }
+
+    pub(super) fn last_id(&self) -> u64 {
+        self.timeline.last().unwrap_or_default().0
+    }
+
+    /// The unread count in the index, which includes expired messages.
+    fn indexed_unread(&self) -> u64 {
+        self.timeline.unread(self.read, StoredId(0))
+    }
+
+    /// Whether the index selects the conversation.
+    pub(super) fn is_in(&self, selection: &Selection) -> bool {
+        selection.last_ids.contains(&self.last_id()) && (!selection.is_unread_only || self.indexed_unread() > 0)
+    }
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Chats {
+    /// By peer. They include the messages whose writes are pending.
+    pub(super) loaded: BTreeMap<Jid, Chat>,
+    pub(super) unloaded: Totals,
+    /// All conversations whose last message has a lower id are loaded.
+    loaded_before: u64,
+    /// Addresses that have no conversation unless it is loaded. The store may still have one whose removal is pending.
+    absent: BTreeSet<Jid>,
+    /// The digest of the blocked addresses whose conversations are loaded.
+    blocked: Option<KeyHash>,
+}
+
+impl Chats {
+    /// Takes the cache from the account, or starts one. If the caller fails before [`Chats::cache`], it is dropped.
+    pub(super) async fn take(context: &mut Context<'_>) -> Result<Self, StoreError> {
+        if let Some(chats) = context.account.take_cached::<Self>().filter(|it| it.absent.len() <= ABSENT_MAX) {
+            return Ok(chats);
+        }
+        context.wait_for_writes().await?;
+        let mut chats = Self::default();
+        match context.store().inbox_totals(&context.account.jid).await? {
+            Some(totals) => chats.unloaded = totals,
+            None => chats.load_prefix(context, KEY_PREFIX).await?,
+        }
+        Ok(chats)
+    }
+
+    pub(super) fn cache(self, context: &mut Context<'_>) {
+        let bytes = size_of::<Self>() + self.loaded.len() * CHAT_BYTES + self.absent.len() * ABSENT_BYTES;
+        context.account.cache_sized(self, bytes);
+    }
+
+    pub(super) fn is_complete(&self) -> bool {
+        self.unloaded.chats == 0
+    }
+
+    /// Whether all conversations whose last message has a lower id are loaded.
+    pub(super) fn has_loaded_before(&self, id: u64) -> bool {
+        self.is_complete() || id <= self.loaded_before
+    }
+
+    fn knows(&self, peer: &Jid) -> bool {
+        self.loaded.contains_key(peer) || self.absent.contains(peer)
+    }
+
+    fn add_stored(&mut self, key: &str, value: &Bytes) {
+        let name = key.strip_prefix(KEY_PREFIX).unwrap_or_default();
+        let peer = Jid::from_prepared(name.trim_start_matches(GUEST_MARK)).ok();
+        let Some(peer) = peer.filter(|it| !self.knows(it)) else { return };
+        let chat = Chat { is_with_guest: name.starts_with(GUEST_MARK), ..decode(Some(value), Chat::from_numbers) };
+        let (rest, unread) = (self.unloaded, chat.indexed_unread());
+        self.unloaded = Totals {
+            chats: rest.chats.saturating_sub(1),
+            accepted: rest.accepted.saturating_sub(chat.is_accepted.into()),
+            unread_chats: rest.unread_chats.saturating_sub(unread.min(1)),
+            unread: rest.unread.saturating_sub(unread),
+        };
+        self.loaded.insert(peer, chat);
+    }
+
+    /// Loads the conversation with a peer, if there is one.
+    pub(super) async fn load(&mut self, context: &Context<'_>, peer: &Jid) -> Result<(), StoreError> {
+        if self.is_complete() || self.knows(peer) {
+            return Ok(());
+        }
+        let (store, account) = (context.store(), &context.account.jid);
+        let (user_key, guest_key) = (key(peer, false), key(peer, true));
+        match try_join(store.data(account, &user_key), store.data(account, &guest_key)).await? {
+            (Some(value), _) => self.add_stored(&user_key, &value),
+            (_, Some(value)) => self.add_stored(&guest_key, &value),
+            (None, None) => self.absent.extend([peer.clone()]),
+        }
+        Ok(())
+    }
+
+    /// Loads the conversation of an address, and returns its peer: a room's occupant if it has one, and otherwise the bare JID.
+    pub(super) async fn load_for(&mut self, context: &Context<'_>, address: &Jid) -> Result<Jid, StoreError> {
+        if !context.routes.is_host(address.domain()) {
+            self.load(context, address).await?;
+        }
+        let peer = if self.loaded.contains_key(address) { address.clone() } else { address.to_bare().into() };
+        self.load(context, &peer).await?;
+        Ok(peer)
+    }
+
+    async fn load_prefix(&mut self, context: &Context<'_>, prefix: &str) -> Result<(), StoreError> {
+        for (key, value) in context.store().data_with_prefix(&context.account.jid, prefix).await? {
+            self.add_stored(&key, &value);
+        }
+        Ok(())
+    }
+
+    pub(super) async fn load_all(&mut self, context: &Context<'_>) -> Result<(), StoreError> {
+        if !self.is_complete() {
+            self.load_prefix(context, KEY_PREFIX).await?;
+            self.unloaded = Totals::default();
+        }
+        Ok(())
+    }
+
+    /// Loads `limit` conversations from one end of a selection. Returns the farthest one's last id, or `None` if there are fewer.
+    pub(super) async fn load_range(
+        &mut self,
+        context: &Context<'_>,
+        selection: &Selection,
+        end: End,
+        limit: u64,
+    ) -> Result<Option<u64>, StoreError> {
+        let found = context.store().inbox_chats(&context.account.jid, selection, end, limit).await?;
+        found.iter().for_each(|chat| self.add_stored(&chat.key, &chat.value));
+        Ok(found.last().filter(|_| found.len() as u64 == limit).map(|chat| chat.last_id))
+    }
+
+    /// Loads the oldest conversations, in growing batches, until `is_enough` or all are loaded.
+    pub(super) async fn load_oldest(
+        &mut self,
+        context: &Context<'_>,
+        is_enough: impl Fn(&Self) -> bool,
+    ) -> Result<(), StoreError> {
+        let mut limit = 2;
+        while !self.has_loaded_before(u64::MAX) && !is_enough(self) {
+            let selection = Selection { last_ids: self.loaded_before..=u64::MAX, is_unread_only: false };
+            let reached = self.load_range(context, &selection, End::Oldest, limit).await?;
+            // Corrupt values share the id 0, so the next batch begins at the same id.
+            self.loaded_before = reached.unwrap_or(u64::MAX);
+            limit *= 4;
+        }
+        Ok(())
+    }
+
+    /// Loads the conversations that may be expired or blocked, so that all unloaded ones are visible.
+    pub(super) async fn load_hidden(&mut self, context: &Context<'_>, cutoff: StoredId) -> Result<(), StoreError> {
+        self.load_oldest(context, |chats| chats.has_loaded_before(cutoff.0)).await?;
+        if self.is_complete() {
+            return Ok(());
+        }
+        let Some(addresses) = context.filtered_addresses() else { return self.load_all(context).await };
+        let digest = context.digest(&addresses);
+        if self.blocked.replace(digest) == Some(digest) {
+            return Ok(());
+        }
+        let peers = Vec::from_iter(addresses.iter().filter_map(|it| Jid::from_prepared(it).ok()));
+        // The index does not find a domain's users.
+        if peers.len() as u64 * CHATS_PER_LOOKUP > self.unloaded.chats || peers.iter().any(|it| it.local().is_none()) {
+            return self.load_all(context).await;
+        }
+        for peer in &peers {
+            self.load(context, peer).await?;
+            let may_be_room = !peer.is_full() && !context.routes.is_host(peer.domain());
+            if may_be_room {
+                self.load_prefix(context, &(key(peer, false) + "/")).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// The loaded conversations with peers whom the account does not block.
+    pub(super) fn visible(&self, context: &Context<'_>) -> impl Iterator<Item = (&Jid, &Chat)> {
+        let message = || Envelope::new(StanzaType::Message(MessageType::Chat));
+        self.loaded.iter().filter(move |(peer, _)| context.may_receive(&message().with_from(Jid::clone(peer))))
+    }
+
+    /// Adds a conversation or replaces a loaded one, and returns the change that stores it.
+    pub(super) fn put(&mut self, peer: Jid, mut chat: Chat) -> Change {
+        chat.timeline.keep_recent(chat.timeline.count.saturating_sub(chat.read.count));
+        let head = [u64::from(chat.is_accepted)].into_iter().chain(chat.read.numbers());
+        let change =
+            Change::DataPut { key: key(&peer, chat.is_with_guest), value: encode(head.chain(chat.timeline.numbers())) };
+        self.absent.remove(&peer);
+        self.loaded.insert(peer, chat);
+        change
+    }
+
+    /// Removes a loaded conversation, and returns the change that deletes it.
+    pub(super) fn remove(&mut self, peer: &Jid) -> Change {
+        if !self.is_complete() {
+            self.absent.insert(peer.clone());
+        }
+        Change::DataRemove { key: key(peer, self.loaded.remove(peer).is_some_and(|it| it.is_with_guest)) }
+    }
+
+    /// Deletes these conversations from the store.
+    pub(super) async fn delete(context: &mut Context<'_>, peers: &[Jid]) -> Result<(), StoreError> {
+        if !peers.is_empty() {
+            let mut chats = Self::take(context).await?;
+            for peer in peers {
+                chats.load(context, peer).await?;
+            }
+            context.write(peers.iter().map(|peer| chats.remove(peer)).collect()).await?;
+            chats.cache(context);
+        }
+        Ok(())
+    }
+}
+
+pub(super) fn key(peer: &Jid, is_guest: bool) -> String {
+    [KEY_PREFIX, if is_guest { GUEST_MARK } else { "" }, peer.as_str()].concat()
+}
