@@ -9,6 +9,7 @@ mod citus_writes;
 mod collections;
 mod hosts;
 mod idempotency_keys;
+mod inbox_index;
 mod kill;
 mod message_store;
 mod migrations;
@@ -19,6 +20,7 @@ mod persistence;
 mod plans;
 mod pooler;
 mod replicas;
+mod round_trips;
 mod search;
 mod support;
 mod writes;
@@ -73,6 +75,7 @@ contract_tests! {
     collections::values_are_found_by_prefix_and_counted_by_host,
     idempotency_keys::idempotency_key_is_free_once_all_attempts_have_failed,
     idempotency_keys::idempotency_keys_expire_and_are_bounded,
+    inbox_index::inbox_index_follows_its_values,
     message_store::stored_message_round_trips_unchanged,
     message_store::stored_message_is_replaced_in_place,
     message_store::new_leader_reads_last_id_offline_state_and_newest_deduplication_keys,
@@ -87,6 +90,8 @@ contract_tests! {
     message_store::expired_messages_are_pruned_in_batches_unless_undelivered,
     message_store::rooms_are_pruned_by_their_own_retention,
     message_store::backlog_of_one_room_does_not_delay_pruning_another,
+    round_trips::accounts_of_one_batch_keep_their_own_order,
+    round_trips::item_that_moves_into_a_removed_range_is_removed,
     writes::changes_in_one_write_are_atomic,
     writes::values_written_with_messages_apply_in_order,
     writes::repeating_a_write_is_idempotent,
@@ -110,6 +115,7 @@ contract_tests! {
     archive_scans::erasure_deletes_only_the_conversations_with_the_account,
     archive_scans::rename_readdresses_every_peer_only_while_it_is_pending,
     archive_scans::statistics_count_each_message_once_across_batches,
+    inbox_index::inbox_index_is_used_once_it_is_backfilled,
     message_store::reading_message_store_state_fences_the_older_leader,
     message_store::single_messages_are_fenced_by_a_leader_on_another_connection,
     message_store::migration_moves_legacy_offline_messages_into_the_message_store,

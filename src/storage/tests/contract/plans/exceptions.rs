@@ -29,8 +29,11 @@ pub const UNPLANNED_FILES: &[(&str, &str)] = &[
 ];
 
 /// Assembled statements that the workload cannot make a store send, written out.
-pub const UNSENT_STATEMENTS: &[&str] =
-    &["SELECT DISTINCT CAST(owner AS BIGINT) AS owner FROM log_entries WHERE waiting AND owner IN ($1, $2)"];
+pub const UNSENT_STATEMENTS: &[&str] = &[
+    "WITH rows (account, key) AS (SELECT unnest($1::text[]), unnest($2::text[])) \
+     UPDATE account_data SET value = value WHERE (account, key) IN (SELECT account, key FROM rows)",
+    "SELECT DISTINCT CAST(owner AS BIGINT) AS owner FROM log_entries WHERE waiting AND owner IN ($1, $2)",
+];
 
 /// Indexes with a condition that has only one bound, but selects few rows: the expired ones, or those of a rare kind.
 pub const TAIL_INDEXES: &[(&str, &str)] = &[

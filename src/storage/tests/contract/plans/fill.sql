@@ -9,6 +9,7 @@ INSERT INTO account_ids SELECT md5(account), account, account FROM users;
 INSERT INTO logs (account) SELECT account FROM users;
 INSERT INTO credentials SELECT account, 'SHA-1', '', 1, '', '' FROM users;
 INSERT INTO account_data SELECT account, key, '' FROM users, unnest(ARRAY['last', 'private', 'member:' || account]) key;
+INSERT INTO inbox_chats SELECT account, 'inbox:chat:' || n + k, n + k, k / 3, 1 FROM users, generate_series(1, 3) k WHERE n <= 1000;
 INSERT INTO collection_items SELECT account, 'node', place, place, '' FROM users, generate_series(1, 2) place;
 INSERT INTO roster_items
 SELECT account, 'user' || n + k || '@large.example', NULL, '[]', 'both', FALSE, NULL, FALSE, TRUE FROM users, generate_series(1, 3) k;

@@ -6,7 +6,7 @@
 
 mod exceptions;
 mod postgres;
-mod recorder;
+pub mod recorder;
 mod rules;
 mod source;
 mod sqlite;

@@ -16,11 +16,13 @@ pub struct Recording {
     pub session_settings: String,
     /// Each statement, with the `SET LOCAL` statements of its transaction.
     pub statements: BTreeSet<(String, String)>,
+    pub statement_count: usize,
     local_settings: String,
 }
 
 impl Recording {
     fn add(&mut self, sql: &str) {
+        self.statement_count += 1;
         if sql.starts_with("SET SESSION") {
             self.session_settings = sql.to_owned();
         } else if let Some(settings) = sql.strip_prefix("BEGIN;") {

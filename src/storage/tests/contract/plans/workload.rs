@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use vesta_engine::account_id::AccountId;
+use vesta_engine::inbox_index::{End, Selection};
 use vesta_engine::message_store::{StoredId, StoredQuery, View};
 use vesta_engine::rename::Rename;
 use vesta_engine::store::Change;
@@ -32,6 +33,8 @@ pub async fn run(store: &SqlStore) -> Outcome {
     page_messages(store, &account).await?;
     search_messages(store, &account).await?;
     read_account(store, &account).await?;
+    read_inbox(store, &account).await?;
+    crate::round_trips::serve_accounts(store, 3).await?;
     list_users(store, &account).await?;
     use_audit_log(store).await?;
     let delivery = NewDelivery { id: "1".into(), event: "login", body: "{}".into(), created_at: NOW.0 };
@@ -66,6 +69,16 @@ async fn search_messages(store: &SqlStore, account: &BareJid) -> Outcome {
     store.recent_archives(&[DOMAIN], id(0), id(9), 1).await.map(drop)
 }
 
+async fn read_inbox(store: &SqlStore, account: &BareJid) -> Outcome {
+    for is_unread_only in [false, true] {
+        let selection = Selection { last_ids: 0..=u64::MAX, is_unread_only };
+        store.inbox_chats(account, &selection, End::Oldest, 1).await?;
+        store.inbox_chats(account, &selection, End::Newest, 1).await?;
+        store.inbox_count(account, &selection).await?;
+    }
+    store.inbox_totals(account).await.map(drop)
+}
+
 async fn read_account(store: &SqlStore, account: &BareJid) -> Outcome {
     store.verifier(account, Hash::Sha256).await?;
     store.login_verifier(account, Hash::Sha256).await?;
@@ -74,7 +87,7 @@ async fn read_account(store: &SqlStore, account: &BareJid) -> Outcome {
     store.access_by_account(DOMAIN, None, 1).await?;
     store.roster(account).await?;
     store.data(account, "key").await?;
-    store.data_keys(account).await?;
+    store.data_keys_and_id(account).await?;
     store.items(account, "node", 0..=u64::MAX, 1).await?;
     store.roles(Some(account), DOMAIN).await?;
     store.roles(None, DOMAIN).await?;
