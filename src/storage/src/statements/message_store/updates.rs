@@ -32,13 +32,16 @@ static DELETE_DELIVERED: RepeatedStatement<3> = RepeatedStatement::with_bulk_for
 );
 static RAISE_LAST_ID: RepeatedStatement<2> =
     RepeatedStatement::new([Integer, Integer], "UPDATE logs SET last_id = $2 WHERE number = $1 AND last_id < $2");
+static LOWER_OLDEST_ID: RepeatedStatement<2> =
+    RepeatedStatement::new([Integer, Integer], "UPDATE logs SET oldest_id = $2 WHERE number = $1 AND oldest_id > $2");
 static MARK_DELIVERED: RepeatedStatement<3> = RepeatedStatement::with_bulk_form(
     [Text, Integer, Integer],
     "UPDATE log_entries SET waiting = FALSE WHERE owner = (SELECT number FROM logs WHERE account = $1) \
-     AND waiting AND id BETWEEN $2 AND $3",
+     AND waiting AND id BETWEEN $2 AND $3 RETURNING CAST(owner AS BIGINT) AS owner, id",
     Some(
         "UPDATE log_entries SET waiting = FALSE WHERE (owner, id) IN (SELECT found.* FROM rows, LATERAL (SELECT owner, id FROM log_entries \
-         WHERE owner = (SELECT number FROM logs WHERE account = p1) AND waiting AND id BETWEEN p2 AND p3 OFFSET 0) found)",
+         WHERE owner = (SELECT number FROM logs WHERE account = p1) AND waiting AND id BETWEEN p2 AND p3 OFFSET 0) found) \
+         RETURNING CAST(owner AS BIGINT) AS owner, id",
     ),
 );
 
@@ -85,7 +88,14 @@ impl<'a> MessageUpdates<'a> {
         }
         let last_ids = Vec::from_iter(newest_by_owner.into_iter().map(|(owner, id)| [owner, id].map(Value::Integer)));
         RAISE_LAST_ID.run(connection, &last_ids).await?;
-        run(&MARK_DELIVERED, connection, locations, &self.delivered).await.map(drop)
+        // Pruning has skipped the offline messages that were past their retention.
+        let mut oldest_by_owner = BTreeMap::<i64, i64>::new();
+        for row in run(&MARK_DELIVERED, connection, locations, &self.delivered).await? {
+            let oldest = oldest_by_owner.entry(row.get("owner")?).or_insert(i64::MAX);
+            *oldest = row.get::<i64>("id")?.min(*oldest);
+        }
+        let bounds = Vec::from_iter(oldest_by_owner.into_iter().map(|(owner, id)| [owner, id].map(Value::Integer)));
+        LOWER_OLDEST_ID.run(connection, &bounds).await.map(drop)
     }
 }
 
