@@ -33,15 +33,28 @@ pub(super) async fn partitions(database: &Database) -> Result<Vec<Partition>, Da
     database.fetch_rows_with(&BACKGROUND, sql, &[]).await?.iter().map(read).collect()
 }
 
+/// Also chooses and records the main retention. That takes a sample of the messages once a day, and whenever a retention has changed.
 pub(super) async fn archive(database: &Database) -> Result<Archive, DatabaseFault> {
-    let sql = "SELECT expired_until, (extract(epoch FROM now()) * 1000)::bigint << 20 AS now FROM archive_maintenance";
+    let sql = "SELECT expired_until, (extract(epoch FROM now()) * 1000)::bigint << 20 AS now, retention_hours, sampled_for, \
+               (SELECT concat((now() AT TIME ZONE 'UTC')::date, ' ', hashtext(string_agg(concat(domain, ' ', c.retention_hours), ',' ORDER BY domain))) \
+               FROM archive_current_cutoffs() c) AS inputs FROM archive_maintenance";
     let state = fetch_one(database, &BACKGROUND, sql).await?;
     let expired_until = state.get("expired_until")?;
     let partitions = partitions(database).await?;
-    let bytes = partitions.iter().filter(|it| it.upper > expired_until).map(|it| it.bytes).sum();
     let retentions = retentions(database).await?;
-    let sample = if retentions.is_empty() { Vec::new() } else { sample(database, bytes).await? };
-    let retention = partition_plan::prevailing_retention(&retentions, &sample);
+    let inputs: String = state.get("inputs")?;
+    let retention = if state.get::<Option<String>>("sampled_for")?.as_ref() == Some(&inputs) {
+        let hours: Option<i64> = state.get("retention_hours")?;
+        retentions.into_iter().find(|it| Some(it.hours) == hours)
+    } else {
+        let bytes = partitions.iter().filter(|it| it.upper > expired_until).map(|it| it.bytes).sum();
+        let sample = if retentions.is_empty() { Vec::new() } else { sample(database, bytes).await? };
+        let retention = partition_plan::prevailing_retention(&retentions, &sample);
+        let hours = Value::Integer(retention.map_or(-1, |it| it.hours));
+        let sql = "UPDATE archive_maintenance SET retention_hours = NULLIF($1, -1), sampled_for = $2";
+        database.fetch_rows(sql, &[hours, Value::Text(&inputs)]).await?;
+        retention
+    };
     Ok(Archive { partitions, now: state.get("now")?, retention, expired_until })
 }
 

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 use tracing::{debug, info, warn};
+use vesta_common::jobs::{Schedule, Trigger};
 use vesta_engine::StoreError;
 use vesta_engine::message_store::StoredId;
 
@@ -63,10 +64,11 @@ impl SqlStore {
         };
         let maintain = async {
             // Routers publish the cutoffs of their current settings within a minute of starting. The first run comes after that.
-            sleep(RUN_INTERVAL / 2).await;
+            let (schedule, mut pause) = (Schedule::new("partitions"), RUN_INTERVAL * 3 / 2);
             loop {
-                sleep(RUN_INTERVAL).await;
-                if let Err(error) = self.maintain_if_due().await {
+                let trigger = schedule.wait(pause).await;
+                pause = RUN_INTERVAL;
+                if let Err(error) = self.maintain_if_due(trigger).await {
                     warn!(%error, "cannot maintain the archive's partitions; retrying in a minute");
                 }
             }
@@ -81,8 +83,9 @@ impl SqlStore {
         Ok(fill_gaps(database).await?)
     }
 
-    async fn maintain_if_due(&self) -> Result<(), StoreError> {
-        if let Some(mut run) = Run::try_start(self.reader.ready_database()?, RUN_INTERVAL - REFRESH_INTERVAL).await? {
+    async fn maintain_if_due(&self, trigger: Trigger) -> Result<(), StoreError> {
+        let pause = if trigger == Trigger::Timer { RUN_INTERVAL - REFRESH_INTERVAL } else { Duration::ZERO };
+        if let Some(mut run) = Run::try_start(self.reader.ready_database()?, pause).await? {
             let outcome = run.maintain().await;
             run.end(outcome).await?;
         }
@@ -162,8 +165,6 @@ impl<'a> Run<'a> {
         fill_gaps(self.database).await?;
         self.resume().await?;
         let mut archive = catalog::archive(self.database).await?;
-        let hours = Value::Integer(archive.retention.map_or(-1, |it| it.hours));
-        self.database.fetch_rows("UPDATE archive_maintenance SET retention_hours = NULLIF($1, -1)", &[hours]).await?;
         if let Some(extension) = archive.extension() {
             self.rewrite(&extension).await?;
             self.report.created += extension.bounds.len() as u64 - 2;

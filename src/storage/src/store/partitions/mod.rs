@@ -7,7 +7,7 @@
 //! |---|---|
 //! | `catalog` | reads the input of `statements/message_store/partition_plan`, which decides which partitions to replace |
 //! | `unexpired` | hides expired messages until their partition is dropped |
-//! | `maintenance` | carries out the plan through the functions of migration 18 |
+//! | `maintenance` | carries out the plan through the functions of migrations 18 and 27 |
 //! | `report` | metrics and status lines |
 
 mod catalog;
