@@ -427,6 +427,11 @@ pub trait Store: Send + Sync + 'static {
         limit: u32,
     ) -> Result<Vec<(BareJid, Bytes)>, StoreError>;
 
+    /// The first `limit` keys of any account that lie strictly between `after` and `before`, in order.
+    async fn keys_between(&self, _after: &str, _before: &str, _limit: u32) -> Result<Vec<String>, StoreError> {
+        Err(StoreError::Broken("this store cannot list a range of keys".into()))
+    }
+
     /// The keys of all values that modules have stored for an account.
     async fn data_keys(&self, account: &BareJid) -> Result<Vec<String>, StoreError>;
 

@@ -588,6 +588,15 @@ impl Store for MemoryStore {
         Ok(data.accounts.get(account).map(|row| row.values.clone().into_iter().collect()).unwrap_or_default())
     }
 
+    async fn keys_between(&self, after: &str, before: &str, limit: u32) -> Result<Vec<String>, StoreError> {
+        let data = self.begin_call("keys_between")?;
+        let keys = data.accounts.values().flat_map(|row| row.values.keys());
+        let mut keys = Vec::from_iter(keys.filter(|key| after < key.as_str() && key.as_str() < before).cloned());
+        keys.sort_unstable();
+        keys.truncate(limit as usize);
+        Ok(keys)
+    }
+
     async fn data_keys(&self, account: &BareJid) -> Result<Vec<String>, StoreError> {
         Ok(self
             .begin_call("data_keys")?
