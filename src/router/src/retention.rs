@@ -4,7 +4,8 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::time::{Instant, MissedTickBehavior, sleep};
+use tokio::time::{Instant, sleep};
+use vesta_common::jobs::Schedule;
 use vesta_engine::DomainKind;
 use vesta_wire::ids::shard_of;
 
@@ -28,10 +29,10 @@ enum Retention {
 /// Periodically prunes the archives of every host and service until shutdown.
 pub async fn run(router: Arc<Router>) {
     router.wait_until_bootstrapped().await;
-    let mut tick = tokio::time::interval(PRUNE_INTERVAL);
-    tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let (schedule, mut next_pass) = (Schedule::new("retention"), Instant::now());
     loop {
-        tick.tick().await;
+        schedule.wait(next_pass.saturating_duration_since(Instant::now())).await;
+        next_pass = Instant::now() + PRUNE_INTERVAL;
         let routes = router.engine().routes().clone();
         let domains = routes.domains(DomainKind::Host).chain(routes.domains(DomainKind::Service));
         let mut jobs = VecDeque::from_iter(domains.map(|domain| (domain, Retention::Domain)));

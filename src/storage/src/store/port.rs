@@ -22,7 +22,7 @@ use vesta_xmpp::{BareJid, Secret};
 
 use super::SqlStore;
 use crate::fault::DatabaseFault;
-use crate::statements::message_store::prune::Expiry;
+use crate::statements::message_store::due::Expiry;
 use crate::statements::message_store::{offline, state};
 use crate::writes::operation::{Operation, OperationOutput};
 
@@ -266,6 +266,12 @@ impl Store for SqlStore {
         let sql = "SELECT key, value FROM account_data WHERE account = $1 ORDER BY key";
         let rows = self.reader.fetch_rows(sql, &[Value::Text(account.as_str())]).await?;
         rows.iter().map(|row| Ok((row.get("key")?, row.get::<Vec<u8>>("value")?.into()))).collect()
+    }
+
+    async fn keys_between(&self, after: &str, before: &str, limit: u32) -> Result<Vec<String>, StoreError> {
+        let sql = "SELECT key FROM account_data WHERE key > $1 AND key < $2 ORDER BY key LIMIT $3 + 0";
+        let values = [Value::Text(after), Value::Text(before), Value::Integer(limit.into())];
+        self.reader.fetch_rows(sql, &values).await?.iter().map(|row| row.text("key")).collect()
     }
 
     async fn data_keys(&self, account: &BareJid) -> Result<Vec<String>, StoreError> {

@@ -17,6 +17,7 @@ use crate::statements::account_reads::subscription_name;
 use crate::statements::citus::location::Locations;
 use crate::statements::citus::settings;
 use crate::statements::message_store::append::PendingEntries;
+use crate::statements::message_store::due;
 use crate::statements::random_step::{VERSION_STEP_MAX, random_step};
 use crate::statements::verifiers::{encode_keys, hash_name};
 use crate::store::SqlStore;
@@ -309,7 +310,9 @@ impl Writer {
         for (statement, values) in statements.iter().zip(&values).filter(|(_, values)| !values.is_empty()) {
             self.connection.execute_bulk(statement, values).await?;
         }
-        self.insert_messages(&messages, is_distributed).await
+        self.insert_messages(&messages, is_distributed).await?;
+        let owners = Vec::from_iter(messages.iter().map(|(account, _)| *account));
+        due::reset_bounds(&mut self.connection, owners).await
     }
 
     async fn insert_messages(

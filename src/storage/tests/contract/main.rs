@@ -88,6 +88,7 @@ contract_tests! {
     message_store::message_query_applies_all_filters_together,
     message_store::messages_of_a_removed_account_are_unreadable_and_get_pruned,
     message_store::expired_messages_are_pruned_in_batches_unless_undelivered,
+    message_store::pruning_notices_imports_and_changed_retentions,
     message_store::rooms_are_pruned_by_their_own_retention,
     message_store::backlog_of_one_room_does_not_delay_pruning_another,
     round_trips::accounts_of_one_batch_keep_their_own_order,

@@ -332,6 +332,25 @@ pub async fn expired_messages_are_pruned_in_batches_unless_undelivered(store: &S
     assert_eq!(query_entry_numbers(store, &accounts[50], &ARCHIVE_QUERY).await, NO_ENTRIES);
 }
 
+pub async fn pruning_notices_imports_and_changed_retentions(store: &SqlStore) {
+    let room = create_account(store, "a@rooms.example").await;
+    assert_eq!(store.log_prune("rooms.example", id(2), 9).await, Ok(0));
+    let rows = [1, 2].map(|it| (room.clone(), vesta_storage::import::Row::Change(Change::Log(entry(it, JULIET)))));
+    let mut writer = store.import_writer("source".into(), NOW).await.expect("connects");
+    writer.write(&rows).await.expect("imports");
+    writer.finish().await.expect("finishes");
+    assert_eq!(store.log_prune("rooms.example", id(2), 9).await, Ok(1));
+
+    let put = |days: &'static str| Change::DataPut { key: RETENTION_DAYS_KEY.into(), value: days.into() };
+    let remove = Change::DataRemove { key: RETENTION_DAYS_KEY.into() };
+    for (changes, deleted) in
+        [(vec![put("1"), remove], 0), (vec![put("1x")], 0), (vec![put("3")], 0), (vec![put("1")], 1)]
+    {
+        assert_eq!(store.write(LEADER_FENCE, &room, changes).await, Ok(()));
+        assert_eq!(store.prune_entities("rooms.example", Timestamp(NOW.0 + 2 * 86_400_000), 9).await, Ok(deleted));
+    }
+}
+
 pub async fn rooms_are_pruned_by_their_own_retention(store: &SqlStore) {
     const DAY: u64 = 86_400_000;
     let all = [1, DAY, 2 * DAY];

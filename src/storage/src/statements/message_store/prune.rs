@@ -1,48 +1,34 @@
 //! Deletes expired entries and the message stores of removed accounts, in small steps.
 //!
-//! A host's entries are found account by account, because an index by time would slow every write for the sake of an occasional job. The
-//! position of the pass over a host's accounts is kept between calls. On PostgreSQL, `store/partitions` drops most entries instead.
+//! On PostgreSQL, `store/partitions` drops most entries instead.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{HashMap, HashSet};
+use std::mem::{Discriminant, discriminant};
+use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
+use vesta_engine::StoreError;
 use vesta_engine::message_store::StoredId;
-use vesta_engine::store::{RETENTION_DAYS_KEY, parse_retention_days, retention_cutoff};
-use vesta_engine::{StoreError, Timestamp};
 
+use super::due::{self, Expiry};
 use crate::database::reads::Reader;
-use crate::database::{Database, Row, Value};
+use crate::database::{Row, Value};
 
-/// The number of accounts that one statement examines.
-const ACCOUNTS_PER_STATEMENT: i64 = 256;
+/// A domain's first pass examines all its stores. It yields after this time, so that other domains are pruned too.
+const BATCH_DURATION_MAX: Duration = Duration::from_secs(20);
+
+/// A domain, and whose retention is applied to it.
+type Pass = (String, Discriminant<Expiry>);
 
 /// The progress of the pruning passes.
 #[derive(Default)]
 pub(crate) struct Pruner {
-    /// Each host's pass in progress.
-    passes: Mutex<HashMap<String, Pass>>,
-    /// The same for the passes over entities with their own retention.
-    entity_passes: Mutex<HashMap<String, Pass>>,
-}
-
-#[derive(Clone, Default)]
-struct Pass {
-    /// The last account that the pass has finished.
-    cursor: String,
-    /// The message stores of entities that have filled a batch. They wait for the next pass, so that a backlog delays no other entity.
-    deferred: BTreeSet<u64>,
-}
-
-/// Which entries of a host have expired.
-#[derive(Clone, Copy)]
-pub(crate) enum Expiry {
-    Before(StoredId),
-    /// Those that their owner's [`RETENTION_DAYS_KEY`] no longer covers at this time.
-    PerEntity(Timestamp),
+    /// The message stores that have filled a batch. They wait for the other due stores, so that one backlog does not delay those.
+    deferred: Mutex<HashMap<Pass, HashSet<u64>>>,
 }
 
 impl Pruner {
-    /// Deletes at most `limit` entries and returns the count. A count below `limit` means that none are left.
+    /// Deletes at most `limit` entries and returns the count. A count below `limit` means that none are left, or that the time is up.
     pub(crate) async fn prune_batch(
         &self,
         reader: &Reader,
@@ -65,156 +51,34 @@ impl Pruner {
         expiry: Expiry,
         limit: u64,
     ) -> Result<u64, StoreError> {
-        let passes = if let Expiry::PerEntity(_) = expiry { &self.entity_passes } else { &self.passes };
-        let mut pass = passes.lock().get(host).cloned().unwrap_or_default();
-        let mut deleted = 0;
-        let is_distributed = reader.is_archive_distributed().await?;
-        while deleted < limit {
-            let page = AccountPage { reader, host, after: &pass.cursor, deferred: &pass.deferred };
-            let progress = match expiry {
-                Expiry::Before(id) if is_distributed => page.prune_distributed(id, limit - deleted).await?,
-                Expiry::Before(id) => page.prune_local(id, limit - deleted).await?,
-                Expiry::PerEntity(now) => page.prune_entities(now, limit - deleted).await?,
-            };
-            deleted += progress.deleted;
-            pass.cursor = progress.finished_account.unwrap_or(pass.cursor);
-            if let Expiry::PerEntity(_) = expiry {
-                pass.deferred.extend(progress.unfinished_store);
+        let (pass, started, mut deleted) = ((host.to_owned(), discriminant(&expiry)), Instant::now(), 0);
+        let mut deferred = self.deferred.lock().remove(&pass).unwrap_or_default();
+        due::reset_future_bounds(reader, host).await?;
+        while deleted < limit && started.elapsed() < BATCH_DURATION_MAX {
+            let mut stores = due::next_page(reader, host, expiry).await?;
+            if stores.is_empty() {
+                break;
             }
-            if progress.is_last_page && deleted < limit {
-                if pass.deferred.is_empty() {
-                    passes.lock().remove(host);
+            if stores.iter().all(|it| deferred.contains(&it.number)) {
+                deferred.clear();
+            }
+            stores.retain(|it| !deferred.contains(&it.number));
+            let (raised, expired) = due::examine(reader, stores).await?;
+            if raised == 0 && expired.is_empty() {
+                // Other transactions have locked these stores.
+                break;
+            }
+            for store in expired {
+                deleted += delete_expired(reader, store.number, store.cutoff, limit - deleted).await?;
+                if deleted == limit {
+                    deferred.insert(store.number);
+                    self.deferred.lock().insert(pass, deferred);
                     return Ok(deleted);
                 }
-                pass = Pass::default();
             }
         }
-        passes.lock().insert(host.to_owned(), pass);
         Ok(deleted)
     }
-}
-
-/// The next accounts of a host.
-struct AccountPage<'a> {
-    reader: &'a Reader,
-    host: &'a str,
-    after: &'a str,
-    deferred: &'a BTreeSet<u64>,
-}
-
-struct Progress {
-    deleted: u64,
-    /// No account up to this one has expired entries left.
-    finished_account: Option<String>,
-    /// The message store that has filled the batch.
-    unfinished_store: Option<u64>,
-    is_last_page: bool,
-}
-
-impl Progress {
-    fn new(accounts: usize) -> Self {
-        Self {
-            deleted: 0,
-            finished_account: None,
-            unfinished_store: None,
-            is_last_page: accounts < ACCOUNTS_PER_STATEMENT as usize,
-        }
-    }
-}
-
-impl AccountPage<'_> {
-    async fn prune_local(&self, before: StoredId, limit: u64) -> Result<Progress, StoreError> {
-        let sql = "SELECT a.account, CAST(COALESCE(l.number, 0) AS BIGINT) AS number, \
-                   EXISTS (SELECT 1 FROM log_entries e WHERE e.owner = l.number AND e.id < $3 AND NOT e.waiting) AS aged \
-                   FROM (SELECT account FROM accounts WHERE domain = $1 AND account > $2 ORDER BY account LIMIT $4) a \
-                   LEFT JOIN logs l ON l.account = a.account ORDER BY a.account";
-        let cutoff = Value::from_u64(before.0);
-        let values = [Value::Text(self.host), Value::Text(self.after), cutoff, Value::Integer(ACCOUNTS_PER_STATEMENT)];
-        let accounts = self.reader.fetch_rows(sql, &values).await?;
-        let mut progress = Progress::new(accounts.len());
-        for row in accounts {
-            if row.get("aged")? {
-                let remaining = limit - progress.deleted;
-                progress.deleted += delete_expired(self.reader, row.get_u64("number")?, before, remaining).await?;
-                if progress.deleted == limit {
-                    break;
-                }
-            }
-            progress.finished_account = Some(row.get("account")?);
-        }
-        Ok(progress)
-    }
-
-    /// Citus cannot join accounts with their entries, so the workers are asked for some expired entries of all these owners.
-    async fn prune_distributed(&self, before: StoredId, limit: u64) -> Result<Progress, StoreError> {
-        let sql = "SELECT a.account, CAST(COALESCE((SELECT number FROM logs l WHERE l.account = a.account), 0) AS BIGINT) AS number \
-                   FROM accounts a WHERE domain = $1 AND account > $2 ORDER BY account LIMIT $3";
-        let values = [Value::Text(self.host), Value::Text(self.after), Value::Integer(ACCOUNTS_PER_STATEMENT)];
-        let accounts = self.reader.fetch_rows(sql, &values).await?;
-        self.prune_by_cutoff(&accounts, |_| Ok(before), limit).await
-    }
-
-    async fn prune_entities(&self, now: Timestamp, limit: u64) -> Result<Progress, StoreError> {
-        let sql = "SELECT d.account, d.value, CAST(COALESCE((SELECT number FROM logs l WHERE l.account = d.account), 0) AS BIGINT) AS number \
-                   FROM account_data d CROSS JOIN accounts a \
-                   WHERE d.key = $2 AND d.account > $3 AND a.account = d.account AND a.domain = $1 ORDER BY d.account LIMIT $4 + 0";
-        let [host, key, after] = [self.host, RETENTION_DAYS_KEY, self.after].map(Value::Text);
-        let entities = self.reader.fetch_rows(sql, &[host, key, after, Value::Integer(ACCOUNTS_PER_STATEMENT)]).await?;
-        let cutoff = |row: &Row| {
-            let days = parse_retention_days(&row.get::<Vec<u8>>("value")?).unwrap_or(0);
-            Ok(StoredId::first_at_or_after(retention_cutoff(days, now)))
-        };
-        self.prune_by_cutoff(&entities, cutoff, limit).await
-    }
-
-    /// Finds the accounts with expired entries by one statement for each distinct cutoff, and prunes them.
-    async fn prune_by_cutoff(
-        &self,
-        accounts: &[Row],
-        cutoff: impl Fn(&Row) -> Result<StoredId, StoreError>,
-        limit: u64,
-    ) -> Result<Progress, StoreError> {
-        let mut groups = BTreeMap::<_, Vec<String>>::new();
-        for row in accounts {
-            let number = row.get_u64("number")?;
-            if !self.deferred.contains(&number) {
-                groups.entry(cutoff(row)?).or_default().push(number.to_string());
-            }
-        }
-        let mut progress = Progress::new(accounts.len());
-        for (before, owners) in groups {
-            for number in owners_with_expired(self.reader, &owners.join(","), before, limit).await? {
-                progress.deleted += delete_expired(self.reader, number, before, limit - progress.deleted).await?;
-                if progress.deleted == limit {
-                    return Ok(Progress { unfinished_store: Some(number), ..progress });
-                }
-            }
-        }
-        progress.finished_account = accounts.last().map(|row| row.get("account")).transpose()?;
-        Ok(progress)
-    }
-}
-
-/// The owners of up to `limit` expired entries, among these comma-separated ones.
-async fn owners_with_expired(
-    reader: &Reader,
-    owners: &str,
-    before: StoredId,
-    limit: u64,
-) -> Result<BTreeSet<u64>, StoreError> {
-    let sql = match reader.ready_database()? {
-        Database::Postgres(_) => {
-            "SELECT CAST(owner AS BIGINT) AS number FROM log_entries \
-             WHERE owner = ANY (string_to_array($1, ',')::integer[]) AND id < $2 AND NOT waiting LIMIT $3"
-        }
-        Database::Sqlite { .. } => {
-            "SELECT e.owner AS number FROM json_each('[' || $1 || ']') k CROSS JOIN log_entries e \
-             WHERE e.owner = k.value AND e.id < $2 AND NOT e.waiting LIMIT $3 + 0"
-        }
-    };
-    let values = [Value::Text(owners), Value::from_u64(before.0), Value::from_u64(limit)];
-    let entries = reader.fetch_archive_rows(sql, &values).await?;
-    Ok(entries.iter().map(|row| row.get_u64("number")).collect::<Result<_, _>>()?)
 }
 
 /// Deletes up to `limit` of an account's oldest expired entries.
@@ -263,7 +127,7 @@ async fn clear_search_index(reader: &Reader, number: Value<'_>, batch_size: u64)
 async fn prune_removed_accounts(reader: &Reader, limit: u64) -> Result<u64, StoreError> {
     let mut deleted = 0;
     while deleted < limit {
-        let sql = "SELECT CAST(number AS BIGINT) AS number FROM logs WHERE account IS NULL ORDER BY number LIMIT 1";
+        let sql = "SELECT CAST(number AS BIGINT) AS number FROM logs WHERE account IS NULL ORDER BY account LIMIT 1";
         let Some(row) = reader.fetch_optional_row(sql, &[]).await? else { break };
         let number = Value::from_u64(row.get_u64("number")?);
         let sql = "DELETE FROM log_entries WHERE owner = $1 AND id <= (SELECT MAX(id) FROM (SELECT id \

@@ -40,6 +40,7 @@ pub async fn run(store: &SqlStore) -> Outcome {
     let delivery = NewDelivery { id: "1".into(), event: "login", body: "{}".into(), created_at: NOW.0 };
     store.queue_deliveries("hook", &[delivery], NOW.0).await?;
     import_account(store).await?;
+    store.log_prune(DOMAIN, id(0), 1).await?;
     rename_and_erase(store, &account).await
 }
 
@@ -148,6 +149,7 @@ async fn import_account(store: &SqlStore) -> Outcome {
         import::Row::ExportedId(AccountId::from_number(1)),
         import::Row::Credentials(credentials(&[Hash::Sha256], 1)),
         import::Row::Seen(NOW),
+        import::Row::Change(Change::Log(entry(1, PEER))),
     ];
     let mut writer = store.import_writer("source".into(), NOW).await?;
     writer.write(&rows.map(|row| (jid(PEER), row))).await.expect("imports");

@@ -1,0 +1,177 @@
+//! Finds the message stores that may have expired entries, without an index entry for each message.
+//!
+//! `logs.oldest_id` is a lower bound of a store's ids, except those of offline messages past their retention. A store is *due* when its
+//! cutoff passes that bound. New messages have larger ids, so storing one does not touch the bound.
+//!
+//! | event | bound |
+//! |---|---|
+//! | a new store, or one of an earlier release | 0 |
+//! | pruning finds nothing more to delete | the oldest unexpired id, but at most the current time |
+//! | an offline message below the bound is delivered | that message's id |
+//! | an import adds messages | a new negative value |
+//!
+//! Every store is thus examined at least once per retention period. That also finds entries below the bound, which a late clock, a router
+//! of an earlier release, or a delivery during the examination can leave.
+
+use std::collections::HashMap;
+use std::sync::LazyLock;
+use std::time::SystemTime;
+
+use vesta_engine::message_store::StoredId;
+use vesta_engine::store::retention_cutoff;
+use vesta_engine::{StoreError, Timestamp};
+use vesta_xmpp::BareJid;
+
+use crate::database::ColumnType::{Integer, Text};
+use crate::database::reads::Reader;
+use crate::database::{BulkStatement, Connection, Database, Row, Value};
+use crate::fault::DatabaseFault;
+
+/// How far the id of a message that is not committed yet may lie from this node's clock.
+const CLOCK_TOLERANCE_MS: i64 = 3_600_000;
+
+static SELECT_OLDEST: LazyLock<BulkStatement> = LazyLock::new(|| {
+    let sql = "SELECT store, (SELECT id FROM log_entries WHERE owner = store AND (id >= cutoff OR NOT waiting) ORDER BY id LIMIT 1) AS id \
+               FROM rows WHERE store IS NOT NULL";
+    BulkStatement::new(&[("store", Integer), ("cutoff", Integer)], sql)
+});
+
+/// Skips locked rows, because writers lock them in any order.
+static RAISE_BOUNDS: LazyLock<BulkStatement> = LazyLock::new(|| {
+    BulkStatement::per_dialect(
+        &[("store", Integer), ("old_bound", Integer), ("new_bound", Integer)],
+        "UPDATE logs SET oldest_id = new_bound FROM rows WHERE number = \
+         (SELECT number FROM logs l WHERE l.number = store AND l.oldest_id = old_bound FOR NO KEY UPDATE SKIP LOCKED) RETURNING number",
+        "UPDATE logs SET oldest_id = new_bound FROM rows WHERE number = store AND oldest_id = old_bound RETURNING number",
+    )
+});
+
+/// Always changes the value, so that a concurrent [`RAISE_BOUNDS`] skips the store.
+static RESET_BOUNDS: LazyLock<BulkStatement> = LazyLock::new(|| {
+    let sql = "UPDATE logs SET oldest_id = CASE WHEN oldest_id > 0 THEN -1 ELSE oldest_id - 1 END FROM rows WHERE account = imported";
+    BulkStatement::new(&[("imported", Text)], sql)
+});
+
+/// Which entries of a domain have expired.
+#[derive(Clone, Copy)]
+pub(crate) enum Expiry {
+    Before(StoredId),
+    /// Those that their owner's own retention no longer covers at this time.
+    PerEntity(Timestamp),
+}
+
+pub(super) struct DueStore {
+    pub(super) number: u64,
+    /// Smaller ids have expired.
+    pub(super) cutoff: StoredId,
+    bound: i64,
+}
+
+/// Some of a domain's due stores, beginning with the most overdue.
+pub(super) async fn next_page(reader: &Reader, domain: &str, expiry: Expiry) -> Result<Vec<DueStore>, StoreError> {
+    let sql = match (reader.ready_database()?, expiry) {
+        (Database::Postgres(_), Expiry::Before(_)) => {
+            "SELECT number::bigint, oldest_id FROM logs WHERE split_part(account, '@', -1) = $1 AND oldest_id < $2 ORDER BY oldest_id LIMIT 256"
+        }
+        (Database::Sqlite { .. }, Expiry::Before(_)) => {
+            "SELECT number, oldest_id FROM logs WHERE substr(account, instr(account, '@') + 1) = $1 AND oldest_id < $2 \
+             ORDER BY oldest_id LIMIT 256"
+        }
+        (Database::Postgres(_), Expiry::PerEntity(_)) => {
+            "SELECT number::bigint, oldest_id, retention_days FROM logs WHERE split_part(account, '@', -1) = $1 AND retention_days > 0 \
+             AND (oldest_id >> 20) + retention_days * 86400000 < $2 ORDER BY (oldest_id >> 20) + retention_days * 86400000 LIMIT 256"
+        }
+        (Database::Sqlite { .. }, Expiry::PerEntity(_)) => {
+            "SELECT number, oldest_id, retention_days FROM logs WHERE substr(account, instr(account, '@') + 1) = $1 AND retention_days > 0 \
+             AND (oldest_id >> 20) + retention_days * 86400000 < $2 ORDER BY (oldest_id >> 20) + retention_days * 86400000 LIMIT 256"
+        }
+    };
+    let read = |row: &Row| {
+        let cutoff = match expiry {
+            Expiry::Before(id) => id,
+            Expiry::PerEntity(now) => {
+                let days = u32::try_from(row.get_u64("retention_days")?).unwrap_or(0);
+                StoredId::first_at_or_after(retention_cutoff(days, now))
+            }
+        };
+        Ok(DueStore { number: row.get_u64("number")?, cutoff, bound: row.get("oldest_id")? })
+    };
+    let (Expiry::Before(StoredId(end)) | Expiry::PerEntity(Timestamp(end))) = expiry;
+    reader.fetch_rows(sql, &[Value::Text(domain), Value::from_u64(end)]).await?.iter().map(read).collect()
+}
+
+/// Raises the bounds of the stores that have nothing to delete. Returns how many it has raised, and the other stores.
+pub(super) async fn examine(reader: &Reader, stores: Vec<DueStore>) -> Result<(usize, Vec<DueStore>), StoreError> {
+    let latest = id_from_now(-CLOCK_TOLERANCE_MS);
+    let oldest_ids = reader.by_layout(oldest_locally(reader, &stores), |_| oldest_on_workers(reader, &stores)).await?;
+    let (mut bounds, mut expired) = (Vec::new(), Vec::new());
+    for store in stores {
+        let oldest = oldest_ids.get(&store.number).copied().unwrap_or(u64::MAX);
+        if oldest < store.cutoff.0 {
+            expired.push(store);
+        } else {
+            let bound = oldest.min(latest.0).max(store.cutoff.0);
+            bounds.extend([Value::from_u64(store.number), Value::Integer(store.bound), Value::from_u64(bound)]);
+        }
+    }
+    let raised = if bounds.is_empty() { 0 } else { reader.fetch_bulk_rows(&RAISE_BOUNDS, &bounds).await?.len() };
+    Ok((raised, expired))
+}
+
+async fn oldest_locally(reader: &Reader, stores: &[DueStore]) -> Result<HashMap<u64, u64>, StoreError> {
+    let values = Vec::from_iter(stores.iter().flat_map(|it| [it.number, it.cutoff.0]).map(Value::from_u64));
+    let mut ids = HashMap::new();
+    for row in reader.fetch_bulk_rows(&SELECT_OLDEST, &values).await? {
+        if row.get::<Option<i64>>("id")?.is_some() {
+            ids.insert(row.get_u64("store")?, row.get_u64("id")?);
+        }
+    }
+    Ok(ids)
+}
+
+/// Citus cannot push down a limit for each of several owners.
+async fn oldest_on_workers(reader: &Reader, stores: &[DueStore]) -> Result<HashMap<u64, u64>, StoreError> {
+    let sql = "SELECT id FROM log_entries WHERE owner = $1 AND (id >= $2 OR NOT waiting) ORDER BY id LIMIT 1";
+    let mut ids = HashMap::new();
+    for store in stores {
+        let values = [store.number, store.cutoff.0].map(Value::from_u64);
+        if let Some(row) = reader.fetch_archive_rows(sql, &values).await?.pop() {
+            ids.insert(store.number, row.get_u64("id")?);
+        }
+    }
+    Ok(ids)
+}
+
+/// Resets bounds that a wrong clock has put in the future. They would suspend the retention until then.
+pub(super) async fn reset_future_bounds(reader: &Reader, domain: &str) -> Result<(), StoreError> {
+    let sql = match reader.ready_database()? {
+        Database::Postgres(_) => {
+            "UPDATE logs SET oldest_id = 0 WHERE number = ANY (ARRAY(SELECT number FROM logs \
+             WHERE split_part(account, '@', -1) = $1 AND oldest_id > $2 ORDER BY oldest_id LIMIT 5000 FOR NO KEY UPDATE SKIP LOCKED))"
+        }
+        Database::Sqlite { .. } => {
+            "UPDATE logs SET oldest_id = 0 WHERE number IN (SELECT number FROM logs \
+             WHERE substr(account, instr(account, '@') + 1) = $1 AND oldest_id > $2 LIMIT 5000)"
+        }
+    };
+    reader.fetch_rows(sql, &[Value::Text(domain), Value::from_u64(id_from_now(CLOCK_TOLERANCE_MS).0)]).await.map(drop)
+}
+
+/// Makes these accounts' stores due, in the transaction that adds old messages to them.
+pub(crate) async fn reset_bounds(
+    connection: &mut Connection,
+    mut accounts: Vec<&BareJid>,
+) -> Result<(), DatabaseFault> {
+    accounts.sort_unstable();
+    accounts.dedup();
+    let values = Vec::from_iter(accounts.into_iter().map(|it| Value::Text(it.as_str())));
+    if !values.is_empty() {
+        connection.execute_bulk(&RESET_BOUNDS, &values).await?;
+    }
+    Ok(())
+}
+
+fn id_from_now(offset_ms: i64) -> StoredId {
+    let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_millis() as u64;
+    StoredId::first_at_or_after(Timestamp(now.saturating_add_signed(offset_ms)))
+}
