@@ -11,6 +11,11 @@ crate::shard_requests! {
     pub enum Request in NAMESPACE;
     /// Asks the service whether a URL is authentic. Only uploads have a signature.
     set Resolve = "resolve" { token: String = "token", signature: Option<String> = "signature" } -> Resolved;
+    /// Asks the service for a page of the owners whose folders may have objects to delete. Routers before protocol version 10 refuse this
+    /// request and [`Swept`] with `bad-request`.
+    set Due = "due" { after: Option<String> = "after" } -> DueOwners;
+    /// Tells an owner that its folder has no objects but those of a [`FileList`] with `kept` ids.
+    set Swept = "swept" { kept: u64 = "kept" } -> ();
     /// Asks an owner for the files whose bytes must be kept.
     set List = "list" {} -> FileList;
     /// Deletes a removed account's records. Connection managers cannot send it.
@@ -36,5 +41,7 @@ crate::encoded! {
     Resolved = "file" { id: String = "id", owner: String = "owner" }
     /// The part of a file's record that a download needs.
     Download = "file" { size: u64 = "size", media_type: Option<String> = "type" }
+    /// `next` is the `after` of the next page.
+    DueOwners = "due" { owners: Vec<String> = Each("owner", "id"), next: Option<String> = "next" }
     FileList = "list" { ids: Vec<String> = Each("file", "id") }
 }

@@ -5,6 +5,7 @@
 //! [`Service::call`](vesta_engine::service::Service::call).
 
 pub(crate) mod commands;
+mod due;
 mod owners;
 mod plain;
 mod records;

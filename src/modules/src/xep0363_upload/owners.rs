@@ -10,8 +10,8 @@ use vesta_engine::store::Change;
 use vesta_engine::{Store, StoreError};
 use vesta_xmpp::BareJid;
 
-use super::SUBDOMAIN;
 use super::records::{FILE_KEY_PREFIX, FileRecord};
+use super::{SUBDOMAIN, due};
 use crate::entity::{hash_name, service_address, stored_values};
 
 /// The entity that records the account's new uploads.
@@ -51,15 +51,19 @@ pub(super) async fn records_by_owner(
     Ok(records.into_iter().partition(|record| record.belongs_to(account, entity)))
 }
 
-/// Deletes a removed account's records from the current entity.
+/// Deletes a removed account's records from the current entity, and makes its folder due.
 pub(super) async fn purge(context: &mut Context<'_>, account: &BareJid) -> Result<(), StoreError> {
     context.wait_for_fence().await?;
     let (own, others) = records_by_owner(context.store(), &context.account.jid, account).await?;
     if others.is_empty() {
-        return context.remove_entity().await;
+        if own.is_empty() && due::markers(context).await?.is_empty() {
+            return context.remove_entity().await;
+        }
+        return context.replace_entity(vec![due::marker(context, 0)]).await;
     }
-    let removals = Vec::from_iter(own.iter().map(|it| Change::DataRemove { key: [FILE_KEY_PREFIX, &it.id].concat() }));
-    context.write(removals).await
+    let mut changes = due::no_later_than(context, 0).await?;
+    changes.extend(own.iter().map(|it| Change::DataRemove { key: [FILE_KEY_PREFIX, &it.id].concat() }));
+    context.write(changes).await
 }
 
 /// Gives the old address's records in an entity to the new address.

@@ -40,9 +40,8 @@ impl FileRecord {
         decode_stored(value)
     }
 
-    pub(super) async fn save(&self, context: &Context<'_>) -> Result<(), StoreError> {
-        let value = self.encode().to_bytes("");
-        context.write(vec![Change::DataPut { key: format!("{FILE_KEY_PREFIX}{}", self.id), value }]).await
+    pub(super) fn to_change(&self) -> Change {
+        Change::DataPut { key: format!("{FILE_KEY_PREFIX}{}", self.id), value: self.encode().to_bytes("") }
     }
 
     /// Checks that an upload has the file name, size and media type for which its slot was granted (T43).

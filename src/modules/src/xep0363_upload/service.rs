@@ -17,7 +17,7 @@ use vesta_xmpp::{BareJid, Element, Envelope, IqType, Jid, StanzaError, StanzaTyp
 
 use super::records::{self, FILE_KEY_PREFIX, FileRecord};
 use super::token::{self, FileId, Signer};
-use super::{Upload, owners};
+use super::{Upload, due, owners};
 use crate::entity::{hash_name, payload_of};
 use crate::refusal::{Refusal, respond};
 
@@ -89,11 +89,13 @@ impl Service for Upload {
                 let [id, owner] = [id, owner_id].map(token::format_token_part);
                 Ok(Some(Resolved { id, owner }.encode()))
             }
+            (true, Some(Request::Due { after })) => Ok(Some(due::owners(context, after).await?.encode())),
+            (false, Some(Request::Swept { kept })) => {
+                due::reschedule(context, kept).await?;
+                Ok(None)
+            }
             (false, Some(Request::List {})) => {
                 let ids = Vec::from_iter(records::load_unexpired(context).await?.into_iter().map(|record| record.id));
-                if ids.is_empty() {
-                    context.remove_entity().await?;
-                }
                 Ok(Some(FileList { ids }.encode()))
             }
             _ => self.use_file(context, FileRequest::decode(true, request).ok_or(Condition::BadRequest)?).await,
@@ -141,7 +143,7 @@ impl Upload {
             }
             _ => return Err(StanzaError::new(Condition::Conflict).with_text("The slot has been used.")),
         }
-        record.save(context).await?;
+        due::save(context, &record).await?;
         Ok(None)
     }
 
@@ -178,7 +180,7 @@ impl Upload {
         let file = numbers.map(|(owner_id, id)| FileId { owner_id, id }).ok_or(Condition::InternalServerError)?;
         let signer = self.signer(context).await?;
         context.create_entity().await?;
-        record.save(context).await?;
+        due::save(context, &record).await?;
         context.count_event("upload", "slot", 1);
         let [host, name] = [&context.host.domain, &record.name].map(|it| utf8_percent_encode(it, PATH_ESCAPE_SET));
         let url = format!("{}/upload/{host}/{}/{name}", self.config.url.trim_end_matches('/'), signer.token(file));

@@ -156,3 +156,25 @@ fn files_are_removed_with_their_account() {
     assert_eq!(slot.get_file(), "item-not-found");
     assert!(!list().contains(&slot.id));
 }
+
+#[test]
+fn folder_is_due_from_an_expiry_or_removal_until_it_is_swept() {
+    let world = world_with_uploads("keep_seconds = 1000");
+    let [romeo] = online_users(&world, ["romeo"]);
+    world.forget_received();
+    let (file, _unused) = (Slot::new(&world, &romeo), Slot::new(&world, &romeo));
+    file.upload();
+    let is_due = || call_service(&world, SERVICE, "<due xmlns='urn:vesta:upload'/>").contains(&file.owner);
+    let is_due_after_sweep = |kept: u64| {
+        assert_eq!(file.send_file_request("swept", &format!("kept='{kept}'")), "ok");
+        is_due()
+    };
+    assert!(!is_due());
+    world.advance(301_000);
+    assert_eq!([is_due(), is_due_after_sweep(2), is_due_after_sweep(1)], [true, true, false]);
+    world.advance(700_000);
+    Slot::new(&world, &romeo).upload();
+    assert_eq!([is_due(), is_due_after_sweep(1)], [true, false]);
+    world.administer("romeo@example.com", AdminCommand::Remove).unwrap();
+    assert_eq!([is_due(), is_due_after_sweep(1), is_due_after_sweep(0)], [true, true, false]);
+}

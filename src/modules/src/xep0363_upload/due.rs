@@ -1,0 +1,78 @@
+//! Tells the connection managers' sweep which folders may have objects to delete.
+//!
+//! Each entity has one *marker*, the key `upload-due:HOST:TIME:OWNER`, so the store's index of keys orders a host's entities by time. The
+//! time is no later than the first expiry of a record. Only a completed sweep of the folder postpones it, so a failed one is repeated.
+//! An entity of an earlier release gets its marker from the managers' scan of all folders.
+
+use vesta_engine::StoreError;
+use vesta_engine::hooks::Context;
+use vesta_engine::shard_request::upload::DueOwners;
+use vesta_engine::store::Change;
+
+use super::records::{self, FileRecord};
+
+const KEY_PREFIX: &str = "upload-due:";
+const PAGE_SIZE: u32 = 500;
+
+fn key_start(context: &Context<'_>, seconds: u64) -> String {
+    format!("{KEY_PREFIX}{}:{seconds:020}:", context.host.domain)
+}
+
+fn marker_key(context: &Context<'_>, seconds: u64) -> String {
+    key_start(context, seconds) + context.account.jid.local().unwrap_or_default()
+}
+
+/// The marker that makes the current entity due at this time.
+pub(super) fn marker(context: &Context<'_>, seconds: u64) -> Change {
+    Change::DataPut { key: marker_key(context, seconds), value: "true".into() }
+}
+
+/// The keys of the current entity's markers.
+pub(super) async fn markers(context: &Context<'_>) -> Result<Vec<String>, StoreError> {
+    let values = context.store().data_with_prefix(&context.account.jid, KEY_PREFIX).await?;
+    Ok(values.into_iter().map(|(key, _)| key).collect())
+}
+
+fn replace_markers(context: &Context<'_>, old: Vec<String>, seconds: u64) -> Vec<Change> {
+    old.into_iter().map(|key| Change::DataRemove { key }).chain([marker(context, seconds)]).collect()
+}
+
+/// The changes that make the current entity due at this time or earlier.
+pub(super) async fn no_later_than(context: &Context<'_>, seconds: u64) -> Result<Vec<Change>, StoreError> {
+    let (old, early_enough) = (markers(context).await?, marker_key(context, 0)..=marker_key(context, seconds));
+    Ok(if old.iter().any(|key| early_enough.contains(key)) {
+        Vec::new()
+    } else {
+        replace_markers(context, old, seconds)
+    })
+}
+
+/// Stores a record, together with a marker for its expiry.
+pub(super) async fn save(context: &Context<'_>, record: &FileRecord) -> Result<(), StoreError> {
+    let mut changes = no_later_than(context, record.expires_at).await?;
+    changes.push(record.to_change());
+    context.write(changes).await
+}
+
+/// A page of the host's owners that are due.
+pub(super) async fn owners(context: &Context<'_>, after: Option<String>) -> Result<DueOwners, StoreError> {
+    let after = after.unwrap_or_default().max(key_start(context, 0));
+    let before = key_start(context, records::now_seconds(context) + 1);
+    let keys = context.store().keys_between(&after, &before, PAGE_SIZE).await?;
+    let owners = keys.iter().filter_map(|key| Some(key.rsplit_once(':')?.1.to_owned())).collect();
+    Ok(DueOwners { owners, next: keys.get(PAGE_SIZE as usize - 1).cloned() })
+}
+
+/// Schedules the current entity's next sweep after one that has kept `kept` files, or removes an entity without records.
+pub(super) async fn reschedule(context: &mut Context<'_>, kept: u64) -> Result<(), StoreError> {
+    let (live, old) = (records::load_unexpired(context).await?, markers(context).await?);
+    if live.len() as u64 != kept && !old.is_empty() {
+        // A record may have ended during the sweep.
+        return Ok(());
+    }
+    match live.iter().map(|record| record.expires_at).min() {
+        None => context.remove_entity().await,
+        Some(seconds) if old == [marker_key(context, seconds)] => Ok(()),
+        Some(seconds) => context.write(replace_markers(context, old, seconds)).await,
+    }
+}
