@@ -132,6 +132,9 @@ async fn failing_bucket_is_reported_until_it_recovers_and_one_bad_object_fails_a
     let directory = tempfile::tempdir().unwrap();
     let (bucket, settings, _mock) = start_mock(directory.path()).await;
     bucket.lock().await.refusal = Some(("", 301, "PermanentRedirect"));
+    // This folder fails every scan, so the scan is repeated.
+    let locked = format!("{DOMAIN}/-locked/a");
+    bucket.lock().await.objects.insert(locked.clone(), Bytes::new());
     let mut server = SingleServer::start_with(&server_options(&format!("{settings}sweep_interval = '1s'"))).await;
     server.process.wait_for_log("the file store is failing").await;
     wait_for_problem(&server, Some("eu-west-3")).await;
@@ -142,9 +145,10 @@ async fn failing_bucket_is_reported_until_it_recovers_and_one_bad_object_fails_a
 
     bucket.lock().await.refusal = Some(("locked", 403, "AccessDenied"));
     assert_eq!(put_file(web, &slot.put_path, b"1").await, 201);
-    let live = bucket.lock().await.objects.keys().find(|key| key.starts_with(DOMAIN)).unwrap().clone();
+    let live =
+        bucket.lock().await.objects.keys().find(|key| key.starts_with(DOMAIN) && **key != locked).unwrap().clone();
     let orphan = format!("{live}-orphan");
-    let keys = [format!("{DOMAIN}/-locked/a"), format!("{live}-locked"), orphan.clone()];
+    let keys = [format!("{live}-locked"), orphan.clone()];
     bucket.lock().await.objects.extend(keys.map(|key| (key, Bytes::new())));
     wait_until("the sweep", async || !bucket.lock().await.objects.contains_key(&orphan)).await;
     wait_for_problem(&server, None).await;

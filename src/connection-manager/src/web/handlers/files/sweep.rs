@@ -1,13 +1,19 @@
 //! Deletes stored files for which the routers have no metadata record: the file has expired, its account was removed, or its upload was not
 //! completed.
+//!
+//! The job `file-sweep` visits the folders that the routers name as due. The rare job `file-scan` visits all folders. It finds the objects
+//! that the database does not know, as after a restore, and makes the routers schedule the files of earlier releases and of imports.
 
 use std::collections::HashSet;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use object_store::path::Path;
 use object_store::{ListResult, ObjectStoreExt};
-use vesta_requests::upload::List;
+use vesta_common::jobs::{Schedule, Trigger};
+use vesta_requests::upload::{Due, List, Swept};
+use vesta_xmpp::StanzaError;
+use vesta_xmpp::stanza_error::Condition;
 
 use super::SUBDOMAIN;
 use crate::state::shared_state::SharedState;
@@ -17,26 +23,61 @@ use crate::web::state::WebServer;
 
 /// How often each manager tries to acquire the lease that lets one manager run the sweep.
 const LEASE_ATTEMPT_INTERVAL: Duration = Duration::from_secs(60);
+/// A week, with the default interval.
+const SWEEPS_PER_SCAN: u64 = 168;
+/// The shared value with the Unix time of the last scan that had no failure.
+const LAST_SCAN_KEY: &str = "last file scan";
 
 type Error = Box<dyn std::error::Error + Send + Sync>;
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Folders {
+    Due,
+    All,
+}
+
 pub(crate) async fn sweep(web: Arc<WebServer>) {
     let Some(files) = &web.files else { return };
+    tokio::join!(run_job(&web, files, "file-sweep", Folders::Due), run_job(&web, files, "file-scan", Folders::All));
+}
+
+async fn run_job(web: &WebServer, files: &Files, name: &str, folders: Folders) {
+    let schedule = Schedule::new(name);
     loop {
-        tokio::time::sleep(files.sweep_interval.min(LEASE_ATTEMPT_INTERVAL)).await;
-        match SharedState::new(&web.shared).try_lease("file sweep", files.sweep_interval).await {
-            Ok(true) => {}
-            Ok(false) => continue,
-            Err(error) => {
-                tracing::debug!(%error, "cannot take the lease for deleting expired files; retrying");
-                continue;
-            }
+        let trigger = schedule.wait(files.sweep_interval.min(LEASE_ATTEMPT_INTERVAL)).await;
+        if let Err(error) = sweep_if_due(web, files, folders, trigger).await {
+            tracing::debug!(%error, "cannot coordinate the deletion of expired files; retrying");
         }
-        for host in &web.shared.feature_offer().hosts {
-            let mut sweep = HostSweep { web: &web, files, host, deleted: 0, failures: 0, first_error: None };
-            sweep.run().await;
-            sweep.report();
+    }
+}
+
+async fn sweep_if_due(web: &WebServer, files: &Files, folders: Folders, trigger: Trigger) -> Result<(), StanzaError> {
+    let (state, now) = (SharedState::new(&web.shared), SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs());
+    let is_due = match folders {
+        _ if trigger == Trigger::Request => true,
+        Folders::Due => state.try_lease("file sweep", files.sweep_interval).await?,
+        Folders::All => {
+            let last_scan = state.get(LAST_SCAN_KEY).await?.and_then(|it| it.parse().ok()).unwrap_or(0);
+            now.abs_diff(last_scan) / SWEEPS_PER_SCAN >= files.sweep_interval.as_secs()
+                && state.try_lease("file scan", files.sweep_interval).await?
         }
+    };
+    if !is_due {
+        return Ok(());
+    }
+    let (mut has_failed, mut has_older_router) = (false, false);
+    for host in &web.shared.feature_offer().hosts {
+        let mut sweep =
+            HostSweep { web, files, host, deleted: 0, failures: 0, first_error: None, has_older_router: false };
+        sweep.run(folders).await;
+        has_failed |= sweep.failures > 0;
+        has_older_router |= sweep.has_older_router;
+        sweep.report();
+    }
+    match folders {
+        _ if has_older_router => state.put(LAST_SCAN_KEY, "").await,
+        Folders::All if !has_failed => state.put(LAST_SCAN_KEY, &now.to_string()).await,
+        _ => Ok(()),
     }
 }
 
@@ -48,15 +89,42 @@ struct HostSweep<'a> {
     deleted: u64,
     failures: u64,
     first_error: Option<String>,
+    /// Whether a router schedules no sweeps, so that a scan must follow.
+    has_older_router: bool,
 }
 
 impl HostSweep<'_> {
-    async fn run(&mut self) {
+    async fn run(&mut self, folders: Folders) {
         let root = Path::from_iter([self.host]);
-        let folders = match self.list(&root).await {
-            Ok(listed) => listed.common_prefixes,
-            Err(error) => return self.record_failure(&root, error),
-        };
+        match folders {
+            Folders::All => match self.list(&root).await {
+                Ok(listed) => self.sweep_folders(listed.common_prefixes).await,
+                Err(error) => self.record_failure(&root, error),
+            },
+            Folders::Due => match self.sweep_due_folders().await {
+                Ok(()) => {}
+                // The host has no upload service.
+                Err(error) if error.condition == Condition::ServiceUnavailable => {}
+                Err(error) if error.condition == Condition::BadRequest => self.has_older_router = true,
+                Err(error) => self.record_failure(&root, error),
+            },
+        }
+    }
+
+    async fn sweep_due_folders(&mut self) -> Result<(), StanzaError> {
+        let mut after = None;
+        loop {
+            let page = self.web.shared.uplink.call_service((None, SUBDOMAIN, self.host), Due { after }).await?;
+            let folders = page.owners.iter().map(|owner| Path::from_iter([self.host, owner.as_str()])).collect();
+            self.sweep_folders(folders).await;
+            after = page.next;
+            if after.is_none() {
+                return Ok(());
+            }
+        }
+    }
+
+    async fn sweep_folders(&mut self, folders: Vec<Path>) {
         for folder in folders {
             if let Err(error) = self.sweep_folder(&folder).await {
                 self.record_failure(&folder, error);
@@ -68,13 +136,20 @@ impl HostSweep<'_> {
         // List the stored objects before the router's file metadata. Metadata is created before its object, so the second list covers every
         // object that must stay.
         let objects = self.list(folder).await?.objects;
-        let list = self.web.shared.uplink.call_service((folder.filename(), SUBDOMAIN, self.host), List {}).await?;
+        let (owner, earlier_failures) = ((folder.filename(), SUBDOMAIN, self.host), self.failures);
+        let list = self.web.shared.uplink.call_service(owner, List {}).await?;
         let live: HashSet<_> = list.ids.into_iter().collect();
         for object in objects.iter().filter(|it| it.location.filename().is_some_and(|id| !live.contains(id))) {
             match self.files.store.delete(&object.location).await {
                 Ok(()) => self.deleted += 1,
                 Err(error) if is_missing_object(&error) => {}
                 Err(error) => self.record_failure(&object.location, Operation::Delete.explain(&error)),
+            }
+        }
+        if self.failures == earlier_failures {
+            match self.web.shared.uplink.call_service(owner, Swept { kept: live.len() as u64 }).await {
+                Err(error) if error.condition == Condition::BadRequest => self.has_older_router = true,
+                outcome => outcome?,
             }
         }
         Ok(())
@@ -90,7 +165,7 @@ impl HostSweep<'_> {
     }
 
     fn report(self) {
-        let Self { web, files, host, deleted, failures, first_error } = self;
+        let Self { web, files, host, deleted, failures, first_error, .. } = self;
         web.shared.metrics.file_sweep_failures.inc_by(failures);
         if deleted > 0 {
             tracing::info!(host, count = deleted, "deleted expired files");

@@ -6,11 +6,13 @@ use axum::response::{IntoResponse, Response};
 use http::{StatusCode, header};
 use http_body_util::BodyExt;
 use hyper::body::Incoming;
+use object_store::ObjectStoreExt;
 use object_store::buffered::BufWriter;
 use tokio::io::AsyncWriteExt;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 use vesta_requests::upload::{Claim, Release, Stored};
+use vesta_xmpp::stanza_error::Condition;
 
 use super::File;
 use crate::admission::budgets::UPLOADS_PER_ACCOUNT;
@@ -61,9 +63,14 @@ async fn receive_upload(web: &WebServer, request: Request) -> Result<(), HttpErr
         }
         return Err(failure);
     }
-    // If this call fails, the periodic cleanup deletes the stored file.
-    file.call(web, Stored { id, attempt }).await.map_err(|error| forbidden(error.into()))?;
-    Ok(())
+    let outcome = file.call(web, Stored { id, attempt }).await;
+    // A record that has ended during the upload may have had its sweep. After other errors, the record's expiry deletes the object.
+    if outcome.as_ref().is_err_and(|error| error.condition == Condition::ItemNotFound)
+        && let Err(error) = files.store.delete(&file.path()).await
+    {
+        tracing::warn!(%error, "cannot delete an upload whose slot has ended; the next scan retries");
+    }
+    outcome.map_err(|error| forbidden(error.into()))
 }
 
 async fn store_file(web: &WebServer, files: &Files, file: &File, body: Incoming, size: u64) -> Result<(), HttpError> {
