@@ -4,9 +4,10 @@
 
 use std::collections::{HashMap, HashSet};
 use std::mem::{Discriminant, discriminant};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use parking_lot::Mutex;
+use tokio::time::Instant;
 use vesta_engine::StoreError;
 use vesta_engine::message_store::StoredId;
 
