@@ -5,6 +5,7 @@ use std::sync::LazyLock;
 use vesta_engine::message_store::{DedupHash, MessageEntry};
 use vesta_xmpp::BareJid;
 
+use super::holders::{Holders, IndexedInsert};
 use super::peer;
 use crate::database::{BulkStatement, ColumnType, Connection, Value};
 use crate::fault::DatabaseFault;
@@ -12,10 +13,10 @@ use crate::statements::citus::insert::ShardInsert;
 use crate::statements::citus::location::Locations;
 
 /// Inserts entries known to be new. Fails if one already exists.
-static APPEND_STATEMENT: LazyLock<BulkStatement> = LazyLock::new(|| insert_statement(""));
+static APPEND_STATEMENT: LazyLock<IndexedInsert> = LazyLock::new(|| insert_statement(""));
 /// Inserts message entries that may already exist. This costs more than a plain insert: PostgreSQL looks up each entry first, takes an
 /// insertion lock, and writes an extra WAL record.
-static APPEND_IF_MISSING: LazyLock<BulkStatement> = LazyLock::new(|| insert_statement("ON CONFLICT DO NOTHING"));
+static APPEND_IF_MISSING: LazyLock<IndexedInsert> = LazyLock::new(|| insert_statement("ON CONFLICT DO NOTHING"));
 
 /// Inserts entries into a distributed archive.
 static APPEND_TO_SHARD: LazyLock<ShardInsert> = LazyLock::new(|| {
@@ -36,8 +37,8 @@ pub(super) const ENTRY_COLUMNS: [(&str, ColumnType); 9] = [
     ("stanza", ColumnType::OptionalBytes),
 ];
 
-fn insert_statement(on_conflict: &str) -> BulkStatement {
-    BulkStatement::new(&ENTRY_COLUMNS, &format!("{} {on_conflict}", insert_sql("TRUE")))
+fn insert_statement(on_conflict: &str) -> IndexedInsert {
+    IndexedInsert::in_transaction(&ENTRY_COLUMNS, &format!("{} {on_conflict}", insert_sql("TRUE")))
 }
 
 /// Builds the SQL that inserts message entries. A row's `owner` becomes NULL if its account does not exist or `condition` is false, which
@@ -94,7 +95,7 @@ impl<'a> PendingEntries<'a> {
 
 async fn insert_entries(
     connection: &mut Connection,
-    statement: &'static BulkStatement,
+    statement: &'static IndexedInsert,
     entries: &[(&BareJid, &MessageEntry)],
 ) -> Result<(), DatabaseFault> {
     if entries.is_empty() {
@@ -105,7 +106,7 @@ async fn insert_entries(
     for ((account, entry), keys) in entries.iter().zip(&dedup_keys) {
         values.extend(entry_values(account, entry, keys));
     }
-    connection.execute_bulk(statement, &values).await
+    statement.execute(connection, &values, Holders::of(entries.iter().copied())).await
 }
 
 async fn insert_into_shards(
@@ -121,7 +122,8 @@ async fn insert_into_shards(
         values[0] = Value::Integer(location.owner);
         rows.push((location, values));
     }
-    APPEND_TO_SHARD.execute(connection, rows).await
+    APPEND_TO_SHARD.execute(connection, rows).await?;
+    Holders::of(entries.iter().copied()).write(connection).await
 }
 
 /// A message's two deduplication keys, encoded for the columns `ingress` and `origin`.

@@ -11,6 +11,7 @@ use vesta_engine::message_store::MessageEntry;
 use vesta_xmpp::BareJid;
 
 use super::append::{ENTRY_COLUMNS, encode_dedup_keys, entry_values, insert_sql};
+use super::holders::{Holders, IndexedInsert};
 use crate::database::{BulkStatement, Connection};
 use crate::fault::DatabaseFault;
 use crate::statements::fence::{FENCE_COLUMNS, fence_values};
@@ -23,13 +24,13 @@ const _: () = assert!(ENTRIES_PER_STATEMENT_MAX <= BulkStatement::ATOMIC_ROWS_MA
 /// Inserts messages if their leaders' fencing tokens equal the stored ones. On PostgreSQL, the lock on the shard's row in `fences` makes a
 /// newer leader wait for this commit. If that leader has the lock first, the comparison is repeated with its token. SQLite has only one
 /// writer.
-static FENCED_APPEND_STATEMENT: LazyLock<BulkStatement> = LazyLock::new(|| {
+static FENCED_APPEND_STATEMENT: LazyLock<IndexedInsert> = LazyLock::new(|| {
     let insert = |lock: &str| {
         insert_sql(&format!(
             "(SELECT f.generation = rows.generation AND f.term = rows.term FROM fences f WHERE f.shard = rows.shard {lock})"
         ))
     };
-    BulkStatement::per_dialect(&[&ENTRY_COLUMNS[..], &FENCE_COLUMNS].concat(), &insert("FOR SHARE"), &insert(""))
+    IndexedInsert::new(&[&ENTRY_COLUMNS[..], &FENCE_COLUMNS].concat(), &insert("FOR SHARE"), &insert(""))
 });
 
 /// A new archived message, with its account and the fencing token of that account's shard leader.
@@ -43,7 +44,8 @@ pub(crate) async fn commit(connection: &mut Connection, entries: &[FencedEntry<'
         values.extend(entry_values(account, entry, keys));
         values.extend(fence_values(fence));
     }
-    connection.execute_bulk(&FENCED_APPEND_STATEMENT, &values).await?;
+    let holders = Holders::of(entries.iter().map(|&(_, account, entry)| (account, entry)));
+    FENCED_APPEND_STATEMENT.execute(connection, &values, holders).await?;
     crate::metrics::METRICS.record_messages(entries.len(), entries.iter().filter(|(.., entry)| entry.waiting).count());
     Ok(())
 }

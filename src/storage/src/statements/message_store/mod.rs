@@ -1,11 +1,12 @@
 //! The SQL of the message store. `append` writes entries, `page` reads them, `offline` finds accounts with offline messages, and `prune`
 //! deletes expired entries. `updates` changes entries, and `state` loads the last id. `owners` adapts statements to a distributed archive.
-//! `cutoffs` and `partition_plan` decide which entries expire with their partition instead, and `due` finds the stores to prune.
+//! `cutoffs` and `partition_plan` decide which entries expire with their partition instead, and `due` finds the stores to prune. `holders` indexes whom the entries are about.
 
 pub(crate) mod append;
 pub(crate) mod cutoffs;
 pub(crate) mod due;
 pub(crate) mod fenced_append;
+pub(crate) mod holders;
 pub(crate) mod offline;
 pub(crate) mod owners;
 pub(crate) mod page;

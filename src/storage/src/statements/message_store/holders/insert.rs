@@ -1,0 +1,109 @@
+//! Writes rows of the index, alone or in the statement that inserts their messages.
+
+use std::sync::LazyLock;
+
+use super::keys::{Holders, Ids};
+use crate::database::{BulkStatement, ColumnType, Connection, Value};
+use crate::fault::DatabaseFault;
+
+static ADD_BY_NAME: LazyLock<BulkStatement> = LazyLock::new(|| upsert("account", ColumnType::OptionalText));
+/// Adds rows whose holder is the number of a message store.
+pub(crate) static ADD_BY_NUMBER: LazyLock<BulkStatement> = LazyLock::new(|| upsert("number", ColumnType::Integer));
+
+fn columns(holder: ColumnType) -> [(&'static str, ColumnType); 4] {
+    use ColumnType::Integer;
+    [("holder", holder), ("digest", Integer), ("first_id", Integer), ("last_id", Integer)]
+}
+
+pub(crate) fn row_values(holder: Value<'_>, digest: i64, ids: Ids) -> [Value<'_>; 4] {
+    [holder, Value::Integer(digest), Value::from_u64(ids.first), Value::from_u64(ids.last)]
+}
+
+/// Inserts rows or widens their ranges. `column` is the column of `logs` that names the holder.
+fn upsert(column: &str, holder: ColumnType) -> BulkStatement {
+    let sqlite = format!(
+        "INSERT OR FAIL INTO message_holders (digest, first_id, last_id, owner) \
+         SELECT digest, first_id, r.last_id, number FROM rows r CROSS JOIN logs WHERE {column} = holder \
+         ON CONFLICT DO UPDATE SET first_id = min(first_id, excluded.first_id), last_id = max(last_id, excluded.last_id) \
+         WHERE excluded.first_id < first_id OR excluded.last_id > last_id"
+    );
+    BulkStatement::per_dialect(&columns(holder), &postgres_upsert("rows r", column), &sqlite)
+}
+
+/// Skips covered ranges first, because `DO UPDATE` locks a row even if it changes nothing. With `OFFSET 0`, a plan that was made for empty
+/// tables also looks up each row by its key.
+fn postgres_upsert(input: &str, column: &str) -> String {
+    format!(
+        "INSERT INTO message_holders AS m (digest, first_id, last_id, owner) SELECT digest, first_id, last_id, number \
+         FROM {input}, LATERAL (SELECT number FROM logs WHERE {column} = holder OFFSET 0) l \
+         WHERE NOT EXISTS (SELECT FROM message_holders h WHERE h.digest = r.digest AND h.owner = number \
+         AND h.first_id <= r.first_id AND h.last_id >= r.last_id OFFSET 0) ON CONFLICT (digest, owner) \
+         DO UPDATE SET first_id = LEAST(m.first_id, excluded.first_id), last_id = GREATEST(m.last_id, excluded.last_id)"
+    )
+}
+
+impl<'a> Holders<'a> {
+    fn into_values(self) -> impl Iterator<Item = [Value<'a>; 4]> {
+        self.0.into_iter().map(|((holder, digest), ids)| row_values(Value::OptionalText(Some(holder)), digest, ids))
+    }
+
+    /// Writes the rows with a statement of their own.
+    pub(crate) async fn write(self, connection: &mut Connection) -> Result<(), DatabaseFault> {
+        add(connection, Vec::from_iter(self.into_values())).await
+    }
+}
+
+async fn add(connection: &mut Connection, rows: Vec<[Value<'_>; 4]>) -> Result<(), DatabaseFault> {
+    if rows.is_empty() { Ok(()) } else { connection.execute_bulk(&ADD_BY_NAME, rows.as_flattened()).await }
+}
+
+/// An insert of messages in which each input row can also carry one row of the index.
+pub(crate) struct IndexedInsert {
+    statement: BulkStatement,
+    entry_column_count: usize,
+    /// For a transaction on SQLite, where a second statement costs less than the view's trigger.
+    without_holders: Option<BulkStatement>,
+}
+
+impl IndexedInsert {
+    /// Extends an `INSERT … SELECT` into `log_entries`. The arguments are those of [`BulkStatement::per_dialect`].
+    pub(crate) fn new(entry_columns: &[(&str, ColumnType)], postgres: &str, sqlite: &str) -> Self {
+        let holder_columns = columns(ColumnType::OptionalText);
+        let names = holder_columns.map(|(name, _)| name).join(", ");
+        // A second reference to `rows` would make PostgreSQL copy all stanzas.
+        let arrays = [1, 2, 3, 4].map(|index| format!("unnest(${})", entry_columns.len() + index)).join(", ");
+        let upsert = postgres_upsert(&format!("(SELECT {arrays}) r ({names})"), "account");
+        let postgres = format!(", holders AS ({upsert}) {postgres}");
+        let sqlite = sqlite.replacen("log_entries (", &format!("entries_and_holders ({names}, "), 1);
+        let sqlite = sqlite.replacen("SELECT", &format!("SELECT {names},"), 1);
+        let statement = BulkStatement::per_dialect(&[entry_columns, &holder_columns].concat(), &postgres, &sqlite);
+        Self { statement, entry_column_count: entry_columns.len(), without_holders: None }
+    }
+
+    /// Like [`IndexedInsert::new`], with the arguments and the contract of [`BulkStatement::new`].
+    pub(crate) fn in_transaction(entry_columns: &[(&str, ColumnType)], sql: &str) -> Self {
+        Self { without_holders: Some(BulkStatement::new(entry_columns, sql)), ..Self::new(entry_columns, sql, sql) }
+    }
+
+    /// Inserts the messages and their rows of the index. If those outnumber the messages, as for a single invitation, the rest goes first.
+    pub(crate) async fn execute(
+        &'static self,
+        connection: &mut Connection,
+        entry_values: &[Value<'_>],
+        holders: Holders<'_>,
+    ) -> Result<(), DatabaseFault> {
+        if let (Connection::Sqlite(_), Some(statement)) = (&connection, &self.without_holders) {
+            connection.execute_bulk(statement, entry_values).await?;
+            return holders.write(connection).await;
+        }
+        let (entries, mut rows) = (entry_values.chunks(self.entry_column_count), Vec::from_iter(holders.into_values()));
+        let no_row = row_values(Value::OptionalText(None), 0, Ids::NONE);
+        let mut values = Vec::with_capacity(entry_values.len() + entries.len() * no_row.len());
+        for entry in entries {
+            values.extend_from_slice(entry);
+            values.extend(rows.pop().unwrap_or(no_row));
+        }
+        add(connection, rows).await?;
+        connection.execute_bulk(&self.statement, &values).await
+    }
+}

@@ -1,0 +1,211 @@
+//! Finds the accounts that a stored message is about. Direct messages and rooms' ordinary messages are not parsed for it.
+
+use std::collections::BTreeMap;
+
+use vesta_engine::audit;
+use vesta_engine::message_store::{MessageEntry, StoredId};
+use vesta_xmpp::hash::digest128;
+use vesta_xmpp::{BareJid, Element, ns};
+
+/// A message with more addresses is listed under [`Key::AnyAddress`], so that its sender cannot cause thousands of rows.
+const ADDRESSES_MAX: usize = 64;
+/// The end of a range is rounded up to 70 minutes, so that few messages have to move it.
+const LAST_ID_MASK: u64 = (1 << 42) - 1;
+/// Punctuation that may precede an address in a text, and is also valid within a localpart.
+const LEADING_PUNCTUATION: [char; 8] = [',', ';', '=', '(', '[', '{', '\\', '`'];
+
+/// The reason for which a message store is listed.
+#[derive(Clone, Copy)]
+pub(crate) enum Key<'a> {
+    /// It has a conversation with this bare JID.
+    Peer(&'a str),
+    /// Another conversation names this bare JID: as the value of an attribute or element, or in the text of a server's notice.
+    Address(&'a str),
+    /// A message names too many addresses to list them.
+    AnyAddress,
+    /// A room's message has this account id as its author, or has only this occupant id.
+    Author(&'a str),
+    /// It belongs to a room whose messages, in any store, include some that are listed only by an occupant id.
+    OccupantIds,
+}
+
+impl Key<'_> {
+    /// The stored form, which must never change. It resists collisions, because an erasure deletes the rows of its keys.
+    pub(crate) fn digest(self) -> i64 {
+        let (kind, text) = match self {
+            Key::Peer(jid) => (0, jid),
+            Key::Address(jid) => (1, jid),
+            Key::AnyAddress => (2, ""),
+            Key::Author(id) => (3, id),
+            Key::OccupantIds => (4, ""),
+        };
+        digest128(&[&[kind], text.as_bytes()]) as i64
+    }
+}
+
+/// An inclusive range of message ids.
+#[derive(Clone, Copy)]
+pub(crate) struct Ids {
+    pub(crate) first: u64,
+    pub(crate) last: u64,
+}
+
+impl Ids {
+    pub(crate) const NONE: Self = Self { first: u64::MAX, last: 0 };
+    pub(crate) const ALL: Self = Self { first: 0, last: u64::MAX };
+
+    pub(crate) fn starting_at(id: StoredId) -> Self {
+        Self { first: id.0, last: id.0 | LAST_ID_MASK }
+    }
+
+    pub(crate) fn extend(&mut self, other: Self) {
+        *self = Self { first: self.first.min(other.first), last: self.last.max(other.last) };
+    }
+}
+
+/// Rows of the index, by the holder's bare JID and the key's digest.
+#[derive(Default)]
+pub(crate) struct Holders<'a>(pub(crate) BTreeMap<(&'a str, i64), Ids>);
+
+impl<'a> Holders<'a> {
+    pub(crate) fn of(entries: impl IntoIterator<Item = (&'a BareJid, &'a MessageEntry)>) -> Self {
+        let mut holders = Self::default();
+        for (owner, entry) in entries {
+            holders.add_message(owner.as_str(), entry.peer.bare_str(), entry.id, &entry.stanza);
+        }
+        holders
+    }
+
+    fn add(&mut self, holder: &'a str, key: Key<'_>, ids: Ids) {
+        self.0.entry((holder, key.digest())).or_insert(ids).extend(ids);
+    }
+
+    pub(crate) fn add_occupant(&mut self, holder: &'a str, room: &'a str, occupant_id: &str, ids: Ids) {
+        self.add(holder, Key::Author(occupant_id), ids);
+        self.add(room, Key::OccupantIds, Ids::NONE);
+    }
+
+    /// Adds the rows of one message. `peer` is a bare JID, which in a room's archive is the room's own.
+    pub(crate) fn add_message(&mut self, owner: &'a str, peer: &'a str, id: StoredId, stanza: &[u8]) {
+        if peer != owner && peer.contains('@') {
+            self.add(owner, Key::Peer(peer), Ids::ALL);
+        }
+        // An entry in another server's queue begins with its id. An erasure leaves those alone.
+        let Some(text) = str::from_utf8(stanza).ok().filter(|it| it.starts_with('<')) else { return };
+        let ids = Ids::starting_at(id);
+        if peer == owner
+            && let Some(author) = trailing_author(text)
+        {
+            return self.add(owner, Key::Author(author), ids);
+        }
+        // A rename must also find an account's invitations to itself.
+        let is_mediated = text.contains("<invite") || text.contains("<decline");
+        let others = addresses(text).filter(|it| *it != peer && (*it != owner || is_mediated));
+        match Vec::from_iter(others.take(ADDRESSES_MAX + 1)) {
+            others if others.len() > ADDRESSES_MAX => self.add(owner, Key::AnyAddress, ids),
+            others => others.into_iter().for_each(|it| self.add(owner, Key::Address(it), ids)),
+        }
+        if text.contains(ns::OCCUPANT_ID)
+            && let Ok(message) = Element::parse(stanza)
+        {
+            let real_jid = || message.child(ns::MUC_USER, "x")?.child(ns::MUC_USER, "item")?.attribute("jid");
+            match (audit::author(&message), occupant_id(&message)) {
+                (Some(author), _) => self.add(owner, Key::Author(author.as_str()), ids),
+                (None, Some(id)) if peer != owner || real_jid().is_none() => self.add_occupant(owner, peer, id, ids),
+                _ => {}
+            }
+        }
+    }
+}
+
+/// The occupant id (XEP-0421) among an element's children.
+pub(crate) fn occupant_id(parent: &Element) -> Option<&str> {
+    parent.child(ns::OCCUPANT_ID, "occupant-id")?.attribute("id")
+}
+
+/// The id from [`audit::add_author`], if that was the last change to the message.
+fn trailing_author(stanza: &str) -> Option<&str> {
+    let (start, id) = stanza.strip_suffix("'/></message>")?.rsplit_once('\'')?;
+    (start.ends_with("<author xmlns='urn:vesta:audit' id=") && !id.contains('&')).then_some(id)
+}
+
+/// The texts in a stanza that may be the bare JID of a [`Key::Address`].
+fn addresses(stanza: &str) -> impl Iterator<Item = &str> {
+    let ends_address = |it: char| it.is_whitespace() || matches!(it, '"' | '&' | '\'' | '/' | ':' | '<' | '>' | '@');
+    let sender = stanza.split_once(" from=").and_then(|(_, rest)| rest.split(['\'', '"', '/']).nth(1));
+    let is_notice = sender.is_some_and(|it| !it.contains('@'));
+    stanza.match_indices('@').flat_map(move |(at, _)| {
+        let before = stanza[..at].trim_end_matches(|it| !ends_address(it));
+        let after = stanza[at + 1..].trim_start_matches(|it| !ends_address(it));
+        let word = &stanza[before.len()..stanza.len() - after.len()];
+        let is_value = before.ends_with(['\'', '"', '>']) && after.starts_with(['\'', '"', '/', '<']);
+        let in_text = is_notice.then(|| without_punctuation(word, at - before.len()));
+        (is_value && !before.ends_with(" id='")).then_some(word).into_iter().chain(in_text.into_iter().flatten())
+    })
+}
+
+/// Each address that a word of a sentence may stand for. `at` is the position of its `@`.
+fn without_punctuation(word: &str, at: usize) -> impl Iterator<Item = &str> {
+    let rest = word[at + 1..].trim_start_matches(|it: char| it.is_alphanumeric() || matches!(it, '.' | '-' | '_'));
+    let word = word[..word.len() - rest.len()].trim_end_matches('.');
+    [word].into_iter().chain(word[..at].match_indices(LEADING_PUNCTUATION).map(move |(index, _)| &word[index + 1..]))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use vesta_engine::account_id::AccountId;
+    use vesta_xmpp::Envelope;
+
+    use super::Key::{Address, AnyAddress, Author, OccupantIds, Peer};
+    use super::*;
+
+    const ANN: &str = "ann@a.example";
+    const BOB: &str = "bob@a.example";
+    const ROOM: &str = "den@rooms.a.example";
+    const OCCUPANT: &str = "<occupant-id xmlns='urn:xmpp:occupant-id:0' id='o'/>";
+
+    #[track_caller]
+    fn assert_rows(owner: &str, from: &str, content: &str, expected: &[(&str, Key<'_>)]) {
+        let stanza =
+            format!("<message xmlns='jabber:client' from='{from}/r' to='{owner}' id='1@b'>{content}</message>");
+        let mut holders = Holders::default();
+        holders.add_message(owner, from, StoredId(1), stanza.as_bytes());
+        let expected = BTreeSet::from_iter(expected.iter().map(|(holder, key)| (*holder, key.digest())));
+        assert_eq!(BTreeSet::from_iter(holders.0.into_keys()), expected);
+    }
+
+    #[test]
+    fn addresses_in_a_sentence_count_only_in_notices() {
+        let body = format!("<body>Ask é ({BOB}.)</body>");
+        assert_rows(ANN, "cy@a.example", &body, &[(ANN, Peer("cy@a.example"))]);
+        assert_rows(ANN, "a.example", &body, &[(ANN, Address(BOB)), (ANN, Address("(bob@a.example"))]);
+        assert_rows(ANN, "a.example", &body.repeat(ADDRESSES_MAX), &[(ANN, AnyAddress)]);
+    }
+
+    #[test]
+    fn room_message_is_listed_by_author_or_real_jid_or_occupant_id() {
+        let authored = format!("{OCCUPANT}<author xmlns='urn:vesta:audit' id='7'/>");
+        assert_rows(ROOM, ROOM, &authored, &[(ROOM, Author("7"))]);
+        assert_rows(ROOM, ROOM, &format!("{authored}<retracted/>"), &[(ROOM, Author("7"))]);
+        assert_rows(ANN, ROOM, &authored, &[(ANN, Peer(ROOM)), (ANN, Author("7"))]);
+        let item = format!("{OCCUPANT}<x xmlns='{}'><item jid='{BOB}'/></x>", ns::MUC_USER);
+        assert_rows(ROOM, ROOM, &item, &[(ROOM, Address(BOB))]);
+        assert_rows(ANN, ROOM, OCCUPANT, &[(ANN, Peer(ROOM)), (ANN, Author("o")), (ROOM, OccupantIds)]);
+    }
+
+    #[test]
+    fn appended_author_is_read_without_parsing() {
+        let mut message = Envelope::read_standalone(b"<message xmlns='jabber:client'/>").unwrap();
+        audit::add_author(&mut message, &AccountId::new(BOB));
+        let mut stored = Vec::new();
+        message.write_standalone(&mut stored);
+        assert_eq!(trailing_author(str::from_utf8(&stored).unwrap()), Some(BOB));
+    }
+
+    #[test]
+    fn digest_is_stable() {
+        assert_eq!(Peer(ANN).digest(), -1_979_788_731_763_289_721);
+    }
+}
