@@ -1,6 +1,7 @@
 //! The database interface for a module's commands: the [`Store`], plus queries that span accounts and service entities (such as rooms).
 
-use std::ops::Range;
+use std::collections::BTreeMap;
+use std::ops::{Range, RangeInclusive};
 
 use async_trait::async_trait;
 use vesta_engine::account_id::AccountId;
@@ -32,6 +33,12 @@ pub struct Item {
     /// The first bytes of the item's value.
     pub value_prefix: Vec<u8>,
 }
+
+/// The owners of archives, each with the range of ids that has the wanted messages. A range may be empty.
+pub type MessageHolders = BTreeMap<BareJid, RangeInclusive<StoredId>>;
+
+/// The messages that one batch of a search has found, and the ids that remain to be searched.
+pub type MessageBatch = (Vec<StoredMessage>, Option<RangeInclusive<StoredId>>);
 
 /// The request that holds an idempotency key.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -83,6 +90,38 @@ pub trait Database: Store {
         text: &str,
         after: StoredId,
     ) -> Result<(Vec<StoredMessage>, Option<StoredId>), StoreError>;
+
+    /// Like [`Database::messages_containing`], within a range of ids.
+    async fn messages_in_range(
+        &self,
+        owner: &BareJid,
+        text: &str,
+        ids: RangeInclusive<StoredId>,
+    ) -> Result<MessageBatch, StoreError> {
+        let (mut found, end) = self.messages_containing(owner, text, StoredId(ids.start().0.saturating_sub(1))).await?;
+        found.retain(|it| ids.contains(&it.id));
+        Ok((found, end.filter(|end| end < ids.end()).map(|end| StoredId(end.0 + 1)..=*ids.end())))
+    }
+
+    /// The archives that may have messages which name `address` outside a conversation with it, or which one of `authors` has sent through
+    /// a room. An author is an account id, or the occupant id of a message that has nothing else. `None` while the index is incomplete.
+    async fn message_holders(
+        &self,
+        _address: &BareJid,
+        _authors: &[String],
+    ) -> Result<Option<MessageHolders>, StoreError> {
+        Ok(None)
+    }
+
+    /// The next page of the rooms that have messages which [`Database::message_holders`] finds only by an occupant id. Each is a cursor
+    /// above `after` and the room's value under `key`. `None` while the index is incomplete.
+    async fn rooms_with_occupant_ids(
+        &self,
+        _key: &str,
+        _after: u64,
+    ) -> Result<Option<Vec<(u64, Vec<u8>)>>, StoreError> {
+        Ok(None)
+    }
 
     /// The permanent ids that the running erasure of a name covers.
     async fn ids_being_erased(&self, name: &BareJid) -> Result<Vec<AccountId>, StoreError> {

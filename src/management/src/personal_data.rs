@@ -48,6 +48,8 @@ pub trait PersonalData: Send + Sync {
     }
 
     /// Whether the module relayed this message, which is in another account's archive, on behalf of the erased account.
+    ///
+    /// An erasure or rename finds such a message if the account's JID is the whole value of an attribute or element in it.
     async fn has_relayed_message(
         &self,
         _call: &CommandContext,

@@ -38,6 +38,7 @@ pub use database::{PoolMode, PostgresOptions};
 pub use fault::OpenError;
 pub use store::accounts::{roles, tokens};
 pub use store::erasure::mentions as traces;
+pub use store::erasure::relayed;
 pub use store::partitions::{ArchiveSample, MaintenanceReport};
 pub use store::{SqlStore, administration, audit, rollback, search, secrets};
 pub use tools::copy::{CopyError, SqliteCopy, snapshot};

@@ -8,6 +8,7 @@ pub(crate) mod cache_epoch;
 pub(crate) mod erasure;
 mod inbox_index;
 mod load;
+pub(crate) mod message_holders;
 pub(crate) mod partitions;
 mod port;
 mod query;

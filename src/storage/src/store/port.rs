@@ -386,11 +386,7 @@ impl Store for SqlStore {
     }
 
     async fn next_generation(&self) -> Result<u64, StoreError> {
-        let sql = "INSERT INTO deployment_counters (name, value) VALUES ('generation', 1) \
-                   ON CONFLICT (name) DO UPDATE SET value = deployment_counters.value + 1 RETURNING value";
-        let row = self.reader.fetch_optional_row(sql, &[]).await?;
-        let row = row.ok_or_else(|| StoreError::Broken("the generation counter returned no value".into()))?;
-        Ok(row.get_u64("value")?)
+        self.increment_generation().await
     }
 
     async fn deployment_secret(&self, name: &str, fresh: [u8; 32]) -> Result<Secret, StoreError> {

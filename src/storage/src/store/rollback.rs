@@ -9,6 +9,7 @@ use super::SqlStore;
 use crate::database::Database;
 pub use crate::database::migrations::INCOMPLETE;
 use crate::database::migrations::SELECT_IF_BEING_RESTORED;
+use crate::store::message_holders::backfill::RESTART_BACKFILL;
 
 const ROLLBACK_KEY: &str = "rollback";
 
@@ -89,6 +90,8 @@ impl SqlStore {
     pub async fn record_rollback(&self, previous: Option<Rollback>, new: Rollback) -> Result<bool, StoreError> {
         if self.reader.is_archive_distributed().await? {
             self.retire_lost_owner_numbers().await?;
+            // The workers also keep messages whose rows in `message_holders` are lost.
+            self.query(RESTART_BACKFILL, &[]).await?;
         }
         self.replace_deployment_secret(ROLLBACK_KEY, previous.map(Rollback::encode).as_deref(), &new.encode()).await
     }

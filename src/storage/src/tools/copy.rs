@@ -11,6 +11,7 @@ use crate::database::Database;
 use crate::database::session::LIFT_TIMEOUTS;
 use crate::fault::{DatabaseFault, OpenError};
 use crate::store::SqlStore;
+use crate::store::message_holders::backfill::RESTART_BACKFILL;
 
 /// The tables to copy, in an order that satisfies their foreign keys. `fences` is left out, because its fencing tokens apply only to the
 /// old cluster's shard leaders. The target's triggers fill `inbox_chats`, `inbox_totals` and `user_index`.
@@ -23,6 +24,7 @@ const COPIED_TABLES: &[&str] = &[
     "collection_items",
     "logs",
     "log_entries",
+    "message_holders",
     "search_entries",
     "pending_removals",
     "pending_renames",
@@ -151,6 +153,8 @@ impl SqliteCopy {
         for &table in COPIED_TABLES {
             copy_table(&mut self.source, target, table, progress).await?;
         }
+        // The source may have messages that an earlier release has written.
+        target.execute(RESTART_BACKFILL).await?;
         // Counters only rise. For example, temporary rooms record the generation of the Raft group that they were created in, so the new
         // cluster must continue with a higher one.
         let counters: Vec<(String, i64)> =

@@ -1,13 +1,13 @@
 //! Implements the [`Database`] trait, through which modules' admin commands query the store.
 
-use std::ops::Range;
+use std::ops::{Range, RangeInclusive};
 
 use async_trait::async_trait;
 use vesta_engine::StoreError;
 use vesta_engine::account_id::AccountId;
 use vesta_engine::message_store::{StoredId, StoredMessage};
 use vesta_engine::rename::Rename;
-use vesta_management::database::{AccountValue, Database, Item, KeyedRequest};
+use vesta_management::database::{AccountValue, Database, Item, KeyedRequest, MessageBatch, MessageHolders};
 use vesta_xmpp::BareJid;
 
 use super::idempotency_keys;
@@ -61,6 +61,27 @@ impl Database for SqlStore {
         after: StoredId,
     ) -> Result<(Vec<StoredMessage>, Option<StoredId>), StoreError> {
         SqlStore::messages_containing(self, owner, text, after).await
+    }
+
+    async fn messages_in_range(
+        &self,
+        owner: &BareJid,
+        text: &str,
+        ids: RangeInclusive<StoredId>,
+    ) -> Result<MessageBatch, StoreError> {
+        self.search_range(owner, [text, ""], ids).await
+    }
+
+    async fn message_holders(
+        &self,
+        address: &BareJid,
+        authors: &[String],
+    ) -> Result<Option<MessageHolders>, StoreError> {
+        self.find_holders(address, authors).await
+    }
+
+    async fn rooms_with_occupant_ids(&self, key: &str, after: u64) -> Result<Option<Vec<(u64, Vec<u8>)>>, StoreError> {
+        self.find_rooms_with_occupant_ids(key, after).await
     }
 
     async fn delete_messages(&self, owner: &BareJid, ids: &[StoredId]) -> Result<u64, StoreError> {

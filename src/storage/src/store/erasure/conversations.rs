@@ -1,7 +1,11 @@
 //! Finds and deletes the data about one account that other accounts and rooms have stored. Each statement does a bounded amount of work.
 
+use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
+
 use vesta_engine::StoreError;
 use vesta_engine::message_store::{StoredId, StoredMessage};
+use vesta_management::database::MessageBatch;
 use vesta_xmpp::BareJid;
 
 use crate::database::Value;
@@ -11,35 +15,8 @@ use crate::store::query::number_list;
 
 /// The maximum number of accounts or messages that one statement scans.
 const BATCH_SIZE: u64 = 2_000;
-/// The maximum number of owners that one statement on the archive names. Each costs an index lookup in every partition.
-pub(crate) const STORES_PER_STATEMENT: u64 = 500;
-
-/// A row of `logs`.
-pub(crate) struct MessageStore {
-    pub(crate) number: u64,
-    /// `None` after the account's removal.
-    account: Option<String>,
-}
-
-impl MessageStore {
-    /// The store's account, if its domain is one of `hosts`.
-    pub(crate) fn account_at(&self, hosts: &[String]) -> Option<&str> {
-        let account = self.account.as_deref()?;
-        let domain = account.split_once('@').map_or(account, |(_, domain)| domain);
-        hosts.iter().any(|host| host == domain).then_some(account)
-    }
-}
 
 impl SqlStore {
-    /// The first `limit` message stores whose number is at least `first`, in order.
-    pub(crate) async fn message_stores_from(&self, first: u64, limit: u64) -> Result<Vec<MessageStore>, StoreError> {
-        let sql = "SELECT CAST(l.number AS BIGINT) AS owner, l.account FROM logs l WHERE l.number >= $1 ORDER BY l.number LIMIT $2";
-        let rows = self.reader.fetch_rows(sql, &[first, limit].map(Value::from_u64)).await?;
-        rows.iter()
-            .map(|row| Ok(MessageStore { number: row.get_u64("owner")?, account: row.get("account")? }))
-            .collect()
-    }
-
     /// The accounts that have `contact` in their rosters.
     pub async fn accounts_with_roster_contact(&self, contact: &BareJid) -> Result<Vec<String>, StoreError> {
         let entries = self.roster_entries_for(contact).await?.into_iter();
@@ -54,31 +31,45 @@ impl SqlStore {
         rows.iter().map(|row| Ok((row.get("account")?, row.get("contact")?))).collect()
     }
 
-    /// Deletes other accounts' copies of their conversations with an account. Returns how many there were.
-    pub async fn erase_conversations(&self, account: &BareJid) -> Result<u64, StoreError> {
+    /// Deletes other accounts' copies of their conversations with an account. Returns how many messages there were, and their owners.
+    pub async fn erase_conversations(&self, account: &BareJid) -> Result<(u64, Vec<BareJid>), StoreError> {
         let after = self.end_of_predecessors(account, account).await?;
-        let (mut first, mut count) = (0, 0);
+        let (mut first, mut count, mut owners) = (0, 0, Vec::new());
         loop {
-            let stores = self.message_stores_from(first, STORES_PER_STATEMENT).await?;
-            let Some(last) = stores.last() else { return Ok(count) };
+            let stores = self.stores_with_peer(account, first).await?;
+            let Some(last) = stores.last() else { return Ok((count, owners)) };
             first = last.number + 1;
-            count += self.erase_conversations_in(&stores, account, after).await?;
+            let (numbers, mut counts) = (Vec::from_iter(stores.iter().map(|it| it.number)), BTreeMap::new());
+            self.erase_conversations_in(&numbers, account, after, &mut counts).await?;
+            // The name's earlier owners keep their conversations.
+            if after.0 == 0 {
+                let forgotten = self.forget_peer(account, &numbers).await?;
+                self.erase_conversations_in(&forgotten, account, after, &mut counts).await?;
+            }
+            count += counts.values().sum::<u64>();
+            let changed = stores.iter().filter(|it| counts.contains_key(&it.number));
+            owners.extend(changed.filter_map(|it| BareJid::from_prepared(it.account.as_deref()?).ok()));
         }
     }
 
+    /// Adds each store's number of deleted messages to `counts`.
     async fn erase_conversations_in(
         &self,
-        stores: &[MessageStore],
+        stores: &[u64],
         account: &BareJid,
         after: StoredId,
-    ) -> Result<u64, StoreError> {
+        counts: &mut BTreeMap<u64, u64>,
+    ) -> Result<(), StoreError> {
+        if stores.is_empty() {
+            return Ok(());
+        }
         let sql = self.for_dialect(
             "SELECT CAST(owner AS BIGINT) AS number, id FROM log_entries WHERE owner = ANY (translate($1, '[]', '{}')::int[]) \
              AND peer_hash = $2 AND (peer = $3 OR (peer >= $3 || '/' AND peer < $3 || '0')) AND id > $5 LIMIT $4",
             "SELECT owner AS number, id FROM log_entries WHERE owner IN (SELECT value FROM json_each($1)) \
              AND peer_hash = $2 AND (peer = $3 OR (peer >= $3 || '/' AND peer < $3 || '0')) AND id > $5 LIMIT $4",
         );
-        let owners = number_list(stores.iter().map(|store| store.number));
+        let owners = number_list(stores.iter().copied());
         let values = [
             Value::Text(&owners),
             Value::Integer(peer::hash(account)),
@@ -86,14 +77,15 @@ impl SqlStore {
             Value::from_u64(BATCH_SIZE),
             Value::from_u64(after.0),
         ];
-        let mut count = 0;
         loop {
             let rows = self.reader.fetch_archive_rows(sql, &values).await?;
             let entries: Result<Vec<_>, StoreError> =
                 rows.iter().map(|row| Ok((row.get_u64("number")?, row.get_u64("id")?))).collect();
-            count += self.delete_entries(&entries?).await?;
+            let entries = entries?;
+            self.delete_entries(&entries).await?;
+            entries.iter().for_each(|(store, _)| *counts.entry(*store).or_default() += 1);
             if (rows.len() as u64) < BATCH_SIZE {
-                return Ok(count);
+                return Ok(());
             }
         }
     }
@@ -105,37 +97,52 @@ impl SqlStore {
         text: &str,
         after: StoredId,
     ) -> Result<(Vec<StoredMessage>, Option<StoredId>), StoreError> {
-        let sql = "SELECT id FROM log_entries WHERE owner = (SELECT number FROM logs WHERE account = $1) AND id > $2 ORDER BY id LIMIT 1 OFFSET $3";
-        let values = [Value::Jid(owner), Value::from_u64(after.0), Value::from_u64(BATCH_SIZE)];
+        let (found, rest) =
+            self.search_range(owner, [text, ""], StoredId(after.0.saturating_add(1))..=StoredId(u64::MAX)).await?;
+        Ok((found, rest.map(|ids| StoredId(ids.start().0 - 1))))
+    }
+
+    /// Scans one batch of a range of ids for the entries that contain one of two texts. The second is ignored if it is empty.
+    pub(crate) async fn search_range(
+        &self,
+        owner: &BareJid,
+        texts: [&str; 2],
+        ids: RangeInclusive<StoredId>,
+    ) -> Result<MessageBatch, StoreError> {
+        let (first, last) = ids.into_inner();
+        let sql = "SELECT id FROM log_entries WHERE owner = (SELECT number FROM logs WHERE account = $1) \
+                   AND id >= $2 AND id <= $3 ORDER BY id LIMIT 1 OFFSET $4";
+        let values = [Value::Jid(owner), first.0.into(), last.0.into(), BATCH_SIZE.into()];
         let end = self.reader.fetch_owner_rows(sql, &values).await?;
         let end = end.first().map(|row| row.get_u64("id")).transpose()?;
         macro_rules! select_containing {
-            ($position:literal) => {
+            ($first:literal, $second:literal) => {
                 concat!("SELECT id, archived, stanza FROM log_entries WHERE owner = (SELECT number FROM logs WHERE account = $1) ",
-                        "AND id > $2 AND id <= $3 AND ", $position, " > 0 ORDER BY id")
+                        "AND id >= $2 AND id <= $3 AND (", $first, " > 0 OR (", $second, " > 0 AND length($5) > 0)) ORDER BY id")
             };
         }
-        let sql =
-            self.for_dialect(select_containing!("position($4 IN stanza)"), select_containing!("instr(stanza, $4)"));
+        let sql = self.for_dialect(
+            select_containing!("position($4 IN stanza)", "position($5 IN stanza)"),
+            select_containing!("instr(stanza, $4)", "instr(stanza, $5)"),
+        );
         let values = [
             Value::Jid(owner),
-            Value::from_u64(after.0),
-            Value::from_u64(end.unwrap_or(u64::MAX)),
-            Value::Bytes(text.as_bytes()),
+            Value::from_u64(first.0),
+            Value::from_u64(end.unwrap_or(last.0)),
+            Value::Bytes(texts[0].as_bytes()),
+            Value::Bytes(texts[1].as_bytes()),
         ];
         let mut found = Vec::new();
         for row in self.reader.fetch_owner_rows(sql, &values).await? {
             let (id, stanza) = (StoredId(row.get_u64("id")?), row.get::<Vec<u8>>("stanza")?.into());
             found.push(StoredMessage { id, archived: row.get("archived")?, stanza });
         }
-        Ok((found, end.map(StoredId)))
+        Ok((found, end.map(|end| StoredId(end + 1)..=last)))
     }
 
     /// Deletes entries from a message store and from the search index.
     pub async fn delete_messages(&self, owner: &BareJid, ids: &[StoredId]) -> Result<u64, StoreError> {
-        let sql = "SELECT CAST(number AS BIGINT) AS number FROM logs WHERE account = $1";
-        let Some(row) = self.reader.fetch_optional_row(sql, &[Value::Jid(owner)]).await? else { return Ok(0) };
-        let number = row.get_u64("number")?;
+        let Some(number) = self.message_store_number(owner.as_str()).await? else { return Ok(0) };
         self.delete_entries(&Vec::from_iter(ids.iter().map(|id| (number, id.0)))).await
     }
 

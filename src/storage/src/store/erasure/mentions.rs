@@ -1,49 +1,16 @@
 //! Scans for mentions of an erased account in tables that have no index for them. Each statement reads a bounded number of rows, and the
 //! caller decides which of them are about the erased account.
 
-use std::collections::BTreeMap;
-
 use vesta_engine::StoreError;
-use vesta_engine::message_store::StoredId;
 pub use vesta_management::database::Item;
-use vesta_xmpp::{BareJid, ns};
+use vesta_xmpp::BareJid;
 
-use super::conversations::STORES_PER_STATEMENT;
 use crate::database::{Row, Value};
 use crate::fault::DatabaseFault;
 use crate::store::SqlStore;
 
 /// The number of rows that one statement scans.
 const BATCH_SIZE: u64 = 1_000;
-/// The number of stored messages that one statement scans. It is larger because few of them are returned.
-const MESSAGE_BATCH_SIZE: u64 = 5_000;
-
-/// The position of a scan of the message store. The default is the start.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct MessageCursor {
-    owner: u64,
-    /// The last scanned message of `owner`.
-    id: u64,
-    /// How many message stores the last batch has completed.
-    stores: u64,
-}
-
-impl MessageCursor {
-    /// How many message stores the next batch may span. Without this bound, each shard on Citus would read a whole batch.
-    fn store_limit(self) -> u64 {
-        (self.stores * 2 + 1).min(STORES_PER_STATEMENT)
-    }
-}
-
-/// A stored message.
-pub struct Message {
-    /// The account whose message store contains the message.
-    pub owner: String,
-    /// The entry's id in the owner's message store.
-    pub id: StoredId,
-    /// The stanza.
-    pub stanza: Vec<u8>,
-}
 
 /// An event in a webhook's queue or history.
 #[derive(Clone, Debug, Default)]
@@ -66,62 +33,6 @@ pub enum DocumentTable {
 }
 
 impl SqlStore {
-    /// Scans one batch of the messages stored for the accounts of `hosts`. Returns those that contain `account`'s address or any occupant
-    /// id, and the cursor for the next batch.
-    pub async fn scan_messages_for_mentions(
-        &self,
-        hosts: &[String],
-        account: &BareJid,
-        after: MessageCursor,
-    ) -> Result<(Vec<Message>, Option<MessageCursor>), StoreError> {
-        let stores = self.message_stores_from(after.owner, after.store_limit()).await?;
-        let Some(last) = stores.last() else { return Ok((Vec::new(), None)) };
-        let accounts = BTreeMap::from_iter(stores.iter().filter_map(|it| Some((it.number, it.account_at(hosts)?))));
-        // Pass the wanted owners as one space-separated string, which both dialects can search.
-        let owners = format!(" {} ", Vec::from_iter(accounts.keys().map(u64::to_string)).join(" "));
-        let values = [
-            Value::from_u64(after.owner),
-            Value::from_u64(after.id),
-            Value::from_u64(MESSAGE_BATCH_SIZE),
-            Value::Text(&owners),
-            Value::Bytes(account.as_str().as_bytes()),
-            Value::Bytes(ns::OCCUPANT_ID.as_bytes()),
-            Value::from_u64(last.number),
-        ];
-        let mut messages = Vec::new();
-        let mut next = MessageCursor { owner: last.number + 1, id: 0, stores: stores.len() as u64 };
-        for row in self.reader.fetch_archive_rows(self.select_mentions(), &values).await? {
-            let (owner, id) = (row.get_u64("number")?, row.get_u64("id")?);
-            match (row.get("stanza")?, accounts.get(&owner)) {
-                (Some(stanza), Some(&owner)) => {
-                    messages.push(Message { owner: owner.into(), id: StoredId(id), stanza })
-                }
-                _ => next = MessageCursor { owner, id, stores: stores.partition_point(|it| it.number < owner) as u64 },
-            }
-        }
-        Ok((messages, Some(next)))
-    }
-
-    /// After a full batch, this statement also returns one row without a stanza, which is the last scanned message.
-    fn select_mentions(&self) -> &'static str {
-        macro_rules! select_containing {
-            ($condition:literal) => {
-                concat!(
-                    "WITH step AS MATERIALIZED (SELECT owner, id, CASE WHEN ",
-                    $condition,
-                    " AND replace($4, ' ' || owner || ' ', '') <> $4 THEN stanza END AS stanza \
-                     FROM log_entries WHERE (owner, id) > ($1, $2) AND owner <= $7 ORDER BY owner, id LIMIT $3) \
-                     SELECT CAST(owner AS BIGINT) AS number, id, stanza FROM step WHERE stanza IS NOT NULL UNION ALL \
-                     SELECT owner, id, NULL FROM (SELECT owner, id FROM step ORDER BY owner, id LIMIT 1 OFFSET $3 - 1) AS tail"
-                )
-            };
-        }
-        self.for_dialect(
-            select_containing!("(position($5 IN stanza) > 0 OR position($6 IN stanza) > 0)"),
-            select_containing!("(instr(stanza, $5) > 0 OR instr(stanza, $6) > 0)"),
-        )
-    }
-
     /// The next batch of items of all collections, each with the first `head_bytes` of its value. Empty if `after` was the last item.
     pub async fn items_after(&self, after: &Item, head_bytes: usize) -> Result<Vec<Item>, StoreError> {
         let sql = "SELECT account, collection, key, substr(value, 1, CAST($4 AS INTEGER)) AS head FROM collection_items \

@@ -7,14 +7,14 @@ use std::collections::BTreeSet;
 use std::sync::LazyLock;
 
 use vesta_engine::StoreError;
-use vesta_engine::message_store::StoredMessage;
+use vesta_engine::message_store::{StoredId, StoredMessage};
 use vesta_engine::rename::Rename;
 use vesta_xmpp::{BareJid, Jid};
 
 use crate::database::{BulkStatement, ColumnType, Value};
+use crate::statements::message_store::holders::{Ids, Key};
 use crate::statements::message_store::peer;
 use crate::store::SqlStore;
-use crate::store::erasure::conversations::STORES_PER_STATEMENT;
 use crate::store::query::number_list;
 
 /// The number of messages per statement.
@@ -46,29 +46,37 @@ struct Update {
 impl SqlStore {
     /// Replaces the old address as sender, recipient and peer in the renamed account's messages, and in the copies of the accounts at `hosts`.
     pub async fn readdress_conversations(&self, rename: &Rename, hosts: &[String]) -> Result<(), StoreError> {
-        if let Some(store) = self.message_store_number(&rename.new).await? {
+        if let Some(store) = self.message_store_number(rename.new.as_str()).await? {
             self.readdress_store(rename, store, None, 0).await?;
         }
+        self.copy_address_holders(rename).await?;
+        let after = self.end_of_predecessors(&rename.old, &rename.new).await?.0;
         let mut first = 0;
         loop {
-            let stores = self.message_stores_from(first, STORES_PER_STATEMENT).await?;
+            let stores = self.stores_with_peer(&rename.old, first).await?;
             let Some(last) = stores.last() else { return Ok(()) };
             first = last.number + 1;
             let local = stores.iter().filter(|store| store.account_at(hosts).is_some());
-            self.readdress_peers(rename, local.map(|store| store.number).collect()).await?;
+            let local = Vec::from_iter(local.map(|store| store.number));
+            self.readdress_peers(rename, &local, after).await?;
+            // The old name's earlier owners keep their conversations.
+            if after == 0 {
+                let forgotten = self.forget_peer(&rename.old, &local).await?;
+                self.readdress_peers(rename, &forgotten, after).await?;
+            }
         }
     }
 
     /// Readdresses those of `stores` that have a conversation with the old address.
-    async fn readdress_peers(&self, rename: &Rename, mut stores: BTreeSet<u64>) -> Result<(), StoreError> {
+    async fn readdress_peers(&self, rename: &Rename, stores: &[u64], after: u64) -> Result<(), StoreError> {
         let sql = self.for_dialect(
             "SELECT CAST(owner AS BIGINT) AS number FROM log_entries WHERE owner = ANY (translate($1, '[]', '{}')::int[]) \
              AND peer_hash = $2 LIMIT $3",
             "SELECT owner AS number FROM log_entries WHERE owner IN (SELECT value FROM json_each($1)) AND peer_hash = $2 LIMIT $3",
         );
         let hash = peer::hash(&rename.old);
-        let after = self.end_of_predecessors(&rename.old, &rename.new).await?.0;
-        loop {
+        let mut stores = BTreeSet::from_iter(stores.iter().copied());
+        while !stores.is_empty() {
             let owners = number_list(stores.iter().copied());
             let values = [Value::Text(&owners), Value::Integer(hash), Value::from_u64(BATCH_SIZE)];
             let rows = self.reader.fetch_archive_rows(sql, &values).await?;
@@ -78,9 +86,10 @@ impl SqlStore {
                 }
             }
             if (rows.len() as u64) < BATCH_SIZE {
-                return Ok(());
+                break;
             }
         }
+        Ok(())
     }
 
     async fn readdress_store(
@@ -120,7 +129,7 @@ impl SqlStore {
         owner: &BareJid,
         messages: &[(StoredMessage, Vec<u8>)],
     ) -> Result<(), StoreError> {
-        let Some(store) = self.message_store_number(owner).await? else { return Ok(()) };
+        let Some(store) = self.message_store_number(owner.as_str()).await? else { return Ok(()) };
         let updates = Vec::from_iter(messages.iter().map(|(old, new)| Update {
             id: old.id.0,
             old_stanza: old.stanza.to_vec(),
@@ -130,10 +139,18 @@ impl SqlStore {
         self.update_messages(rename, store, &updates).await
     }
 
-    async fn message_store_number(&self, owner: &BareJid) -> Result<Option<u64>, StoreError> {
-        let sql = "SELECT CAST(number AS BIGINT) AS number FROM logs WHERE account = $1";
-        let row = self.reader.fetch_optional_row(sql, &[Value::Jid(owner)]).await?;
-        Ok(row.map(|row| row.get_u64("number")).transpose()?)
+    /// Lists the store under the new address, before its messages have it.
+    async fn index_new_address(&self, rename: &Rename, store: u64, updates: &[Update]) -> Result<(), StoreError> {
+        let (mut as_peer, mut as_address) = (None, None);
+        for update in updates {
+            match update.new_peer {
+                Some(_) => as_peer = Some(Ids::ALL),
+                None => as_address.get_or_insert(Ids::NONE).extend(Ids::starting_at(StoredId(update.id))),
+            }
+        }
+        let keys = [(Key::Peer(rename.new.as_str()), as_peer), (Key::Address(rename.new.as_str()), as_address)];
+        let rows = Vec::from_iter(keys.into_iter().filter_map(|(key, ids)| Some((store, key.digest(), ids?))));
+        self.add_holders(&rows).await
     }
 
     async fn update_messages(&self, rename: &Rename, store: u64, updates: &[Update]) -> Result<(), StoreError> {
@@ -142,6 +159,7 @@ impl SqlStore {
             if self.reader.fetch_optional_row(sql, &[Value::Jid(&rename.old)]).await?.is_none() {
                 return Err(StoreError::Unavailable("the rename is no longer pending".into()));
             }
+            self.index_new_address(rename, store, batch).await?;
             let mut values = Vec::new();
             for update in batch {
                 values.extend([

@@ -8,6 +8,7 @@ use sqlx::sqlite::SqliteConnectOptions;
 use sqlx::{AssertSqlSafe, ConnectOptions, Connection, Executor, PgConnection, Row, SqliteConnection};
 
 use crate::database::SQLITE_MIGRATIONS;
+use crate::store::message_holders::backfill::RESTART_BACKFILL;
 use crate::tools::citus_setup::layout::{self, Layout};
 
 /// SQLite has its own migrations, fences apply only to the running cluster, and triggers fill the other tables.
@@ -62,6 +63,12 @@ pub(super) async fn copy_tables(source: &mut PgConnection, version: i64, to: &Pa
         } else {
             copy_rows(source, &mut target, &quote(table), "TRUE").await?;
         }
+    }
+    // The workers' snapshots have messages that are newer than the coordinator's index.
+    if tables.iter().any(|table| table == "message_holders")
+        && Layout::read(source, layout::MESSAGES).await? != Layout::Local
+    {
+        target.execute(RESTART_BACKFILL).await?;
     }
     target.execute("COMMIT").await?;
     target.close().await?;

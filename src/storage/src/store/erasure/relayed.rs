@@ -1,0 +1,125 @@
+//! Finds the messages about an account in other conversations than those with it: servers' notices, and messages that a module has relayed.
+
+use std::collections::BTreeMap;
+
+use vesta_engine::StoreError;
+use vesta_engine::message_store::StoredId;
+use vesta_management::database::MessageHolders;
+use vesta_xmpp::{BareJid, ns};
+
+use crate::database::Value;
+use crate::store::SqlStore;
+use crate::store::message_holders::stores::MessageCursor;
+
+/// The number of stored messages that one statement scans. It is larger because few of them are returned.
+const MESSAGE_BATCH_SIZE: u64 = 5_000;
+
+/// A stored message.
+pub struct Message {
+    /// The account whose message store contains the message.
+    pub owner: String,
+    /// The entry's id in the owner's message store.
+    pub id: StoredId,
+    /// The stanza.
+    pub stanza: Vec<u8>,
+}
+
+/// Reads the messages of local accounts that contain an account's address or an occupant id. The caller decides which are about the account.
+pub struct Mentions<'a> {
+    store: &'a SqlStore,
+    hosts: &'a [String],
+    account: &'a BareJid,
+    holders: MessageHolders,
+    scan: Option<MessageCursor>,
+}
+
+impl<'a> Mentions<'a> {
+    /// Reads the archives of those `holders` whose domain is one of `hosts`. Without `holders`, it scans all archives of `hosts`.
+    pub fn new(
+        store: &'a SqlStore,
+        hosts: &'a [String],
+        account: &'a BareJid,
+        holders: Option<MessageHolders>,
+    ) -> Self {
+        let scan = holders.is_none().then(MessageCursor::default);
+        let mut holders = holders.unwrap_or_default();
+        holders.retain(|holder, _| hosts.iter().any(|host| host == holder.domain()));
+        Self { store, hosts, account, holders, scan }
+    }
+
+    /// The next batch, which may be empty. `None` at the end.
+    pub async fn next_batch(&mut self) -> Result<Option<Vec<Message>>, StoreError> {
+        if let Some(after) = self.scan {
+            let messages;
+            (messages, self.scan) = self.store.scan_messages_for_mentions(self.hosts, self.account, after).await?;
+            return Ok(Some(messages));
+        }
+        let Some((owner, ids)) = self.holders.pop_first() else { return Ok(None) };
+        let (found, rest) = self.store.search_range(&owner, [self.account.as_str(), ns::OCCUPANT_ID], ids).await?;
+        self.holders.extend(rest.map(|ids| (owner.clone(), ids)));
+        Ok(Some(
+            found
+                .into_iter()
+                .map(|it| Message { owner: owner.to_string(), id: it.id, stanza: it.stanza.into() })
+                .collect(),
+        ))
+    }
+}
+
+impl SqlStore {
+    /// Scans one batch of the messages stored for the accounts of `hosts`. Returns those that contain `account`'s address or any occupant
+    /// id, and the cursor for the next batch.
+    async fn scan_messages_for_mentions(
+        &self,
+        hosts: &[String],
+        account: &BareJid,
+        after: MessageCursor,
+    ) -> Result<(Vec<Message>, Option<MessageCursor>), StoreError> {
+        let stores = self.message_stores_from(after.owner, after.store_limit()).await?;
+        let Some(last) = stores.last() else { return Ok((Vec::new(), None)) };
+        let accounts = BTreeMap::from_iter(stores.iter().filter_map(|it| Some((it.number, it.account_at(hosts)?))));
+        // Pass the wanted owners as one space-separated string, which both dialects can search.
+        let owners = format!(" {} ", Vec::from_iter(accounts.keys().map(u64::to_string)).join(" "));
+        let values = [
+            Value::from_u64(after.owner),
+            Value::from_u64(after.id),
+            Value::from_u64(MESSAGE_BATCH_SIZE),
+            Value::Text(&owners),
+            Value::Bytes(account.as_str().as_bytes()),
+            Value::Bytes(ns::OCCUPANT_ID.as_bytes()),
+            Value::from_u64(last.number),
+        ];
+        let mut messages = Vec::new();
+        let mut next = MessageCursor::at(&stores, last.number + 1, 0);
+        for row in self.reader.fetch_archive_rows(self.select_mentions(), &values).await? {
+            let (owner, id) = (row.get_u64("number")?, row.get_u64("id")?);
+            match (row.get("stanza")?, accounts.get(&owner)) {
+                (Some(stanza), Some(&owner)) => {
+                    messages.push(Message { owner: owner.into(), id: StoredId(id), stanza })
+                }
+                _ => next = MessageCursor::at(&stores, owner, id),
+            }
+        }
+        Ok((messages, Some(next)))
+    }
+
+    /// After a full batch, this statement also returns one row without a stanza, which is the last scanned message.
+    fn select_mentions(&self) -> &'static str {
+        macro_rules! select_containing {
+            ($condition:literal) => {
+                concat!(
+                    "WITH step AS MATERIALIZED (SELECT owner, id, CASE WHEN ",
+                    $condition,
+                    " AND replace($4, ' ' || owner || ' ', '') <> $4 THEN stanza END AS stanza \
+                     FROM log_entries WHERE (owner, id) > ($1, $2) AND owner <= $7 ORDER BY owner, id LIMIT $3) \
+                     SELECT CAST(owner AS BIGINT) AS number, id, stanza FROM step WHERE stanza IS NOT NULL UNION ALL \
+                     SELECT owner, id, NULL FROM (SELECT owner, id FROM step ORDER BY owner, id LIMIT 1 OFFSET $3 - 1) AS tail"
+                )
+            };
+        }
+        self.for_dialect(
+            select_containing!("(position($5 IN stanza) > 0 OR position($6 IN stanza) > 0)"),
+            select_containing!("(instr(stanza, $5) > 0 OR instr(stanza, $6) > 0)"),
+        )
+    }
+}

@@ -1,0 +1,161 @@
+//! Indexes the messages that are already stored.
+//!
+//! A single process can go back to a release that does not maintain the index. Each of its starts increments the counter `generation`, but
+//! not `indexed-generation`. So the index is complete only while both are equal, and otherwise the backfill starts again.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use vesta_engine::StoreError;
+use vesta_engine::message_store::StoredId;
+use vesta_xmpp::{Element, ns};
+
+use super::stores::{MessageCursor, MessageStore};
+use crate::database::{Profile, Row, Value};
+use crate::statements::message_store::holders::{ADD_BY_NUMBER, Holders, Ids, occupant_id, row_values};
+use crate::store::SqlStore;
+
+/// Makes erasures scan until all messages are indexed again.
+pub(crate) const RESTART_BACKFILL: &str = "DELETE FROM backfills WHERE name = 'message-holders'";
+const BATCH_SIZE: u64 = 2_000;
+/// In a deadlock with a writer, the statement gives up before PostgreSQL can choose the writer.
+const YIELDING: Profile = Profile { settings: &[("lock_timeout", "500")], ..Profile::DEFAULT };
+
+impl SqlStore {
+    /// The name of the backfill whose step is [`SqlStore::backfill_message_holders`].
+    pub const MESSAGE_HOLDERS_BACKFILL: &str = "message-holders";
+
+    /// Whether the index covers all stored messages.
+    pub(crate) async fn has_message_holders(&self) -> Result<bool, StoreError> {
+        let sql = "SELECT 1 FROM deployment_counters WHERE name = 'generation' \
+                   AND value NOT IN (SELECT value FROM deployment_counters WHERE name = 'indexed-generation')";
+        Ok(self.reader.fetch_rows(sql, &[]).await?.is_empty()
+            && self.is_backfilled(Self::MESSAGE_HOLDERS_BACKFILL).await?)
+    }
+
+    /// Increments the deployment's generation, and restarts the backfill if an earlier release has done so meanwhile.
+    pub(crate) async fn increment_generation(&self) -> Result<u64, StoreError> {
+        let sql = "INSERT INTO deployment_counters (name, value) VALUES ('generation', 1), ('indexed-generation', 1) \
+                   ON CONFLICT (name) DO UPDATE SET value = deployment_counters.value + 1 RETURNING name, value";
+        let (mut generation, mut indexed) = (None, None);
+        for row in self.reader.fetch_rows(sql, &[]).await? {
+            let counter = if row.text("name")? == "generation" { &mut generation } else { &mut indexed };
+            *counter = Some(row.number("value")?);
+        }
+        if generation != indexed {
+            self.reader.fetch_rows(RESTART_BACKFILL, &[]).await?;
+        }
+        generation.ok_or_else(|| StoreError::Broken("the generation counter returned no value".into()))
+    }
+
+    /// Indexes one batch of messages after a position, which is empty at first. Returns the next position, or `None` at the end.
+    pub async fn backfill_message_holders(&self, position: &str) -> Result<Option<String>, StoreError> {
+        if position.is_empty() {
+            let sql = "INSERT INTO deployment_counters (name, value) SELECT 'indexed-generation', value FROM deployment_counters \
+                       WHERE name = 'generation' ON CONFLICT (name) DO UPDATE SET value = excluded.value";
+            self.reader.fetch_rows(sql, &[]).await?;
+        }
+        let after = MessageCursor::from_position(position);
+        let stores = self.message_stores_from(after.owner, after.store_limit()).await?;
+        let Some(last) = stores.last() else { return Ok(None) };
+        let sql = "SELECT CAST(owner AS BIGINT) AS number, id, peer, stanza FROM log_entries \
+                   WHERE (owner, id) > ($1, $2) AND owner <= $3 ORDER BY owner, id LIMIT $4";
+        let values = [after.owner, after.id, last.number, BATCH_SIZE].map(Value::from_u64);
+        let rows = self.reader.fetch_archive_rows(sql, &values).await?;
+        let next = match rows.get(BATCH_SIZE as usize - 1) {
+            Some(row) => MessageCursor::at(&stores, row.number("number")?, row.number("id")?),
+            None => MessageCursor::at(&stores, last.number + 1, 0),
+        };
+        let rooms = self.read_room_values(after.owner, next.owner.min(last.number)).await?;
+        self.add_holders_of(&stores, &rows, &rooms).await?;
+        Ok(Some(next.to_position()))
+    }
+
+    async fn add_holders_of(
+        &self,
+        stores: &[MessageStore],
+        rows: &[Row],
+        rooms: &RoomValues,
+    ) -> Result<(), StoreError> {
+        let names = BTreeMap::from_iter(stores.iter().filter_map(|it| Some((it.number, it.account.as_deref()?))));
+        let peers = rows.iter().map(|row| row.text("peer")).collect::<Result<Vec<_>, _>>()?;
+        let mut holders = Holders::default();
+        for (row, peer) in rows.iter().zip(&peers) {
+            let Some(owner) = names.get(&row.number("number")?) else { continue };
+            let (id, stanza) = (StoredId(row.number("id")?), row.bytes("stanza")?);
+            let peer = peer.split('/').next().unwrap_or_default();
+            holders.add_message(owner, peer, id, &stanza);
+            if let Some(moderator) = moderator(&stanza).filter(|it| !rooms.known_moderators.contains(it)) {
+                holders.add_occupant(owner, peer, &moderator, Ids::starting_at(id));
+            }
+            tokio::task::consume_budget().await;
+        }
+        for (number, author) in &rooms.unknown_subject_authors {
+            if let Some(room) = names.get(number) {
+                holders.add_occupant(room, room, author, Ids::NONE);
+            }
+        }
+        // By number, because an account may have been renamed since it was read.
+        let (numbers, mut rows) =
+            (BTreeMap::from_iter(names.iter().map(|(number, name)| (*name, *number))), Vec::new());
+        for ((holder, digest), ids) in holders.0 {
+            let number = match numbers.get(holder) {
+                Some(number) => Some(*number),
+                None => self.message_store_number(holder).await?,
+            };
+            rows.extend(number.map(|number| (number, digest, ids)));
+        }
+        self.add_holders(&rows).await
+    }
+
+    /// Adds distinct rows, each given by its store's number and its key's digest.
+    pub(crate) async fn add_holders(&self, rows: &[(u64, i64, Ids)]) -> Result<(), StoreError> {
+        for rows in rows.chunks(BATCH_SIZE as usize) {
+            let values =
+                &Vec::from_iter(rows.iter().flat_map(|&(store, digest, ids)| row_values(store.into(), digest, ids)));
+            self.reader
+                .with_retries(|database| database.fetch_bulk_rows_with(&YIELDING, &ADD_BY_NUMBER, values))
+                .await?;
+        }
+        Ok(())
+    }
+
+    async fn read_room_values(&self, first: u64, last: u64) -> Result<RoomValues, StoreError> {
+        let sql = self.for_dialect(
+            "SELECT CAST(l.number AS BIGINT) AS number, d.key, d.value FROM logs l, LATERAL (SELECT key, value FROM account_data \
+             WHERE account = l.account AND key >= $3 AND key < $3 || '~' OFFSET 0) d WHERE l.number BETWEEN $1 AND $2",
+            "SELECT l.rowid AS number, d.key, d.value FROM logs l CROSS JOIN account_data d \
+             WHERE l.number BETWEEN $1 AND $2 AND d.account = l.account AND d.key >= $3 AND d.key < $3 || '~'",
+        );
+        let (mut rooms, mut known_subject_authors) = (RoomValues::default(), BTreeSet::new());
+        for (prefix, known) in [("subject", &mut known_subject_authors), ("moderated-by:", &mut rooms.known_moderators)]
+        {
+            for row in self.reader.fetch_rows(sql, &[first.into(), last.into(), prefix.into()]).await? {
+                let value = row.bytes("value")?;
+                if row.text("key")? != "subject" {
+                    known.insert(String::from_utf8_lossy(&value).into_owned());
+                } else if let Some(author) = Element::parse(&value).ok().as_ref().and_then(occupant_id) {
+                    rooms.unknown_subject_authors.push((row.number("number")?, author.to_owned()));
+                }
+            }
+        }
+        rooms.unknown_subject_authors.retain(|(_, author)| !known_subject_authors.contains(author));
+        Ok(rooms)
+    }
+}
+
+/// Subjects and moderations have only an occupant id. Since release 0.1.3, a room links it to the account in a value under `subject-by:…` or
+/// `moderated-by:…`, so that only older ones need the index.
+#[derive(Default)]
+struct RoomValues {
+    /// Each occupant id with the number of its room's store.
+    unknown_subject_authors: Vec<(u64, String)>,
+    known_moderators: BTreeSet<String>,
+}
+
+/// The moderator's occupant id in the tombstone or the announcement of a moderation (XEP-0425).
+fn moderator(stanza: &[u8]) -> Option<String> {
+    str::from_utf8(stanza).ok().filter(|it| it.contains(ns::MODERATION))?;
+    let message = Element::parse(stanza).ok()?;
+    let mut retractions = message.children().filter(|it| it.namespace() == ns::RETRACTION);
+    retractions.find_map(|it| occupant_id(it.child(ns::MODERATION, "moderated")?)).map(str::to_owned)
+}

@@ -1,0 +1,147 @@
+//! Finds the holders of an account's messages, and deletes the rows that its erasure or rename has made obsolete.
+
+use std::collections::BTreeMap;
+use std::sync::LazyLock;
+
+use vesta_engine::StoreError;
+use vesta_engine::message_store::StoredId;
+use vesta_engine::rename::Rename;
+use vesta_management::database::MessageHolders;
+use vesta_xmpp::BareJid;
+
+use super::stores::{MessageStore, STORES_PER_STATEMENT};
+use crate::database::{BulkStatement, ColumnType, Row, Value, read_account_jid};
+use crate::statements::message_store::holders::{Ids, Key};
+use crate::store::SqlStore;
+use crate::store::query::number_list;
+
+const KEYS_PER_STATEMENT: usize = 1_000;
+
+static SELECT_USED_KEYS: LazyLock<BulkStatement> = LazyLock::new(|| {
+    let sql = "SELECT wanted FROM rows \
+               WHERE (SELECT owner FROM message_holders WHERE digest = wanted ORDER BY owner LIMIT 1) IS NOT NULL";
+    BulkStatement::new(&[("wanted", ColumnType::Integer)], sql)
+});
+
+fn read_ids(row: &Row) -> Result<Ids, StoreError> {
+    Ok(Ids { first: row.number("first_id")?, last: row.number("last_id")? })
+}
+
+impl SqlStore {
+    /// One page of a key's rows, from the store numbered `first`.
+    async fn holders_page(&self, digest: i64, first: u64) -> Result<Vec<Row>, StoreError> {
+        let sql = "SELECT CAST(h.owner AS BIGINT) AS number, first_id, last_id, (SELECT account FROM logs WHERE number = h.owner) AS account \
+                   FROM message_holders h WHERE digest = $1 AND h.owner >= $2 ORDER BY h.owner LIMIT $3";
+        self.reader.fetch_rows(sql, &[Value::Integer(digest), first.into(), STORES_PER_STATEMENT.into()]).await
+    }
+
+    async fn all_holders(&self, digest: i64) -> Result<Vec<Row>, StoreError> {
+        let (mut rows, mut next) = (Vec::new(), Some(0));
+        while let Some(first) = next {
+            let page = self.holders_page(digest, first).await?;
+            next = page
+                .get(STORES_PER_STATEMENT as usize - 1)
+                .map(|row| row.number("number").map(|it| it + 1))
+                .transpose()?;
+            rows.extend(page);
+        }
+        Ok(rows)
+    }
+
+    /// The digests of the address and of those authors that have rows.
+    async fn used_keys(&self, address: &BareJid, authors: &[String]) -> Result<Vec<i64>, StoreError> {
+        let mut used = vec![Key::Address(address.as_str()).digest()];
+        for authors in authors.chunks(KEYS_PER_STATEMENT) {
+            let values = Vec::from_iter(authors.iter().map(|it| Value::Integer(Key::Author(it).digest())));
+            for row in self.reader.fetch_bulk_rows(&SELECT_USED_KEYS, &values).await? {
+                used.push(row.get("wanted")?);
+            }
+        }
+        Ok(used)
+    }
+
+    /// The next page of the stores that may have a conversation with `peer`. While the index is incomplete, those are all stores.
+    pub(crate) async fn stores_with_peer(&self, peer: &BareJid, first: u64) -> Result<Vec<MessageStore>, StoreError> {
+        if !self.has_message_holders().await? {
+            return self.message_stores_from(first, STORES_PER_STATEMENT).await;
+        }
+        self.holders_page(Key::Peer(peer.as_str()).digest(), first).await?.iter().map(MessageStore::read).collect()
+    }
+
+    /// Implements [`Database::message_holders`](vesta_management::Database::message_holders).
+    pub(crate) async fn find_holders(
+        &self,
+        address: &BareJid,
+        authors: &[String],
+    ) -> Result<Option<MessageHolders>, StoreError> {
+        if !self.has_message_holders().await? {
+            return Ok(None);
+        }
+        let mut holders = BTreeMap::new();
+        for digest in self.used_keys(address, authors).await?.into_iter().chain([Key::AnyAddress.digest()]) {
+            for row in self.all_holders(digest).await? {
+                if row.optional_text("account")?.is_some() {
+                    holders.entry(read_account_jid(&row)?).or_insert(Ids::NONE).extend(read_ids(&row)?);
+                }
+            }
+        }
+        Ok(Some(holders.into_iter().map(|(holder, ids)| (holder, StoredId(ids.first)..=StoredId(ids.last))).collect()))
+    }
+
+    /// Implements [`Database::rooms_with_occupant_ids`](vesta_management::Database::rooms_with_occupant_ids).
+    pub(crate) async fn find_rooms_with_occupant_ids(
+        &self,
+        key: &str,
+        after: u64,
+    ) -> Result<Option<Vec<(u64, Vec<u8>)>>, StoreError> {
+        if !self.has_message_holders().await? {
+            return Ok(None);
+        }
+        let sql = "SELECT CAST(h.owner AS BIGINT) AS number, (SELECT value FROM account_data \
+                   WHERE account = (SELECT account FROM logs WHERE number = h.owner) AND key = $4) AS value \
+                   FROM message_holders h WHERE digest = $1 AND h.owner > $2 ORDER BY h.owner LIMIT $3";
+        let values = [Value::Integer(Key::OccupantIds.digest()), after.into(), STORES_PER_STATEMENT.into(), key.into()];
+        let read = |row: &Row| Ok((row.number("number")?, row.get::<Option<Vec<u8>>>("value")?.unwrap_or_default()));
+        self.reader.fetch_rows(sql, &values).await?.iter().map(read).collect::<Result<_, _>>().map(Some)
+    }
+
+    /// Lists the holders of a renamed account's old address under its new one too. A retraction removes the address from a room's message,
+    /// so the rename does not rewrite all of the account's messages there.
+    pub(crate) async fn copy_address_holders(&self, rename: &Rename) -> Result<(), StoreError> {
+        let [old, new] = [&rename.old, &rename.new].map(|it| Key::Address(it.as_str()).digest());
+        let copy = |row: &Row| Ok((row.number("number")?, new, read_ids(row)?));
+        let rows = self.all_holders(old).await?.iter().map(copy).collect::<Result<Vec<_>, StoreError>>()?;
+        self.add_holders(&rows).await
+    }
+
+    /// Deletes the rows of these stores' conversations with `peer`, unless that name has an owner. Returns the stores that had one. The
+    /// caller must read those again, because a message that has arrived meanwhile has relied on its row.
+    pub(crate) async fn forget_peer(&self, peer: &BareJid, stores: &[u64]) -> Result<Vec<u64>, StoreError> {
+        let Some((&first, &last)) = stores.iter().min().zip(stores.iter().max()) else { return Ok(Vec::new()) };
+        let sql = self.for_dialect(
+            "DELETE FROM message_holders WHERE digest = $1 AND owner BETWEEN $4 AND $5 AND owner = ANY (translate($2, '[]', '{}')::int[]) \
+             AND NOT EXISTS (SELECT 1 FROM accounts WHERE account = $3) RETURNING CAST(owner AS BIGINT) AS number",
+            "DELETE FROM message_holders WHERE digest = $1 AND owner BETWEEN $4 AND $5 AND owner IN (SELECT value FROM json_each($2)) \
+             AND NOT EXISTS (SELECT 1 FROM accounts WHERE account = $3) RETURNING owner AS number",
+        );
+        let owners = number_list(stores.iter().copied());
+        let values = [
+            Value::Integer(Key::Peer(peer.as_str()).digest()),
+            Value::Text(&owners),
+            Value::Jid(peer),
+            first.into(),
+            last.into(),
+        ];
+        self.reader.fetch_rows(sql, &values).await?.iter().map(|row| row.number("number")).collect()
+    }
+
+    /// Takes an erased account's address and its ids as an author out of the index, unless the name has a new owner.
+    pub async fn forget_mentions(&self, address: &BareJid, authors: &[String]) -> Result<(), StoreError> {
+        let sql =
+            "DELETE FROM message_holders WHERE digest = $1 AND NOT EXISTS (SELECT 1 FROM accounts WHERE account = $2)";
+        for digest in self.used_keys(address, authors).await? {
+            self.reader.fetch_rows(sql, &[Value::Integer(digest), Value::Jid(address)]).await?;
+        }
+        Ok(())
+    }
+}
