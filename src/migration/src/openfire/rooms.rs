@@ -159,10 +159,10 @@ impl Room {
         }
         let room = StoredRoom::new(jid.clone(), &self.form, secret)
             .map_err(|reason| Error::Input(format!("{jid}: {reason}")))?;
-        importer.add_changes(&jid, self.subject_change(importer).into_iter().chain(room.store_changes()))
+        importer.add_changes(&jid, self.subject_changes(importer).into_iter().flatten().chain(room.store_changes()))
     }
 
-    fn subject_change(&self, importer: &Importer) -> Option<Change> {
+    fn subject_changes(&self, importer: &Importer) -> Option<Vec<Change>> {
         let message = self.subject.clone()?;
         let stamp = |element: Element| {
             DateTime::parse(element.child(ns::DELAY, "delay")?.attribute("stamp")?)?.0.try_into().ok().map(Timestamp)
@@ -171,7 +171,7 @@ impl Room {
         let at = message.to_element().ok().and_then(stamp).or(logged_at).unwrap_or(self.modified_at);
         let from = self.occupant_of(&message).unwrap_or_else(|| self.stored.jid.clone().into());
         let author = author.filter(|_| from.is_full());
-        self.stored.subject_change(
+        self.stored.subject_changes(
             self.stored.to_archived_message(message, from, author.as_ref().map(|it| (it, importer.id_of(it))))?,
             at,
         )

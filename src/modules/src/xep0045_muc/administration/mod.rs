@@ -11,8 +11,10 @@
 //! | `groups` | the affiliations of groups |
 //! | `subscriptions` | subscribers (MUC/Sub) |
 //! | `history` | the messages that joining users get, and deleting all messages |
+//! | `authors` | finding an account's messages |
 //! | `personal_data` | an account's affiliations and messages in exports and erasures |
 
+pub mod authors;
 mod batches;
 mod configuration;
 mod defaults;

@@ -2,20 +2,22 @@
 
 use async_trait::async_trait;
 use vesta_engine::account_id::AccountId;
-use vesta_engine::message_store::{StoredId, StoredMessage};
+use vesta_engine::message_store::StoredMessage;
 use vesta_engine::rename::Rename;
-use vesta_engine::{DomainKind, StoreError, Timestamp, audit};
-use vesta_management::coded::{Result, none_if_not_found};
+use vesta_engine::{DomainKind, Timestamp, audit};
+use vesta_management::coded::Result;
 use vesta_management::personal_data::{Erasure, Export, ExportPart, PersonalData};
 use vesta_management::{CommandContext, Database};
 use vesta_xmpp::{BareJid, Element, Envelope, Jid, ns};
 
+use super::authors::{RoomMessages, erase_from_room, marked_rooms};
 use crate::entity::take_child;
 use crate::erasure::refers_to;
-use crate::xep0045_muc::mucsub::ended::retained::{erase_everywhere, load_secrets};
-use crate::xep0045_muc::requests::{Author, Erase};
-use crate::xep0045_muc::room::stored::{is_from_any, is_from_occupant, occupant_id_of, secret_of};
-use crate::xep0045_muc::room::{ROOM_KEY, affiliation_key};
+use crate::xep0045_muc::mucsub::ended::retained::{load_secrets, unknown_author};
+use crate::xep0045_muc::requests::{Author, EraseRetained};
+use crate::xep0045_muc::room::affiliation_key;
+use crate::xep0045_muc::room::authors::Mark;
+use crate::xep0045_muc::room::stored::is_from_any;
 use crate::xep0045_muc::subscription::subscription_key;
 
 pub(super) struct RoomPersonalData;
@@ -35,7 +37,7 @@ impl PersonalData for RoomPersonalData {
         let Some(owner) = database.name_owner(account).await? else { return Ok(()) };
         // An earlier release has given a name's former owners the same id.
         let since = if owner.id.as_str().contains('@') { owner.since } else { Timestamp(0) };
-        let mut messages = RoomMessages::new(database, owner.id);
+        let mut messages = RoomMessages::find(database, account, owner.id).await?;
         while let Some((room, page)) = messages.next().await? {
             for message in page.into_iter().filter(|it| it.id.arrival_time() >= since) {
                 export.add(ExportPart::Message { archive_owner: room.clone(), message }).await?;
@@ -57,7 +59,7 @@ impl PersonalData for RoomPersonalData {
     /// Updates the real JID that the account's messages have in non-anonymous rooms.
     async fn rename(&self, call: &CommandContext, rename: &Rename) -> vesta_management::Result<()> {
         let Some(owner) = call.database().name_owner(&rename.new).await? else { return Ok(()) };
-        let mut messages = RoomMessages::new(call.database(), owner.id);
+        let mut messages = RoomMessages::find(call.database(), &rename.old, owner.id).await?;
         while let Some((room, page)) = messages.next().await? {
             let rewrite = |it: StoredMessage| with_new_real_jid(&it.stanza, "item", "jid", rename).map(|new| (it, new));
             let rewritten = Vec::from_iter(page.into_iter().filter_map(rewrite));
@@ -100,8 +102,14 @@ impl PersonalData for RoomPersonalData {
 
 async fn erase_messages(call: &CommandContext, erasure: &mut Erasure, id: AccountId) -> Result<()> {
     let author = Author { name: erasure.account.to_string(), ids: vec![id.clone()] };
-    erase_everywhere(call, &author).await?;
-    let mut messages = RoomMessages::new(call.database(), id);
+    for marked in [&id, &unknown_author()] {
+        for room in marked_rooms(call.database(), Mark::Retained, marked).await? {
+            if call.engine().host_of(room.domain()).is_some() {
+                call.request(&room, EraseRetained { author: author.clone() }).await?;
+            }
+        }
+    }
+    let mut messages = RoomMessages::find(call.database(), &erasure.account, id).await?;
     let mut subject = None;
     while let Some((room, page)) = messages.next().await? {
         let sets_subject =
@@ -110,9 +118,8 @@ async fn erase_messages(call: &CommandContext, erasure: &mut Erasure, id: Accoun
         let ids = Vec::from_iter(page.iter().map(|message| message.id));
         erasure.deleted_message_count += call.database().delete_messages(&room, &ids).await?;
         // Only after the room's last page, so that the room cannot reload an erased message.
-        if messages.page_cursor.is_none() && call.engine().host_of(room.domain()).is_some() {
-            let request = Erase { author: author.clone(), subject: Vec::from_iter(subject.take()) };
-            none_if_not_found(call.request(&room, request).await)?;
+        if messages.is_room_complete() {
+            erase_from_room(call, &room, &erasure.account, &author.ids, subject.take()).await?;
         }
     }
     Ok(())
@@ -129,40 +136,4 @@ fn with_new_real_jid(stored: &[u8], child: &str, attribute: &str, rename: &Renam
     let mut bytes = Vec::new();
     message.write_standalone(&mut bytes);
     Some(bytes)
-}
-
-/// Reads an account's messages from the archives of all rooms, one page at a time.
-struct RoomMessages<'a> {
-    store: &'a dyn Database,
-    account: AccountId,
-    /// The room being read, and the account's occupant id in it.
-    room_and_occupant_id: Option<(BareJid, String)>,
-    /// The cursor for the current room's next page.
-    page_cursor: Option<StoredId>,
-}
-
-impl<'a> RoomMessages<'a> {
-    /// Creates a reader that starts at the first room.
-    fn new(store: &'a dyn Database, account: AccountId) -> Self {
-        Self { store, account, room_and_occupant_id: None, page_cursor: None }
-    }
-
-    /// Returns the next page, which may be empty. Every room yields at least one page.
-    async fn next(&mut self) -> std::result::Result<Option<(BareJid, Vec<StoredMessage>)>, StoreError> {
-        if self.page_cursor.is_none() {
-            let last = self.room_and_occupant_id.as_ref().map_or("", |(room, _)| room.as_str());
-            let Some((name, value)) = self.store.next_owner_with_value(ROOM_KEY, last).await? else { return Ok(None) };
-            let room =
-                BareJid::from_prepared(&name).ok().zip(secret_of(&value).map(|it| occupant_id_of(&it, &self.account)));
-            self.room_and_occupant_id =
-                Some(room.ok_or_else(|| StoreError::Broken(format!("the room {name} is corrupt")))?);
-        }
-        let Some((room, id)) = &self.room_and_occupant_id else { return Ok(None) };
-        let (mut messages, after) =
-            self.store.messages_containing(room, id, self.page_cursor.unwrap_or_default()).await?;
-        // Check the sender, because another occupant's message may quote the id.
-        messages.retain(|message| Element::parse(&message.stanza).is_ok_and(|it| is_from_occupant(&it, id)));
-        self.page_cursor = after;
-        Ok(Some((room.clone(), messages)))
-    }
 }

@@ -15,6 +15,7 @@ use vesta_xmpp::payload::muc::join::HistoryRequest;
 use vesta_xmpp::{BareJid, Element, Envelope, Flags, ns};
 
 use super::Room;
+use super::authors::UnarchivedAuthor;
 use crate::xep0045_muc::messages::sets_subject;
 use crate::xep0045_muc::requests::HistoryItem;
 
@@ -142,6 +143,17 @@ impl Room {
     /// The unexpired messages that a joining user has asked for.
     pub(super) fn requested_history(&self, request: &HistoryRequest, now: Timestamp) -> Vec<Envelope> {
         self.history.select(request, self.config.history_messages_max, &self.jid, self.expired_before(now), now)
+    }
+
+    pub(super) fn add_unarchived_author(&mut self, id: &AccountId) {
+        if self.unarchived_authors.iter().any(|it| it.id == *id) {
+            return;
+        }
+        if self.unarchived_authors.len() >= 2 * HISTORY_MESSAGES_MAX {
+            self.unarchived_authors
+                .retain(|it| self.history.0.iter().any(|(.., author)| author.as_ref() == Some(&it.id)));
+        }
+        self.unarchived_authors.push(UnarchivedAuthor::new(id.clone(), self.jid.clone()));
     }
 
     /// Drops the history, except for the messages that were archived after `newest`.

@@ -12,6 +12,7 @@ use vesta_xmpp::payload::stanza_id::OriginId;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope, Flags, Jid, MessageType, StanzaError, StanzaType, ns};
 
+use super::authors::Mark;
 use super::broadcast::occupant_id;
 use super::history::{with_delay, with_imported_delay};
 use super::privileges::{Privilege, has_privilege, initial_role};
@@ -126,6 +127,7 @@ impl Room {
         if is_subject {
             self.subject = Some(with_delay(&message, &self.jid, now));
             self.store_subject(&mut effects);
+            effects.store_changes.push(Mark::Subject.put(&sender.account_id, &sender.id));
         }
         let is_stored = is_stored(stanza);
         let archive_copy = self.with_sender_real_jid(&message, &sender);
@@ -259,6 +261,9 @@ impl Room {
             message.to_element().is_ok_and(|it| ids.iter().any(|id| super::stored::is_from_occupant(&it, id)))
         };
         self.history.erase(is_from_account);
+        effects
+            .store_changes
+            .extend(accounts.iter().flat_map(|it| [Mark::Subject.remove(it), Mark::Moderation.remove(it)]));
         let content = |it: &Element| {
             (it.attribute("from").map(str::to_owned), it.child(ns::CLIENT, "subject").map(Element::text))
         };

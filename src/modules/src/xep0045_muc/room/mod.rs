@@ -19,9 +19,11 @@
 //! | `hats` | labels displayed for users |
 //! | `owner` | configuring and destroying the room (§10.1, §10.2, §10.9) |
 //! | `history` | the discussion history for joining users |
+//! | `authors` | how an erasure finds the room |
 //! | `records` | how the state is stored |
 
 mod affiliations;
+pub(super) mod authors;
 mod broadcast;
 pub(super) mod config;
 pub(super) mod groups;
@@ -105,6 +107,8 @@ pub(crate) struct Room {
     pub(super) subscribers: Subscribers,
     subject: Option<Envelope>,
     history: History,
+    /// Includes the authors of all unarchived messages in `history`.
+    unarchived_authors: Vec<authors::UnarchivedAuthor>,
     domain_retention_days: u32,
     rate_limiter: RateLimiter,
     /// The maximum number of occupants whose presence a joining user receives.
@@ -276,6 +280,7 @@ impl Room {
             subscribers: Subscribers::new(environment.subscriptions),
             subject: None,
             history: History::default(),
+            unarchived_authors: Vec::new(),
             domain_retention_days: environment.retention_days,
             rate_limiter,
             occupant_list_max: environment.limits.occupant_list_max as usize,
@@ -362,6 +367,9 @@ impl Room {
     /// Adds a message that was sent at `at` to the history.
     pub(super) fn add_to_history(&mut self, message: Arc<Envelope>, at: Timestamp, author: Option<AccountId>) {
         self.newest_archive_id = self.newest_archive_id.max(message.stored_id());
+        if let Some(author) = author.as_ref().filter(|_| message.stored_id() == 0) {
+            self.add_unarchived_author(author);
+        }
         self.history.push(message, at, author);
     }
 

@@ -15,6 +15,7 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Envelope, Flags, Jid, MessageType, StanzaError, StanzaType, ns};
 
 use super::Room;
+use super::authors::Mark;
 use super::broadcast::occupant_id;
 use super::privileges::{Privilege, has_privilege};
 use crate::retraction::{Corrections, Tombstone, first_version};
@@ -79,6 +80,11 @@ impl Room {
             moderated_element: Some(moderated.with_child(occupant_id(&moderator.id))),
             reason: moderate.child(moderate.namespace(), "reason").map(Element::text),
         })
+    }
+
+    /// The change that lets a moderator's erasure find this room.
+    pub(crate) fn moderation_mark(&self, moderator: &Jid) -> Option<Change> {
+        self.participant(moderator).map(|it| Mark::Moderation.put(&it.account_id, &it.id))
     }
 
     /// An administrator's removal of the message with this `id` in the history.

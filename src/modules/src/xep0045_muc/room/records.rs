@@ -5,6 +5,7 @@
 //! |---|---|---|
 //! | store | `room` | the configuration as a submitted form, and the room's other metadata |
 //! | store | `subject` | the message that set the subject |
+//! | store | `subject-by:{hash}`, `moderated-by:{hash}` | the occupant id of an account that has set a subject or moderated a message |
 //! | store | [`VCARD_KEY`] | the room's vCard |
 //! | store | `person:{bare JID}` | an affiliation, a reserved nick |
 //! | store | `subscriber:{bare JID}` | a subscription |

@@ -10,6 +10,7 @@ use vesta_xmpp::payload::muc::user::User;
 use vesta_xmpp::payload::muc::{Affiliation, Item};
 use vesta_xmpp::{BareJid, Element, Envelope, Jid, ns};
 
+use super::authors::Mark;
 use super::broadcast::occupant_id;
 use super::history::with_delay;
 use super::records::{SUBJECT_KEY, retention_record, room_record};
@@ -110,10 +111,12 @@ impl StoredRoom {
         Some(message)
     }
 
-    /// Returns the store change that makes `message`, a result of [`StoredRoom::to_archived_message`], the room's subject.
-    pub fn subject_change(&self, message: Envelope, at: Timestamp) -> Option<Change> {
+    /// Returns the store changes that make `message`, a result of [`StoredRoom::to_archived_message`], the room's subject.
+    pub fn subject_changes(&self, message: Envelope, at: Timestamp) -> Option<Vec<Change>> {
+        let author = audit::author(&message.to_element().ok()?);
+        let mark = author.map(|it| Mark::Subject.put(&it, &occupant_id_of(&self.occupant_id_secret, &it)));
         let mut value = Vec::new();
         with_delay(&without_muc_user(audit::remove(message)?)?, &self.jid, at).write_standalone(&mut value);
-        Some(Change::DataPut { key: SUBJECT_KEY.into(), value: Bytes::from(value) })
+        Some(mark.into_iter().chain([Change::DataPut { key: SUBJECT_KEY.into(), value: Bytes::from(value) }]).collect())
     }
 }

@@ -69,6 +69,7 @@ impl MucService {
             }
             (ns::MODERATION | FASTENING_NAMESPACE, true) => {
                 let retraction = room.moderate(from, &payload, context.stanza_key())?;
+                context.write(Vec::from_iter(room.moderation_mark(from))).await?;
                 done(moderate(context, room, &retraction, stanza, self.keeps_retracted).await?)
             }
             (ns::MUC_ADMIN, false) => {

@@ -3,19 +3,19 @@
 //! They are items of a collection, so that no archive query, search or later room of the same name sees them. The secret of the room's
 //! occupant ids stays with them, so that an erasure finds an author's messages.
 
+use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
 use vesta_engine::account_id::AccountId;
 use vesta_engine::hooks::Context;
 use vesta_engine::message_store::{StoredId, StoredMessage, StoredQuery};
 use vesta_engine::store::{ALL_POSITIONS, Change};
-use vesta_engine::{Store, StoreError};
-use vesta_management::CommandContext;
-use vesta_xmpp::{BareJid, Element};
+use vesta_engine::{Store, StoreError, audit, retraction};
+use vesta_xmpp::{BareJid, Element, ns};
 
 use crate::xep0045_muc::messages::ARCHIVE_QUERY;
-use crate::xep0045_muc::requests::{Author, EraseRetained};
 use crate::xep0045_muc::room::ROOM_KEY;
+use crate::xep0045_muc::room::authors::Mark;
 use crate::xep0045_muc::room::stored::{is_from_any, secret_of};
 use crate::xep0045_muc::subscription::period::Period;
 
@@ -79,7 +79,24 @@ pub(super) async fn copy(context: &Context<'_>, periods: &[Period], count: u32) 
     }
     let secrets = load_secrets(store, room).await?;
     let secrets = Change::DataPut { key: SECRETS_KEY.into(), value: secrets.join("\n").into() };
-    Ok(messages.into_iter().map(put).chain([secrets]).collect())
+    let authors = BTreeMap::from_iter(messages.iter().filter_map(author));
+    let marks = authors.iter().map(|(id, occupant_id)| Mark::Retained.put(id, occupant_id));
+    Ok(messages.into_iter().map(put).chain([secrets]).chain(marks).collect())
+}
+
+/// Stands for the authors and moderators of whom only the occupant id is known. Every erasure asks the rooms that have its mark.
+pub(crate) fn unknown_author() -> AccountId {
+    AccountId::new("")
+}
+
+/// The account id and the occupant id for a message's mark. `None` for a message from the room itself.
+fn author(stored: &StoredMessage) -> Option<(AccountId, String)> {
+    let contains = |text: &str| memchr::memmem::find(&stored.stanza, text.as_bytes()).is_some();
+    let message = Element::parse(&stored.stanza).ok().filter(|_| contains(ns::OCCUPANT_ID))?;
+    Some(match audit::author(&message).filter(|_| !contains(ns::MODERATION)) {
+        Some(id) => (id, retraction::author(&message).1.to_owned()),
+        None => (unknown_author(), String::new()),
+    })
 }
 
 /// The secrets of the occupant ids in a room, and in the destroyed rooms of its name that have left messages.
@@ -105,26 +122,14 @@ pub(super) fn drop_unneeded(periods: &[Period]) -> Vec<Change> {
     }
 }
 
-/// Has every room delete the retained messages of an author.
-pub(crate) async fn erase_everywhere(call: &CommandContext, author: &Author) -> vesta_management::coded::Result<()> {
-    let mut last = String::new();
-    while let Some((name, _)) = call.database().next_owner_with_value(SECRETS_KEY, &last).await? {
-        if let Ok(room) = BareJid::from_prepared(&name)
-            && call.engine().host_of(room.domain()).is_some()
-        {
-            call.request(&room, EraseRetained { author: author.clone() }).await?;
-        }
-        last = name;
-    }
-    Ok(())
-}
-
 pub(super) async fn erase(context: &Context<'_>, authors: &[AccountId]) -> Result<(), StoreError> {
     let room = &context.account.jid;
     let (secrets, messages) =
         (load_secrets(context.store(), room).await?, read_range(context, room, ALL_POSITIONS, u32::MAX).await?);
     let erased =
         messages.iter().filter(|it| Element::parse(&it.stanza).is_ok_and(|it| is_from_any(&it, &secrets, authors)));
-    let changes = Vec::from_iter(erased.map(|it| remove(it.id.0..=it.id.0)));
-    if changes.is_empty() { Ok(()) } else { context.write(changes).await }
+    let mut changes = Vec::from_iter(erased.map(|it| remove(it.id.0..=it.id.0)));
+    changes.extend(authors.iter().map(|it| Mark::Retained.remove(it)));
+    changes.extend(messages.is_empty().then(|| Mark::Retained.remove(&unknown_author())));
+    context.write(changes).await
 }

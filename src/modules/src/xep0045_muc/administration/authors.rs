@@ -1,0 +1,147 @@
+//! Finds an account's messages in rooms.
+
+use std::ops::RangeInclusive;
+
+use vesta_engine::StoreError;
+use vesta_engine::account_id::AccountId;
+use vesta_engine::message_store::{StoredId, StoredMessage};
+use vesta_management::coded::{self, none_if_not_found};
+use vesta_management::database::MessageHolders;
+use vesta_management::{CommandContext, Database};
+use vesta_xmpp::{BareJid, Element};
+
+use crate::xep0045_muc::requests::{Author, Erase};
+use crate::xep0045_muc::room::ROOM_KEY;
+use crate::xep0045_muc::room::authors::Mark;
+pub use crate::xep0045_muc::room::authors::rooms_with_unarchived_messages;
+use crate::xep0045_muc::room::stored::{is_from_occupant, occupant_id_of, secret_of};
+
+type Ids = RangeInclusive<StoredId>;
+
+const ALL_IDS: Ids = StoredId(0)..=StoredId(u64::MAX);
+const NO_IDS: Ids = StoredId(1)..=StoredId(0);
+
+/// The authors under which [`Database::message_holders`] lists these accounts' messages. `None` while the index is incomplete.
+///
+/// A message from before release 0.1.3 may have only an occupant id, from which nobody can compute the account. So this adds the accounts'
+/// occupant ids in each room that has such messages.
+pub async fn indexed_authors(
+    database: &dyn Database,
+    accounts: &[AccountId],
+) -> Result<Option<Vec<String>>, StoreError> {
+    let (mut authors, mut after) = (Vec::from_iter(accounts.iter().map(|it| it.as_str().to_owned())), 0);
+    while let Some(rooms) = database.rooms_with_occupant_ids(ROOM_KEY, after).await? {
+        let Some((last, _)) = rooms.last() else { return Ok(Some(authors)) };
+        after = *last;
+        for secret in rooms.iter().filter_map(|(_, record)| secret_of(record)) {
+            authors.extend(accounts.iter().map(|it| occupant_id_of(&secret, it)));
+        }
+    }
+    Ok(None)
+}
+
+/// Drops an erased account's messages from a room's memory, and its subject. `subject` is its last one in the archive.
+pub async fn erase_from_room(
+    call: &CommandContext,
+    room: &BareJid,
+    name: &BareJid,
+    ids: &[AccountId],
+    subject: Option<Element>,
+) -> coded::Result<()> {
+    if call.engine().host_of(room.domain()).is_some() {
+        let author = Author { name: name.to_string(), ids: ids.to_vec() };
+        none_if_not_found(call.request(room, Erase { author, subject: Vec::from_iter(subject) }).await)?;
+    }
+    Ok(())
+}
+
+/// The rooms that have this mark of an account.
+pub(super) async fn marked_rooms(
+    database: &dyn Database,
+    mark: Mark,
+    account: &AccountId,
+) -> Result<Vec<BareJid>, StoreError> {
+    let key = mark.key(account);
+    database.owners_with_value(&key, &key).await?.iter().map(|(name, _)| parse_room(name)).collect()
+}
+
+fn parse_room(name: &str) -> Result<BareJid, StoreError> {
+    BareJid::from_prepared(name).map_err(|_| corrupt_room(name))
+}
+
+fn corrupt_room(name: &str) -> StoreError {
+    StoreError::Broken(format!("the room {name} is corrupt"))
+}
+
+/// Reads an account's messages from rooms' archives, one page at a time.
+pub(super) struct RoomMessages<'a> {
+    database: &'a dyn Database,
+    account: AccountId,
+    /// The remaining archives. `None` while the index is incomplete, so that all rooms are read.
+    holders: Option<MessageHolders>,
+    /// The room being read, and the account's occupant id in it.
+    room_and_occupant_id: Option<(BareJid, String)>,
+    /// The rest of that room's archive.
+    unread: Option<Ids>,
+}
+
+impl<'a> RoomMessages<'a> {
+    /// `name` is the real JID that the account's messages have in non-anonymous rooms.
+    pub(super) async fn find(
+        database: &'a dyn Database,
+        name: &BareJid,
+        account: AccountId,
+    ) -> Result<Self, StoreError> {
+        let mut holders = match indexed_authors(database, std::slice::from_ref(&account)).await? {
+            Some(authors) => database.message_holders(name, &authors).await?,
+            None => None,
+        };
+        if let Some(holders) = &mut holders {
+            for room in marked_rooms(database, Mark::Subject, &account).await? {
+                holders.entry(room).or_insert(NO_IDS);
+            }
+            // A moderation changes a message of any age.
+            for room in marked_rooms(database, Mark::Moderation, &account).await? {
+                holders.insert(room, ALL_IDS);
+            }
+        }
+        Ok(Self { database, account, holders, room_and_occupant_id: None, unread: None })
+    }
+
+    /// Whether the last page has completed its room.
+    pub(super) fn is_room_complete(&self) -> bool {
+        self.unread.is_none()
+    }
+
+    /// Returns the next page, which may be empty. Every room that may have a text of the account yields at least one page.
+    pub(super) async fn next(&mut self) -> Result<Option<(BareJid, Vec<StoredMessage>)>, StoreError> {
+        if self.is_room_complete()
+            && let Some((room, record, ids)) = self.next_room().await?
+        {
+            let secret = secret_of(&record).ok_or_else(|| corrupt_room(room.as_str()))?;
+            self.room_and_occupant_id = Some((room, occupant_id_of(&secret, &self.account)));
+            self.unread = Some(ids);
+        }
+        let (Some((room, id)), Some(ids)) = (&self.room_and_occupant_id, self.unread.take()) else { return Ok(None) };
+        let mut messages;
+        (messages, self.unread) = self.database.messages_in_range(room, id, ids).await?;
+        // Check the sender, because another occupant's message may quote the id.
+        messages.retain(|message| Element::parse(&message.stanza).is_ok_and(|it| is_from_occupant(&it, id)));
+        Ok(Some((room.clone(), messages)))
+    }
+
+    /// The next room, with its record and the ids to read.
+    async fn next_room(&mut self) -> Result<Option<(BareJid, Vec<u8>, Ids)>, StoreError> {
+        let Some(holders) = &mut self.holders else {
+            let last = self.room_and_occupant_id.as_ref().map_or("", |(room, _)| room.as_str());
+            let next = self.database.next_owner_with_value(ROOM_KEY, last).await?;
+            return next.map(|(name, record)| Ok((parse_room(&name)?, record, ALL_IDS))).transpose();
+        };
+        while let Some((holder, ids)) = holders.pop_first() {
+            if let Some(record) = self.database.data(&holder, ROOM_KEY).await? {
+                return Ok(Some((holder, record.into(), ids)));
+            }
+        }
+        Ok(None)
+    }
+}
