@@ -6,6 +6,7 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use tokio::time::Instant;
 use vesta_common::jobs::{Schedule, Trigger};
+use vesta_storage::SqlStore;
 use vesta_wire::levels;
 use vesta_xmpp::BareJid;
 
@@ -19,9 +20,9 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 type Step = for<'a> fn(&'a Arc<Admin>, &'a str) -> BoxFuture<'a, Result<Option<String>>>;
 
 /// The backfills, in the order in which they run.
-const BACKFILLS: &[(&str, Step)] = &[(vesta_storage::SqlStore::INBOX_BACKFILL, |admin, position| {
-    Box::pin(async move { Ok(admin.store.backfill_inboxes(position).await?) })
-})];
+const BACKFILLS: &[(&str, Step)] = &[
+(SqlStore::INBOX_BACKFILL, |admin, position| Box::pin(async move { Ok(admin.store.backfill_inboxes(position).await?) })),
+(SqlStore::MESSAGE_HOLDERS_BACKFILL, |admin, position| Box::pin(async move { Ok(admin.store.backfill_message_holders(position).await?) }))];
 
 pub(crate) async fn run(admin: Arc<Admin>) {
     let (schedule, mut pause) = (Schedule::new("backfill"), Duration::from_secs(1));

@@ -14,7 +14,7 @@ use vesta_engine::message_store::StoredMessage;
 use vesta_engine::rename::{PendingRename, Rename, RenameStep};
 use vesta_engine::{Store, admin_requests};
 use vesta_management::CommandContext;
-use vesta_storage::traces::MessageCursor;
+use vesta_storage::relayed::Mentions;
 use vesta_xmpp::BareJid;
 
 use crate::command_registry::Catalog;
@@ -83,10 +83,9 @@ async fn run_remaining_steps(admin: &Arc<Admin>, rename: &Rename) -> Result<()> 
 
 /// Attributes to the new name the messages that modules relayed to other accounts, so that an erasure finds them.
 async fn update_relayed_messages(admin: &Admin, call: &CommandContext, rename: &Rename) -> Result<()> {
-    let (hosts, mut next) = (admin.hosts(), Some(MessageCursor::default()));
-    while let Some(after) = next {
-        let messages;
-        (messages, next) = admin.store.scan_messages_for_mentions(&hosts, &rename.old, after).await?;
+    let (hosts, holders) = (admin.hosts(), call.database().message_holders(&rename.old, &[]).await?);
+    let mut mentions = Mentions::new(&admin.store, &hosts, &rename.old, holders);
+    while let Some(messages) = mentions.next_batch().await? {
         for message in messages {
             for module in &Catalog::get().modules.personal_data {
                 if let Some(new) = module.rename_in_relayed_message(call, &message.stanza, rename).await?

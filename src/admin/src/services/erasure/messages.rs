@@ -1,26 +1,40 @@
-//! Deletes an erased account's messages from other accounts' archives and offline messages.
+//! Deletes an erased account's messages from other accounts' archives and offline messages, and from the memory of rooms without an archive.
 
+use vesta_engine::account_id::AccountId;
 use vesta_management::CommandContext;
 use vesta_management::personal_data::Erasure;
+use vesta_modules::xep0045_muc::administration::authors::{erase_from_room, indexed_authors};
 use vesta_modules::xep0430_inbox::forget_conversation;
-use vesta_storage::traces::MessageCursor;
+use vesta_storage::relayed::Mentions;
 use vesta_xmpp::{BareJid, Element, Jid, ns};
 
 use crate::command_registry::Catalog;
 use crate::error::Result;
+use crate::services::peers::requests::Request;
 use crate::state::Admin;
 use crate::support::mentions;
+use crate::types::Account;
 
 /// Deletes the account's messages from other accounts.
 pub(super) async fn erase(admin: &Admin, call: &CommandContext, erasure: &mut Erasure) -> Result<()> {
     let account = &erasure.account.clone();
     let predecessors = admin.store.end_of_predecessors(account, account).await?;
-    let mut count = admin.store.erase_conversations(account).await?;
-    // Messages that a module relayed or the server sent are not indexed by this account, so scan for them.
-    let (hosts, mut next) = (admin.hosts(), Some(MessageCursor::default()));
-    while let Some(after) = next {
-        let messages;
-        (messages, next) = admin.store.scan_messages_for_mentions(&hosts, account, after).await?;
+    let ids = admin.store.ids_of_name(account, true).await?;
+    erase_unarchived(admin, call, account, &ids).await?;
+    let (mut count, mut changed_owners) = admin.store.erase_conversations(account).await?;
+    let (authors, holders) = match indexed_authors(call.database(), &ids).await? {
+        Some(authors) => {
+            let holders = call.database().message_holders(account, &authors).await?;
+            (authors, holders)
+        }
+        None => (ids.iter().map(|it| it.as_str().to_owned()).collect(), None),
+    };
+    // A later erasure needs the index for the name's earlier owners, and for domains that are not served now.
+    let is_final = predecessors.0 == 0
+        && holders.iter().flatten().all(|(holder, _)| call.engine().host_of(holder.domain()).is_some());
+    let hosts = admin.hosts();
+    let mut mentions = Mentions::new(&admin.store, &hosts, account, holders);
+    while let Some(messages) = mentions.next_batch().await? {
         for message in messages.into_iter().filter(|it| it.id > predecessors) {
             if let (Ok(owner), Ok(stanza)) = (BareJid::parse(&message.owner), Element::parse(&message.stanza))
                 && involves_account(admin, call, &stanza, account).await?
@@ -31,14 +45,29 @@ pub(super) async fn erase(admin: &Admin, call: &CommandContext, erasure: &mut Er
                         .record_outcome(&owner, forget_conversation(call, &owner, from).await.map_err(Into::into))?;
                 }
                 count += admin.store.delete_messages(&owner, &[message.id]).await?;
+                changed_owners.push(owner);
             }
         }
     }
-    if count > 0 {
+    changed_owners.dedup();
+    if !changed_owners.is_empty() {
         // Shard leaders cache the number of each account's offline messages, so invalidate their caches.
         admin.store.increment_cache_epoch().await?;
     }
+    if is_final {
+        admin.store.forget_mentions(account, &authors).await?;
+    }
     erasure.deleted_message_count += count;
+    Ok(())
+}
+
+async fn erase_unarchived(admin: &Admin, call: &CommandContext, account: &BareJid, ids: &[AccountId]) -> Result<()> {
+    let request = Request::RoomsWithUnarchivedMessages(Account(account.clone()));
+    for room in admin.query_all_routers::<Vec<String>>(request).await?.concat() {
+        if let Ok(room) = BareJid::from_prepared(&room) {
+            erase_from_room(call, &room, account, ids, None).await?;
+        }
+    }
     Ok(())
 }
 

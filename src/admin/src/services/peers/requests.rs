@@ -5,6 +5,7 @@ use std::time::Duration;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
+use vesta_modules::xep0045_muc::administration::authors::rooms_with_unarchived_messages;
 
 use super::{local, online_users, session_query};
 use crate::error::Result;
@@ -33,6 +34,7 @@ pub(crate) enum Request {
     },
     Stanzas(Account),
     EraseQueued(Account),
+    RoomsWithUnarchivedMessages(Account),
     OnlineAmong(Vec<String>),
     OnlineInDomain {
         domain: String,
@@ -78,6 +80,10 @@ impl Admin {
                 json!(online_users::local_batch(self, &domain, &from, limit))
             }
             Request::EraseQueued(account) => json!(super::queues::erase_locally(self, &account).await?),
+            Request::RoomsWithUnarchivedMessages(account) => {
+                let rooms = rooms_with_unarchived_messages(&self.store.ids_of_name(&account, true).await?);
+                rooms.iter().map(|room| room.as_str()).collect()
+            }
             Request::Stanzas(account) => json!(local::local_traced_stanzas(self, &account)),
             Request::Warnings => {
                 let with_node_name = |warning| Warning { node: self.router.config.name.clone(), ..warning };
