@@ -165,7 +165,12 @@ def plant_administration(vesta):
     sql(vesta, f"INSERT INTO statistics VALUES ('localhost', 'client', 20000, '{WORD}', 1)")
 
 
+def wait_for_index(vesta):
+    until(lambda: sql(vesta, "SELECT 1 FROM backfills WHERE name = 'message-holders' AND position IS NULL"))
+
+
 def test_no_trace_of_an_erased_account_stays(server):
+    wait_for_index(server)
     # Nothing listens there, so the events stay in the queue.
     server.ctl("webhook", "add", "crm", f"http://127.0.0.1:{free_port()}/", "--include-body")
     server.ctl("invite", "create", ACCOUNT)
@@ -197,6 +202,23 @@ def test_no_trace_of_an_erased_account_stays(server):
     assert "stays" in server.ctl("report", "list", "localhost")
     assert "stays" in server.ctl("archive", "search", "localhost", "a test", "--text", "stays")
     assert "admin=ann@localhost" in server.ctl("group", "properties", "localhost", "staff")
+
+
+def test_rooms_without_an_archive_forget_the_account(server):
+    wait_for_index(server)
+    add_users(server, NAME, "ann", "bob")
+    user, ann, bob = (server.log_in(name, PASSWORD) for name in (NAME, "ann", "bob"))
+    config = submit(**{"muc#roomconfig_enablearchiving": 0, "muc#roomconfig_changesubject": 1})
+    for element in ("body", "subject"):
+        room = f"{element}@rooms.localhost"
+        ann.join(f"{room}/Ann")
+        change(ann, f"<query xmlns='{MUC}#owner'>{config}</query>", room)
+        user.join(f"{room}/User")
+        user.exchange(f"<message to='{room}' type='groupchat'><{element}>{WORD}</{element}></message>")
+        ann.expect(lambda it, element=element: text(it, element) == WORD)
+    server.ctl("user", "erase", ACCOUNT)
+    assert traces(server) == []
+    assert [text(it, "body") for it in bob.join("body@rooms.localhost/Bob")] == [None]
 
 
 def test_an_account_that_was_removed_earlier_is_erased(server):

@@ -2,10 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use vesta_engine::Store;
 use vesta_engine::message_store::{MessageEntry, StoredId};
 use vesta_engine::rename::Rename;
+use vesta_management::Database;
 use vesta_storage::SqlStore;
-use vesta_storage::traces::MessageCursor;
+use vesta_storage::relayed::Mentions;
 use vesta_xmpp::BareJid;
 
 use crate::message_store::{append, archived_offline_entry, entry, id};
@@ -32,6 +34,71 @@ async fn count_containing(store: &SqlStore, owner: &BareJid, text: &str) -> usiz
     store.messages_containing(owner, text, StoredId(0)).await.expect("reads").0.len()
 }
 
+async fn mentions_of(store: &SqlStore, account: &str) -> BTreeSet<(String, StoredId)> {
+    let (hosts, account, mut found) = ([HOST.to_owned()], jid(account), BTreeSet::new());
+    let mut mentions =
+        Mentions::new(store, &hosts, &account, store.message_holders(&account, &[]).await.expect("reads"));
+    while let Some(messages) = mentions.next_batch().await.expect("reads") {
+        assert!(messages.into_iter().all(|message| found.insert((message.owner, message.id))));
+    }
+    found
+}
+
+pub async fn backfill(store: &SqlStore) {
+    let name = SqlStore::MESSAGE_HOLDERS_BACKFILL;
+    while let Some(position) = store.backfill_position(name).await.expect("reads") {
+        let next = store.backfill_message_holders(&position).await.expect("indexes");
+        store.advance_backfill(name, &position, next.as_deref()).await.expect("writes");
+    }
+}
+
+async fn count_holders(store: &SqlStore, account: &str) -> Option<usize> {
+    store.message_holders(&jid(account), &[]).await.expect("reads").map(|it| it.len())
+}
+
+fn notice_about(number: u64, account: &str) -> MessageEntry {
+    let stanza = format!("<message xmlns='jabber:client' from='{HOST}'><body>Beware of {account}.</body></message>");
+    MessageEntry { stanza: stanza.into(), ..entry(number, HOST) }
+}
+
+pub async fn index_follows_new_messages_and_renames(database: &TestDatabase) {
+    let store = database.open().await;
+    backfill(&store).await;
+    let [romeo, juliet] = distant_accounts(database, &store).await;
+    append(&store, &romeo, [message_from(1, TYBALT), message_from(2, NURSE)]).await;
+    // Single messages need no transaction. The second notice is a day later.
+    for message in [message_from(1, TYBALT), notice_about(2, TYBALT), notice_about(86_400_000, TYBALT)] {
+        append(&store, &juliet, [message]).await;
+    }
+    assert_eq!(mentions_of(&store, TYBALT).await.len(), 2);
+    store.forget_mentions(&jid(TYBALT), &[]).await.expect("deletes");
+    assert_eq!(count_holders(&store, TYBALT).await, Some(0));
+
+    let rename = Rename { old: jid(TYBALT), new: create_account(&store, "cat@verona.example").await };
+    database.execute("INSERT INTO pending_renames VALUES ('cat@verona.example', 'tybalt@verona.example', TRUE)").await;
+    assert_eq!(store.readdress_conversations(&rename, &[HOST.into()]).await, Ok(()));
+    assert_eq!(store.erase_conversations(&rename.new).await, Ok((2, vec![romeo, juliet])));
+}
+
+pub async fn index_is_rebuilt_after_an_earlier_release_has_run(database: &TestDatabase) {
+    let store = database.open().await;
+    backfill(&store).await;
+    store.next_generation().await.expect("a number");
+    let [romeo, juliet] = distant_accounts(database, &store).await;
+    // A batch has 2,000 messages.
+    append(&store, &romeo, (1..=2_001).map(|it| message_from(it, if it > 2_000 { TYBALT } else { NURSE }))).await;
+    append(&store, &juliet, [notice_about(1, TYBALT)]).await;
+    assert_eq!(count_holders(&store, TYBALT).await, Some(1));
+
+    database.execute("DELETE FROM message_holders").await;
+    database.execute("UPDATE deployment_counters SET value = value + 1 WHERE name = 'generation'").await;
+    assert_eq!(count_holders(&store, TYBALT).await, None);
+    store.next_generation().await.expect("a number");
+    backfill(&store).await;
+    assert_eq!(count_holders(&store, TYBALT).await, Some(1));
+    assert_eq!(store.erase_conversations(&jid(TYBALT)).await, Ok((1, vec![romeo])));
+}
+
 pub async fn scan_finds_each_mention_once_across_batches(database: &TestDatabase) {
     let store = database.open().await;
     let [romeo, juliet] = distant_accounts(database, &store).await;
@@ -44,15 +111,9 @@ pub async fn scan_finds_each_mention_once_across_batches(database: &TestDatabase
     for owner in [&juliet, &room] {
         append(&store, owner, [message_from(1, TYBALT)]).await;
     }
-    let (mut found, mut next) = (BTreeSet::new(), Some(MessageCursor::default()));
-    while let Some(after) = next {
-        let messages;
-        (messages, next) = store.scan_messages_for_mentions(&[HOST.into()], &jid(TYBALT), after).await.expect("scans");
-        assert!(messages.into_iter().all(|message| found.insert((message.owner, message.id))));
-    }
     let mut expected = BTreeSet::from(mentions.map(|number| (romeo.to_string(), id(number))));
     expected.insert((juliet.to_string(), id(1)));
-    assert_eq!(found, expected);
+    assert_eq!(mentions_of(&store, TYBALT).await, expected);
 }
 
 pub async fn erasure_deletes_only_the_conversations_with_the_account(database: &TestDatabase) {
@@ -60,7 +121,7 @@ pub async fn erasure_deletes_only_the_conversations_with_the_account(database: &
     let [romeo, juliet] = distant_accounts(database, &store).await;
     append(&store, &romeo, [message_from(1, TYBALT), message_from(2, NURSE)]).await;
     append(&store, &juliet, [message_from(1, NURSE), message_from(2, "tybalt@verona.example/street")]).await;
-    assert_eq!(store.erase_conversations(&jid(TYBALT)).await, Ok(2));
+    assert_eq!(store.erase_conversations(&jid(TYBALT)).await, Ok((2, vec![romeo.clone(), juliet.clone()])));
     for owner in [&romeo, &juliet] {
         assert_eq!(count_containing(&store, owner, TYBALT).await, 0);
         assert_eq!(count_containing(&store, owner, NURSE).await, 1);

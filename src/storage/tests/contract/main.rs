@@ -112,6 +112,8 @@ contract_tests! {
     persistence::data_and_fences_survive_a_restart,
     persistence::stores_can_be_opened_concurrently,
     persistence::durability_is_reported,
+    archive_scans::index_follows_new_messages_and_renames,
+    archive_scans::index_is_rebuilt_after_an_earlier_release_has_run,
     archive_scans::scan_finds_each_mention_once_across_batches,
     archive_scans::erasure_deletes_only_the_conversations_with_the_account,
     archive_scans::rename_readdresses_every_peer_only_while_it_is_pending,

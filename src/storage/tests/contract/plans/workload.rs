@@ -12,10 +12,12 @@ use vesta_storage::administration::logins::StoredLogin;
 use vesta_storage::administration::user_index::IndexedProfile;
 use vesta_storage::administration::user_search::UserQuery;
 use vesta_storage::administration::webhooks::NewDelivery;
+use vesta_storage::relayed::Mentions;
 use vesta_storage::{SqlStore, audit, import};
 use vesta_xmpp::BareJid;
 use vesta_xmpp::sasl::Hash;
 
+use crate::archive_scans::backfill;
 use crate::message_store::{ARCHIVE_QUERY, append, entry, id};
 use crate::support::{LEADER_FENCE, NOW, create_account, credentials, jid};
 
@@ -169,7 +171,9 @@ async fn rename_and_erase(store: &SqlStore, account: &BareJid) -> Outcome {
     store.begin_rename(LEADER_FENCE, &rename, Vec::new(), NOW).await?;
     store.readdress_conversations(&rename, &hosts).await?;
     store.messages_containing(account, "text", StoredId(0)).await?;
-    store.scan_messages_for_mentions(&hosts, account, Default::default()).await?;
+    Mentions::new(store, &hosts, account, None).next_batch().await?;
+    backfill(store).await;
+    store.forget_mentions(&rename.old, &["author".into()]).await?;
     store.delete_messages(account, &[id(0)]).await?;
     store.erase_conversations(&rename.new).await.map(drop)
 }
