@@ -14,7 +14,7 @@ use crate::store::SqlStore;
 use crate::store::message_holders::backfill::RESTART_BACKFILL;
 
 /// The tables to copy, in an order that satisfies their foreign keys. `fences` is left out, because its fencing tokens apply only to the
-/// old cluster's shard leaders. The target's triggers fill `inbox_chats`, `inbox_totals` and `user_index`.
+/// old cluster's shard leaders. The target's triggers fill `inbox_chats`, `inbox_totals` and `user_index` and the tables of mentions.
 const COPIED_TABLES: &[&str] = &[
     "accounts",
     "account_ids",
@@ -138,6 +138,7 @@ impl SqliteCopy {
     ) -> Result<(), sqlx::Error> {
         // The old content's retention must not expire the new content, and work tables must not keep its messages.
         target.execute("SELECT archive_discard_rewrite(); DELETE FROM archive_cutoffs").await?;
+        target.execute("TRUNCATE audit_mentions, value_mentions, cache_invalidations").await?;
         let truncated_tables =
             Vec::from_iter(COPIED_TABLES.iter().copied().filter(|table| *table != "deployment_secrets")).join(", ");
         target
@@ -242,6 +243,17 @@ mod tests {
         let sql = "SELECT name FROM sqlite_schema WHERE type = 'table' AND name NOT LIKE '%sql%' AND name NOT LIKE 'search_words%' ORDER BY name";
         let mut tables: Vec<String> = sqlx::query_scalar(sql).fetch_all(&mut copy.source).await.unwrap();
         tables.retain(|table| !COPIED_TABLES.contains(&table.as_str()));
-        assert_eq!(tables, ["backfills", "deployment_counters", "fences", "inbox_chats", "inbox_totals", "user_index"]);
+        assert_eq!(
+            tables,
+            [
+                "audit_mentions",
+                "backfills",
+                "cache_invalidations",
+                "backfills", "deployment_counters",
+                "fences",
+                "inbox_chats", "inbox_totals", "user_index",
+                "value_mentions"
+            ]
+        );
     }
 }

@@ -11,8 +11,16 @@ use crate::database::SQLITE_MIGRATIONS;
 use crate::store::message_holders::backfill::RESTART_BACKFILL;
 use crate::tools::citus_setup::layout::{self, Layout};
 
-/// SQLite has its own migrations, fences apply only to the running cluster, and triggers fill the other tables.
-const SKIPPED_TABLES: [&str; 5] = ["_sqlx_migrations", "fences", "inbox_chats", "inbox_totals", "user_index"];
+/// SQLite has its own migrations, fences and invalidations apply only to the running cluster, and triggers fill the other tables.
+const SKIPPED_TABLES: &[&str] = &[
+    "_sqlx_migrations",
+    "fences",
+    "cache_invalidations",
+    "audit_mentions",
+    "search_words_deletions",
+    "user_index",
+    "value_mentions",
+];
 const ROWS_PER_INSERT: usize = 64;
 const OWNERS_PER_READ: usize = 200;
 
