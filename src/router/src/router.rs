@@ -9,7 +9,9 @@ use std::time::{Duration, Instant};
 use parking_lot::{Mutex, RwLock};
 use tokio::sync::{Semaphore, watch};
 use vesta_wire::cluster::RouterIdentity;
+use vesta_wire::ids::shard_of;
 use vesta_wire::{NodeId, ShardId};
+use vesta_xmpp::BareJid;
 
 use crate::clock;
 use crate::meta::addresses::AnnouncedAddresses;
@@ -177,6 +179,15 @@ impl Router {
     pub fn clear_caches(&self) {
         self.engine().invalidate_groups();
         self.all_shard_leaders().iter().for_each(|leader| leader.clear_cache());
+    }
+
+    /// Like [`Router::clear_caches`], for one account.
+    pub fn clear_cache_of(&self, account: &BareJid) {
+        if let shards @ 1.. = self.shard_count()
+            && let Some(leader) = self.shard_leader_in_any_phase(shard_of(account.as_str(), shards))
+        {
+            leader.clear_cache_of(account);
+        }
     }
 
     /// Divides the cache evenly among the shards that this router leads, and returns the bytes in use.

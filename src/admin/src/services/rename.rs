@@ -73,6 +73,7 @@ async fn run_remaining_steps(admin: &Arc<Admin>, rename: &Rename) -> Result<()> 
         admin.request(&rename.new, rename.step(RenameStep::Resubscribe)).await?;
         admin.store.allow_login_after_rename(rename).await?;
     }
+    admin.store.forget_invalidations_of(&rename.old).await?;
     call.reload_after_rename(&rename.new, rename).await?;
     for module in &Catalog::get().modules.personal_data {
         module.rename(&call, rename).await?;

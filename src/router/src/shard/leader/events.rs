@@ -98,6 +98,11 @@ impl ShardLeader {
         self.queues.clear_cache();
     }
 
+    /// See [`Router::clear_cache_of`](crate::Router::clear_cache_of).
+    pub fn clear_cache_of(&self, account: &BareJid) {
+        self.queues.clear_cache_of(account);
+    }
+
     pub(super) fn start_account_task(self: &Arc<Self>, caches: Box<Account>, first: Option<NextStep>) {
         if let Some(remaining) = run_inline(Box::pin(run_account_events(self.clone(), caches, first))) {
             self.spawn(remaining);

@@ -240,6 +240,15 @@ impl AccountQueues {
         drop(cached);
     }
 
+    /// Like [`AccountQueues::clear_cache`], for one account.
+    pub fn clear_cache_of(&self, account: &BareJid) {
+        let mut inner = self.inner.lock();
+        inner.offline_cache.take(account.as_str());
+        if let Some(queue) = inner.queues_by_account.get_mut(account) {
+            queue.is_stale = true;
+        }
+    }
+
     pub fn queue_level(&self) -> QueueLevel {
         self.inner
             .lock()
