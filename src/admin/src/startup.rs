@@ -72,6 +72,7 @@ impl Admin {
         admin.router.spawn(services::logins::history::store_batches(admin.clone()));
         admin.router.spawn(services::logins::history::delete_expired_periodically(admin.clone()));
         admin.router.spawn(services::audit::record_automatic_resharding(admin.clone()));
+        admin.router.spawn(services::audit::maintain(admin.clone()));
         services::jobs::start(&admin);
         services::plugins::start(&admin);
         admin

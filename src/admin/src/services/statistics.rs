@@ -43,9 +43,6 @@ pub(crate) async fn run(admin: Arc<Admin>) {
     };
     let roll_up_loop = async {
         loop {
-            if let Err(error) = super::audit::retention::delete_expired_entries(&admin).await {
-                tracing::warn!(%error, "cannot delete expired audit entries; retrying in a minute");
-            }
             tokio::time::sleep(Duration::from_secs(60)).await;
             log_failure(roll_up_and_prune(&admin).await);
         }

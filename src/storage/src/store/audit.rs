@@ -1,16 +1,29 @@
 //! The SQL of the audit log. Each statement that writes does a bounded amount of work.
 
+use std::ops::Range;
+use std::sync::LazyLock;
+
 use vesta_engine::StoreError;
 use vesta_xmpp::BareJid;
 
 use super::SqlStore;
-use crate::database::{Row, Value};
+use crate::database::{BulkStatement, ColumnType, Row, Value};
 use crate::fault::DatabaseFault;
 pub use crate::statements::audit::Entry;
 use crate::statements::audit::{APPEND_ON_POSTGRES, APPEND_ON_SQLITE, append_values};
 
-/// The number of audit log entries that a search scans per SQL statement.
-const SCAN_BATCH_SIZE: u64 = 500;
+/// The number of entries about an account that one statement reads.
+const BATCH_SIZE: u64 = 500;
+/// A period that ends after this time, in the year 2109, counts as open.
+const OPEN_END: u64 = 1 << 42;
+
+static RECORD_SUBJECTS: LazyLock<BulkStatement> = LazyLock::new(|| {
+    BulkStatement::per_dialect(
+        &[("entry", ColumnType::Integer), ("found", ColumnType::Text)],
+        "UPDATE audit_log SET subjects = COALESCE(subjects, (SELECT found FROM rows WHERE entry = id)) WHERE id = ANY ($1)",
+        "UPDATE audit_log SET subjects = COALESCE(subjects, (SELECT found FROM rows WHERE entry = id)) WHERE id IN (SELECT entry FROM rows)",
+    )
+});
 
 /// An audit log entry as [`SqlStore::audit_page`] returns it.
 #[derive(Clone, Debug)]
@@ -58,21 +71,53 @@ pub struct Filter<'a> {
     /// The start of the outcome.
     pub outcome: &'a str,
     /// The entry's time, in milliseconds since the Unix epoch.
-    pub time: std::ops::Range<u64>,
+    pub time: Range<u64>,
 }
 
-/// A statement with the conditions of a [`Filter`], which take the parameters 1 to 65.
+/// The index that a list reads. The first two are in the order of the ids, and the others in the order of time.
+#[derive(Clone, Copy)]
+enum Index {
+    Id,
+    Domain,
+    Outcome,
+    /// The first three letters of the command's name.
+    Topic,
+    Time,
+}
+
+impl Filter<'_> {
+    fn index(&self) -> Index {
+        if !self.domain.is_empty() {
+            Index::Domain
+        } else if !"done".starts_with(self.outcome) {
+            Index::Outcome
+        } else if self.command.chars().count() >= 3 {
+            Index::Topic
+        } else if self.time.start > 0 || self.time.end < OPEN_END {
+            Index::Time
+        } else {
+            Index::Id
+        }
+    }
+}
+
+/// A statement with the conditions of a [`Filter`], which take the parameters 1 to 65. Its end depends on the order of its [`Index`].
 macro_rules! filtered {
-    ($filter:expr, $columns:literal, $end:literal) => {
-        match $filter.domain {
-            "" => filtered!(@sql $columns, "$1 = ''", $end),
-            _ => filtered!(@sql $columns, "domain = $1", $end),
+    ($filter:expr, $columns:literal, $by_id:literal $(, $before_time:literal, $after_time:literal)?) => {
+        match $filter.index() {
+            Index::Id => filtered!(@sql $columns, "$1 = ''", "at + 0", $by_id),
+            Index::Domain => filtered!(@sql $columns, "domain = $1", "at + 0", $by_id),
+            Index::Outcome => filtered!(@sql $columns, "$1 = '' AND outcome <> 'done' AND substr(outcome, 1, 1) = substr($3, 1, 1)",
+                "at + 0", concat!($($before_time, "at + 0", $after_time)?)),
+            Index::Topic => filtered!(@sql $columns, "$1 = '' AND substr(command, 1, 3) = substr($2, 1, 3)",
+                "at + 0", concat!($($before_time, "at + 0", $after_time)?)),
+            Index::Time => filtered!(@sql $columns, "$1 = ''", "at", concat!($($before_time, "at", $after_time)?)),
         }
     };
-    (@sql $columns:literal, $domain:literal, $end:literal) => {
+    (@sql $columns:literal, $key:literal, $time:literal, $end:expr) => {
         concat!(
-            "SELECT ", $columns, " FROM audit_log WHERE ", $domain,
-            " AND substr(command, 1, length($2)) = $2 AND substr(outcome, 1, length($3)) = $3 AND at + 0 >= $4 AND at + 0 < $5 ",
+            "SELECT ", $columns, " FROM audit_log WHERE ", $key,
+            " AND substr(command, 1, length($2)) = $2 AND substr(outcome, 1, length($3)) = $3 AND ", $time, " >= $4 AND ", $time, " < $5 ",
             filtered!(@terms 6 7 8 9 10, 11 12 13 14 15, 16 17 18 19 20, 21 22 23 24 25, 26 27 28 29 30, 31 32 33 34 35,
                 36 37 38 39 40, 41 42 43 44 45, 46 47 48 49 50, 51 52 53 54 55, 56 57 58 59 60, 61 62 63 64 65), $end
         )
@@ -106,6 +151,7 @@ impl SqlStore {
         &self,
         sql: &'static str,
         filter: &Filter<'_>,
+        time: &Range<u64>,
         more: &[u64],
     ) -> Result<Vec<Row>, StoreError> {
         let pattern = |text: &String| format!("%{}%", text.replace('!', "!!").replace('%', "!%").replace('_', "!_"));
@@ -116,15 +162,15 @@ impl SqlStore {
         };
         let terms = Vec::from_iter(filter.terms.iter().flat_map(|term| term.as_ref().map(texts).unwrap_or_default()));
         let mut params = Vec::from([filter.domain, filter.command, filter.outcome].map(Value::from));
-        params.extend([filter.time.start, filter.time.end].map(Value::from));
+        params.extend([time.start, time.end].map(Value::from));
         params.extend(terms.iter().map(|text| Value::from(text.as_str())));
         params.extend(more.iter().copied().map(Value::from));
         self.query(sql, &params).await
     }
 
-    /// The number of matching entries. It scans the log.
+    /// The number of matching entries. It reads them all.
     pub async fn count_audit_entries(&self, filter: &Filter<'_>) -> Result<u64, StoreError> {
-        let rows = self.query_audit_log(filtered!(filter, "COUNT(*) AS count", ""), filter, &[]).await?;
+        let rows = self.query_audit_log(filtered!(filter, "COUNT(*) AS count", ""), filter, &filter.time, &[]).await?;
         rows.first().map_or(Ok(0), |row| row.number("count"))
     }
 
@@ -141,15 +187,31 @@ impl SqlStore {
                 filtered!(
                     filter,
                     "id, at, actor, via, command, input, outcome, subjects",
-                    "AND id >= $66 ORDER BY id LIMIT $67"
+                    "AND id >= $66 ORDER BY id LIMIT $67",
+                    "AND (at + 0 > $68 OR id + 0 >= $66) ORDER BY ",
+                    ", id LIMIT $67"
                 )
             }
             false => filtered!(
                 filter,
                 "id, at, actor, via, command, input, outcome, subjects",
-                "AND id <= $66 ORDER BY id DESC LIMIT $67"
+                "AND id <= $66 ORDER BY id DESC LIMIT $67",
+                "AND (at + 0 < $68 OR id + 0 <= $66) ORDER BY ",
+                " DESC, id DESC LIMIT $67"
             ),
         };
+        let (mut time, mut more) = (filter.time.clone(), vec![start, limit]);
+        if !matches!(filter.index(), Index::Id | Index::Domain) {
+            let first = self.query("SELECT at FROM audit_log WHERE id = $1", &[start.into()]).await?.pop();
+            let start_time = first.map(|row| row.number("at")).transpose()?;
+            match start_time {
+                Some(at) if is_oldest_first => time.start = time.start.max(at),
+                Some(at) => time.end = time.end.min(at + 1),
+                None => {}
+            }
+            // On the first page, or if the entry has expired, the id alone decides.
+            more.push(start_time.unwrap_or(if is_oldest_first { u64::MAX } else { 0 }));
+        }
         let entry = |row: &Row| {
             Ok(ListedEntry {
                 id: row.number("id")?,
@@ -162,7 +224,7 @@ impl SqlStore {
                 mentioned_accounts: row.get("subjects")?,
             })
         };
-        self.query_audit_log(sql, filter, &[start, limit]).await?.iter().map(entry).collect()
+        self.query_audit_log(sql, filter, &time, &more).await?.iter().map(entry).collect()
     }
 
     /// Appends an entry and returns its id. It is not retried while the database is unavailable.
@@ -202,23 +264,34 @@ impl SqlStore {
         Ok(())
     }
 
-    /// Scans one batch of the audit log after the id `after`. Returns the entries that mention `account` or have no list of mentioned
-    /// accounts, and the `after` of the next batch if there is one.
+    /// One batch of the entries after the id `after` that mention `account`, and the `after` of the next batch if there is one. `None`
+    /// selects the entries that have no list of mentioned accounts.
     pub async fn audit_entries_about(
         &self,
-        account: &BareJid,
+        account: Option<&BareJid>,
         after: u64,
     ) -> Result<(Vec<(u64, Entry)>, Option<u64>), StoreError> {
-        let sql = "SELECT id FROM audit_log WHERE id > $1 ORDER BY id LIMIT 1 OFFSET $2";
-        let end =
-            self.reader.fetch_optional_row(sql, &[Value::from_u64(after), Value::from_u64(SCAN_BATCH_SIZE)]).await?;
-        let end = end.map(|row| row.get_u64("id")).transpose()?;
-        let sql = "SELECT id, actor, command, domain, input, outcome, subjects FROM audit_log WHERE id > $1 AND id <= $2 \
-                   AND (subjects IS NULL OR replace(subjects, $3, '') <> subjects) ORDER BY id";
-        let quoted = serde_json::json!(account.as_str()).to_string();
-        let values = [Value::from_u64(after), Value::from_u64(end.unwrap_or(u64::MAX)), Value::Text(&quoted)];
-        let rows = self.reader.fetch_rows(sql, &values).await?;
-        Ok((rows.iter().map(read_entry).collect::<Result<_, _>>()?, end))
+        let sql = self.for_dialect(
+            "SELECT id, actor, command, domain, input, outcome, subjects FROM audit_log WHERE id = ANY (ARRAY \
+             (SELECT id FROM audit_mentions WHERE address = substr($1, 1, 200) AND id > $2 ORDER BY id LIMIT $3)) ORDER BY id",
+            "SELECT id, actor, command, domain, input, outcome, subjects FROM audit_log WHERE rowid IN \
+             (SELECT id FROM audit_mentions WHERE address = substr($1, 1, 200) AND id > $2 ORDER BY id LIMIT $3) ORDER BY id",
+        );
+        let quoted = serde_json::json!(account.map_or("", |it| it.as_str())).to_string();
+        let rows =
+            self.reader.fetch_rows(sql, &[quoted.trim_matches('"').into(), after.into(), BATCH_SIZE.into()]).await?;
+        let entries = rows.iter().map(read_entry).collect::<Result<Vec<_>, _>>()?;
+        let next = entries.get(BATCH_SIZE as usize - 1).map(|(id, _)| *id);
+        Ok((entries, next))
+    }
+
+    /// Sets [`Entry::mentioned_accounts`] of the entries with these ids, unless they have it.
+    pub async fn record_audit_subjects(&self, subjects: &[(u64, String)]) -> Result<(), StoreError> {
+        for batch in subjects.chunks(BulkStatement::ATOMIC_ROWS_MAX) {
+            let values = Vec::from_iter(batch.iter().flat_map(|(id, list)| [Value::from_u64(*id), Value::Text(list)]));
+            self.reader.fetch_bulk_rows(&RECORD_SUBJECTS, &values).await?;
+        }
+        Ok(())
     }
 
     /// Rewrites an entry unless it has changed since it was read as `old`. Returns whether it did.

@@ -6,9 +6,10 @@ use super::call::{Call, LIST_ITEMS_MAX, items};
 use super::failure::Outcome;
 use super::format::to_unix_millis;
 use crate::command_registry::text_of;
+use crate::types::Time;
 
 const DEFAULT_LIMIT: u64 = 100;
-/// The number of audit entries per query.
+/// The most audit entries per query.
 const PAGE_SIZE: u64 = 1_000;
 
 /// An actor without the caller's domain.
@@ -23,8 +24,11 @@ pub(super) async fn list(call: &Call) -> Outcome<Value> {
     let start = query.number("startTime")?.unwrap_or(0);
     let end = query.number("endTime")?.filter(|end| *end != 0).unwrap_or(u64::MAX);
     let (mut logs, mut cursor) = (Vec::new(), Value::Null);
+    let until = (end < u64::from(u32::MAX)).then(|| Time((end + 1) * 1000));
+    let page_size = if user.is_some() { PAGE_SIZE } else { to_skip.saturating_add(limit).min(PAGE_SIZE - 1) + 1 };
     loop {
-        let mut page = call.run("audit.list", json!({ "search": user, "limit": PAGE_SIZE, "cursor": cursor })).await?;
+        let input = json!({ "search": user, "until": until, "limit": page_size, "cursor": cursor });
+        let mut page = call.run("audit.list", input).await?;
         for entry in items(&page["items"]) {
             let (time, actor) = (to_unix_millis(&entry["time"]).unwrap_or(0) / 1000, text_of(&entry["actor"]));
             if time < start || logs.len() as u64 == limit {

@@ -15,9 +15,11 @@ pub(crate) mod retention;
 mod subjects;
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use serde_json::{Value, json};
+use vesta_common::jobs::Schedule;
 use vesta_storage::audit::Entry;
 
 use crate::command_registry::{Call, Caller, Command, Input, text_of};
@@ -25,6 +27,8 @@ use crate::error::{Notice, Result};
 use crate::state::Admin;
 use crate::state::setting_details::{HIDDEN, is_secret_key, is_url_key, redact_url};
 use crate::types::now;
+
+const MAINTENANCE_INTERVAL: Duration = Duration::from_secs(60);
 
 /// An audit entry whose command is still running.
 pub(crate) struct PendingEntry {
@@ -151,6 +155,20 @@ pub(crate) async fn finish_entry(admin: &Admin, PendingEntry { id, subjects }: P
     };
     if let Err(error) = admin.store.set_audit_outcome(id, &subjects, &new_subjects, &outcome, if_erased).await {
         tracing::warn!(entry = id, %error, "cannot record a command's outcome; its audit entry stays \"started\"");
+    }
+}
+
+/// Deletes expired entries, and records missing subjects. Runs until shutdown.
+pub(crate) async fn maintain(admin: Arc<Admin>) {
+    let (schedule, mut pause) = (Schedule::new("audit-log"), Duration::ZERO);
+    loop {
+        schedule.wait(std::mem::replace(&mut pause, MAINTENANCE_INTERVAL)).await;
+        if let Err(error) = retention::delete_expired_entries(&admin).await {
+            tracing::warn!(%error, "cannot delete expired audit entries; retrying in a minute");
+        }
+        if let Err(error) = subjects::record_missing(&admin).await {
+            tracing::debug!(%error, "cannot record the subjects of audit entries; retrying in a minute");
+        }
     }
 }
 

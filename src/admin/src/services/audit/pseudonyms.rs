@@ -56,6 +56,7 @@ impl<'a> ErasureScope<'a> {
 
 /// Pseudonymizes an account in the entries within `scope`. Returns how many entries outside the scope still name it.
 pub(crate) async fn pseudonymize_account(admin: &Admin, account: &BareJid, scope: ErasureScope<'_>) -> Result<u64> {
+    subjects::record_missing(admin).await?;
     let new_pseudonym = format!("{PSEUDONYM_PREFIX}{}@{}", &digest(random_secret()?)[..16], account.domain());
     let pseudonym = admin.store.begin_erasure(account, &new_pseudonym, now()).await?;
     let erasure = Erasure { account, pseudonym: &pseudonym, default_domain: &admin.config.default_domain };
@@ -79,7 +80,7 @@ async fn pseudonymize_batch(
     after: u64,
 ) -> Result<(u64, Option<u64>)> {
     for _ in 0..REWRITE_ATTEMPTS_MAX {
-        let (entries, next) = admin.store.audit_entries_about(erasure.account, after).await?;
+        let (entries, next) = admin.store.audit_entries_about(Some(erasure.account), after).await?;
         let (mut skipped, mut is_complete) = (0, true);
         for (id, old) in entries {
             let Some(new) = erasure.rewrite(&old) else { continue };

@@ -4,11 +4,13 @@
 use std::ops::Range;
 
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
+use serde_json::{Value, json};
 use vesta_storage::audit::Entry;
 use vesta_xmpp::BareJid;
 
 use crate::command_registry::{Catalog, Input};
+use crate::error::Result;
+use crate::state::Admin;
 
 /// One place where an audit entry names an account.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -95,6 +97,20 @@ pub(super) fn find_subjects(entry: &Entry, default_domain: &str) -> Vec<Subject>
         }
     }
     subjects
+}
+
+/// Stores the subjects of the entries that were written without them, so that the index of subjects covers the whole log.
+pub(super) async fn record_missing(admin: &Admin) -> Result<()> {
+    let mut next = Some(0);
+    while let Some(after) = next {
+        let entries;
+        (entries, next) = admin.store.audit_entries_about(None, after).await?;
+        let domain = &admin.config.default_domain;
+        let subjects =
+            Vec::from_iter(entries.iter().map(|(id, it)| (*id, json!(find_subjects(it, domain)).to_string())));
+        admin.store.record_audit_subjects(&subjects).await?;
+    }
+    Ok(())
 }
 
 /// An account, and the byte range where the text names it.
