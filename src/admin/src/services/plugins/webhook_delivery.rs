@@ -17,7 +17,7 @@ use super::webhooks::{BATCH_PAUSE, POLL_INTERVAL, Queue, Wakers, pause_after};
 use crate::state::Admin;
 use crate::types::now;
 
-/// How many finished deliveries of a queue stay visible.
+/// How many delivered and how many failed events of a queue stay visible.
 const DELIVERY_HISTORY_MAX: u64 = 1_000;
 const PRUNE_INTERVAL: Duration = Duration::from_secs(5);
 /// The pauses between attempts, in seconds. They add up to about a day.

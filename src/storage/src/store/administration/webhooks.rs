@@ -140,11 +140,14 @@ impl SqlStore {
             .map(drop)
     }
 
-    /// Deletes the finished deliveries, except the newest `keep_count`.
+    /// Deletes the delivered and the failed deliveries, except the newest `keep_count` of each.
     pub async fn prune_deliveries(&self, webhook: &str, keep_count: u64) -> Result<(), StoreError> {
-        let sql = "DELETE FROM webhook_deliveries WHERE webhook = $1 AND status <> 'pending' AND id <= \
-                 (SELECT id FROM webhook_deliveries WHERE webhook = $1 AND status <> 'pending' ORDER BY id DESC LIMIT 1 OFFSET $2)";
-        self.query(sql, &[webhook.into(), keep_count.into()]).await.map(drop)
+        let sql = "DELETE FROM webhook_deliveries WHERE webhook = $1 AND status = $3 AND id <= \
+                 (SELECT id FROM webhook_deliveries WHERE webhook = $1 AND status = $3 ORDER BY id DESC LIMIT 1 OFFSET $2)";
+        for status in ["delivered", "failed"] {
+            self.query(sql, &[webhook.into(), keep_count.into(), status.into()]).await?;
+        }
+        Ok(())
     }
 
     /// The deliveries up to the id `last`, newest first.
@@ -167,7 +170,8 @@ impl SqlStore {
 
     /// Schedules all of a webhook's undelivered events for an immediate retry, and returns their number.
     pub async fn retry_deliveries(&self, webhook: &str, now: u64) -> Result<usize, StoreError> {
-        let sql = "UPDATE webhook_deliveries SET status = 'pending', due_at = $2 WHERE webhook = $1 AND status <> 'delivered' RETURNING id";
+        let sql = "UPDATE webhook_deliveries SET status = 'pending', due_at = $2 WHERE webhook = $1 \
+                   AND status IN ('pending', 'failed') RETURNING id";
         Ok(self.query(sql, &[webhook.into(), now.into()]).await?.len())
     }
 
