@@ -80,6 +80,18 @@ pub trait Database: Store {
     /// A domain's accounts that have a value under `key` and were created before the time `before`.
     async fn accounts_created_before(&self, domain: &str, key: &str, before: u64) -> Result<Vec<BareJid>, StoreError>;
 
+    /// The accounts and service entities (such as rooms) whose value under `key` may contain the account's address. The account itself may
+    /// be missing. Only the keys of built-in modules have an index.
+    async fn owners_mentioning(&self, key: &str, _account: &BareJid) -> Result<Vec<BareJid>, StoreError> {
+        Ok(self.owners_with_value(key, key).await?.iter().filter_map(|(owner, _)| BareJid::parse(owner).ok()).collect())
+    }
+
+    /// Like [`Database::items_after`], but may skip all except the account's items on others' pubsub nodes, and the read markers and
+    /// notification settings for it.
+    async fn items_about(&self, _account: &BareJid, after: &Item, head_bytes: usize) -> Result<Vec<Item>, StoreError> {
+        self.items_after(after, head_bytes).await
+    }
+
     /// The next page of items across all collections, each with the first `head_bytes` of its value. Empty if `after` was the last item.
     async fn items_after(&self, after: &Item, head_bytes: usize) -> Result<Vec<Item>, StoreError>;
 

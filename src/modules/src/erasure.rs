@@ -9,9 +9,6 @@ use vesta_xmpp::{BareJid, Element, Jid};
 
 use crate::entity::parse_stored_xml;
 
-/// The number of values per database query.
-const PAGE_SIZE: u32 = 200;
-
 /// Builds the request that removes the erased account from a stored value. Returns `None` if the value does not mention the account.
 type Eraser<R> = fn(&Element, &BareJid) -> Option<R>;
 
@@ -21,7 +18,7 @@ pub(crate) fn refers_to(element: &Element, attribute: &str, account: &BareJid) -
     jid.is_some_and(|jid| jid.bare_str() == account.as_str())
 }
 
-/// Sends `eraser`'s request to each owner of a value under `key`, in all domains of the given `kind`.
+/// Sends `eraser`'s request to each owner of a value under `key` that names the account, in all domains of the given `kind`.
 pub(crate) async fn erase_from_values(
     call: &CommandContext,
     erasure: &mut Erasure,
@@ -29,18 +26,12 @@ pub(crate) async fn erase_from_values(
     key: &str,
     eraser: Eraser<impl ShardRequest>,
 ) -> Result<()> {
-    let domains = Vec::from_iter(call.engine().routes().domains(kind).map(str::to_owned));
-    for domain in domains {
-        let mut after = None;
-        loop {
-            let mut page = call.database().data_by_account(&domain, key, after.as_ref(), PAGE_SIZE).await?;
-            for (owner, value) in &page {
-                if let Some(request) = eraser(&parse_stored_xml(value)?, &erasure.account) {
-                    erasure.record_outcome(owner, call.request(owner, request).await.map_err(Into::into))?;
-                }
-            }
-            let Some((last, _)) = page.pop() else { break };
-            after = Some(last);
+    for owner in call.database().owners_mentioning(key, &erasure.account).await? {
+        if call.engine().routes().kind(owner.domain()) == Some(kind)
+            && let Some(value) = call.database().data(&owner, key).await?
+            && let Some(request) = eraser(&parse_stored_xml(&value)?, &erasure.account)
+        {
+            erasure.record_outcome(&owner, call.request(&owner, request).await.map_err(Into::into))?;
         }
     }
     Ok(())

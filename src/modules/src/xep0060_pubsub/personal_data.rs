@@ -34,7 +34,8 @@ impl PersonalData for PubsubPersonalData {
     async fn rename(&self, call: &CommandContext, rename: &Rename) -> Result<()> {
         let ([old, new], mut after) = ([&rename.old, &rename.new].map(stored_item_prefix), database::Item::default());
         loop {
-            let (mut items, mut owners) = (call.database().items_after(&after, old.len()).await?, BTreeSet::new());
+            let (mut items, mut owners) =
+                (call.database().items_about(&rename.old, &after, old.len()).await?, BTreeSet::new());
             for item in &items {
                 if item.value_prefix == old && node_of_collection(&item.collection).is_some() {
                     call.database().rewrite_item_prefix(rename, item, &new).await?;
@@ -65,7 +66,7 @@ impl PersonalData for PubsubPersonalData {
 async fn retract_items(data: &PubsubPersonalData, call: &CommandContext, erasure: &mut Erasure) -> Result<()> {
     let (head, mut after) = (stored_item_prefix(&erasure.account), database::Item::default());
     loop {
-        let mut items = call.database().items_after(&after, head.len()).await?;
+        let mut items = call.database().items_about(&erasure.account, &after, head.len()).await?;
         for item in &items {
             let (Some(node), Ok(owner)) = (node_of_collection(&item.collection), BareJid::parse(&item.owner)) else {
                 continue;

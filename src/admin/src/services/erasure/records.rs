@@ -9,24 +9,33 @@ use crate::services::statistics;
 use crate::state::Admin;
 use crate::support::crypto::digest;
 use crate::support::mentions;
-use crate::types::{DAY_MS, now};
 
 pub(super) async fn erase(admin: &Admin, account: &BareJid) -> Result<()> {
-    erase_deliveries(admin, account).await?;
-    for table in [DocumentTable::Properties, DocumentTable::DirectoryStates] {
-        erase_from_documents(admin, table, account).await?;
+    // A delivered event has no body.
+    for status in ["pending", "failed"] {
+        erase_deliveries(admin, status, account).await?;
     }
+    for owner in admin.store.owners_of_properties_about(account).await? {
+        if let Some(properties) = admin.store.properties(&owner).await? {
+            erase_from_document(admin, DocumentTable::Properties, owner.as_str(), &properties, account).await?;
+        }
+    }
+    for (host, state) in admin.store.directory_sync_states().await? {
+        erase_from_document(admin, DocumentTable::DirectoryStates, &host, &state, account).await?;
+    }
+    admin.store.forget_invalidations_of(account).await?;
     // The statistics hold client names, which may come from a resource that the user chose.
+    admin.store.delete_single_user_client_names(account.domain()).await?;
     statistics::roll_up(admin, account.domain()).await?;
-    admin.store.delete_unused_client_names(account.domain(), now() / DAY_MS).await?;
     // Failed-login counters are keyed by a hash of the JID, which anyone who guesses the JID could confirm.
     Ok(admin.store.delete_counters_ending_with(&digest(account.as_str())).await?)
 }
 
-async fn erase_deliveries(admin: &Admin, account: &BareJid) -> Result<()> {
+/// Scans the queues, whose length has a fixed limit. An index would cost every event several writes.
+async fn erase_deliveries(admin: &Admin, status: &str, account: &BareJid) -> Result<()> {
     let mut after = WebhookDelivery::default();
     loop {
-        let mut deliveries = admin.store.deliveries_after(&after).await?;
+        let mut deliveries = admin.store.deliveries_after(status, &after).await?;
         for delivery in deliveries.iter().filter(|delivery| event_involves(&delivery.body, account)) {
             admin.store.delete_delivery(delivery).await?;
         }
@@ -42,26 +51,25 @@ fn event_involves(body: &str, account: &BareJid) -> bool {
     fields.filter_map(|(_, value)| Jid::parse(value.as_str()?).ok()).any(|jid| jid.bare_str() == account.as_str())
 }
 
-async fn erase_from_documents(admin: &Admin, table: DocumentTable, account: &BareJid) -> Result<()> {
-    let mut after = String::new();
-    loop {
-        let mut documents = admin.store.documents_after(table, &after).await?;
-        for (key, old) in &documents {
-            if let Ok(mut document) = serde_json::from_str(old)
-                && remove_mentions(&mut document, account)
-                && !admin.store.replace_document(table, key, old, &document.to_string()).await?
-            {
-                let text = notice!(
-                    "erasure-interrupted",
-                    "the data of {key} has changed during the erasure; run the command again",
-                    key
-                );
-                return Err(ErrorKind::Conflict.because(text));
-            }
-        }
-        let Some((last, _)) = documents.pop() else { return Ok(()) };
-        after = last;
+async fn erase_from_document(
+    admin: &Admin,
+    table: DocumentTable,
+    key: &str,
+    old: &str,
+    account: &BareJid,
+) -> Result<()> {
+    if let Ok(mut document) = serde_json::from_str(old)
+        && remove_mentions(&mut document, account)
+        && !admin.store.replace_document(table, key, old, &document.to_string()).await?
+    {
+        let text = notice!(
+            "erasure-interrupted",
+            "the data of {key} has changed during the erasure; run the command again",
+            key
+        );
+        return Err(ErrorKind::Conflict.because(text));
     }
+    Ok(())
 }
 
 /// Removes the strings that mention the account from every array in `value`. Returns whether any were removed.

@@ -50,6 +50,14 @@ impl Database for SqlStore {
         Ok(rows.iter().filter_map(|row| BareJid::parse(&row.text("account").ok()?).ok()).collect())
     }
 
+    async fn owners_mentioning(&self, key: &str, account: &BareJid) -> Result<Vec<BareJid>, StoreError> {
+        self.find_mentioning_owners(key, account).await
+    }
+
+    async fn items_about(&self, account: &BareJid, after: &Item, head_bytes: usize) -> Result<Vec<Item>, StoreError> {
+        SqlStore::items_about(self, account, after, head_bytes).await
+    }
+
     async fn items_after(&self, after: &Item, head_bytes: usize) -> Result<Vec<Item>, StoreError> {
         SqlStore::items_after(self, after, head_bytes).await
     }

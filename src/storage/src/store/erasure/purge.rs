@@ -2,7 +2,7 @@
 //!
 //! FTS5 records a deletion as a marker that repeats the deleted words. It drops the marker and the original entry only when it merges them
 //! into the index's last level. FTS5's option `secure-delete` would slow down every deletion, and make the index unreadable for SQLite
-//! before 3.42.
+//! before 3.42. So a purge rewrites the whole index, unless nothing was deleted from it since the last one.
 
 use std::time::Duration;
 
@@ -27,7 +27,13 @@ impl SqlStore {
     pub async fn purge_deleted(&self) -> Result<bool, StoreError> {
         let database @ Database::Sqlite { .. } = self.reader.ready_database()? else { return Ok(true) };
         let mut connection = database.connect().await?;
-        purge_index(&mut connection).await?;
+        let sql = "SELECT deleted FROM search_words_deletions WHERE deleted > purged";
+        if let Some(row) = connection.fetch_rows(sql, &[]).await?.pop() {
+            purge_index(&mut connection).await?;
+            connection
+                .execute("UPDATE search_words_deletions SET purged = $1", &[row.number("deleted")?.into()])
+                .await?;
+        }
         let is_empty = truncate_wal(&mut connection).await?;
         connection.close().await;
         Ok(is_empty)

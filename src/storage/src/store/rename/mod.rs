@@ -59,35 +59,9 @@ impl SqlStore {
             holders.extend(grants.into_iter().map(|grant| grant.grantor));
         }
         for key in keys {
-            holders.extend(self.owners_of_value_containing(key, address.as_str()).await?);
+            holders.extend(self.find_mentioning_owners(key, address).await?);
         }
         Ok(holders)
-    }
-
-    async fn owners_of_value_containing(&self, key: &str, text: &str) -> Result<Vec<BareJid>, StoreError> {
-        let sql = self.for_dialect(
-            "SELECT account, position($2 IN value) > 0 AS found FROM account_data \
-             WHERE key = $1 AND account > $3 ORDER BY account LIMIT $4",
-            "SELECT account, COALESCE(instr(value, $2), 0) > 0 AS found FROM account_data \
-             WHERE key = $1 AND account > $3 ORDER BY account LIMIT $4",
-        );
-        let (mut owners, mut after) = (Vec::new(), String::new());
-        loop {
-            let values = [
-                Value::Text(key),
-                Value::Bytes(text.as_bytes()),
-                Value::Text(&after),
-                Value::Integer(PAGE_SIZE.into()),
-            ];
-            let rows = self.reader.fetch_rows(sql, &values).await?;
-            let Some(last) = rows.last() else { return Ok(owners) };
-            after = last.get("account")?;
-            for row in &rows {
-                if row.get::<bool>("found")? {
-                    owners.push(read_account_jid(row)?);
-                }
-            }
-        }
     }
 
     pub(crate) async fn replace_item_prefix(
