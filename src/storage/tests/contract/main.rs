@@ -11,6 +11,7 @@ mod hosts;
 mod idempotency_keys;
 mod inbox_index;
 mod kill;
+mod mentions;
 mod message_store;
 mod migrations;
 mod outage;
@@ -76,6 +77,10 @@ contract_tests! {
     idempotency_keys::idempotency_key_is_free_once_all_attempts_have_failed,
     idempotency_keys::idempotency_keys_expire_and_are_bounded,
     inbox_index::inbox_index_follows_its_values,
+    mentions::index_of_mentions_follows_the_values,
+    mentions::items_are_found_by_publisher_and_contact,
+    mentions::filtered_audit_pages_follow_the_time,
+    mentions::caches_are_invalidated_by_key_unless_a_step_is_not_logged,
     message_store::stored_message_round_trips_unchanged,
     message_store::stored_message_is_replaced_in_place,
     message_store::new_leader_reads_last_id_offline_state_and_newest_deduplication_keys,

@@ -15,7 +15,7 @@ INSERT INTO collection_items SELECT account, 'node', place, place, '' FROM users
 INSERT INTO roster_items
 SELECT account, 'user' || n + k || '@large.example', NULL, '[]', 'both', FALSE, NULL, FALSE, TRUE FROM users, generate_series(1, 3) k;
 INSERT INTO account_locks SELECT account FROM users WHERE n % 3 = 0;
-INSERT INTO account_properties SELECT account, '{}' FROM users;
+INSERT INTO account_properties SELECT account, json_build_array(account) FROM users;
 INSERT INTO account_activity SELECT account, domain, n, 'client' || n % 20 FROM users;
 INSERT INTO recovery_emails SELECT account, account, 'user' FROM users;
 INSERT INTO login_history SELECT account, n % 700, '192.0.2.1', 'PLAIN', 'success', 1, n, 0, 0 FROM users;
@@ -23,6 +23,8 @@ INSERT INTO pending_removals SELECT 'former' || account FROM users;
 INSERT INTO admin_tokens SELECT md5(account), CASE WHEN n % 500 = 0 THEN 'api' ELSE 'session' END, '', account, '', domain, n, n FROM users;
 INSERT INTO admin_counters SELECT 'login:' || account, 1, n FROM users;
 INSERT INTO audit_log (at, actor, via, command, domain, input, outcome) SELECT n, account, 'api', 'users.add', domain, '{}', 'ok' FROM users;
+UPDATE audit_log SET subjects = json_build_array(actor), command = (ARRAY['user', 'room', 'group'])[1 + at % 3],
+    outcome = CASE WHEN at % 20 = 0 THEN 'failed' ELSE 'done' END;
 INSERT INTO statistics SELECT domain, (ARRAY['room', 'client', 'messages'])[1 + n % 3], n / 30, account, n FROM users;
 INSERT INTO webhook_deliveries SELECT 'hook' || n % 2, n, '', '', CASE WHEN n % 3 = 0 THEN 'pending' ELSE 'delivered' END, 1, n, n, '' FROM users;
 INSERT INTO idempotency_keys SELECT md5(account), domain, '', '', n, 1, 1 FROM users;

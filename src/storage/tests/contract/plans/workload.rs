@@ -92,6 +92,7 @@ async fn read_account(store: &SqlStore, account: &BareJid) -> Outcome {
     store.data(account, "key").await?;
     store.data_keys_and_id(account).await?;
     store.items(account, "node", 0..=u64::MAX, 1).await?;
+    store.items_about(account, &Default::default(), 1).await?;
     store.roles(Some(account), DOMAIN).await?;
     store.roles(None, DOMAIN).await?;
     let grant = Change::DataPut { key: format!("member:{PEER}"), value: "value".into() };
@@ -126,8 +127,11 @@ async fn list_users(store: &SqlStore, account: &BareJid) -> Outcome {
 }
 
 async fn use_audit_log(store: &SqlStore) -> Outcome {
-    for domain in ["", DOMAIN] {
-        let filter = audit::Filter { domain, terms: Default::default(), command: "", outcome: "", time: 0..1 };
+    store.record_audit_subjects(&[(1, "[]".into())]).await?;
+    for (domain, command, outcome, start) in
+        [("", "", "", 0), (DOMAIN, "", "", 0), ("", "user", "", 0), ("", "", "failed", 0), ("", "", "", 1)]
+    {
+        let filter = audit::Filter { domain, terms: Default::default(), command, outcome, time: start..u64::MAX };
         store.count_audit_entries(&filter).await?;
         store.audit_page(&filter, 0, false, 1).await?;
         store.audit_page(&filter, 0, true, 1).await?;
