@@ -281,6 +281,7 @@ pub struct Hooks {
     pub(crate) grantee_removed: HookPoint<GranteeRemoved>,
     pub(crate) account_renamed: HookPoint<Rename>,
     pub(crate) rename_rewriters: Vec<(Option<&'static str>, Rewriter)>,
+    pub(crate) domains_renaming_only_grants: Vec<String>,
     pub(crate) ban_predicates: Vec<(&'static str, BanPredicate)>,
     pub(crate) privileges: Vec<(BareJid, Privilege)>,
     pub(crate) name_guards: Vec<Arc<dyn NameGuard>>,
@@ -499,6 +500,12 @@ impl Hooks {
     /// contains the old address.
     pub fn add_rename_rewriter(&mut self, searched_key: Option<&'static str>, rewriter: Rewriter) {
         self.rename_rewriters.push((searched_key, rewriter));
+    }
+
+    /// Declares that the entities of a service's domain keep addresses only in grants, or update them on [`Hooks::account_renamed`]. A
+    /// rename then reads only the renamed account's grants there, and passes only those to the rewriters.
+    pub fn rename_only_grants(&mut self, domain: &str) {
+        self.domains_renaming_only_grants.push(domain.to_owned());
     }
 
     /// The keys whose values a rename searches for the old address.

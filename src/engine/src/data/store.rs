@@ -460,6 +460,22 @@ pub trait Store: Send + Sync + 'static {
         Ok(0)
     }
 
+    /// Like [`Store::data_with_prefix`], but unordered, and may skip the values that do not name `account`.
+    async fn data_mentioning(
+        &self,
+        owner: &BareJid,
+        prefix: &str,
+        _account: &BareJid,
+    ) -> Result<Vec<(String, Bytes)>, StoreError> {
+        self.data_with_prefix(owner, prefix).await
+    }
+
+    /// The values of `holder` whose keys end in `:` and the address of `grantee`.
+    async fn data_granted_to(&self, holder: &BareJid, grantee: &BareJid) -> Result<Vec<(String, Bytes)>, StoreError> {
+        let suffix = format!(":{grantee}");
+        Ok(self.all_data(holder).await?.into_iter().filter(|(key, _)| key.ends_with(&suffix)).collect())
+    }
+
     /// How many accounts of a host have a value under one key.
     async fn data_count(&self, host: &str, key: &str) -> Result<u64, StoreError>;
 

@@ -89,6 +89,7 @@ impl Module for Groups {
             hooks.signal(publish::LEGACY_SIGNAL, self.clone());
             hooks.session_available(Order::Copies, self.clone());
             hooks.inbound_subscription(Order::Changes, self.clone());
+            hooks.rename_only_grants(service.domain());
             hooks.account_renamed(Order::Changes, self.clone());
             hooks.groups(self.cache.clone());
         }

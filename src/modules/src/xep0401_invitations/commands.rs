@@ -39,7 +39,7 @@ impl PersonalData for AccountInvitations {
     async fn erase(&self, call: &CommandContext, erasure: &mut Erasure) -> vesta_management::Result<()> {
         let account = &erasure.account;
         let Some(service) = token_store_address(account.domain()) else { return Ok(()) };
-        for (key, value) in call.database().data_with_prefix(&service, KEY_PREFIX).await? {
+        for (key, value) in call.database().data_mentioning(&service, KEY_PREFIX, account).await? {
             let requests::Invitation { terms, claimed, .. } = decode_stored(&value)?;
             let is_for_name = terms.username.iter().chain(&claimed).any(|name| account.local() == Some(name));
             if is_for_name || [terms.creator, terms.issuer].contains(&Some(account.clone())) {

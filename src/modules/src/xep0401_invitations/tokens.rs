@@ -197,7 +197,9 @@ impl Service for Invitations {
                 Ok(Some(InvitationList { invitations }.encode()))
             }
             Some(ServiceRequest::Forget { creator }) => {
-                let mut own = load_all(context).await?;
+                let values = context.store().data_mentioning(&context.account.jid, KEY_PREFIX, &creator).await?;
+                let mut own =
+                    values.iter().map(|(_, it)| decode_stored(it)).collect::<Result<Vec<Invitation>, StoreError>>()?;
                 own.retain(|it| it.terms.creator.as_ref().or(it.terms.issuer.as_ref()) == Some(&creator));
                 Ok(context.write(own.iter().map(removal_change).collect()).await.map(|()| None)?)
             }

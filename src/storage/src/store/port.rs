@@ -53,6 +53,19 @@ impl Store for SqlStore {
         self.change_account(fence, account, Operation::IncrementGeneration(Box::new(change))).await
     }
 
+    async fn data_mentioning(
+        &self,
+        owner: &BareJid,
+        prefix: &str,
+        account: &BareJid,
+    ) -> Result<Vec<(String, Bytes)>, StoreError> {
+        self.find_mentioning_values(owner, prefix, account).await
+    }
+
+    async fn data_granted_to(&self, holder: &BareJid, grantee: &BareJid) -> Result<Vec<(String, Bytes)>, StoreError> {
+        grants::find_in_holder(&self.reader, holder, grantee).await
+    }
+
     async fn grants_to(
         &self,
         account: &BareJid,

@@ -79,8 +79,8 @@ pub(crate) async fn revoke_grants_to(context: &mut Context<'_>, grantee: &BareJi
         return Err(OutcomeUnknown.into());
     }
     let (store, holder, mut removals) = (context.store(), context.account.jid.clone(), Vec::new());
-    for key in store.data_keys(&holder).await?.into_iter().filter(|key| is_granted_to(key, grantee)) {
-        if store.data(&holder, &key).await?.is_some_and(|value| !is_ban(Some(hooks), &key, &value)) {
+    for (key, value) in store.data_granted_to(&holder, grantee).await? {
+        if !is_ban(Some(hooks), &key, &value) {
             removals.push(Change::DataRemove { key });
         }
     }

@@ -137,13 +137,17 @@ async fn update_in_store(context: &Context<'_>, holder: &BareJid, rename: &Renam
 
 /// The changes that move a holder's grants and bans to the new address, and apply the modules' rewriters.
 async fn value_changes(context: &Context<'_>, holder: &BareJid, rename: &Rename) -> Result<Vec<Change>, StoreError> {
-    let before = StoredValues::from_iter(context.store().all_data(holder).await?);
+    let hooks = context.deployment.owning_host_hooks(holder.domain()).unwrap_or(context.hooks);
+    let before =
+        StoredValues::from_iter(match hooks.domains_renaming_only_grants.iter().any(|it| it == holder.domain()) {
+            true => context.store().data_granted_to(holder, &rename.old).await?,
+            false => context.store().all_data(holder).await?,
+        });
     let mut after = before.clone();
     for (key, value) in before.iter().filter(|(key, _)| is_granted_to(key, &rename.old)) {
         after.remove(key);
         after.insert([&key[..key.len() - rename.old.as_str().len()], rename.new.as_str()].concat(), value.clone());
     }
-    let hooks = context.deployment.owning_host_hooks(holder.domain()).unwrap_or(context.hooks);
     for (_, rewrite) in &hooks.rename_rewriters {
         rewrite(rename, holder, &mut after);
     }

@@ -1,6 +1,7 @@
 //! Finds the [grants](vesta_engine::grants) to an account: other accounts' roster items for it, and their key-value entries whose keys end
 //! in its JID.
 
+use bytes::Bytes;
 use vesta_engine::StoreError;
 use vesta_engine::grants::is_granted_to;
 use vesta_engine::store::Grant;
@@ -25,15 +26,36 @@ const SELECT_ACCOUNTS_WITH_CONTACT: &str = "SELECT account FROM roster_items WHE
     AND (subscription <> 'none' OR pending_out OR pending_in IS NOT NULL OR approved OR item_groups <> '[]') \
     ORDER BY account LIMIT $3";
 
+/// The index `account_data_by_grantee` holds the text after a key's last colon, so this cuts the JID likewise. A bare JID contains colons
+/// only if its domain is an IPv6 address.
+fn indexed_suffix(account: &BareJid) -> Value<'_> {
+    Value::Text(account.as_str().rsplit(':').next().unwrap_or_default())
+}
+
+pub(crate) async fn find_in_holder(
+    reader: &Reader,
+    holder: &BareJid,
+    grantee: &BareJid,
+) -> Result<Vec<(String, Bytes)>, StoreError> {
+    // With `account = $2`, the planner could expect few rows from the primary key, and read all members of a group.
+    let sql = concat!("SELECT key, value ", granted_values_sql!(), " AND account >= $2 AND account <= $2");
+    let mut values = Vec::new();
+    for row in reader.fetch_rows(sql, &[indexed_suffix(grantee), Value::Jid(holder)]).await? {
+        let key = row.text("key")?;
+        if is_granted_to(&key, grantee) {
+            values.push((key, row.bytes("value")?.into()));
+        }
+    }
+    Ok(values)
+}
+
 pub(crate) async fn find_for_grantee(
     reader: &Reader,
     account: &BareJid,
     after: Option<&BareJid>,
     limit: u32,
 ) -> Result<Vec<Grant>, StoreError> {
-    // The index `account_data_by_grantee` holds the text after a key's last colon, so cut the JID likewise. A bare JID contains colons only
-    // if its domain is an IPv6 address.
-    let suffix = Value::Text(account.as_str().rsplit(':').next().unwrap_or_default());
+    let suffix = indexed_suffix(account);
     let (mut after, limit) = (after.map_or_else(String::new, BareJid::to_string), limit as usize);
     loop {
         let (from, count) = (Value::Text(&after), Value::from_u64(limit as u64));

@@ -52,7 +52,7 @@ impl SqlStore {
     }
 
     /// The values of one owner that have a key with this prefix, and may name the account.
-    pub async fn find_mentioning_values(
+    pub(crate) async fn find_mentioning_values(
         &self,
         owner: &BareJid,
         prefix: &str,

@@ -99,6 +99,7 @@ async fn read_account(store: &SqlStore, account: &BareJid) -> Outcome {
     store.write(LEADER_FENCE, account, vec![grant.clone()]).await?;
     store.write(LEADER_FENCE, account, vec![Change::Log(entry(200, PEER)), grant]).await?;
     store.values_granted_to(&jid(PEER), "member:", 1).await?;
+    store.data_granted_to(account, &jid(PEER)).await?;
     store.grants_to(&jid(PEER), None, 1).await.map(drop)
 }
 
