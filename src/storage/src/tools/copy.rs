@@ -143,7 +143,7 @@ impl SqliteCopy {
             Vec::from_iter(COPIED_TABLES.iter().copied().filter(|table| *table != "deployment_secrets")).join(", ");
         target
             .execute(AssertSqlSafe(format!(
-                "TRUNCATE archive_cutoffs, inbox_chats, inbox_totals, user_index, {truncated_tables}"
+                "TRUNCATE archive_cutoffs, inbox_chats, inbox_totals, user_index, account_states, account_counts, {truncated_tables}"
             )))
             .await?;
         sqlx::query("DELETE FROM deployment_secrets WHERE name <> $1")

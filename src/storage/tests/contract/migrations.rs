@@ -86,6 +86,9 @@ impl OldDatabase {
         assert_eq!(self.count("SELECT FROM _sqlx_migrations").await, read_migrations("postgres").await.iter().len());
         assert_eq!(self.count("SELECT FROM pg_index WHERE NOT indisvalid").await, 0);
         assert_eq!(self.count("SELECT account FROM accounts EXCEPT SELECT account FROM user_index").await, 0);
+        let miscount =
+            "SELECT COUNT(*) FROM accounts EXCEPT SELECT SUM(value) FROM account_counts WHERE metric = 'accounts'";
+        assert_eq!(self.count(miscount).await, 0);
         self.count("SELECT 'accounts_by_creation'::regclass, 'account_data_by_grantee'::regclass").await;
         // sqlx's migrator, which the releases use, accepts the recorded checksums.
         self.database.migrate_to(i64::MAX).await;

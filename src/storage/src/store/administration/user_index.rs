@@ -11,6 +11,8 @@ use crate::store::SqlStore;
 
 /// The number of stale entries per read. Each vCard may have a photo.
 const BATCH_ENTRIES: u64 = 128;
+/// The most searchable characters of a profile. Folding can lengthen a text many times, and each character gets an index entry.
+const SEARCH_TEXT_CHARS_MAX: usize = 2_048;
 
 /// An entry that is new, or older than the account's vCard.
 #[derive(Debug)]
@@ -78,7 +80,9 @@ impl SqlStore {
     pub async fn update_user_entries(&self, entries: &[(StaleEntry, IndexedProfile)]) -> Result<(), StoreError> {
         // The search relies on the address coming last.
         let folded = Vec::from_iter(entries.iter().map(|(entry, IndexedProfile { name, email, aliases })| {
-            [fold(name), fold(email), fold(&format!("{name}\n{email}\n{aliases}\n{}", entry.account))]
+            let text =
+                String::from_iter(fold(&format!("{name}\n{email}\n{aliases}")).chars().take(SEARCH_TEXT_CHARS_MAX));
+            [fold(name), fold(email), format!("{text}\n{}", fold(&entry.account))]
         }));
         let mut values = Vec::new();
         for ((entry, profile), folded) in entries.iter().zip(&folded) {
