@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use vesta_common::jobs::{Schedule, Trigger};
 use vesta_engine::Session;
 use vesta_storage::ArchiveSample;
 use vesta_xmpp::{BareJid, Jid};
@@ -14,6 +15,8 @@ use crate::state::Admin;
 use crate::types::{DAY_MS, now};
 
 const FLUSH_INTERVAL: Duration = Duration::from_secs(10);
+/// How often a router asks for the lease of a job.
+const LEASE_POLL_INTERVAL: Duration = Duration::from_secs(60);
 const ROLL_UP_INTERVAL_SECONDS: u64 = 300;
 /// The pause between the SQL queries that measure storage use.
 const STORAGE_SCAN_PAUSE: Duration = Duration::from_millis(20);
@@ -27,9 +30,9 @@ pub(crate) async fn run(admin: Arc<Admin>) {
         }
     };
     let flush_loop = async {
-        let mut day = now() / DAY_MS;
+        let (schedule, mut day) = (Schedule::new("usage-counts"), now() / DAY_MS);
         loop {
-            tokio::time::sleep(FLUSH_INTERVAL).await;
+            schedule.wait(FLUSH_INTERVAL).await;
             log_failure(flush(&admin).await);
             // A session that stays open past midnight marks its account as active on the new day.
             if std::mem::replace(&mut day, now() / DAY_MS) != day {
@@ -42,16 +45,34 @@ pub(crate) async fn run(admin: Arc<Admin>) {
         }
     };
     let roll_up_loop = async {
+        let schedule = Schedule::new("statistics");
         loop {
-            tokio::time::sleep(Duration::from_secs(60)).await;
-            log_failure(roll_up_and_prune(&admin).await);
+            let trigger = schedule.wait(LEASE_POLL_INTERVAL).await;
+            log_failure(roll_up_and_prune(&admin, trigger).await);
         }
     };
-    tokio::join!(flush_loop, roll_up_loop);
+    let storage_loop = async {
+        let schedule = Schedule::new("storage-measurement");
+        loop {
+            let trigger = schedule.wait(LEASE_POLL_INTERVAL).await;
+            log_failure(measure_storage_daily(&admin, trigger).await);
+        }
+    };
+    tokio::join!(flush_loop, roll_up_loop, storage_loop);
 }
 
-async fn roll_up_and_prune(admin: &Admin) -> Result<()> {
-    if admin.increment_counter("roll-up", ROLL_UP_INTERVAL_SECONDS).await? > 1 {
+/// Whether this router does a job's work: it has got the lease, or it leads the default domain's shard and the job was requested.
+async fn has_turn(admin: &Admin, trigger: Trigger, lease: &str, seconds: u64) -> Result<bool> {
+    Ok(match trigger {
+        Trigger::Timer => admin.increment_counter(lease, seconds).await? == 1,
+        Trigger::Request => {
+            BareJid::parse(&admin.config.default_domain).is_ok_and(|it| admin.router.leads_shard_of(&it))
+        }
+    })
+}
+
+async fn roll_up_and_prune(admin: &Admin, trigger: Trigger) -> Result<()> {
+    if !has_turn(admin, trigger, "roll-up", ROLL_UP_INTERVAL_SECONDS).await? {
         return Ok(());
     }
     for host in admin.hosts() {
@@ -61,7 +82,11 @@ async fn roll_up_and_prune(admin: &Admin) -> Result<()> {
     admin.store.delete_counters_before(cutoff).await?;
     admin.store.delete_tokens_before(cutoff).await?;
     admin.store.delete_bans_before(cutoff).await?;
-    if admin.increment_counter(&format!("storage {}", now() / DAY_MS), DAY_MS / 1000).await? == 1 {
+    Ok(())
+}
+
+async fn measure_storage_daily(admin: &Admin, trigger: Trigger) -> Result<()> {
+    if has_turn(admin, trigger, &format!("storage {}", now() / DAY_MS), DAY_MS / 1000).await? {
         measure_storage(admin, &admin.hosts()).await?;
     }
     Ok(())

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::Instant;
+use vesta_common::jobs::{Schedule, Trigger};
 use vesta_modules::xep0054_vcard::summary::Summary;
 use vesta_storage::administration::user_index::{IndexedProfile, StaleEntry};
 use vesta_xmpp::BareJid;
@@ -21,11 +22,13 @@ const LOOKUP_TIMEOUT: Duration = Duration::from_secs(3);
 const LOOKUP_INDEXING_TIME: Duration = Duration::from_millis(200);
 
 pub(crate) async fn update_periodically(admin: Arc<Admin>) {
+    let schedule = Schedule::new("user-index");
     loop {
-        tokio::time::sleep(UPDATE_INTERVAL).await;
+        let is_requested = schedule.wait(UPDATE_INTERVAL).await == Trigger::Request;
+        let time_limit = if is_requested { Duration::MAX } else { UPDATE_INTERVAL };
         for host in admin.hosts() {
             if BareJid::parse(&host).is_ok_and(|host| admin.router.leads_shard_of(&host))
-                && let Err(error) = update(&admin, &host, UPDATE_INTERVAL).await
+                && let Err(error) = update(&admin, &host, time_limit).await
             {
                 tracing::warn!(host, %error, "cannot update the index of users; trying again later");
             }
@@ -35,11 +38,11 @@ pub(crate) async fn update_periodically(admin: Arc<Admin>) {
 
 /// Fills in a domain's stale entries. Returns `false` if some remain after `time_limit`.
 pub(crate) async fn update(admin: &Admin, domain: &str, time_limit: Duration) -> Result<bool> {
-    let (mut after, deadline) = (String::new(), Instant::now() + time_limit);
+    let (mut after, started) = (String::new(), Instant::now());
     loop {
         let stale = admin.store.stale_user_entries(domain, &after).await?;
         let Some(last) = stale.last() else { return Ok(true) };
-        if Instant::now() > deadline {
+        if started.elapsed() > time_limit {
             return Ok(false);
         }
         after.clone_from(&last.account);

@@ -96,7 +96,7 @@ struct RoomActivity {
 
 async fn list_room_activity(call: Call, range: DayRange) -> Result<Page<RoomActivity>> {
     call.require_host(range.domain.as_str())?;
-    let rooms = call.store.busiest_rooms(range.domain.as_str(), range.first_day()).await?;
+    let rooms = call.store.busiest_rooms(range.domain.as_str(), range.first_day(), now() / DAY_MS).await?;
     Ok(rooms.into_iter().map(|(room, messages)| RoomActivity { room, messages }).collect())
 }
 

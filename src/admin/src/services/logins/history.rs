@@ -8,6 +8,7 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::Serialize;
 use serde_json::json;
+use vesta_common::jobs::Schedule;
 use vesta_common::logins::{LoginAttempt, LoginBatch, LoginOutcome};
 use vesta_engine::StoreError;
 use vesta_storage::administration::logins::StoredLogin;
@@ -141,16 +142,24 @@ async fn store(admin: &Admin, batch: &LoginBatch) -> Result<(), StoreError> {
 }
 
 pub(crate) async fn delete_expired_periodically(admin: Arc<Admin>) {
+    let (schedule, mut pause) = (Schedule::new("login-history"), Duration::ZERO);
     loop {
-        let pause = match admin.store.delete_logins_before(retention_start(&admin)).await {
-            Ok(true) => EXPIRY_PAUSE,
-            Ok(false) => EXPIRY_INTERVAL,
+        schedule.wait(pause).await;
+        pause = match delete_expired(&admin).await {
+            Ok(()) => EXPIRY_INTERVAL,
             Err(StoreError::Unavailable(_)) => RETRY_DELAY,
             Err(error) => {
                 tracing::warn!(%error, "cannot delete expired login attempts; trying again later");
                 EXPIRY_INTERVAL
             }
         };
-        tokio::time::sleep(pause).await;
     }
+}
+
+async fn delete_expired(admin: &Admin) -> Result<(), StoreError> {
+    let start = retention_start(admin);
+    while admin.store.delete_logins_before(start).await? {
+        tokio::time::sleep(EXPIRY_PAUSE).await;
+    }
+    Ok(())
 }

@@ -11,7 +11,6 @@ use crate::store::SqlStore;
 use crate::store::partitions::ArchiveSample;
 use crate::store::query::number_list;
 
-const DAY_MS: u64 = 86_400_000;
 /// The maximum number of rows that one statement writes.
 const ROWS_PER_STATEMENT: usize = 500;
 /// The maximum number of messages that one statement measures. A long statement would time out, and postpone partition maintenance.
@@ -48,25 +47,23 @@ impl SqlStore {
         Ok(())
     }
 
-    /// Computes and stores a host's account and client statistics for the day `today`.
+    /// Stores a host's account and client statistics for the day `today`, from the counts that triggers maintain.
     pub async fn roll_up_statistics(&self, host: &str, today: u64) -> Result<(), StoreError> {
         // Recount yesterday's new accounts too, because some may have been created after yesterday's last roll-up.
-        let sql = "INSERT INTO statistics (domain, metric, day, subject, value) SELECT * FROM ( \
-        SELECT $1, 'accounts', $2, '', COUNT(*) FROM accounts WHERE domain = $1 \
-        UNION ALL SELECT $1, 'new_accounts', $2, '', COUNT(*) FROM accounts WHERE domain = $1 AND created_at >= $3 \
-        UNION ALL SELECT $1, 'new_accounts', $2 - 1, '', COUNT(*) FROM accounts \
-            WHERE domain = $1 AND created_at >= $3 - 86400000 AND created_at < $3 \
-        UNION ALL SELECT $1, 'daily_active', $2, '', COUNT(*) FROM account_activity WHERE domain = $1 AND seen_at >= $3 \
-        UNION ALL SELECT $1, 'monthly_active', $2, '', COUNT(*) FROM account_activity WHERE domain = $1 AND seen_at >= $4 \
-        ) AS totals WHERE true ON CONFLICT (domain, metric, day, subject) DO UPDATE SET value = excluded.value";
-        let month_start = (today - 29) * DAY_MS;
-        self.query(sql, &[host.into(), today.into(), (today * DAY_MS).into(), month_start.into()]).await?;
+        let sql = "WITH figures (name, of_day, counted, first_day, last_day) AS (VALUES ('accounts', $2, 'accounts', 0, 0), \
+                   ('new_accounts', $2, 'created', $2, $2), ('new_accounts', $2 - 1, 'created', $2 - 1, $2 - 1), \
+                   ('daily_active', $2, 'seen', $2, $2 + 1), ('monthly_active', $2, 'seen', $2 - 29, $2 + 1)) \
+                   INSERT INTO statistics (domain, metric, day, subject, value) SELECT $1, name, of_day, '', (SELECT COALESCE(SUM(value), 0) \
+                   FROM account_counts WHERE domain = $1 AND metric = counted AND day BETWEEN first_day AND last_day) \
+                   FROM figures WHERE true ON CONFLICT (domain, metric, day, subject) DO UPDATE SET value = excluded.value";
+        self.query(sql, &[host.into(), today.into()]).await?;
         let sql = "DELETE FROM statistics WHERE domain = $1 AND metric = 'client' AND day = $2";
         self.query(sql, &[host.into(), today.into()]).await?;
         let sql = "INSERT INTO statistics (domain, metric, day, subject, value) SELECT * FROM ( \
-        SELECT $1, 'client', $2, client, COUNT(*) AS users FROM account_activity WHERE domain = $1 AND seen_at >= $3 \
-        GROUP BY client ORDER BY users DESC LIMIT 100) AS clients WHERE true ON CONFLICT DO NOTHING";
-        self.query(sql, &[host.into(), today.into(), month_start.into()]).await?;
+        SELECT $1, 'client', $2, client, SUM(value) AS users FROM account_counts \
+        WHERE domain = $1 AND metric = 'seen' AND day BETWEEN $2 - 29 AND $2 + 1 \
+        GROUP BY client HAVING SUM(value) > 0 ORDER BY users DESC LIMIT 100) AS clients WHERE true ON CONFLICT DO NOTHING";
+        self.query(sql, &[host.into(), today.into()]).await?;
         // Keep only the 100 busiest rooms of the previous day.
         let sql = "DELETE FROM statistics WHERE domain = $1 AND metric = 'room' AND day = $2 AND subject NOT IN \
         (SELECT subject FROM statistics WHERE domain = $1 AND metric = 'room' AND day = $2 ORDER BY value DESC LIMIT 100)";
@@ -157,11 +154,13 @@ impl SqlStore {
         rows.iter().map(|row| Ok(((row.number("day")?, row.text("metric")?), row.number("value")?))).collect()
     }
 
-    /// The 20 rooms with the most messages since a day.
-    pub async fn busiest_rooms(&self, host: &str, since: u64) -> Result<Vec<(String, u64)>, StoreError> {
-        let sql = "SELECT subject, CAST(SUM(value) AS BIGINT) AS total FROM statistics WHERE domain = $1 AND metric = 'room' AND day >= $2 \
-               GROUP BY subject ORDER BY total DESC, subject LIMIT 20";
-        let rows = self.query_replica(sql, &[host.into(), since.into()]).await?;
+    /// The 20 rooms with the most messages since a day. Only the 100 busiest rooms of each day count.
+    pub async fn busiest_rooms(&self, host: &str, since: u64, today: u64) -> Result<Vec<(String, u64)>, StoreError> {
+        let sql = "SELECT subject, CAST(SUM(value) AS BIGINT) AS total FROM (SELECT subject, value FROM statistics \
+                   WHERE domain = $1 AND metric = 'room' AND day >= $2 AND day < $3 UNION ALL SELECT * FROM (SELECT subject, value \
+                   FROM statistics WHERE domain = $1 AND metric = 'room' AND day = $3 ORDER BY value DESC LIMIT 100) today) days \
+                   GROUP BY subject ORDER BY total DESC, subject LIMIT 20";
+        let rows = self.query_replica(sql, &[host.into(), since.into(), today.into()]).await?;
         rows.iter().map(|row| Ok((row.text("subject")?, row.number("total")?))).collect()
     }
 

@@ -42,8 +42,9 @@ impl SqlStore {
 
     /// How many accounts a domain has, and how many of them are locked.
     pub async fn count_users(&self, domain: &str) -> Result<(u64, u64), StoreError> {
-        let sql = "SELECT COUNT(*) AS users, COUNT(l.account) AS locked FROM accounts a \
-               LEFT JOIN account_locks l ON l.account = a.account WHERE a.domain = $1";
+        let sql = "SELECT CAST(COALESCE(SUM(value) FILTER (WHERE metric = 'accounts'), 0) AS BIGINT) AS users, \
+                   CAST(COALESCE(SUM(value) FILTER (WHERE metric = 'locked'), 0) AS BIGINT) AS locked \
+                   FROM account_counts WHERE domain = $1 AND metric IN ('accounts', 'locked') AND day = 0";
         let rows = self.query(sql, &[domain.into()]).await?;
         rows.first().map_or(Ok((0, 0)), |row| Ok((row.number("users")?, row.number("locked")?)))
     }
