@@ -8,6 +8,8 @@ use crate::store::SqlStore;
 
 /// The number of keys that one statement deletes.
 const PRUNE_BATCH_SIZE: u64 = 1_000;
+/// A sample has the keys whose digests begin with the same three hexadecimal digits: one in this many.
+const SAMPLE_SCALE: u64 = 4_096;
 
 pub(super) async fn begin_attempt(
     store: &SqlStore,
@@ -52,6 +54,15 @@ pub(super) async fn end_attempt(
     store.query(sql, &[request.key_digest.as_str().into(), request.message_id.as_str().into()]).await.map(drop)
 }
 
+/// Whether a sample of the keys is less than six standard deviations below its size at `keys_max`. Any `seed` selects a sample.
+async fn may_exceed(store: &SqlStore, domain: &str, keys_max: u64, seed: u64) -> Result<bool, StoreError> {
+    let sql = "SELECT COUNT(*) FILTER (WHERE domain = $1) AS found FROM idempotency_keys \
+               WHERE key_digest >= $2 AND key_digest < $2 || 'g'";
+    let (prefix, expected) = (format!("{:03x}", seed % SAMPLE_SCALE), keys_max / SAMPLE_SCALE);
+    let rows = store.query(sql, &[domain.into(), prefix.as_str().into()]).await?;
+    Ok(rows.first().map_or(Ok(0), |row| row.number("found"))? + 6 * expected.isqrt() >= expected)
+}
+
 pub(super) async fn prune(
     store: &SqlStore,
     domain: &str,
@@ -59,10 +70,12 @@ pub(super) async fn prune(
     keys_max: u64,
 ) -> Result<(), StoreError> {
     let sql = "SELECT created_at FROM idempotency_keys WHERE domain = $1 ORDER BY created_at DESC LIMIT 1 OFFSET $2";
-    let before = match store.query(sql, &[domain.into(), keys_max.into()]).await?.first() {
-        Some(newest_surplus) => expired_before.max(newest_surplus.number("created_at")? + 1),
-        None => expired_before,
-    };
+    let mut before = expired_before;
+    if may_exceed(store, domain, keys_max, expired_before).await?
+        && let Some(newest_surplus) = store.query(sql, &[domain.into(), keys_max.into()]).await?.first()
+    {
+        before = before.max(newest_surplus.number("created_at")? + 1);
+    }
     // The outer condition spares a key that a new request takes meanwhile. `+ 0` keeps the planner from scanning for it.
     let sql = store.for_dialect(
         "DELETE FROM idempotency_keys WHERE created_at + 0 < $2 AND key_digest = ANY (ARRAY (SELECT key_digest FROM idempotency_keys \

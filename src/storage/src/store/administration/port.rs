@@ -44,8 +44,8 @@ impl Database for SqlStore {
     }
 
     async fn accounts_created_before(&self, domain: &str, key: &str, before: u64) -> Result<Vec<BareJid>, StoreError> {
-        let sql = "SELECT a.account FROM accounts a JOIN account_data d ON d.account = a.account AND d.key = $3 \
-                   WHERE a.domain = $1 AND a.created_at < $2 ORDER BY a.account";
+        let sql = "SELECT account FROM account_data d WHERE key = $3 \
+                   AND (SELECT domain = $1 AND created_at < $2 FROM accounts WHERE account = d.account)";
         let rows = self.query(sql, &[domain.into(), before.into(), key.into()]).await?;
         Ok(rows.iter().filter_map(|row| BareJid::parse(&row.text("account").ok()?).ok()).collect())
     }
