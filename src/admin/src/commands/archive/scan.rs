@@ -18,6 +18,16 @@ const BATCHES_MAX: u64 = 1_000;
 /// Each search of a domain's full-text index takes several statements, so there are fewer and larger ones.
 const INDEX_BATCH_SIZE: u32 = 500;
 const INDEX_BATCHES_MAX: u64 = 20;
+/// Up to this many archives are read one by one. For more, the search goes through the newest messages of all domains.
+const SEPARATE_ARCHIVES_MAX: u64 = 500;
+/// The search of the newest messages stops after the batch in which it reaches this many matches.
+const NEWEST_MATCHES_MAX: usize = 1_000;
+
+/// Whether a message's body or subject contains each of the folded `words`.
+fn has_words(message: &Message, words: &str) -> bool {
+    let body = fold(&format!("{} {}", message.body, message.subject.as_deref().unwrap_or_default()));
+    words.split_whitespace().all(|word| body.contains(word))
+}
 
 /// Passes each match to `found`, which may return an id below which it needs no more.
 pub(super) struct Scan<'a, F> {
@@ -49,11 +59,11 @@ impl<'a, F: FnMut(Message) -> Option<StoredId>> Scan<'a, F> {
         }
     }
 
-    /// Reports a message, unless it is another sender's.
-    async fn report(&mut self, mut message: Message) -> Result<()> {
+    /// Reports a message, unless it is another sender's. Returns whether it did.
+    async fn report(&mut self, mut message: Message) -> Result<bool> {
         if let Some(ids) = &self.sender_ids {
             if !super::is_local_occupant(self.call.router.engine().routes(), &message.from) {
-                return Ok(());
+                return Ok(false);
             }
             if message.author.is_none()
                 && !self.occupants.contains_key(&message.archive)
@@ -64,11 +74,11 @@ impl<'a, F: FnMut(Message) -> Option<StoredId>> Scan<'a, F> {
             let by_occupant = || self.occupants.get(&message.archive)?.get(message.occupant_id.as_ref()?).cloned();
             message.author = message.author.or_else(by_occupant).filter(|it| ids.contains(it));
             if message.author.is_none() {
-                return Ok(());
+                return Ok(false);
             }
         }
         self.needed_from = (self.found)(message);
-        Ok(())
+        Ok(true)
     }
 
     fn uses_index(&self) -> bool {
@@ -87,6 +97,13 @@ impl<'a, F: FnMut(Message) -> Option<StoredId>> Scan<'a, F> {
     async fn search_domains(self, domains: &[&str]) -> Result<Option<StoredId>> {
         if self.uses_index() {
             return self.search_index(domains).await;
+        }
+        let mut archive_count = 0;
+        for domain in domains {
+            archive_count += self.call.store.count_users(domain).await?.0;
+        }
+        if archive_count > SEPARATE_ARCHIVES_MAX {
+            return self.search_newest(domains).await;
         }
         let (after, before) = self.bounds();
         let archives = self.call.store.recent_archives(domains, after, before, BATCHES_MAX + 1).await?;
@@ -110,8 +127,7 @@ impl<'a, F: FnMut(Message) -> Option<StoredId>> Scan<'a, F> {
             let batch = self.call.store.scan_messages(&owner, &self.query).await?;
             for stored in &batch {
                 let message = message_row(&archive, stored.id, &stored.stanza);
-                let body = fold(&format!("{} {}", message.body, message.subject.as_deref().unwrap_or_default()));
-                if words.split_whitespace().all(|word| body.contains(word)) {
+                if has_words(&message, &words) {
                     self.report(message).await?;
                 }
             }
@@ -120,6 +136,27 @@ impl<'a, F: FnMut(Message) -> Option<StoredId>> Scan<'a, F> {
             }
         }
         Ok(unread.pop().map(|(before, _)| before))
+    }
+
+    async fn search_newest(mut self, domains: &[&str]) -> Result<Option<StoredId>> {
+        let ((after, before), words) = (self.bounds(), fold(self.text));
+        let (mut start, mut matches) = ((before, 0), 0);
+        for batch in 1.. {
+            let (hits, next) = self.call.store.newest_messages(domains, after, start, INDEX_BATCH_SIZE).await?;
+            for hit in hits {
+                let message = message_row(&hit.owner, hit.id, &hit.stanza);
+                matches += usize::from(has_words(&message, &words) && self.report(message).await?);
+            }
+            let Some(next) = next else { return Ok(None) };
+            start = next;
+            // Callers continue at a millisecond, so a search must get past its first one.
+            let has_advanced = start.0.arrival_time().0 + 1 < before.arrival_time().0;
+            let is_at_limit = matches >= NEWEST_MATCHES_MAX || batch >= INDEX_BATCHES_MAX;
+            if Some(start.0) < self.needed_from || (is_at_limit && has_advanced) {
+                break;
+            }
+        }
+        Ok(Some(StoredId(start.0.0 + 1)))
     }
 
     async fn search_index(mut self, domains: &[&str]) -> Result<Option<StoredId>> {

@@ -2,10 +2,11 @@
 //!
 //! `writes/search_index` splits text into words, so that both databases find the same messages, and no user's text is query syntax.
 //! `matches` finds index entries, in steps that `windows` sizes. `archives` then looks up their owners and messages, in separate statements
-//! because Citus keeps those on different nodes. `recent` serves the searches without an index.
+//! because Citus keeps those on different nodes. `recent` and `newest` serve the searches without an index.
 
 mod archives;
 mod matches;
+mod newest;
 mod recent;
 mod windows;
 
@@ -97,6 +98,12 @@ impl SqlStore {
         Ok(Searcher { reader: self.reader.prefer_replica(), backend })
     }
 
+    /// Whether an account's message belongs to one of these domains, and is within that domain's retention.
+    fn is_unexpired_in(&self, domains: &[&str], account: &str, id: StoredId) -> bool {
+        let domain = account.rsplit('@').next().unwrap_or_default();
+        domains.contains(&domain) && id >= self.cutoffs.first_unexpired_id(domain)
+    }
+
     pub(crate) async fn search_archive(
         &self,
         account: &BareJid,
@@ -147,11 +154,8 @@ impl SqlStore {
         {
             let mut found = searcher.with_accounts(&keys).await?;
             found.retain(|(key, account)| {
-                let domain = account.rsplit('@').next().unwrap_or_default();
                 let id = StoredId(key.id);
-                domains.contains(&domain)
-                    && id >= self.cutoffs.first_unexpired_id(domain)
-                    && (id, account.as_str()) < before
+                self.is_unexpired_in(domains, account, id) && (id, account.as_str()) < before
             });
             found.sort_unstable_by(|(a, a_account), (b, b_account)| (b.id, b_account).cmp(&(a.id, a_account)));
             for chunk in found.chunks((limit - hits.len()).max(LOOKUPS_MIN)) {

@@ -1,4 +1,4 @@
-//! Finds the archives with the newest messages. A search without the full-text index starts there.
+//! Finds the archives with the newest messages. A search of a small domain without the full-text index starts there.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap};
