@@ -361,6 +361,19 @@ pub trait Store: Send + Sync + 'static {
     async fn accounts(&self, host: &str, after: Option<&BareJid>, limit: u32)
     -> Result<Vec<AccountRecord>, StoreError>;
 
+    /// Like [`Store::accounts`], but may skip each account whose user name, and names and email addresses in its vCard, lack a word of
+    /// `text`. The caller checks the remaining accounts.
+    async fn search_accounts(
+        &self,
+        host: &str,
+        text: &str,
+        after: Option<&BareJid>,
+        limit: u32,
+    ) -> Result<Vec<BareJid>, StoreError> {
+        let _ = text;
+        Ok(self.accounts(host, after, limit).await?.into_iter().map(|record| record.account).collect())
+    }
+
     /// The account's roster; empty if none is stored.
     async fn roster(&self, account: &BareJid) -> Result<StoredRoster, StoreError>;
 

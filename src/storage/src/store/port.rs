@@ -205,6 +205,16 @@ impl Store for SqlStore {
         row.as_ref().map(super::rename::read_pending).transpose()
     }
 
+    async fn search_accounts(
+        &self,
+        host: &str,
+        text: &str,
+        after: Option<&BareJid>,
+        limit: u32,
+    ) -> Result<Vec<BareJid>, StoreError> {
+        self.search_candidates(host, text, after.map_or("", |account| account.as_str()), limit.into()).await
+    }
+
     async fn accounts(
         &self,
         host: &str,

@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use vesta_storage::administration::user_search::{FoundUser, UserQuery};
+use vesta_storage::administration::user_search::{FoundUser, UserOrder, UserQuery};
+use vesta_wire::levels;
 
 use super::accounts::{User, user_row};
 use crate::command_registry::Role::Viewer;
@@ -20,6 +21,8 @@ const SEARCH_INDEXING_TIME: Duration = Duration::from_secs(20);
 const LIST_INDEXING_TIME: Duration = Duration::from_secs(3);
 /// Keeps a folded search below SQLite's limit for a pattern. It exceeds the length of any JID.
 const SEARCH_BYTES_MAX: usize = 2_048;
+/// The number of accounts per query on the way to an offset.
+const SEEK_ACCOUNTS: u64 = 2_000;
 
 pub(crate) fn register(registry: &mut Registry) {
     let text = "Users. The search covers user names, full names and email addresses, and ignores case and accents.";
@@ -67,23 +70,36 @@ async fn list(call: Call, ListUsers { domain, locked, online, listing }: ListUse
     let online_accounts =
         if online.is_some() || sort == "online" { online_users::in_domain(&call, domain).await? } else { Vec::new() };
     let query = UserQuery { domain, search, only_locked: locked, online, online_accounts: &online_accounts };
-    let paging = &listing.paging;
-    let Page { items, next, .. } = if listing.has_default_order() {
-        let found = call.store.users(query, paging.start_key(), paging.fetch_limit()).await?;
-        paging.build_page(found, |it| it.user.account.clone())
-    } else {
-        let found =
-            call.store.sorted_users(query, (sort, listing.descending), paging.position()?, paging.fetch_limit());
-        paging.page_at_position(found.await?, 0)?
-    };
-    let total = if paging.start_key().is_empty() && next.is_none() {
-        items.len() as u64
-    } else {
-        call.totals
-            .get_or_count(UserQuery { online_accounts: &[], ..query }, call.store.count_matching_users(query))
-            .await?
-    };
-    Ok(Page { items: with_online_state(&call, items).await?, next, total: Some(total) })
+    let order = UserOrder { field: sort, is_descending: listing.descending };
+    let Page { items, next, .. } = read_page(&call, query, order, &listing).await?;
+    let is_only_page = listing.paging.start_key().is_empty() && next.is_none();
+    let total = if is_only_page { Some(items.len() as u64) } else { call.store.count_matching_users(query).await? };
+    Ok(Page { items: with_online_state(&call, items).await?, next, total })
+}
+
+/// Earlier releases page a sorted list by offset. Such cursors stay valid, and are issued while one of their routers may get the next request.
+async fn read_page(
+    call: &Call,
+    query: UserQuery<'_>,
+    order: UserOrder<'_>,
+    listing: &Listing,
+) -> Result<Page<FoundUser>> {
+    let (paging, router) = (&listing.paging, &call.router);
+    let is_upgraded = router.config.is_single_node() || router.feature_level() >= levels::INDEX_TABLES;
+    if listing.has_default_order()
+        || paging.cursor.as_ref().map_or(is_upgraded, |cursor| order.accepts(query.domain, cursor))
+    {
+        let found = call.store.users(query, order, paging.start_key(), paging.fetch_limit()).await?;
+        return Ok(paging.build_page(found, |it| it.cursor.clone()));
+    }
+    let (mut cursor, mut remaining) = (String::new(), paging.position()?);
+    while remaining > 0 {
+        let step = remaining.min(SEEK_ACCOUNTS);
+        let skipped = call.store.users(query, order, &cursor, step + 1).await?;
+        let Some(next) = skipped.into_iter().nth(step as usize) else { return Ok(Page::from_iter([])) };
+        (cursor, remaining) = (next.cursor, remaining - step);
+    }
+    paging.page_at_position(call.store.users(query, order, &cursor, paging.fetch_limit()).await?, 0)
 }
 
 async fn with_online_state(call: &Call, found: Vec<FoundUser>) -> Result<Vec<ListedUser>> {

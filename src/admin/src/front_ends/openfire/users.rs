@@ -26,7 +26,8 @@ pub(super) async fn show(call: &Call) -> Outcome<Value> {
 }
 
 pub(super) async fn list(call: &Call) -> Outcome<Value> {
-    let mut accounts = call.list_field("user.list", json!({ "domain": call.domain }), "account").await?;
+    let input = json!({ "domain": call.domain, "search": call.query.text("search") });
+    let mut accounts = call.list_field("user.list", input, "account").await?;
     accounts.retain(|account| matches(call.query.text("search"), localpart(account)));
     let users = stream::iter(accounts).map(|account| async move { none_if_not_found(details(call, &account).await) });
     let users: Vec<_> = users.buffered(CONCURRENT_COMMANDS).try_collect().await?;

@@ -4,7 +4,7 @@
 //! | file | subject |
 //! |---|---|
 //! | [`users`], [`values`] | single accounts and their counts; queries of modules' values across accounts |
-//! | [`user_index`], [`user_search`] | the index of names and email addresses; the account lists that use it |
+//! | [`user_index`], [`user_search`], `user_statements` | the index of names and email addresses; the account lists, and their SQL |
 //! | [`logins`] | the login history |
 //! | [`recovery_emails`] | the addresses for password reset links |
 //! | `idempotency_keys` | the keys of requests that must take effect once |
@@ -23,6 +23,7 @@ pub mod settings;
 mod statistics;
 pub mod user_index;
 pub mod user_search;
+mod user_statements;
 pub mod users;
 pub mod values;
 pub mod webhooks;

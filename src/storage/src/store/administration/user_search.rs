@@ -1,13 +1,36 @@
-//! Lists, searches and sorts a domain's accounts. The statements scan only `user_index`, and read other tables for the rows that need them.
+//! Lists, searches and sorts a domain's accounts.
+//!
+//! Each order has an index, and a cursor is a position in it. A filtered list first examines a window of the next accounts, which fills the
+//! page if matches are common. Otherwise it finds all matches through the filter's own index, and sorts them.
 
-use std::sync::LazyLock;
+use std::cmp::Reverse;
 
+use serde_json::json;
 use vesta_engine::StoreError;
 use vesta_management::list::{fold, search_words};
+use vesta_xmpp::BareJid;
 
+use super::user_statements::{Order, Source, Statement};
 use super::users::{StoredUser, read_user};
-use crate::database::{Row, Value};
+use crate::database::{Database, Profile, Row, Value, read_account_jid};
 use crate::store::SqlStore;
+
+/// The number of accounts in the first window.
+const WINDOW_ACCOUNTS: u64 = 800;
+/// With this many matches in the first window, a second one is sized to fill the page twice.
+const COMMON_MATCHES: u64 = 16;
+/// In a domain with more accounts, the matches of a common search term are not counted.
+const COUNTED_ACCOUNTS_MAX: u64 = 1_000;
+/// The number of words that have a pattern of their own, and that are looked up in the substring index.
+const WORDS_MAX: usize = 3;
+/// The substring index is asked only for this much of a word.
+const WORD_CHARS_MAX: usize = 32;
+
+/// GIN supports only bitmap scans. If a bitmap exceeded `work_mem`, PostgreSQL would compute the trigrams of its pages' rows again.
+const SUBSTRING_SEARCH: Profile = Profile {
+    settings: &[("enable_bitmapscan", "on"), ("work_mem", "32MB"), ("max_parallel_workers_per_gather", "0")],
+    ..Profile::DEFAULT
+};
 
 /// The filter for a list of accounts.
 #[derive(Clone, Copy, Debug)]
@@ -24,6 +47,15 @@ pub struct UserQuery<'a> {
     pub online_accounts: &'a [String],
 }
 
+/// The order of a list of accounts. The default is ascending by address.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct UserOrder<'a> {
+    /// `account`, `name`, `email`, `online`, `status`, `created`, `last_seen` or `client`.
+    pub field: &'a str,
+    /// Whether to reverse the order.
+    pub is_descending: bool,
+}
+
 /// An account with the fields of its index entry.
 #[derive(Clone, Debug)]
 pub struct FoundUser {
@@ -33,107 +65,198 @@ pub struct FoundUser {
     pub name: Option<String>,
     /// The email address.
     pub email: Option<String>,
+    /// The cursor of a page that starts with this account: its address, and then its sort key after a space.
+    pub cursor: String,
 }
 
 impl UserQuery<'_> {
     /// The `LIKE` patterns for the first word, the second word, and the remaining words in their order.
-    fn patterns(&self) -> [String; 3] {
+    fn patterns(&self) -> [String; WORDS_MAX] {
         let text = fold(self.search).replace('!', "!!").replace('%', "!%").replace('_', "!_");
         let text = Vec::from_iter(search_words(&text)).join(" ");
-        let mut parts = text.splitn(3, ' ');
+        let mut parts = text.splitn(WORDS_MAX, ' ');
         std::array::from_fn(|_| match parts.next().unwrap_or_default().replace(' ', "%") {
             part if part.is_empty() => "%".into(),
             part if part.contains('@') => format!("%{part}%"),
             part => format!("%{part}%@%"),
         })
     }
-}
 
-/// A statement for both databases, over all accounts and over the locked ones. `$1` to `$6` are the parameters of a [`UserQuery`].
-struct Statement {
-    postgres: [String; 2],
-    sqlite: [String; 2],
-}
-
-const IS_LOCKED: &str = "EXISTS (SELECT 1 FROM account_locks l WHERE l.account = u.account)";
-const CREATED_AT: &str = "(SELECT created_at FROM accounts a WHERE a.account = u.account)";
-const SEEN_AT: &str = "COALESCE((SELECT seen_at FROM account_activity s WHERE s.account = u.account), 0)";
-const CLIENT: &str = "(SELECT client FROM account_activity s WHERE s.account = u.account)";
-
-impl Statement {
-    /// `build` gets the `FROM` and `WHERE` clauses of the matching entries, and the condition that an entry's account is online.
-    fn new(build: impl Fn(&str, &str) -> String) -> Self {
-        let [postgres, sqlite] = ["json_array_elements_text(CAST($6 AS JSON))", "json_each($6)"].map(|accounts| {
-            let is_online = format!("(u.account IN (SELECT value FROM {accounts}))");
-            let words = ["$2", "$3", "$4"].map(|it| format!("({it} = '%' OR search_text LIKE {it} ESCAPE '!')")).join(" AND ");
-            ["", "AND u.account IN (SELECT account FROM account_locks)"].map(|locked| {
-                let matches = format!(
-                    "FROM user_index u WHERE u.domain = $1 AND {words} AND ($5 = '' OR ($5 = 'online') = {is_online}) {locked}"
-                );
-                build(&matches, &is_online)
-            })
-        });
-        Self { postgres, sqlite }
+    /// The words to look up in the substring index, which lacks the domain of an account's own address.
+    fn indexed_words(&self) -> Vec<String> {
+        let domain = fold(self.domain);
+        let mut words = longest_words(self.search);
+        for word in &mut words {
+            if let Some(at) = word.rfind('@').filter(|at| domain.starts_with(&word[at + 1..])) {
+                word.truncate(at + 1);
+            }
+        }
+        // A word that is shorter than a trigram is expensive to look up.
+        let is_long = |word: &String| word.chars().count() >= 3;
+        if words.iter().any(is_long) {
+            words.retain(is_long);
+        }
+        words
     }
 
-    /// `$7` names the sort field. Accounts without a name or an email address follow the others.
-    fn sorted(direction: &str) -> Self {
-        Self::new(|matches, is_online| {
-            let order = format!("number_key {direction}, text_key {direction}, account {direction}");
-            let page = format!(
-                "SELECT account, name, email, CASE $7 WHEN 'created' THEN {CREATED_AT} WHEN 'last_seen' THEN {SEEN_AT} \
-                 WHEN 'status' THEN CAST({IS_LOCKED} AS INTEGER) WHEN 'online' THEN CAST({is_online} AS INTEGER) \
-                 WHEN 'name' THEN CAST(name = '' AS INTEGER) WHEN 'email' THEN CAST(email = '' AS INTEGER) ELSE 0 END AS number_key, \
-                 CASE $7 WHEN 'client' THEN lower(COALESCE({CLIENT}, '')) WHEN 'name' THEN folded_name \
-                 WHEN 'email' THEN folded_email ELSE '' END AS text_key {matches} ORDER BY {order} LIMIT $8 OFFSET $9"
-            );
-            select_users(&format!("FROM ({page}) u ORDER BY {order}"))
-        })
+    /// The index that has all matches. `None` if a window in this order skips only online accounts.
+    fn source(&self, order: Order) -> Option<Source> {
+        match self.online {
+            Some(true) => Some(Source::Online),
+            _ if !longest_words(self.search).is_empty() => Some(Source::Words),
+            _ => (self.only_locked && order != Order::LockedAccount).then_some(Source::Locked),
+        }
     }
 }
 
-fn select_users(clauses: &str) -> String {
-    format!(
-        "SELECT account, NULLIF(name, '') AS name, NULLIF(email, '') AS email, {CREATED_AT} AS created_at, {SEEN_AT} AS seen_at, \
-         {CLIENT} AS client, (SELECT account FROM account_locks l WHERE l.account = u.account) AS locked {clauses}"
-    )
+fn longest_words(search: &str) -> Vec<String> {
+    let text = fold(search);
+    let mut words = Vec::from_iter(search_words(&text));
+    words.sort_by_key(|word| Reverse(word.len()));
+    words.iter().take(WORDS_MAX).map(|word| word.chars().take(WORD_CHARS_MAX).collect()).collect()
 }
 
-static COUNT: LazyLock<Statement> =
-    LazyLock::new(|| Statement::new(|matches, _| format!("SELECT COUNT(*) AS count {matches}")));
-static BY_ADDRESS: LazyLock<Statement> = LazyLock::new(|| {
-    Statement::new(|matches, _| select_users(&format!("{matches} AND account >= $7 ORDER BY account LIMIT $8")))
-});
-static ASCENDING: LazyLock<Statement> = LazyLock::new(|| Statement::sorted("ASC"));
-static DESCENDING: LazyLock<Statement> = LazyLock::new(|| Statement::sorted("DESC"));
+impl UserOrder<'_> {
+    /// Whether a cursor has the form of this order's in a domain.
+    pub fn accepts(self, domain: &str, cursor: &str) -> bool {
+        let (account, key) = split_cursor(cursor);
+        cursor.is_empty()
+            || (account.ends_with(domain) && (!self.index(false).is_numeric() || key.parse::<i64>().is_ok()))
+    }
+
+    fn index(self, only_locked: bool) -> Order {
+        match self.field {
+            "name" => Order::Name,
+            "email" => Order::Email,
+            "status" => Order::Status,
+            "created" => Order::Created,
+            "last_seen" => Order::LastSeen,
+            "client" => Order::Client,
+            _ if only_locked => Order::LockedAccount,
+            _ => Order::Account,
+        }
+    }
+}
+
+fn split_cursor(cursor: &str) -> (&str, &str) {
+    cursor.split_once(' ').unwrap_or((cursor, ""))
+}
 
 fn read_found_user(row: &Row) -> Result<FoundUser, StoreError> {
-    Ok(FoundUser { user: read_user(row)?, name: row.optional_text("name")?, email: row.optional_text("email")? })
+    let (user, key) = (read_user(row)?, row.text("cursor_key")?);
+    let cursor = if key.is_empty() { user.account.clone() } else { format!("{} {key}", user.account) };
+    Ok(FoundUser { user, name: row.optional_text("name")?, email: row.optional_text("email")?, cursor })
+}
+
+/// The request for one page.
+struct PageRead<'a> {
+    store: &'a SqlStore,
+    query: UserQuery<'a>,
+    order: UserOrder<'a>,
+    cursor: &'a str,
+    limit: u64,
+}
+
+impl PageRead<'_> {
+    async fn rows(&self) -> Result<Vec<Row>, StoreError> {
+        let Some(source) = self.query.source(self.order.index(self.query.only_locked)) else {
+            return self.fetch(Source::Window, self.limit + self.query.online_accounts.len() as u64).await;
+        };
+        let mut rows = self.fetch(Source::Window, WINDOW_ACCOUNTS).await?;
+        if (COMMON_MATCHES..self.limit).contains(&(rows.len() as u64)) {
+            rows = self.fetch(Source::Window, self.limit.saturating_mul(2 * WINDOW_ACCOUNTS / COMMON_MATCHES)).await?;
+        }
+        if rows.len() as u64 == self.limit { Ok(rows) } else { self.fetch(source, 0).await }
+    }
+
+    async fn fetch(&self, source: Source, window: u64) -> Result<Vec<Row>, StoreError> {
+        let Self { store, query, order: UserOrder { is_descending, .. }, cursor, limit } = *self;
+        let (database, order) = (store.reader.ready_database()?, self.order.index(query.only_locked));
+        let first_key = match (order.is_numeric(), is_descending) {
+            (true, false) => i64::MIN.to_string(),
+            (true, true) => i64::MAX.to_string(),
+            (false, false) => String::new(),
+            // Longer than a client's name.
+            (false, true) => char::MAX.to_string().repeat(64),
+        };
+        let (account, key) = if cursor.is_empty() { (&*first_key, &*first_key) } else { split_cursor(cursor) };
+        let [first, second, rest] = query.patterns();
+        let [online, words] = [json!(query.online_accounts), json!(query.indexed_words())].map(|it| it.to_string());
+        let state = query.online.map_or("", |is_online| if is_online { "online" } else { "offline" });
+        let mut values = Vec::from([query.domain, &first, &second, &rest, state, &online].map(Value::Text));
+        values.extend([Value::Integer(query.only_locked.into()), Value::Text(&words), Value::from_u64(window)]);
+        values.extend([Value::Text(key), Value::Text(account), Value::from_u64(limit)]);
+        let statement =
+            Statement { source, order, is_descending, is_postgres: matches!(database, Database::Postgres(_)) };
+        let profile = if source == Source::Words { &SUBSTRING_SEARCH } else { &Profile::DEFAULT };
+        Ok(database.fetch_rows_with(profile, statement.sql(), &values).await?)
+    }
 }
 
 impl SqlStore {
-    /// At most `limit` matching accounts in JID order, starting at `start`.
-    pub async fn users(&self, query: UserQuery<'_>, start: &str, limit: u64) -> Result<Vec<FoundUser>, StoreError> {
-        self.query_users(&BY_ADDRESS, query, &[start.into(), limit.into()]).await?.iter().map(read_found_user).collect()
-    }
-
-    /// A page of matching accounts, sorted by `field`: `account`, `name`, `email`, `online`, `status`, `created`, `last_seen` or `client`.
-    /// The query scans all matches.
-    pub async fn sorted_users(
+    /// At most `limit` matching accounts, starting at a [`FoundUser::cursor`]. The first page's cursor is empty.
+    pub async fn users(
         &self,
         query: UserQuery<'_>,
-        (field, descending): (&str, bool),
-        offset: u64,
+        order: UserOrder<'_>,
+        cursor: &str,
         limit: u64,
     ) -> Result<Vec<FoundUser>, StoreError> {
-        let statement = if descending { &DESCENDING } else { &ASCENDING };
-        let rows = self.query_users(statement, query, &[field.into(), limit.into(), offset.into()]).await?;
-        rows.iter().map(read_found_user).collect()
+        let mut read = PageRead { store: self, query, order, cursor, limit };
+        if order.field != "online" || query.online.is_some() {
+            return read.rows().await?.iter().map(read_found_user).collect();
+        }
+        // The offline and the online accounts are two lists by address. The sort key is the list's number.
+        let mut found = Vec::new();
+        for list in u8::from(split_cursor(cursor).1 == "1")..2 {
+            read.query.online = Some((list == 1) != order.is_descending);
+            for row in read.rows().await? {
+                found.push(FoundUser { cursor: format!("{} {list}", row.text("account")?), ..read_found_user(&row)? });
+            }
+            (read.cursor, read.limit) = ("", limit - found.len() as u64);
+        }
+        Ok(found)
     }
 
-    /// Counts the accounts that match `query`.
-    pub async fn count_matching_users(&self, query: UserQuery<'_>) -> Result<u64, StoreError> {
-        self.query_users(&COUNT, query, &[]).await?.first().map_or(Ok(0), |row| row.number("count"))
+    /// Counts the accounts that match `query`. `None` if that would read a considerable part of a large domain.
+    pub async fn count_matching_users(&self, query: UserQuery<'_>) -> Result<Option<u64>, StoreError> {
+        let (users, locked) = self.count_users(query.domain).await?;
+        let mut read = PageRead { store: self, query, order: UserOrder::default(), cursor: "", limit: COMMON_MATCHES };
+        let source = match query.source(Order::Account) {
+            None if query.online.is_none() => return Ok(Some(users)),
+            None => return Ok(Some(users.saturating_sub(query.online_accounts.len() as u64))),
+            Some(Source::Locked) if query.online.is_none() => return Ok(Some(locked)),
+            Some(source) => source,
+        };
+        let is_expensive = source != Source::Online
+            && users > COUNTED_ACCOUNTS_MAX
+            && read.fetch(Source::Window, WINDOW_ACCOUNTS).await?.len() as u64 == COMMON_MATCHES;
+        if is_expensive {
+            return Ok(None);
+        }
+        read.limit = 1;
+        read.fetch(source, 0).await?.first().map_or(Ok(0), |row| row.number("total")).map(Some)
+    }
+
+    /// Implements [`Store::search_accounts`](vesta_engine::Store::search_accounts). Any account with a stale entry may match.
+    pub(crate) async fn search_candidates(
+        &self,
+        domain: &str,
+        text: &str,
+        after: &str,
+        limit: u64,
+    ) -> Result<Vec<BareJid>, StoreError> {
+        // These come first, so that the search finds an entry that is filled in meanwhile.
+        let sql = "SELECT account FROM user_index WHERE domain = $1 AND account > $2 AND change_id <> 0 ORDER BY account LIMIT $3";
+        let mut rows = self.reader.fetch_rows(sql, &[domain.into(), after.into(), limit.into()]).await?;
+        let (search, cursor) = (&longest_words(text).join(" "), &format!("{after}\u{1}"));
+        let query = UserQuery { domain, search, only_locked: false, online: None, online_accounts: &[] };
+        rows.extend(PageRead { store: self, query, order: UserOrder::default(), cursor, limit }.rows().await?);
+        let mut accounts = rows.iter().map(read_account_jid).collect::<Result<Vec<_>, _>>()?;
+        accounts.sort_by(|a, b| a.as_str().cmp(b.as_str()));
+        accounts.dedup();
+        accounts.truncate(limit as usize);
+        Ok(accounts)
     }
 
     /// Those of `accounts` that have a full name, each with that name.
@@ -143,24 +266,8 @@ impl SqlStore {
              LATERAL (SELECT account, name FROM user_index WHERE account = k.jid LIMIT 1) u WHERE name <> ''",
             "SELECT account, name FROM user_index WHERE account IN (SELECT value FROM json_each($1)) AND name <> ''",
         );
-        let accounts = serde_json::json!(accounts).to_string();
+        let accounts = json!(accounts).to_string();
         let rows = self.query(sql, &[accounts.as_str().into()]).await?;
         rows.iter().map(|row| Ok((row.text("account")?, row.text("name")?))).collect()
-    }
-
-    async fn query_users(
-        &self,
-        statement: &'static Statement,
-        query: UserQuery<'_>,
-        further_params: &[Value<'_>],
-    ) -> Result<Vec<Row>, StoreError> {
-        let ([first, second, rest], online_accounts) =
-            (query.patterns(), serde_json::json!(query.online_accounts).to_string());
-        let state = query.online.map_or("", |is_online| if is_online { "online" } else { "offline" });
-        let mut params = Vec::from([query.domain, first.as_str(), second.as_str(), rest.as_str()].map(Value::from));
-        params.extend([Value::from(state), online_accounts.as_str().into()]);
-        params.extend_from_slice(further_params);
-        let variant = usize::from(query.only_locked);
-        self.query(self.for_dialect(&statement.postgres[variant], &statement.sqlite[variant]), &params).await
     }
 }

@@ -1,0 +1,172 @@
+//! Assembles the statements that list accounts. All take the same parameters:
+//!
+//! | parameter | meaning |
+//! |---|---|
+//! | `$1` | the domain |
+//! | `$2` to `$4` | `LIKE` patterns for the search text |
+//! | `$5`, `$6` | `online`, `offline` or nothing, and the online accounts as JSON |
+//! | `$7` | 1 to list only locked accounts |
+//! | `$8` | the words for [`Source::Words`], as JSON |
+//! | `$9` | the size of [`Source::Window`] |
+//! | `$10`, `$11` | the sort key and the account at which the page starts |
+//! | `$12` | the page's size |
+
+use std::sync::OnceLock;
+
+const PROFILES: &str = "user_index";
+const STATES: &str = "account_states";
+
+/// An order that has an index.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Order {
+    Account,
+    /// Only the locked accounts, by address.
+    LockedAccount,
+    Name,
+    Email,
+    Status,
+    Created,
+    LastSeen,
+    Client,
+}
+
+/// The accounts that a statement examines.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Source {
+    /// The next accounts in the order. The other sources are read whole, sorted and counted.
+    Window,
+    /// Those that the substring index finds.
+    Words,
+    Online,
+    Locked,
+}
+
+impl Order {
+    pub(super) fn is_numeric(self) -> bool {
+        matches!(self, Self::Status | Self::Created | Self::LastSeen)
+    }
+
+    /// The table with the index, and the indexed expression that precedes the account.
+    fn key(self, is_postgres: bool) -> (&'static str, Option<&'static str>) {
+        let (table, postgres, sqlite) = match self {
+            Self::Account => return (PROFILES, None),
+            Self::LockedAccount => return (STATES, None),
+            Self::Name => {
+                (PROFILES, "CASE folded_name WHEN '' THEN '1' ELSE '0' || substr(folded_name, 1, 64) END", "name_key")
+            }
+            Self::Email => (
+                PROFILES,
+                "CASE folded_email WHEN '' THEN '1' ELSE '0' || substr(folded_email, 1, 64) END",
+                "email_key",
+            ),
+            Self::Status => (STATES, "is_locked", "is_locked"),
+            Self::Created => (STATES, "created_at", "created_at"),
+            Self::LastSeen => (STATES, "seen_at", "seen_at"),
+            Self::Client => (STATES, "lower(client)", "client_key"),
+        };
+        (table, Some(if is_postgres { postgres } else { sqlite }))
+    }
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct Statement {
+    pub(super) source: Source,
+    pub(super) order: Order,
+    pub(super) is_descending: bool,
+    pub(super) is_postgres: bool,
+}
+
+/// Evaluates an expression on the row that another table has for the account of `outer`. Unlike a join, this leaves the planner no choice.
+fn look_up(table: &str, expression: &str, outer: &str) -> String {
+    format!("(SELECT {expression} FROM {table} WHERE account = {outer}.account)")
+}
+
+impl Statement {
+    pub(super) fn sql(self) -> &'static str {
+        const SOURCES: usize = Source::Locked as usize + 1;
+        const VARIANTS: usize = (Order::Client as usize + 1) * SOURCES * 4;
+        static TEXTS: [OnceLock<String>; VARIANTS] = [const { OnceLock::new() }; VARIANTS];
+        let flags = 2 * usize::from(self.is_descending) + usize::from(self.is_postgres);
+        TEXTS[(self.order as usize * SOURCES + self.source as usize) * 4 + flags].get_or_init(|| self.assemble())
+    }
+
+    fn assemble(self) -> String {
+        let (key_table, key) = self.order.key(self.is_postgres);
+        let sort_key = key.map_or("CAST('' AS TEXT)".into(), |key| self.column(key_table, key));
+        let ((table, scope), is_match) = (self.scope(), self.is_match());
+        let (from_start, order) = self.range(key.map(|_| "sort_key"));
+        let page = if self.source == Source::Window {
+            let (from_start, order) = self.range(key);
+            // Both databases keep the window's order. With a second ORDER BY, SQLite would read all of it.
+            format!(
+                "SELECT account, sort_key, 0 AS total FROM (SELECT account, {sort_key} AS sort_key, {is_match} AS is_match \
+                 FROM {table} d WHERE {scope} AND {from_start} ORDER BY {order} LIMIT $9 + 0) w WHERE is_match"
+            )
+        } else {
+            format!(
+                "SELECT * FROM (SELECT account, {sort_key} AS sort_key, COUNT(*) OVER () AS total \
+                 FROM {table} d WHERE {scope} AND {is_match}) m WHERE {from_start} ORDER BY {order}"
+            )
+        };
+        let fields = [
+            (PROFILES, "NULLIF(name, '')", "name"),
+            (PROFILES, "NULLIF(email, '')", "email"),
+            (STATES, "created_at", "created_at"),
+            (STATES, "seen_at", "seen_at"),
+            ("account_activity", "client", "client"),
+            ("account_locks", "account", "locked"),
+        ];
+        let fields = fields.map(|(table, value, name)| format!("{} AS {name}", look_up(table, value, "p"))).join(", ");
+        format!(
+            "SELECT account, CAST(sort_key AS TEXT) AS cursor_key, total, {fields} FROM ({page} LIMIT $12 + 0) p ORDER BY {order}"
+        )
+    }
+
+    /// The table that the statement scans, and the condition that selects its index.
+    fn scope(self) -> (&'static str, &'static str) {
+        match (self.source, self.order) {
+            (Source::Locked, _) | (Source::Window, Order::LockedAccount) => {
+                (STATES, "domain = $1 AND domain <> '' AND is_locked = 1")
+            }
+            (Source::Window, Order::Account) => (PROFILES, "domain = $1"),
+            (Source::Window, order) => (order.key(self.is_postgres).0, "domain = $1 AND domain <> ''"),
+            (Source::Online, _) if self.is_postgres => {
+                (STATES, "account = ANY (ARRAY(SELECT json_array_elements_text($6::json)))")
+            }
+            (Source::Online, _) => (STATES, "account IN (SELECT value FROM json_each($6))"),
+            (Source::Words, _) if self.is_postgres => {
+                (PROFILES, "search_text <> '' AND user_trigrams(domain, search_text) @@ user_trigram_query($1, $8)")
+            }
+            // Looks up the rarest word.
+            (Source::Words, _) => (
+                PROFILES,
+                "account IN (SELECT account FROM (SELECT word FROM (SELECT word, (SELECT COUNT(*) FROM (SELECT 1 FROM user_index_suffixes \
+                 WHERE domain = $1 AND suffix >= word AND suffix < word || x'ff' LIMIT 500)) AS found \
+                 FROM (SELECT substr(value, 1, 16) AS word FROM json_each($8))) ORDER BY found LIMIT 1) \
+                 CROSS JOIN user_index_suffixes WHERE domain = $1 AND suffix >= word AND suffix < word || x'ff')",
+            ),
+        }
+    }
+
+    fn column(self, table: &str, expression: &str) -> String {
+        if table == self.scope().0 { format!("({expression})") } else { look_up(table, expression, "d") }
+    }
+
+    fn is_match(self) -> String {
+        let has_words = ["$2", "$3", "$4"].map(|it| format!("search_text LIKE {it} ESCAPE '!'")).join(" AND ");
+        let (has_words, is_locked) = (self.column(PROFILES, &has_words), self.column(STATES, "is_locked = 1"));
+        let online = if self.is_postgres { "json_array_elements_text($6::json)" } else { "json_each($6)" };
+        format!(
+            "CASE WHEN ($2 = '%' OR {has_words}) AND ($7 = 0 OR {is_locked}) \
+             AND ($5 = '' OR ($5 = 'online') = (account IN (SELECT value FROM {online}))) THEN TRUE ELSE FALSE END"
+        )
+    }
+
+    /// The condition that a row is not before the page's start, and the terms of `ORDER BY`.
+    fn range(self, key: Option<&str>) -> (String, String) {
+        let (operator, direction) = if self.is_descending { ("<=", "DESC") } else { (">=", "ASC") };
+        let Some(key) = key else { return (format!("account {operator} $11"), format!("account {direction}")) };
+        let start = if self.order.is_numeric() { "CAST($10 AS BIGINT)" } else { "$10" };
+        (format!("({key}, account) {operator} ({start}, $11)"), format!("{key} {direction}, account {direction}"))
+    }
+}
