@@ -1,12 +1,14 @@
 //! XEP-0055: Jabber Search (version 1.3), at `search.HOST`, for the host's own users. Off by default, because it lists accounts.
 //!
-//! The service searches user names and the vCard fields of `SEARCH_FIELDS`, by substring and ignoring case. It caches those fields, because vCards
-//! with photos are expensive to read. When an account saves its vCard, it sends a signal that updates the cache.
+//! The service searches user names and the vCard fields of `SEARCH_FIELDS`, by substring and ignoring case. The store's index
+//! narrows the accounts down. The service caches the fields of those that it has checked, because vCards with photos are expensive to
+//! read. When an account saves its vCard, it sends a signal that updates the cache.
 
 use std::collections::HashMap;
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use futures_util::future::try_join_all;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use vesta_engine::StoreError;
@@ -42,6 +44,10 @@ const NAMESPACE: &str = "jabber:iq:search";
 const SUBDOMAIN: &str = "search";
 const CHANGE_SIGNAL: &str = "search";
 const VALUE_CHARS_MAX: usize = 128;
+/// The number of accounts that are read and checked together.
+const BATCH_ACCOUNTS: u32 = 128;
+/// A larger cache is emptied.
+const CACHED_ACCOUNTS_MAX: usize = 100_000;
 /// The searchable fields: name, label, and path in a vCard. The last field is offered only in the data form.
 const SEARCH_FIELDS: [(&str, &str, &[&str]); 5] = [
     ("first", "Given name", &["N", "GIVEN"]),
@@ -72,7 +78,8 @@ pub struct UserSearch(pub Config);
 
 type SearchableValues = [String; 5];
 
-/// The searchable vCard fields of each account that has a vCard.
+/// The searchable vCard fields of the accounts that searches have checked.
+#[derive(Default)]
 struct UserDirectory(HashMap<BareJid, SearchableValues>);
 
 impl Module for UserSearch {
@@ -126,6 +133,7 @@ impl Hook<Signal> for UserSearch {
             (parse_stored_xml(&signal.body), context.account.take_cached::<UserDirectory>())
         {
             let mut texts = body.children().map(Element::text);
+            directory.make_room();
             directory.0.insert(signal.from.clone(), SEARCH_FIELDS.map(|_| texts.next().unwrap_or_default()));
             context.account.cache(directory);
         }
@@ -150,22 +158,24 @@ impl Hook<Rename> for UserSearch {
     }
 }
 
-async fn load_directory(context: &mut Context<'_>) -> Result<UserDirectory, StoreError> {
-    if let Some(directory) = context.account.take_cached() {
-        return Ok(directory);
+impl UserDirectory {
+    fn make_room(&mut self) {
+        if self.0.len() >= CACHED_ACCOUNTS_MAX {
+            self.0.clear();
+        }
     }
-    let (mut directory, mut after) = (HashMap::new(), None);
-    loop {
-        let page = context
-            .store()
-            .data_by_account(&context.host.domain, xep0054_vcard::STORAGE_KEY, after.as_ref(), 100)
-            .await?;
-        let Some((last, _)) = page.last() else { return Ok(UserDirectory(directory)) };
-        after = Some(last.clone());
-        directory.extend(
-            page.into_iter()
-                .filter_map(|(account, card)| Some((account, searchable_values(&parse_stored_xml(&card).ok()?)))),
-        );
+
+    /// Reads the vCards of those accounts that are not cached.
+    async fn load(&mut self, context: &Context<'_>, accounts: &[BareJid]) -> Result<(), StoreError> {
+        self.make_room();
+        let missing = Vec::from_iter(accounts.iter().filter(|account| !self.0.contains_key(*account)));
+        let reads = Vec::from_iter(missing.iter().map(|it| context.store().data(it, xep0054_vcard::STORAGE_KEY)));
+        let cards = try_join_all(reads).await?;
+        for (account, card) in missing.into_iter().zip(cards) {
+            let card = card.and_then(|card| parse_stored_xml(&card).ok());
+            self.0.insert(account.clone(), card.as_ref().map(searchable_values).unwrap_or_default());
+        }
+        Ok(())
     }
 }
 
@@ -215,18 +225,22 @@ impl UserSearch {
             (0..SEARCH_FIELDS.len()).all(in_field)
                 && (name.contains(&any_field_term) || values.iter().any(|value| value.contains(&any_field_term)))
         };
-        let (directory, empty_values) = (load_directory(context).await?, SearchableValues::default());
+        let mut directory = context.account.take_cached::<UserDirectory>().unwrap_or_default();
+        let text = format!("{any_field_term} {}", terms.join(" "));
         let (mut found, mut after) = (Vec::new(), None);
         while found.len() < self.0.results_max {
-            let page = context.store().accounts(&context.host.domain, after.as_ref(), 1_000).await?;
-            let Some(last) = page.last() else { break };
-            after = Some(last.account.clone());
-            let rows =
-                page.into_iter().map(|row| (directory.0.get(&row.account).unwrap_or(&empty_values), row.account));
+            let page =
+                context.store().search_accounts(&context.host.domain, &text, after.as_ref(), BATCH_ACCOUNTS).await?;
+            directory.load(context, &page).await?;
+            after = page.get(BATCH_ACCOUNTS as usize - 1).cloned();
+            let rows = page.into_iter().filter_map(|account| Some((directory.0.get(&account)?, account)));
             found.extend(
                 rows.filter(|(values, account)| !probe_name::matches(account) && matches(account, values))
                     .map(|(values, account)| (account, values.clone())),
             );
+            if after.is_none() {
+                break;
+            }
         }
         context.account.cache(directory);
         context.account.keep_cached();
