@@ -4,6 +4,7 @@
 //! there.
 
 mod access;
+mod account_lists;
 mod archive_scans;
 mod citus_writes;
 mod collections;
@@ -131,6 +132,9 @@ contract_tests! {
     search::search_finds_rare_and_common_words_in_order,
     search::search_finds_entries_of_earlier_releases_only_in_their_domain,
     search::search_skips_retracted_messages_and_removed_accounts,
+    account_lists::filtered_accounts_keep_each_order_across_pages,
+    account_lists::counts_follow_locks_activity_and_removals,
+    search::newest_messages_are_read_once_across_batches,
     search::recent_archives_are_listed_newest_first,
     writes::an_older_leader_is_fenced_off,
     writes::concurrent_writes_all_apply_in_order,

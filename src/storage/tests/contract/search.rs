@@ -132,6 +132,17 @@ pub async fn search_skips_retracted_messages_and_removed_accounts(database: &Tes
     assert_eq!(found, [(id(1), OWNERS[2].to_owned())]);
 }
 
+pub async fn newest_messages_are_read_once_across_batches(database: &TestDatabase) {
+    let store = store_with(database, &messages()[..10]).await;
+    let (mut found, mut next) = (Vec::new(), Some((id(3), 0)));
+    while let Some(start) = next {
+        let hits;
+        (hits, next) = store.newest_messages(&["a.example", "rooms.a.example"], id(0), start, 2).await.expect("reads");
+        found.extend(hits.iter().map(|hit| hit.id));
+    }
+    assert_eq!(found, [2, 2, 1, 1].map(id));
+}
+
 pub async fn recent_archives_are_listed_newest_first(database: &TestDatabase) {
     let store = store_with(database, &messages()[..10]).await;
     let recent = store.recent_archives(&["a.example", "rooms.a.example"], id(0), id(9), 5).await;

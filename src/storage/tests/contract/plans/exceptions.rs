@@ -45,10 +45,14 @@ pub const TAIL_INDEXES: &[(&str, &str)] = &[
     ("login_history_by_hour", "hour <= $1"),
 ];
 
+/// Indexes that only the routers of earlier releases need.
+pub const RETAINED_INDEXES: &[&str] = &["account_activity_by_time", "accounts_by_creation"];
+
 /// The first parameters' types for the statements that contain a text, where PostgreSQL cannot infer them.
 pub const PARAMETER_TYPES: &[(&str, &str)] = &[
-    ("SELECT $1, 'accounts', $2", "(text, bigint, bigint)"),
-    ("SELECT $1, 'client', $2", "(text, bigint, bigint)"),
+    ("WITH figures", "(text, bigint)"),
+    ("SELECT $1, 'client', $2", "(text, bigint)"),
+    ("AS cursor_key", "(text, text, text, text, text, text, bigint, text, bigint, text, text, bigint)"),
     ("UPDATE collection_items SET value = $5", "(text, text, text, bytea, bytea)"),
     ("INSERT INTO audit_log", "(bigint)"),
 ];
@@ -65,20 +69,12 @@ const fn scan(table: &'static str, sql: &'static str, reason: &'static str) -> A
 }
 
 pub const ACCEPTED_SCANS: &[AcceptedScan] = &[
-    scan(
-        "account_activity",
-        "FROM account_activity WHERE domain = $1 AND seen_at >=",
-        "a periodic job counts the active users",
-    ),
     scan("account_data", "LIKE '%@shared-state.%'", "only the few shared values have this key"),
     scan("audit_log", "SET input = replace(input", "hides a secret once, when encryption is turned on"),
     scan("account_data", "WHERE key = $1 AND value = $2", "an import removes the markers that it has written"),
     scan("account_data", "COUNT(*) AS found FROM account_data d", "counts a service's rooms, or one user's nodes"),
-    scan("account_data", "d.key = $3 WHERE a.domain = $1", "returns all accounts that have the key"),
+    scan("account_data", "SELECT domain = $1 AND created_at < $2", "only guests have this key"),
     scan("account_data", "WHERE d.key = $1 ORDER BY d.account", "returns all groups or rooms that have the key"),
-    scan("accounts", "d.key = $3 WHERE a.domain = $1", "returns all accounts that have the key"),
-    scan("accounts", "SELECT $1, 'accounts', $2", "a periodic job counts the accounts"),
-    scan("accounts", "SELECT COUNT(*) AS users", "counts a domain's accounts for an administrator"),
     scan("accounts", "AS found FROM accounts a WHERE", "returns a row for each entity of a service"),
     scan("accounts", "SELECT p.account, p.properties", "returns a row for each entity of a service"),
     scan("admin_tokens", "DELETE FROM admin_tokens WHERE domain", "once per removed domain"),
@@ -86,5 +82,4 @@ pub const ACCEPTED_SCANS: &[AcceptedScan] = &[
     scan("statistics", "AND day >= $2", "reads only the requested days"),
     scan("statistics", "AND value = 1", "once per erasure, on at most 100 client names a day"),
     scan("user_index", "email LIKE '%@%'", "a command copies all of a domain's addresses, in pages"),
-    scan("user_index", "search_text LIKE", "an administrator searches for substrings and sorts by any column"),
 ];

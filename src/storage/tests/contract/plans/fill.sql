@@ -17,6 +17,7 @@ SELECT account, 'user' || n + k || '@large.example', NULL, '[]', 'both', FALSE, 
 INSERT INTO account_locks SELECT account FROM users WHERE n % 3 = 0;
 INSERT INTO account_properties SELECT account, json_build_array(account) FROM users;
 INSERT INTO account_activity SELECT account, domain, n, 'client' || n % 20 FROM users;
+INSERT INTO account_counts (domain, metric, day, client, value) SELECT domain, 'seen', n / 20, 'client' || n % 20, 1 FROM users;
 INSERT INTO recovery_emails SELECT account, account, 'user' FROM users;
 INSERT INTO login_history SELECT account, n % 700, '192.0.2.1', 'PLAIN', 'success', 1, n, 0, 0 FROM users;
 INSERT INTO pending_removals SELECT 'former' || account FROM users;
@@ -28,7 +29,7 @@ UPDATE audit_log SET subjects = json_build_array(actor), command = (ARRAY['user'
 INSERT INTO statistics SELECT domain, (ARRAY['room', 'client', 'messages'])[1 + n % 3], n / 30, account, n FROM users;
 INSERT INTO webhook_deliveries SELECT 'hook' || n % 2, n, '', '', CASE WHEN n % 3 = 0 THEN 'pending' ELSE 'delivered' END, 1, n, n, '' FROM users;
 INSERT INTO idempotency_keys SELECT md5(account), domain, '', '', n, 1, 1 FROM users;
-UPDATE user_index SET change_id = 0 WHERE account NOT LIKE 'user10%';
+UPDATE user_index SET change_id = 0, search_text = account WHERE account NOT LIKE 'user10%';
 
 -- Half of the messages are in the oldest partition, and half in the newest.
 INSERT INTO log_entries (owner, id, peer_hash, peer, archived, waiting, stanza)

@@ -14,7 +14,7 @@ mod workload;
 
 use std::collections::BTreeSet;
 
-use exceptions::{ACCEPTED_SCANS, UNPLANNED_FILES, UNSENT_STATEMENTS};
+use exceptions::{ACCEPTED_SCANS, RETAINED_INDEXES, UNPLANNED_FILES, UNSENT_STATEMENTS};
 use recorder::{Recorder, Recording};
 use rules::Access;
 
@@ -46,7 +46,8 @@ impl Report {
         }
     }
 
-    fn check_indexes(&mut self, database: &'static str, indexes: Vec<String>) {
+    fn check_indexes(&mut self, database: &'static str, mut indexes: Vec<String>) {
+        indexes.retain(|index| !RETAINED_INDEXES.contains(&index.as_str()));
         let unused = indexes.into_iter().filter(|index| !self.used_indexes.contains(&(database, index.clone())));
         self.faults.extend(unused.map(|index| format!("{database} uses the index {index} for no statement")));
     }

@@ -10,7 +10,7 @@ use vesta_engine::store::Change;
 use vesta_engine::{Store, StoreError};
 use vesta_storage::administration::logins::StoredLogin;
 use vesta_storage::administration::user_index::IndexedProfile;
-use vesta_storage::administration::user_search::UserQuery;
+use vesta_storage::administration::user_search::{UserOrder, UserQuery};
 use vesta_storage::administration::webhooks::NewDelivery;
 use vesta_storage::relayed::Mentions;
 use vesta_storage::{SqlStore, audit, import};
@@ -18,6 +18,7 @@ use vesta_xmpp::BareJid;
 use vesta_xmpp::sasl::Hash;
 
 use crate::archive_scans::backfill;
+use crate::account_lists::SORT_FIELDS;
 use crate::message_store::{ARCHIVE_QUERY, append, entry, id};
 use crate::support::{LEADER_FENCE, NOW, create_account, credentials, jid};
 
@@ -104,12 +105,13 @@ async fn read_account(store: &SqlStore, account: &BareJid) -> Outcome {
 }
 
 async fn list_users(store: &SqlStore, account: &BareJid) -> Outcome {
-    for only_locked in [false, true] {
-        let query = UserQuery { domain: DOMAIN, search: "", only_locked, online: None, online_accounts: &[] };
-        store.users(query, "", 1).await?;
-        store.count_matching_users(query).await?;
-        store.sorted_users(query, ("name", false), 0, 1).await?;
-        store.sorted_users(query, ("name", true), 0, 1).await?;
+    for (search, only_locked, online) in [("romeo", false, None), ("", true, None), ("", false, Some(true))] {
+        let query = UserQuery { domain: DOMAIN, search, only_locked, online, online_accounts: &[] };
+        for field in SORT_FIELDS {
+            for is_descending in [false, true] {
+                store.users(query, UserOrder { field, is_descending }, "", 1).await?;
+            }
+        }
     }
     let stale = store.stale_user_entries(DOMAIN, "").await?;
     let profile = || IndexedProfile { name: "Romeo".into(), email: String::new(), aliases: String::new() };
