@@ -45,6 +45,8 @@ async fn every_write_works_after_every_step_and_the_table_is_not_copied() {
     SqlStore::migrate_postgres(&database.url(), &PostgresOptions::default()).await.expect("the migration resumes");
     write_messages(&mut router, owner + 1).await;
     assert_eq!(router.number("SELECT count(*) FROM log_entries_p1").await, i64::from(owner) + 1);
+    // A later migration has added this index.
+    router.run("DROP INDEX log_entries_newest").await;
     assert_eq!(router.number(&format!("{files} WHERE indrelid = 'log_entries_p0'::regclass")).await, files_before);
     database.remove().await;
 }
