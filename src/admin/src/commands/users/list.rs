@@ -105,7 +105,7 @@ async fn read_page(
 async fn with_online_state(call: &Call, found: Vec<FoundUser>) -> Result<Vec<ListedUser>> {
     let accounts = found.iter().map(|it| it.user.account.clone()).collect();
     let online = online_users::among(call, accounts).await?;
-    let row = |FoundUser { user, name, email }| ListedUser {
+    let row = |FoundUser { user, name, email, .. }| ListedUser {
         online: online.as_ref().map(|online| online.contains(&user.account)),
         user: user_row(user),
         name,
