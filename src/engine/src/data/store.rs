@@ -1,7 +1,7 @@
 //! The trait through which the engine accesses durable data. The crate `storage` implements it on SQL, and tests use an in-memory version.
 
 use std::collections::BTreeMap;
-use std::ops::RangeInclusive;
+use std::ops::{Range, RangeInclusive};
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -115,6 +115,29 @@ pub struct AccountRecord {
     /// When the account was created.
     pub created_at: Timestamp,
 }
+
+/// A reader's position in the log of [`Store::group_changes`]. Changes may commit out of order.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct GroupLogPosition {
+    /// The changes from this number on are unread.
+    pub next: u64,
+    /// The lower numbers that were not committed yet.
+    pub uncommitted: Vec<u64>,
+}
+
+/// The result of [`Store::group_changes`].
+#[derive(Clone, Debug, Default)]
+pub struct GroupChanges {
+    /// The position for the next call.
+    pub position: GroupLogPosition,
+    /// The entities that may have been changed or deleted, each with its administrators' notes as JSON.
+    pub entities: BTreeMap<BareJid, Option<String>>,
+    /// Whether `entities` lists all that exist instead.
+    pub is_full_list: bool,
+}
+
+/// The result of [`Store::data_in_range`]: values by account and key.
+pub type ValuesByAccount = BTreeMap<BareJid, BTreeMap<String, Bytes>>;
 
 /// A roster as stored.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -487,6 +510,26 @@ pub trait Store: Send + Sync + 'static {
     async fn data_granted_to(&self, holder: &BareJid, grantee: &BareJid) -> Result<Vec<(String, Bytes)>, StoreError> {
         let suffix = format!(":{grantee}");
         Ok(self.all_data(holder).await?.into_iter().filter(|(key, _)| key.ends_with(&suffix)).collect())
+    }
+
+    /// The values of several accounts whose keys are in a range. An account without any may be left out.
+    async fn data_in_range(&self, accounts: &[BareJid], keys: Range<&str>) -> Result<ValuesByAccount, StoreError> {
+        let mut found = ValuesByAccount::new();
+        for account in accounts {
+            let values = self.all_data(account).await?.into_iter();
+            found.insert(account.clone(), values.filter(|(key, _)| keys.contains(&key.as_str())).collect());
+        }
+        Ok(found)
+    }
+
+    /// The entities of a groups service that have changed since a position. Lists all without a position, or if the store has no log.
+    async fn group_changes(
+        &self,
+        service: &str,
+        _since: Option<&GroupLogPosition>,
+    ) -> Result<GroupChanges, StoreError> {
+        let entities = self.accounts(service, None, u32::MAX).await?.into_iter().map(|it| (it.account, None)).collect();
+        Ok(GroupChanges { position: GroupLogPosition::default(), entities, is_full_list: true })
     }
 
     /// How many accounts of a host have a value under one key.

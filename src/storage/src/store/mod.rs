@@ -7,6 +7,7 @@ mod backfills;
 pub(crate) mod cache_epoch;
 pub(crate) mod erasure;
 mod inbox_index;
+mod groups;
 mod load;
 pub(crate) mod message_holders;
 pub(crate) mod partitions;

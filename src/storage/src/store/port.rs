@@ -1,6 +1,6 @@
 //! Implements [`Store`]. Reads run here, and writes go through [`crate::writes::writer`].
 
-use std::ops::RangeInclusive;
+use std::ops::{Range, RangeInclusive};
 
 use super::accounts::{access, grants};
 use crate::database::{Row, Value, read_account_jid};
@@ -16,6 +16,7 @@ use vesta_engine::rename::{PendingRename, Rename};
 use vesta_engine::store::{
     ALL_POSITIONS, AccessChange, AccountRecord, Change, Credentials, Grant, ItemEntry, StoredRoster, Verifier,
 };
+use vesta_engine::store::{GroupChanges, GroupLogPosition, ValuesByAccount};
 use vesta_engine::{Fence, Store, StoreError, Timestamp};
 use vesta_xmpp::sasl::Hash;
 use vesta_xmpp::{BareJid, Secret};
@@ -331,6 +332,14 @@ impl Store for SqlStore {
 
     async fn inbox_count(&self, account: &BareJid, selection: &Selection) -> Result<u64, StoreError> {
         self.count_inbox_chats(account, selection).await
+    }
+
+    async fn data_in_range(&self, accounts: &[BareJid], keys: Range<&str>) -> Result<ValuesByAccount, StoreError> {
+        self.read_data_in_range(accounts, keys).await
+    }
+
+    async fn group_changes(&self, service: &str, since: Option<&GroupLogPosition>) -> Result<GroupChanges, StoreError> {
+        self.read_group_changes(service, since).await
     }
 
     async fn data_count(&self, host: &str, key: &str) -> Result<u64, StoreError> {

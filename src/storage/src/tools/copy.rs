@@ -251,7 +251,7 @@ mod tests {
                 "cache_invalidations",
                 "backfills", "deployment_counters",
                 "fences",
-                "inbox_chats", "inbox_totals", "user_index",
+                "inbox_chats", "inbox_totals", "group_changes", "user_index",
                 "value_mentions"
             ]
         );

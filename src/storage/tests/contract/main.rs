@@ -8,6 +8,7 @@ mod account_lists;
 mod archive_scans;
 mod citus_writes;
 mod collections;
+mod groups;
 mod hosts;
 mod idempotency_keys;
 mod inbox_index;
@@ -75,6 +76,8 @@ contract_tests! {
     collections::replaced_entity_has_only_its_new_data,
     collections::concurrent_reads_each_get_their_own_rows,
     collections::values_are_found_by_prefix_and_counted_by_host,
+    groups::log_lists_only_changed_groups,
+    groups::values_of_several_groups_are_read_by_range,
     idempotency_keys::idempotency_key_is_free_once_all_attempts_have_failed,
     idempotency_keys::idempotency_keys_expire_and_are_bounded,
     inbox_index::inbox_index_follows_its_values,

@@ -24,6 +24,12 @@ impl SqlStore {
         rows.first().map(|row| row.text("state")).transpose()
     }
 
+    /// A number that changes with [`SqlStore::directory_sync_state`]. `None` if no change has been logged.
+    pub async fn directory_sync_version(&self, host: &str) -> Result<Option<u64>, StoreError> {
+        let sql = "SELECT change_id FROM group_changes WHERE entity = $1 AND part = 'directory'";
+        self.query(sql, &[host.into()]).await?.first().map(|row| row.number("change_id")).transpose()
+    }
+
     /// Replaces the state of a host's directory synchronization.
     pub async fn put_directory_sync_state(&self, host: &str, state: &str) -> Result<(), StoreError> {
         let sql = "INSERT INTO directory_state (domain, state) VALUES ($1, $2) ON CONFLICT (domain) DO UPDATE SET state = excluded.state";

@@ -115,6 +115,7 @@ impl SqlStore {
             "DELETE FROM admin_roles WHERE domain = $1",
             "DELETE FROM sso_roles WHERE domain = $1",
             "DELETE FROM directory_state WHERE domain = $1",
+            "DELETE FROM group_changes WHERE domain IN ($1, 'roster-groups.' || $1)",
             "DELETE FROM admin_tokens WHERE domain = $1",
             "DELETE FROM runtime_settings WHERE scope = $1 AND key <> 'ban'",
         ] {

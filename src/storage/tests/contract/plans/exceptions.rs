@@ -42,6 +42,7 @@ pub const TAIL_INDEXES: &[(&str, &str)] = &[
     ("admin_tokens_by_expiry", "expires_at < $1"),
     ("admin_tokens_by_parent", "parent IS NOT NULL"),
     ("admin_tokens_for_api", "kind = 'api'"),
+    ("group_changes_in_order", "change_id >= $2"),
     ("login_history_by_hour", "hour <= $1"),
 ];
 
@@ -76,9 +77,11 @@ pub const ACCEPTED_SCANS: &[AcceptedScan] = &[
     scan("account_data", "SELECT domain = $1 AND created_at < $2", "only guests have this key"),
     scan("account_data", "WHERE d.key = $1 ORDER BY d.account", "returns all groups or rooms that have the key"),
     scan("accounts", "AS found FROM accounts a WHERE", "returns a row for each entity of a service"),
+    scan("accounts", "AS notes FROM accounts a", "a router loads all groups once after its start"),
     scan("accounts", "SELECT p.account, p.properties", "returns a row for each entity of a service"),
     scan("admin_tokens", "DELETE FROM admin_tokens WHERE domain", "once per removed domain"),
     scan("audit_log", "substr(command, 1, length($2))", "an administrator searches for substrings and counts them"),
+    scan("group_changes", "DELETE FROM group_changes", "once per removed domain"),
     scan("statistics", "AND day >= $2", "reads only the requested days"),
     scan("statistics", "AND value = 1", "once per erasure, on at most 100 client names a day"),
     scan("user_index", "email LIKE '%@%'", "a command copies all of a domain's addresses, in pages"),

@@ -16,6 +16,7 @@ INSERT INTO roster_items
 SELECT account, 'user' || n + k || '@large.example', NULL, '[]', 'both', FALSE, NULL, FALSE, TRUE FROM users, generate_series(1, 3) k;
 INSERT INTO account_locks SELECT account FROM users WHERE n % 3 = 0;
 INSERT INTO account_properties SELECT account, json_build_array(account) FROM users;
+INSERT INTO group_changes SELECT account, 'group', domain, n FROM users;
 INSERT INTO account_activity SELECT account, domain, n, 'client' || n % 20 FROM users;
 INSERT INTO account_counts (domain, metric, day, client, value) SELECT domain, 'seen', n / 20, 'client' || n % 20, 1 FROM users;
 INSERT INTO recovery_emails SELECT account, account, 'user' FROM users;
