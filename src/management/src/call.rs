@@ -81,6 +81,11 @@ pub trait Server: Send + Sync {
         Ok(BTreeSet::new())
     }
 
+    /// Those of the named groups that are in [`Server::synchronized_groups`].
+    async fn synchronized_among(&self, host: &str, groups: BTreeSet<String>) -> Result<BTreeSet<String>> {
+        Ok(&self.synchronized_groups(host).await? & &groups)
+    }
+
     /// The full names of those accounts that have one and that the caller may see.
     async fn full_names(&self, _accounts: &[String]) -> BTreeMap<String, String> {
         BTreeMap::new()
@@ -192,6 +197,7 @@ impl CommandContext {
     }
 }
 
-fn parse_properties(text: &str) -> Result<Properties> {
+/// Parses the stored form of administrators' notes.
+pub fn parse_properties(text: &str) -> Result<Properties> {
     serde_json::from_str(text).map_err(|error| invalid_input(format!("the stored properties are corrupt: {error}")))
 }

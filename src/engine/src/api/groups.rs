@@ -3,6 +3,7 @@
 //! A membership is stored once, by the [`GroupSource`], and a group's members are shared in memory. The engine merges them into the
 //! roster when it is read or pushed, and sends presence to them by fan-out, which skips those who are offline.
 
+use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -50,6 +51,14 @@ pub trait GroupSource: Send + Sync {
 
     /// Called after the database was changed without the routers, as by an import.
     fn invalidate(&self) {}
+
+    /// The source itself, for [`Engine::group_source`](crate::Engine::group_source) and [`GroupSource::inherit`].
+    fn as_any(&self) -> Option<&dyn Any> {
+        None
+    }
+
+    /// Takes over the cache of the host's previous source, when the settings change.
+    fn inherit(&self, _previous: &dyn Any) {}
 }
 
 /// The groups that concern one account. Accounts with the same memberships can share a view.

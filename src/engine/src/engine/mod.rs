@@ -485,6 +485,21 @@ impl Engine {
             .for_each(|it| it.invalidate());
     }
 
+    /// A host's source of groups, if it has this type.
+    pub fn group_source<T: 'static>(&self, host: &str) -> Option<&T> {
+        self.hooks(host)?.group_source.as_ref()?.as_any()?.downcast_ref()
+    }
+
+    /// Takes over the cached groups of the engine that this one replaces.
+    pub fn inherit_groups(&self, previous: &Self) {
+        for (host, hooks) in &self.deployment.hooks_by_host {
+            let old = previous.hooks(host).and_then(|it| it.group_source.as_ref()?.as_any());
+            if let Some((new, old)) = hooks.group_source.as_ref().zip(old) {
+                new.inherit(old);
+            }
+        }
+    }
+
     /// The operator's settings.
     pub fn settings(&self) -> &Settings {
         &self.deployment.settings

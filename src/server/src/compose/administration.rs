@@ -213,6 +213,7 @@ impl Configuration for RouterConfiguration {
             {
                 tracing::error!(%collision, "a service is off, because its address has another owner; correct the run-time settings");
             }
+            engine.inherit_groups(&before);
             self.router.replace_engine(engine);
             // Clear the caches if hosts or modules have changed: cached filter rules depend on the modules, and a disabled service's data
             // can change without its shard's leader noticing.
