@@ -1,27 +1,24 @@
 //! Keeps a router's copy of the groups and shared bookmarks current.
 //!
-//! Every router that leads a shard is told of each change. A router may have missed changes before it led a shard, so it compares its copy
-//! with the stored versions once in each new leadership, and after an import.
+//! Every router that leads a shard is told of each change. A router may have missed changes before it led a shard, so it *catches up* with
+//! the store's log of changed groups in each new leadership, and once after an import. Only the first catch-up reads all groups.
 
-use std::collections::{BTreeSet, HashMap};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::any::Any;
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex, MutexGuard};
 
 use async_lock::Semaphore;
 use async_trait::async_trait;
-use futures_util::future::try_join_all;
 use vesta_engine::hooks::Context;
 use vesta_engine::roster::{Group, GroupSource, GroupView};
-use vesta_engine::store::UNFINISHED_IMPORT_KEY;
-use vesta_engine::{Fence, StoreError};
+use vesta_engine::store::GroupLogPosition;
+use vesta_engine::{Engine, Fence, Store, StoreError};
 use vesta_xmpp::BareJid;
 
-use super::bookmarks::list::VERSION_KEY;
 use super::bookmarks::{Bookmark, BookmarkList, bookmarks_address};
 use super::index::GroupIndex;
-use super::stored::{GROUP_KEY, Header, LoadedGroup, SUBDOMAIN, group_address, read_members};
-use crate::entity::{parse_stored_xml, values_by_account};
-
-const CONCURRENT_READS_MAX: usize = 8;
+use super::loading::{GroupLoader, lock, read_bookmarks};
+use super::stored::{LoadedGroup, SUBDOMAIN, group_address};
 
 /// The groups of each virtual host, which are read on first use.
 #[derive(Default)]
@@ -38,18 +35,36 @@ pub(super) struct HostGroups {
 
 #[derive(Default)]
 struct Validity {
-    invalidation_count: u64,
-    /// The leadership in which each shard has compared the versions.
+    position: Option<GroupLogPosition>,
+    /// The number of the last catch-up that has started.
+    started: u64,
+    /// The number of the last catch-up that has succeeded.
+    finished: u64,
+    /// The number of the first catch-up after the last invalidation.
+    required: u64,
+    /// The leadership in which each shard has caught up.
     checked_leaderships: HashMap<u32, Fence>,
-    /// Routers before protocol version 7 do not announce changes. While there are any, a comparison is valid for the current second.
+    /// Routers before protocol version 7 do not announce changes. While there are any, a catch-up is valid for the current second.
     checked_second: Option<u64>,
 }
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+impl Validity {
+    /// The number of the catch-up that an event needs, if that has not finished.
+    fn missing_catch_up(&self, context: &Context<'_>) -> Option<u64> {
+        let fence = context.fence();
+        let is_checked = self.checked_leaderships.get(&fence.shard) == Some(&fence)
+            || (self.checked_second == Some(context.now().0 / 1_000) && !context.supports_group_signals());
+        Some(if is_checked { self.required } else { self.started + 1 }).filter(|it| *it > self.finished)
+    }
 }
 
 impl GroupCache {
+    /// A host's groups for a command, which must read the changes that concern it. While the module is disabled, members change without
+    /// a new version, so each command starts with an empty copy.
+    pub(super) fn for_command(engine: &Engine, host: &str) -> Arc<HostGroups> {
+        engine.group_source::<Self>(host).unwrap_or(&Self::default()).host(host)
+    }
+
     /// The current groups of the context's host.
     pub(super) async fn current(&self, context: &Context<'_>) -> Result<Arc<HostGroups>, StoreError> {
         self.current_of(context, &context.host.domain).await
@@ -57,8 +72,9 @@ impl GroupCache {
 
     async fn current_of(&self, context: &Context<'_>, domain: &str) -> Result<Arc<HostGroups>, StoreError> {
         let host = self.host(domain);
-        if !host.is_valid(context) {
-            Box::pin(host.revalidate(context)).await?;
+        let missing = lock(&host.validity).missing_catch_up(context);
+        if let Some(number) = missing {
+            Box::pin(host.revalidate(context, number)).await?;
         }
         Ok(host)
     }
@@ -96,108 +112,94 @@ impl HostGroups {
         lock(&self.index)
     }
 
-    fn is_valid(&self, context: &Context<'_>) -> bool {
-        let (validity, fence) = (lock(&self.validity), context.fence());
-        validity.checked_leaderships.get(&fence.shard) == Some(&fence)
-            || (validity.checked_second == Some(context.now().0 / 1_000) && !context.supports_group_signals())
-    }
-
-    async fn revalidate(&self, context: &Context<'_>) -> Result<(), StoreError> {
-        // While the database is down, each event fails by itself instead of waiting for the failures of all before it.
-        let _permit = match self.read_gate.try_acquire() {
-            Some(permit) => permit,
-            None => self.wait_for_gate(context).await?,
-        };
-        if self.is_valid(context) {
-            return Ok(());
-        }
-        let (invalidation_count, is_upgrading) =
-            (lock(&self.validity).invalidation_count, !context.supports_group_signals());
-        self.read_changed_groups(context).await?;
-        self.read_changed_bookmarks(context).await?;
+    async fn revalidate(&self, context: &Context<'_>, number: u64) -> Result<(), StoreError> {
+        let is_upgrading = !context.supports_group_signals();
+        count_loaded(context, self.finish_catch_up(context.store(), number).await?);
         let mut validity = lock(&self.validity);
         if is_upgrading {
             validity.checked_second = Some(context.now().0 / 1_000);
-        } else if validity.invalidation_count == invalidation_count {
+        } else {
             validity.checked_leaderships.insert(context.fence().shard, context.fence());
         }
         Ok(())
     }
 
-    async fn wait_for_gate(&self, context: &Context<'_>) -> Result<async_lock::SemaphoreGuard<'_>, StoreError> {
+    /// Applies all changes that were stored before this call.
+    pub(super) async fn catch_up(&self, store: &dyn Store) -> Result<(), StoreError> {
+        let number = lock(&self.validity).started + 1;
+        self.finish_catch_up(store, number).await.map(drop)
+    }
+
+    /// Catches up, unless a concurrent caller finishes the catch-up `number`. Returns how many groups this call has loaded.
+    async fn finish_catch_up(&self, store: &dyn Store, number: u64) -> Result<usize, StoreError> {
+        let _permit = self.enter_gate(store).await?;
+        let since = {
+            let mut validity = lock(&self.validity);
+            if validity.finished >= number {
+                return Ok(0);
+            }
+            validity.started += 1;
+            validity.position.clone()
+        };
+        let changes = store.group_changes(&format!("{SUBDOMAIN}.{}", self.host), since.as_ref()).await?;
+        let loader = GroupLoader { store, index: &self.index, accepts_unfinished_import: false };
+        let count = loader.apply_log(&changes).await?;
+        self.read_changed_bookmarks(store).await?;
+        let mut validity = lock(&self.validity);
+        (validity.finished, validity.position) = (validity.started, Some(changes.position));
+        Ok(count)
+    }
+
+    /// While the database is down, each caller fails by itself instead of waiting for the failures of all before it.
+    async fn enter_gate(&self, store: &dyn Store) -> Result<async_lock::SemaphoreGuard<'_>, StoreError> {
+        if let Some(permit) = self.read_gate.try_acquire() {
+            return Ok(permit);
+        }
         let permit = self.read_gate.acquire().await;
-        match context.store().is_away() {
+        match store.is_away() {
             true => Err(StoreError::Unavailable("the groups cannot be read".into())),
             false => Ok(permit),
         }
     }
 
-    async fn read_changed_groups(&self, context: &Context<'_>) -> Result<(), StoreError> {
-        let domain = format!("{SUBDOMAIN}.{}", self.host);
-        let mut stored = values_by_account(context, &domain, GROUP_KEY).await?;
-        if !stored.is_empty() {
-            let importing: HashMap<_, _> =
-                values_by_account(context, &domain, UNFINISHED_IMPORT_KEY).await?.into_iter().collect();
-            stored.retain(|(address, _)| !importing.contains_key(address));
-        }
-        let mut deleted = BTreeSet::from_iter(self.index().names().cloned());
-        for batch in stored.chunks(CONCURRENT_READS_MAX) {
-            let mut reads = Vec::new();
-            for (address, value) in batch {
-                match parse_stored_xml(value).map(|it| Header::parse(&it)) {
-                    Ok(header) => {
-                        deleted.remove(header.name.as_str());
-                        reads.push(self.read_if_changed(context, address, header));
-                    }
-                    Err(error) => {
-                        tracing::error!(group = %address, %error, "skipping a corrupt group; restore it from a backup")
-                    }
-                }
-            }
-            try_join_all(reads).await?;
-        }
-        deleted.iter().for_each(|name| self.index().put(name, None));
-        Ok(())
-    }
-
-    async fn read_if_changed(
-        &self,
-        context: &Context<'_>,
-        address: &BareJid,
-        header: Header,
-    ) -> Result<(), StoreError> {
-        if self.index().get(&header.name).is_none_or(|known| known.header != header) {
-            let group = LoadedGroup::new(header.clone(), read_members(context.store(), address).await?);
-            self.index().put(&header.name, Some(group));
-            context.count_event("groups", "loaded", 1);
-        }
-        Ok(())
-    }
-
-    async fn read_changed_bookmarks(&self, context: &Context<'_>) -> Result<(), StoreError> {
+    async fn read_changed_bookmarks(&self, store: &dyn Store) -> Result<(), StoreError> {
         let Some(entity) = bookmarks_address(&self.host) else { return Ok(()) };
-        if context.store().data(&entity, VERSION_KEY).await? != self.bookmarks().version {
-            let list = BookmarkList::read(context.store(), &entity).await?;
-            *lock(&self.bookmarks) = Arc::new(list);
-        }
+        let list = read_bookmarks(store, &entity, self.bookmarks()).await?;
+        *lock(&self.bookmarks) = list;
         Ok(())
     }
 
-    /// Reads the bookmarks again if their stored version differs.
-    pub(super) async fn reload_bookmarks(&self, context: &Context<'_>) -> Result<(), StoreError> {
-        let _permit = self.read_gate.acquire().await;
-        self.read_changed_bookmarks(context).await
+    /// Brings the bookmarks up to date, and returns them.
+    pub(super) async fn reload_bookmarks(&self, store: &dyn Store) -> Result<Arc<BookmarkList>, StoreError> {
+        let _permit = self.enter_gate(store).await?;
+        self.read_changed_bookmarks(store).await?;
+        Ok(self.bookmarks())
     }
 
-    /// Reads a group again if its stored version differs, and returns it.
+    /// Brings a group up to date, and returns it.
     pub(super) async fn reload(&self, context: &Context<'_>, name: &str) -> Result<Option<LoadedGroup>, StoreError> {
-        let Some(address) = group_address(&self.host, Some(name)) else { return Ok(None) };
-        let _permit = self.read_gate.acquire().await;
-        match Header::read(context.store(), &address).await? {
-            Some(header) => self.read_if_changed(context, &address, header).await?,
-            None => self.index().put(name, None),
-        }
-        Ok(self.index().get(name).cloned())
+        let (group, count) = self.read_group(context.store(), name).await?;
+        count_loaded(context, count);
+        Ok(group)
+    }
+
+    /// Like [`HostGroups::reload`], outside an event. Also returns how many groups it has loaded.
+    pub(super) async fn read_group(
+        &self,
+        store: &dyn Store,
+        name: &str,
+    ) -> Result<(Option<LoadedGroup>, usize), StoreError> {
+        let Some(address) = group_address(&self.host, Some(name)) else { return Ok((None, 0)) };
+        let _permit = self.enter_gate(store).await?;
+        let loader = GroupLoader { store, index: &self.index, accepts_unfinished_import: true };
+        let count = Box::pin(loader.read_if_changed(&[address])).await?;
+        Ok((self.index().get(name).cloned(), count))
+    }
+}
+
+fn count_loaded(context: &Context<'_>, count: usize) {
+    if count > 0 {
+        context.count_event("groups", "loaded", count);
     }
 }
 
@@ -225,7 +227,17 @@ impl GroupSource for GroupCache {
     fn invalidate(&self) {
         for host in lock(&self.0).values() {
             let mut validity = lock(&host.validity);
-            *validity = Validity { invalidation_count: validity.invalidation_count + 1, ..Validity::default() };
+            validity.required = validity.started + 1;
+        }
+    }
+
+    fn as_any(&self) -> Option<&dyn Any> {
+        Some(self)
+    }
+
+    fn inherit(&self, previous: &dyn Any) {
+        if let Some(hosts) = previous.downcast_ref::<Self>().map(|it| lock(&it.0).clone()) {
+            *lock(&self.0) = hosts;
         }
     }
 }

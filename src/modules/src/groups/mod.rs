@@ -7,15 +7,18 @@
 //! |---|---|
 //! | `stored`, `requests` | a group and its stored form; the requests to a group |
 //! | [`bookmarks`] | rooms and URLs that an administrator puts into the members' clients |
-//! | `index`, `cache` | a host's groups in memory, and how a router keeps them current |
+//! | `change` | the record of a change, which is stored until the change is published |
+//! | `index`, `loading`, `cache` | a host's groups in memory; how a router reads their changes, and when |
 //! | `publish` | telling routers, rooms and accounts of a change |
 //! | `service` | storing a change; an account's reaction to it; members' names, renames and other domains |
 //! | [`commands`] | the commands of `vesta ctl`, REST and the console |
 
 pub mod bookmarks;
 mod cache;
+mod change;
 pub mod commands;
 mod index;
+mod loading;
 mod publish;
 mod requests;
 mod service;

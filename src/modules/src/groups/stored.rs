@@ -11,12 +11,14 @@ use vesta_xmpp::{BareJid, Element, Jid};
 
 use crate::entity::{attribute_or_empty, hash_name, parse_stored_xml, read_xml, service_address, stored_values};
 
-/// The subdomain of the internal service that holds the groups.
+/// The subdomain of the internal service that holds the groups. The triggers of the table `group_changes` also name it.
 pub const SUBDOMAIN: &str = "roster-groups";
+/// The key of a group's header. The triggers of the table `group_changes` also name it.
 pub(super) const GROUP_KEY: &str = "group";
 /// Present if user managers may change the members of a group that carries rights.
 pub(super) const DELEGATED_KEY: &str = "delegated";
 pub(super) const MEMBER_KEY_PREFIX: &str = "group:member:";
+pub(super) const DESCRIPTION_PREFIX: &str = "description=";
 pub(super) const NAME_BYTES_MAX: usize = 255;
 const NAME_RULE: &str = "a group name must be 1 to 255 bytes, without control characters or leading or trailing spaces";
 
@@ -122,13 +124,21 @@ impl Header {
     }
 }
 
-/// Reads a group's members, each with its name in rosters, which may be empty.
-pub(super) async fn read_members(store: &dyn Store, group: &BareJid) -> Result<BTreeMap<Jid, String>, StoreError> {
-    let parse = |(key, name): (String, bytes::Bytes)| match Jid::from_prepared(&key[MEMBER_KEY_PREFIX.len()..]) {
-        Ok(member) => Ok((member, String::from_utf8_lossy(&name).into_owned())),
-        Err(error) => Err(StoreError::Broken(format!("a member of the group {group}: {error}"))),
+/// Finds the members among a group's values, each with its name in rosters, which may be empty.
+pub(super) fn parse_members(
+    group: &BareJid,
+    values: impl IntoIterator<Item = (String, bytes::Bytes)>,
+) -> Result<BTreeMap<Jid, String>, StoreError> {
+    let parse = |(key, name): (String, bytes::Bytes)| match Jid::from_prepared(key.strip_prefix(MEMBER_KEY_PREFIX)?) {
+        Ok(member) => Some(Ok((member, String::from_utf8_lossy(&name).into_owned()))),
+        Err(error) => Some(Err(StoreError::Broken(format!("a member of the group {group}: {error}")))),
     };
-    store.data_with_prefix(group, MEMBER_KEY_PREFIX).await?.into_iter().map(parse).collect()
+    values.into_iter().filter_map(parse).collect()
+}
+
+/// Finds a group's description among its properties.
+pub(super) fn find_description(properties: &[String]) -> &str {
+    properties.iter().rev().find_map(|it| it.strip_prefix(DESCRIPTION_PREFIX)).unwrap_or_default()
 }
 
 /// One version of a group.
@@ -139,12 +149,20 @@ pub(super) struct LoadedGroup {
 }
 
 impl LoadedGroup {
-    pub(super) fn new(header: Header, mut names: BTreeMap<Jid, String>) -> Self {
-        let members = names.keys().cloned().collect();
-        names.retain(|_, name| !name.is_empty());
-        let (name, version) = (header.label.as_ref().unwrap_or(&header.name).clone(), header.version.clone());
-        let roster = Arc::new(Group { name, version, members, names, is_hidden: header.sharing == Sharing::Nobody });
-        Self { header, roster }
+    /// A group whose members have no names.
+    pub(super) fn new(header: Header, members: BTreeSet<Jid>) -> Self {
+        let mut group = Self::default();
+        group.edit(header).members = members;
+        group
+    }
+
+    /// Begins a new version. The members are copied only if a room or an account still holds the previous one.
+    pub(super) fn edit(&mut self, header: Header) -> &mut Group {
+        let roster = Arc::make_mut(&mut self.roster);
+        roster.name = header.label.as_ref().unwrap_or(&header.name).clone();
+        (roster.version, roster.is_hidden) = (header.version.clone(), header.sharing == Sharing::Nobody);
+        self.header = header;
+        roster
     }
 
     pub(super) fn members(&self) -> &BTreeSet<Jid> {

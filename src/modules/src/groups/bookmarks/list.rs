@@ -1,6 +1,6 @@
 //! A host's bookmarks and their stored form: a version, one value per bookmark, and one value per account that bookmarks name.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -110,11 +110,28 @@ impl BookmarkList {
         Some(())
     }
 
-    fn to_stored_values(&self) -> BTreeMap<String, Element> {
-        let mut values = BTreeMap::new();
+    /// The bookmarks that `other` lacks, or has in another form.
+    pub(crate) fn differing_from(&self, other: &Self) -> impl Iterator<Item = &Bookmark> {
+        self.by_name.values().filter(|it| other.by_name.get(&it.name) != Some(*it)).map(|it| &**it)
+    }
+
+    pub(crate) fn version_text(&self) -> String {
+        String::from_utf8_lossy(self.version.as_deref().unwrap_or_default()).into_owned()
+    }
+
+    /// The version with which this list replaces `before`.
+    pub(crate) fn version_after(&self, before: &Self) -> String {
+        let difference = [before.differing_from(self), self.differing_from(before)].map(Vec::from_iter);
+        hash_name(&format!("{:?} {difference:?}", before.version))
+    }
+
+    /// The stored values of the bookmarks that differ from those in `other`, and of these accounts.
+    fn to_stored_values(&self, other: &Self, accounts: &BTreeSet<Jid>) -> BTreeMap<String, Element> {
+        let entry =
+            |it: &Bookmark| ([ENTRY_KEY_PREFIX, &hash_name(&it.name)].concat(), it.to_element_without_accounts());
+        let mut values = BTreeMap::from_iter(self.differing_from(other).map(entry));
         for (name, bookmark) in &self.by_name {
-            values.insert([ENTRY_KEY_PREFIX, &hash_name(name)].concat(), bookmark.to_element_without_accounts());
-            for account in &bookmark.accounts {
+            for account in bookmark.accounts.intersection(accounts) {
                 let names = values.entry(account_key(account)).or_insert_with(|| Element::new(NAMESPACE, "bookmarks"));
                 names.push(Element::new(NAMESPACE, "bookmark").with("name", name));
             }
@@ -124,15 +141,16 @@ impl BookmarkList {
 
     /// The changes that turn the stored list `before` into this one. The version comes last, so routers ignore a half-imported list.
     pub fn changes_since(&self, before: &Self) -> Vec<Change> {
-        let (mut old, mut changes) = (before.to_stored_values(), Vec::new());
-        for (key, value) in self.to_stored_values() {
+        let changed = before.differing_from(self).chain(self.differing_from(before));
+        let accounts = changed.flat_map(|it| &it.accounts).cloned().collect();
+        let (mut old, mut changes) = (before.to_stored_values(self, &accounts), Vec::new());
+        for (key, value) in self.to_stored_values(before, &accounts) {
             if old.remove(&key).as_ref() != Some(&value) {
                 changes.push(Change::DataPut { key, value: value.to_bytes("") });
             }
         }
         changes.extend(old.into_keys().map(|key| Change::DataRemove { key }));
-        let version = hash_name(&format!("{:?}", self.by_name));
-        changes.push(Change::DataPut { key: VERSION_KEY.into(), value: version.into() });
+        changes.push(Change::DataPut { key: VERSION_KEY.into(), value: self.version_after(before).into() });
         changes
     }
 }

@@ -1,5 +1,7 @@
 //! The administrators' commands for shared bookmarks.
 
+use std::sync::Arc;
+
 use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -13,9 +15,11 @@ use vesta_management::{CommandContext, Database, Declarations, Result as PlainRe
 use vesta_xmpp::BareJid;
 
 use super::groups::{Group, parse_account};
+use super::window::Window;
 use crate::groups::bookmarks::list::{BookmarkList, account_key, bookmarks_address};
 use crate::groups::bookmarks::requests;
 use crate::groups::bookmarks::{Bookmark, Nickname, Target};
+use crate::groups::cache::GroupCache;
 
 pub(super) fn declare(it: &mut Declarations) {
     it.define("bookmark.list", "GET /domains/{domain}/bookmarks", Viewer, "Shared bookmarks", list)
@@ -52,8 +56,9 @@ fn resolve_entity(call: &CommandContext, domain: &Domain) -> Result<BareJid> {
     })
 }
 
-async fn read_list(call: &CommandContext, domain: &Domain) -> Result<BookmarkList> {
-    Ok(BookmarkList::read(call.database(), &resolve_entity(call, domain)?).await?)
+async fn read_list(call: &CommandContext, domain: &Domain) -> Result<Arc<BookmarkList>> {
+    resolve_entity(call, domain)?;
+    Ok(GroupCache::for_command(&call.engine(), domain.as_str()).reload_bookmarks(call.database()).await?)
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -124,16 +129,17 @@ struct ListBookmarks {
 }
 
 async fn list(call: CommandContext, ListBookmarks { domain, listing }: ListBookmarks) -> Result<Page<Summary>> {
-    let found = read_list(&call, &domain).await?.by_name.into_values().filter(|it| {
+    let (all, window) = (read_list(&call, &domain).await?, Window::of(&listing));
+    let found = all.by_name.range(window.start.to_owned()..).take(window.length).map(|(_, it)| &**it).filter(|it| {
         [it.name.as_str(), it.display_name(), it.target.as_str()].iter().any(|text| listing.matches_search(text))
     });
-    listing.sorted_page(found.map(|it| Summary::of(&it)), |it| it.name.clone())
+    window.page(found.map(Summary::of), all.by_name.len(), |it| it.name.clone())
 }
 
 async fn list_of_group(call: CommandContext, group: Group) -> Result<Page<Summary>> {
     group.sharing(&call).await?;
-    let all = read_list(&call, &group.domain).await?.by_name.into_values();
-    Ok(all.filter(|it| it.groups.contains(&group.name)).map(|it| Summary::of(&it)).collect())
+    let all = read_list(&call, &group.domain).await?;
+    Ok(all.by_name.values().filter(|it| it.groups.contains(&group.name)).map(|it| Summary::of(it)).collect())
 }
 
 #[derive(Serialize, JsonSchema)]

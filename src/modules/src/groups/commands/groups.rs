@@ -1,12 +1,15 @@
 //! The administrators' commands for groups.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
+use std::ops::Bound;
+use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use vesta_engine::rename::Rename;
+use vesta_engine::roster;
 use vesta_management::Role::{Administrator, UserManager, Viewer};
 use vesta_management::coded::{ErrorKind, Notice, Result, none_if_not_found};
 use vesta_management::command::Effect;
@@ -17,13 +20,14 @@ use vesta_management::{CommandContext, Database, Declarations, Result as PlainRe
 use vesta_xmpp::{BareJid, Jid};
 
 use super::sharing_fields::{SharedWith, SharingFields};
+use super::window::Window;
 use super::{bookmarks, description, rights};
-use crate::entity::{parse_stored_xml, stored_values};
-use crate::groups::publish::PENDING_CHANGE_KEY;
+use crate::entity::stored_values;
+use crate::groups::cache::{GroupCache, HostGroups};
+use crate::groups::change::PENDING_CHANGE_KEY;
 use crate::groups::requests::Request;
 use crate::groups::stored::{
-    GROUP_KEY, Header, MEMBER_KEY_PREFIX, SUBDOMAIN, Sharing, check_name, group_address, member_key, no_group,
-    read_members,
+    GROUP_KEY, Header, LoadedGroup, SUBDOMAIN, Sharing, check_name, group_address, member_key, no_group,
 };
 
 /// The maximum number of members in one add or remove request.
@@ -126,6 +130,14 @@ fn resolve_group_address(call: &CommandContext, domain: &str, name: Option<&str>
         .ok_or_else(|| invalid!("group-domain-too-long", "the domain {domain} is too long to have groups", domain))
 }
 
+/// This router's copy of a host's groups, with all stored changes.
+async fn current_groups(call: &CommandContext, domain: &Domain) -> Result<Arc<HostGroups>> {
+    resolve_group_address(call, domain.as_str(), None)?;
+    let groups = GroupCache::for_command(&call.engine(), domain.as_str());
+    groups.catch_up(call.database()).await?;
+    Ok(groups)
+}
+
 pub(crate) async fn is_member(call: &CommandContext, host: &str, group: &str, user: &Jid) -> Result<bool> {
     Ok(call.database().data(&resolve_group_address(call, host, Some(group))?, &member_key(user)).await?.is_some())
 }
@@ -158,10 +170,21 @@ impl Group {
         header.ok_or_else(|| ErrorKind::NotFound.because(no_group(&self.name)))
     }
 
-    /// Fetches the group's members.
+    async fn load(&self, call: &CommandContext) -> Result<LoadedGroup> {
+        self.address(call)?;
+        let groups = GroupCache::for_command(&call.engine(), self.domain.as_str());
+        let (group, _) = groups.read_group(call.database(), &self.name).await?;
+        group.ok_or_else(|| ErrorKind::NotFound.because(no_group(&self.name)))
+    }
+
+    /// The group's current version, which is shared with the router's cache. Reads only the changes since the cached one.
+    pub async fn current(&self, call: &CommandContext) -> Result<Arc<roster::Group>> {
+        Ok(self.load(call).await?.roster)
+    }
+
+    /// Copies the group's members.
     pub async fn members(&self, call: &CommandContext) -> Result<BTreeSet<Jid>> {
-        self.header(call).await?;
-        Ok(read_members(call.database(), &self.address(call)?).await?.into_keys().collect())
+        Ok(self.current(call).await?.members.clone())
     }
 
     /// Fetches the group's name in rosters, if that differs, and its sharing.
@@ -232,8 +255,9 @@ impl Group {
     pub async fn delete(&self, call: &CommandContext) -> Result<()> {
         self.header(call).await?;
         self.check_permitted(call, &Request::Delete).await?;
-        let service = resolve_group_address(call, self.domain.as_str(), None)?;
-        for Header { name, label, mut sharing, .. } in Header::read_all(call.database(), &service).await? {
+        let groups = current_groups(call, &self.domain).await?;
+        let shown = Vec::from_iter(groups.index().shown_to(&self.name).map(|it| it.header.clone()));
+        for Header { name, label, mut sharing, .. } in shown {
             if let Sharing::Groups(viewers) = &mut sharing
                 && viewers.remove(&self.name)
             {
@@ -293,18 +317,21 @@ struct ListGroups {
 }
 
 async fn list(call: CommandContext, ListGroups { domain, listing }: ListGroups) -> Result<Page<GroupRow>> {
-    let service = resolve_group_address(&call, domain.as_str(), None)?;
-    let counts = BTreeMap::from_iter(call.database().key_counts_in_domain(service.domain(), MEMBER_KEY_PREFIX).await?);
-    let mut descriptions = description::read_all(&call, &service).await?;
-    let (directory_groups, mut rows) = (call.synchronized_groups(domain.as_str()).await?, Vec::new());
-    for (address, value) in stored_values(call.database(), service.domain(), GROUP_KEY).await? {
-        let description = descriptions.remove(address.as_str()).unwrap_or_default();
-        let group = GroupSummary::new(Header::parse(&parse_stored_xml(&value)?), description, &directory_groups);
-        if group.label.iter().chain([&group.name, &group.description]).any(|text| listing.matches_search(text)) {
-            rows.push(GroupRow { group, member_count: counts.get(address.as_str()).copied().unwrap_or(0) });
-        }
-    }
-    listing.sorted_page(rows, |it| it.group.name.clone())
+    let (groups, window) = (current_groups(&call, &domain).await?, Window::of(&listing));
+    let total = groups.index().addresses().len();
+    let mut found: Vec<_> = (groups.index().list_from(window.start).take(window.length))
+        .map(|(group, description)| (group.header.clone(), description.to_owned(), group.members().len() as u64))
+        .collect();
+    found.retain(|(header, description, _)| {
+        header.label.iter().chain([&header.name, description]).any(|text| listing.matches_search(text))
+    });
+    let names = found.iter().map(|(header, ..)| header.name.clone()).collect();
+    let directory_groups = call.synchronized_among(domain.as_str(), names).await?;
+    let rows = found.into_iter().map(|(header, description, member_count)| GroupRow {
+        group: GroupSummary::new(header, description, &directory_groups),
+        member_count,
+    });
+    window.page(rows, total, |it| it.group.name.clone())
 }
 
 async fn groups_of_user(call: CommandContext, OneAccount { account }: OneAccount) -> Result<Page<Name>> {
@@ -329,10 +356,10 @@ struct Details {
 }
 
 async fn get(call: CommandContext, group: Group) -> Result<Details> {
-    let member_count = group.members(&call).await?.len() as u64;
+    let (member_count, header) = group.load(&call).await.map(|it| (it.members().len() as u64, it.header))?;
     let description = description::read(&call, &group.address(&call)?).await?;
-    let directory_groups = call.synchronized_groups(group.domain.as_str()).await?;
-    let summary = GroupSummary::new(group.header(&call).await?, description, &directory_groups);
+    let directory_groups = call.synchronized_among(group.domain.as_str(), [group.name.clone()].into()).await?;
+    let summary = GroupSummary::new(header, description, &directory_groups);
     let delegated = rights::is_delegated(&call, &group.address(&call)?).await?;
     Ok(Details { group: summary, domain: group.domain, member_count, delegated })
 }
@@ -452,11 +479,12 @@ struct Member {
 }
 
 async fn list_members(call: CommandContext, MemberSearch { group, listing }: MemberSearch) -> Result<Page<Member>> {
-    group.header(&call).await?;
-    let members = read_members(call.database(), &group.address(&call)?).await?.into_iter();
-    let members = members.map(|(member, name)| Member { account: member.to_string(), name });
+    let (group, window) = (group.current(&call).await?, Window::of(&listing));
+    let members = (group.members.range::<str, _>((Bound::Included(window.start), Bound::Unbounded)))
+        .take(window.length)
+        .map(|it| Member { account: it.to_string(), name: group.names.get(it).cloned().unwrap_or_default() });
     let found = members.filter(|it| listing.matches_search(&it.account) || listing.matches_search(&it.name));
-    listing.sorted_page(found, |it| it.account.clone())
+    window.page(found, group.members.len(), |it| it.account.clone())
 }
 
 #[derive(Deserialize, JsonSchema)]

@@ -5,6 +5,7 @@ mod description;
 mod groups;
 mod rights;
 mod sharing_fields;
+mod window;
 
 pub use self::groups::Group;
 pub(crate) use self::groups::{declare, is_member};

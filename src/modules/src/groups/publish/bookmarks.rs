@@ -5,48 +5,25 @@ use std::collections::BTreeSet;
 use vesta_engine::StoreError;
 use vesta_engine::hooks::Context;
 use vesta_engine::roster::Audience;
-use vesta_engine::shard_request::{Children, Encoded};
 use vesta_engine::store::Change;
 use vesta_xmpp::StanzaError;
 
-use crate::entity::decode_stored;
 use crate::groups::bookmarks::list::{BookmarkList, bookmarks_address};
 use crate::groups::bookmarks::requests::ForgetGroup;
 use crate::groups::bookmarks::{Bookmark, CHANGE_SIGNAL};
 use crate::groups::cache::{GroupCache, HostGroups};
-use crate::groups::publish::{PENDING_CHANGE_KEY, tell_other_routers, unreachable_router_error};
-use crate::groups::requests::{BookmarksChanged, NAMESPACE};
+use crate::groups::change::{PENDING_CHANGE_KEY, PendingBookmarks};
+use crate::groups::publish::{tell_other_routers, unreachable_router_error};
+use crate::groups::requests::BookmarksChanged;
 use crate::groups::stored::LoadedGroup;
 
-vesta_engine::encoded! {
-    pub(crate) in NAMESPACE;
-    /// The earlier versions of bookmarks that clients may still show. That of a new bookmark has no recipients.
-    #[derive(Default)]
-    PendingChanges = "before" { earlier: Vec<Bookmark> = Children }
-}
-
-impl PendingChanges {
-    pub(crate) async fn read(context: &Context<'_>) -> Result<Option<Self>, StoreError> {
-        let value = context.store().data(&context.account.jid, PENDING_CHANGE_KEY).await?;
-        value.map(|it| decode_stored(&it)).transpose()
-    }
-
-    /// Adds a change, and returns the write that stores the record.
-    pub(crate) fn record(&mut self, before: &BookmarkList, after: &BookmarkList) -> Change {
-        let changed = before.by_name.values().filter(|it| after.by_name.get(&it.name) != Some(*it));
-        self.earlier.extend(changed.map(|it| Bookmark::clone(it)));
-        let created = after.by_name.values().filter(|it| !before.contains(&it.name));
-        self.earlier.extend(created.map(|it| Bookmark::new(it.name.clone(), it.target.clone())));
-        Change::DataPut { key: PENDING_CHANGE_KEY.into(), value: self.encode().to_bytes("") }
-    }
-
+impl PendingBookmarks {
     pub(crate) async fn publish(&self, context: &mut Context<'_>, cache: &GroupCache) -> Result<(), StanzaError> {
         let groups = cache.current(context).await?;
-        groups.reload_bookmarks(context).await?;
+        let list = groups.reload_bookmarks(context.store()).await?;
         // During a rolling upgrade, the upgraded routers compare versions every second instead.
         let has_told_routers =
             !context.supports_group_signals() || tell_other_routers(context, &BookmarksChanged {}).await;
-        let list = groups.bookmarks();
         for before in &self.earlier {
             let mut to = recipients(context, &groups, before);
             if let Some(after) = list.by_name.get(&before.name) {

@@ -3,24 +3,24 @@
 //! The change is recorded under [`PENDING_CHANGE_KEY`] in the transaction that makes it, until all of them have been told. A job publishes
 //! it again after a failure.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use futures_util::future::join_all;
 use vesta_engine::hooks::Context;
 use vesta_engine::shard_request::ShardRequest;
 use vesta_engine::store::Change;
 use vesta_notice::notice;
+use vesta_xmpp::StanzaError;
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{Jid, StanzaError};
 
 use super::bookmarks::{forget_group, signal_moved_members};
 use super::notices;
-use crate::entity::{hash_name, read_xml, values_by_account};
+use crate::entity::{hash_name, values_by_account};
 use crate::groups::cache::GroupCache;
-use crate::groups::requests::{GroupChanged, LedShards, NAMESPACE, member_list, members_of};
-use crate::groups::stored::{Header, LoadedGroup, read_members};
+use crate::groups::change::{PENDING_CHANGE_KEY, PendingChange};
+use crate::groups::requests::{GroupChanged, LedShards, member_list};
+use crate::groups::stored::{LoadedGroup, MEMBER_KEY_PREFIX, Sharing, parse_members};
 
-pub(crate) const PENDING_CHANGE_KEY: &str = "group-change";
 pub(crate) const NOTICE_SIGNAL: &str = "group-notice";
 /// The signal that routers before protocol version 7 send and understand. It lists members, who all see each other.
 pub(crate) const LEGACY_SIGNAL: &str = "group";
@@ -45,48 +45,24 @@ pub(crate) fn unreachable_router_error(context: &Context<'_>) -> StanzaError {
     context.refusal(Condition::ResourceConstraint, notice)
 }
 
-/// The difference between a stored group and its previous version.
-#[derive(Default)]
-pub(crate) struct PendingChange {
-    pub(crate) before: Header,
-    pub(crate) added: BTreeSet<Jid>,
-    pub(crate) removed: BTreeSet<Jid>,
-    /// The members whose name in rosters has changed.
-    pub(crate) renamed: BTreeSet<Jid>,
-}
-
 impl PendingChange {
-    pub(crate) fn to_store_change(&self) -> Change {
-        let record = self.before.to_element("").with_children([
-            member_list("added", &self.added),
-            member_list("removed", &self.removed),
-            member_list("renamed", &self.renamed),
-        ]);
-        Change::DataPut { key: PENDING_CHANGE_KEY.into(), value: record.to_bytes("") }
-    }
-
-    pub(crate) async fn read(context: &Context<'_>) -> Result<Option<Self>, StanzaError> {
-        let record = read_xml(context.store(), &context.account.jid, PENDING_CHANGE_KEY).await?;
-        let Some(record) = record else { return Ok(None) };
-        let list = |name| record.child(NAMESPACE, name).map_or(Ok(BTreeSet::new()), members_of);
-        Ok(Some(Self {
-            before: Header::parse(&record),
-            added: list("added")?,
-            removed: list("removed")?,
-            renamed: list("renamed")?,
-        }))
-    }
-
     /// Publishes the change in the group's context. An unreachable router or room does not keep the others from learning of it.
     pub(crate) async fn publish(&self, context: &mut Context<'_>, cache: &GroupCache) -> Result<(), StanzaError> {
         let (groups, name) = (cache.current(context).await?, self.before.name.clone());
-        let after = groups.reload(context, &name).await?;
+        let mut after = groups.reload(context, &name).await?;
+        // Nobody sees a hidden group, so its change does not concern the members who stay.
+        if let Some(group) = after.as_mut().filter(|it| it.roster.is_hidden && self.before.sharing == Sharing::Nobody) {
+            *group = LoadedGroup::new(group.header.clone(), self.added.clone());
+        }
         let members = match &after {
             Some(group) => &(group.members() - &self.added) | &self.removed,
             // The members of a deleted group are stored until its deletion is published.
-            None => read_members(context.store(), &context.account.jid).await?.into_keys().collect(),
+            None => {
+                let values = context.store().data_with_prefix(&context.account.jid, MEMBER_KEY_PREFIX).await?;
+                parse_members(&context.account.jid, values)?.into_keys().collect()
+            }
         };
-        let before = LoadedGroup::new(self.before.clone(), members.into_iter().map(|it| (it, String::new())).collect());
+        let before = LoadedGroup::new(self.before.clone(), members);
         let (event, after) = (GroupChanged { name, is_deleted: after.is_none() }, after.unwrap_or_default());
         if !context.supports_group_signals() {
             signal_members(context, &before, &after);

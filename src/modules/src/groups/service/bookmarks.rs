@@ -12,7 +12,7 @@ use crate::groups::bookmarks::Bookmark;
 use crate::groups::bookmarks::list::BookmarkList;
 use crate::groups::bookmarks::requests::BookmarkRequest;
 use crate::groups::cache::GroupCache;
-use crate::groups::publish::bookmarks::PendingChanges;
+use crate::groups::change::{PendingBookmarks, read_pending};
 use crate::groups::publish::upgrade_pending_error;
 use crate::groups::requests::Request;
 use crate::groups::stored::{Header, group_address, no_group, not_an_account};
@@ -22,13 +22,13 @@ pub(super) async fn administer(
     cache: &GroupCache,
     payload: &Element,
 ) -> Result<(), StanzaError> {
-    let before = BookmarkList::read(context.store(), &context.account.jid).await?;
-    let mut after = before.clone();
+    let before = cache.current(context).await?.reload_bookmarks(context.store()).await?;
+    let mut after = BookmarkList::clone(&before);
     match BookmarkRequest::decode(true, payload) {
         Some(request) => change_bookmarks(context, &mut after, request).await?,
         None => change_accounts(&mut after, Request::parse(payload)?)?,
     }
-    let mut pending = PendingChanges::read(context).await?;
+    let mut pending = read_pending::<PendingBookmarks>(context.store(), &context.account.jid).await?;
     if after.by_name != before.by_name {
         if before.version.is_none() {
             context.create_entity().await?;

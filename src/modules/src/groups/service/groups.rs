@@ -14,7 +14,8 @@ use vesta_xmpp::{Envelope, Jid, StanzaError};
 use super::{bookmarks, names};
 use crate::entity::{hash_name, payload_of, values_by_account};
 use crate::groups::bookmarks::list as bookmark_list;
-use crate::groups::publish::{PendingChange, upgrade_pending_error};
+use crate::groups::change::{PendingChange, read_pending, store_pending};
+use crate::groups::publish::upgrade_pending_error;
 use crate::groups::requests::{LedShards, NAMESPACE, Request, RouterRequest, group_list, member_list};
 use crate::groups::stored::{
     DELEGATED_KEY, GROUP_KEY, Header, LoadedGroup, Sharing, check_name, group_address, member_key, not_an_account,
@@ -37,7 +38,7 @@ impl Service for Groups {
             let groups = self.cache.current(context).await?;
             match request {
                 RouterRequest::GroupChanged { name, .. } => drop(groups.reload(context, &name).await?),
-                RouterRequest::BookmarksChanged {} => groups.reload_bookmarks(context).await?,
+                RouterRequest::BookmarksChanged {} => drop(groups.reload_bookmarks(context.store()).await?),
             }
             return Ok(Some(LedShards(context.led_shards()).encode()));
         }
@@ -46,7 +47,7 @@ impl Service for Groups {
             return bookmarks::administer(context, &self.cache, &payload).await.map(|()| None);
         }
         let request = Request::parse(&payload)?;
-        let republished = match PendingChange::read(context).await? {
+        let republished = match read_pending::<PendingChange>(context.store(), &context.account.jid).await? {
             Some(interrupted) => interrupted.publish(context, &self.cache).await,
             None => Ok(()),
         };
@@ -67,7 +68,7 @@ impl Service for Groups {
             (_, None) => return Err(Condition::ItemNotFound.into()),
             (Request::Show, Some(group)) => return Ok(Some(member_list("group", group.members()))),
             // An unreachable router must not prevent a further change, which is published to it with the earlier one.
-            (request, Some(group)) => self.change(context, &group, request).await?,
+            (request, Some(group)) => self.change(context, group, request).await?,
         }
         Ok(None)
     }
@@ -97,12 +98,7 @@ impl Groups {
         self.commit(context, vec![before.to_store_change()], PendingChange { before, ..PendingChange::default() }).await
     }
 
-    async fn change(
-        &self,
-        context: &mut Context<'_>,
-        group: &LoadedGroup,
-        request: Request,
-    ) -> Result<(), StanzaError> {
+    async fn change(&self, context: &mut Context<'_>, group: LoadedGroup, request: Request) -> Result<(), StanzaError> {
         let (mut header, mut roster_name) = (group.header.clone(), None);
         let mut change = PendingChange { before: header.clone(), ..PendingChange::default() };
         match request {
@@ -154,10 +150,11 @@ impl Groups {
         let added =
             written.iter().zip(names).map(|(it, name)| Change::DataPut { key: member_key(it), value: name.into() });
         let removed = change.removed.iter().map(|it| Change::DataRemove { key: member_key(it) });
-        let writes = added
-            .chain(removed)
-            .chain([Header { version: new_version(context), ..header }.to_store_change()])
-            .collect();
+        header.version = new_version(context);
+        let writes = added.chain(removed).chain([header.to_store_change()]).collect();
+        change.new_version = Some(header.version);
+        // The cache would have to copy a version that is still in use.
+        drop(group);
         self.commit(context, writes, change).await
     }
 
@@ -167,7 +164,7 @@ impl Groups {
         mut writes: Vec<Change>,
         change: PendingChange,
     ) -> Result<(), StanzaError> {
-        writes.push(change.to_store_change());
+        writes.push(store_pending(&change));
         context.write(writes).await?;
         change.publish(context, &self.cache).await
     }

@@ -45,13 +45,12 @@ impl VCardExtension for Groups {
             return Ok(());
         }
         let (member, name) = (Jid::from(context.account.jid.clone()), full_name(card));
-        let groups = Vec::from_iter(self.cache.current(context).await?.index().groups_of(&member).cloned());
-        for group in groups {
-            if group.roster.names.get(&member).map_or("", String::as_str) != name
-                && let Some(address) = group_address(&context.host.domain, Some(&group.header.name))
-            {
-                context.ask_shard(&address, Request::SetName { member: member.clone(), name: name.clone() }).await?;
-            }
+        let outdated: Vec<_> = (self.cache.current(context).await?.index().groups_of(&member))
+            .filter(|group| group.roster.names.get(&member).map_or("", String::as_str) != name)
+            .filter_map(|group| group_address(&context.host.domain, Some(&group.header.name)))
+            .collect();
+        for group in outdated {
+            context.ask_shard(&group, Request::SetName { member: member.clone(), name: name.clone() }).await?;
         }
         Ok(())
     }

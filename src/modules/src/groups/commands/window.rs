@@ -1,0 +1,34 @@
+//! Builds a page from a sorted list in memory, without visiting the other items.
+
+use schemars::JsonSchema;
+use serde::Serialize;
+use vesta_management::coded::Result;
+use vesta_management::list::{Listing, Page};
+
+/// The items that a listing needs. A search or another order needs all.
+pub(super) struct Window<'a> {
+    listing: &'a Listing,
+    /// The smallest key.
+    pub(super) start: &'a str,
+    pub(super) length: usize,
+}
+
+impl<'a> Window<'a> {
+    pub(super) fn of(listing: &'a Listing) -> Self {
+        match listing.has_default_order() && listing.matches_search("") {
+            true => Self { listing, start: listing.paging.start_key(), length: listing.paging.fetch_limit() as usize },
+            false => Self { listing, start: "", length: usize::MAX },
+        }
+    }
+
+    /// Builds the page from the window's items that match the search. `total` is the length of the whole list.
+    pub(super) fn page<T: Serialize + JsonSchema>(
+        &self,
+        items: impl IntoIterator<Item = T>,
+        total: usize,
+        key: impl Fn(&T) -> String,
+    ) -> Result<Page<T>> {
+        let page = self.listing.sorted_page(items, key)?;
+        Ok(if self.length == usize::MAX { page } else { Page { total: Some(total as u64), ..page } })
+    }
+}
