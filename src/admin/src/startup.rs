@@ -51,6 +51,7 @@ impl Admin {
             nodes,
             health: OnceLock::new(),
             account_pages,
+            directory_states: Default::default(),
             dns_cache: Default::default(),
             audited_calls: Default::default(),
             totals: Default::default(),

@@ -1,12 +1,13 @@
 //! The state that all engines of a process share, and the queues to the tasks that do the I/O.
 
-use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
+use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::sync::{Arc, OnceLock};
 
 use parking_lot::{Mutex, RwLock};
 use serde::{Deserialize, Serialize};
 use tokio::sync::{Notify, broadcast, mpsc};
 use vesta_engine::extension::{EventData, EventKind, MessageEvent};
+use vesta_engine::roster::Group;
 use vesta_xmpp::{BareJid, Envelope, Jid};
 
 use crate::metrics;
@@ -92,7 +93,7 @@ pub struct PluginHub {
     has_messages: Notify,
     outbox_sender: mpsc::Sender<Envelope>,
     outbox_receiver: Mutex<Option<mpsc::Receiver<Envelope>>>,
-    group_members: RwLock<HashMap<String, HashSet<String>>>,
+    group_members: RwLock<HashMap<String, Arc<Group>>>,
     statuses: Mutex<BTreeMap<String, PluginStatus>>,
     occupant_resolver: OnceLock<Box<dyn OccupantResolver>>,
 }
@@ -244,12 +245,12 @@ impl PluginHub {
     }
 
     /// Replaces the members of the groups that rules name.
-    pub fn set_groups(&self, groups: HashMap<String, HashSet<String>>) {
+    pub fn set_groups(&self, groups: HashMap<String, Arc<Group>>) {
         *self.group_members.write() = groups;
     }
 
     pub(crate) fn is_member(&self, group: &str, account: &str) -> bool {
-        self.group_members.read().get(group).is_some_and(|members| members.contains(account))
+        self.group_members.read().get(group).is_some_and(|group| group.members.contains(account))
     }
 
     /// Each plug-in's call statistics on this router.

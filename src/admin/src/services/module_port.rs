@@ -115,7 +115,11 @@ impl Server for ModulePort {
     }
 
     async fn synchronized_groups(&self, host: &str) -> Result<BTreeSet<String>> {
-        super::directory::synchronized_groups(&self.admin, host).await.map_err(Into::into)
+        Ok(super::directory::active_state(&self.admin, host).await?.groups.clone())
+    }
+
+    async fn synchronized_among(&self, host: &str, groups: BTreeSet<String>) -> Result<BTreeSet<String>> {
+        Ok(&super::directory::active_state(&self.admin, host).await?.groups & &groups)
     }
 
     async fn full_names(&self, accounts: &[String]) -> BTreeMap<String, String> {

@@ -47,6 +47,8 @@ pub struct Admin {
     pub(crate) nodes: Nodes,
     pub(crate) health: OnceLock<Health>,
     pub(crate) account_pages: super::account_pages::AccountPages,
+    /// The state of each host's directory synchronization.
+    pub(crate) directory_states: super::versioned_cache::VersionedCache,
     pub(crate) dns_cache: super::deployment::DnsCache,
     pub(crate) audited_calls: super::audited_calls::AuditedCalls,
     pub(crate) totals: super::total_cache::TotalCache,

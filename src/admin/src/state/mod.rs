@@ -13,5 +13,6 @@ pub mod nodes;
 pub mod setting_details;
 pub mod settings;
 pub(crate) mod total_cache;
+pub(crate) mod versioned_cache;
 
 pub(crate) use self::admin::Admin;

@@ -107,7 +107,7 @@ async fn test_ldap(call: Call, LdapTest { domain, user, password }: LdapTest) ->
 
 async fn show_sync_status(call: Call, OneDomain { domain }: OneDomain) -> Result<Report> {
     call.require_host(domain.as_str())?;
-    Ok(directory::load_state(&call, domain.as_str()).await?.report)
+    Ok(directory::cached_state(&call, domain.as_str()).await?.report.clone())
 }
 
 fn require_directory(call: &Call, domain: &Domain) -> Result<()> {

@@ -133,6 +133,12 @@ pub(super) async fn members(call: &Call, name: &str) -> Result<BTreeSet<String>>
     call.list_field("group.show", input(call, name), "account").await.map(BTreeSet::from_iter)
 }
 
+pub(super) async fn has_member(call: &Call, name: &str, account: &str) -> Result<bool> {
+    // In the default order, a cursor is the first address of its page.
+    let query = json!({ "domain": call.domain, "name": name, "cursor": account, "limit": 1 });
+    Ok(call.run("group.show", query).await?["items"][0]["account"] == account)
+}
+
 /// Runs `group.add` or `group.remove`.
 pub(super) async fn change_members(call: &Call, command: &str, name: &str, accounts: Vec<String>) -> Result<()> {
     for batch in batches(&accounts) {
@@ -158,12 +164,14 @@ pub(super) async fn list(call: &Call) -> Outcome<Value> {
     let mut groups = Vec::new();
     for row in call.list("group.list", json!({ "domain": call.domain })).await? {
         let name = text_of(&row["name"]);
-        let mut notes = Notes::load(call, &name).await?;
-        if !notes.administrators.is_empty() {
-            notes.administrators = &members(call, &name).await? & &notes.administrators;
+        let (notes, mut admins) = (Notes::load(call, &name).await?, Vec::new());
+        for account in notes.administrators {
+            if has_member(call, &name, &account).await? {
+                admins.push(account);
+            }
         }
         // The plug-in's list has no administrators, but that of release 0.1.1 had.
-        let (is_shared, admins) = (row["hidden"] == false, notes.administrators);
+        let is_shared = row["hidden"] == false;
         groups.push(
             json!({ "name": row["name"], "description": notes.description, "shared": is_shared, "admins": admins }),
         );

@@ -30,7 +30,7 @@ async fn joined_among(call: &Call, account: &str, names: &[String]) -> Result<Ve
     }
     let mut joined = Vec::new();
     for name in names {
-        if groups::exists(call, name).await? && groups::members(call, name).await?.contains(account) {
+        if groups::exists(call, name).await? && groups::has_member(call, name, account).await? {
             joined.push(name.clone());
         }
     }

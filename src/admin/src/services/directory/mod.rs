@@ -22,6 +22,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use vesta_common::jobs::{Schedule, Trigger};
 use vesta_identity::ldap::{self, Ldap};
 use vesta_wire::levels;
 use vesta_xmpp::BareJid;
@@ -31,7 +32,7 @@ use self::plan::Plan;
 use self::preview::{Preview, directory_size};
 use self::removal::PendingRemoval;
 use self::rooms::{RoomWriter, has_groups_module};
-pub(crate) use self::state::{Report, load_state};
+pub(crate) use self::state::{Report, cached_state, load_state};
 use self::state::{SyncState, save_state};
 use crate::error::{Result, no_domain};
 use crate::state::Admin;
@@ -42,17 +43,20 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 pub(crate) async fn run(admin: Arc<Admin>) {
     // When this router last tried to take each host's synchronization lease.
     let mut last_lease_attempt = BTreeMap::<String, u64>::new();
+    let schedule = Schedule::new("directory");
     loop {
-        tokio::time::sleep(POLL_INTERVAL).await;
+        let trigger = schedule.wait(POLL_INTERVAL).await;
         let mut due = Vec::new();
         for host in
             admin.hosts_with_provider(ldap::PROVIDER_NAME).into_iter().filter(|_| admin.router.feature_level() > 0)
         {
             let Ok(settings) = admin.identity_settings(&host) else { continue };
             let interval = settings.ldap.sync_interval.0;
-            if last_lease_attempt.get(&host).is_none_or(|at| at + interval.as_millis() as u64 / 20 < now()) {
+            if trigger == Trigger::Request
+                || last_lease_attempt.get(&host).is_none_or(|at| at + interval.as_millis() as u64 / 20 < now())
+            {
                 last_lease_attempt.insert(host.clone(), now());
-                due.push(synchronize_if_due(&admin, host, interval));
+                due.push(synchronize_if_due(&admin, host, interval, trigger));
             }
         }
         if !join_all(due).await.is_empty() || admin.hosts_with_provider(ldap::PROVIDER_NAME).is_empty() {
@@ -65,7 +69,7 @@ pub(crate) async fn run(admin: Arc<Admin>) {
 async fn update_metric(admin: &Admin) {
     let mut count = 0;
     for host in admin.hosts_with_provider(ldap::PROVIDER_NAME) {
-        match load_state(admin, &host).await {
+        match cached_state(admin, &host).await {
             Ok(state) => count += state.report.pending_removal.as_ref().map_or(0, PendingRemoval::count),
             Err(error) => {
                 tracing::debug!(host, %error, "cannot read the directory's pending removals");
@@ -76,12 +80,14 @@ async fn update_metric(admin: &Admin) {
     vesta_identity::metrics::set_pending_removals(count);
 }
 
-async fn synchronize_if_due(admin: &Arc<Admin>, host: String, interval: Duration) {
+async fn synchronize_if_due(admin: &Arc<Admin>, host: String, interval: Duration, trigger: Trigger) {
     // The lease is 10% shorter than the synchronization interval, because routers poll for the lease and so take it a little late.
     let seconds = (interval.as_secs() * 9 / 10).max(1);
-    if admin.increment_counter(&format!("directory {host} {seconds}"), seconds).await == Ok(1)
-        && let Err(error) = synchronize(admin, &host, None).await
-    {
+    let is_due = match trigger {
+        Trigger::Timer => admin.increment_counter(&format!("directory {host} {seconds}"), seconds).await == Ok(1),
+        Trigger::Request => BareJid::parse(&host).is_ok_and(|it| admin.router.leads_shard_of(&it)),
+    };
+    if is_due && let Err(error) = synchronize(admin, &host, None).await {
         tracing::warn!(host, %error, "cannot synchronize with the directory; retrying");
     }
 }
@@ -167,10 +173,7 @@ pub(crate) async fn check_not_synchronized(
     group: &str,
     room: Option<&BareJid>,
 ) -> Result<()> {
-    if !admin.hosts_with_provider(ldap::PROVIDER_NAME).iter().any(|it| it == host) {
-        return Ok(());
-    }
-    let state = load_state(admin, host).await?;
+    let state = active_state(admin, host).await?;
     match room {
         None if state.groups.contains(group) => {
             let error =
@@ -188,8 +191,8 @@ pub(crate) async fn check_not_synchronized(
     }
 }
 
-/// The names of a host's groups whose members the directory decides.
-pub(crate) async fn synchronized_groups(admin: &Admin, host: &str) -> Result<BTreeSet<String>> {
+/// A host's state, which is empty unless the host uses a directory.
+pub(crate) async fn active_state(admin: &Admin, host: &str) -> Result<Arc<SyncState>> {
     let has_directory = admin.hosts_with_provider(ldap::PROVIDER_NAME).iter().any(|it| it == host);
-    Ok(if has_directory { load_state(admin, host).await?.groups } else { Default::default() })
+    if has_directory { cached_state(admin, host).await } else { Ok(Arc::default()) }
 }

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
+use std::sync::Arc;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -64,7 +65,7 @@ pub(crate) struct SyncState {
     /// The number of groups in the last listing whose roles were applied, including those that the configuration does not name.
     pub(super) directory_group_count: usize,
     /// The groups whose members the directory decides.
-    pub(super) groups: BTreeSet<String>,
+    pub(crate) groups: BTreeSet<String>,
     /// The origin of each of `groups`.
     pub(super) sources: BTreeMap<String, GroupSource>,
     /// The personal affiliations in each room.
@@ -87,6 +88,19 @@ pub(crate) async fn load_state(admin: &Admin, host: &str) -> Result<SyncState, E
     serde_json::from_str(&text).map_err(|cause| {
         invalid!("directory-state-corrupt", "the stored state of the directory is corrupt: {cause}", cause)
     })
+}
+
+/// Like [`load_state`], but reads the state, which lists all groups, only if it has changed.
+pub(crate) async fn cached_state(admin: &Admin, host: &str) -> Result<Arc<SyncState>, Error> {
+    let version = admin.store.directory_sync_version(host).await?;
+    if let Some(state) = version.and_then(|it| admin.directory_states.get(host, it)) {
+        return Ok(state);
+    }
+    let state = Arc::new(load_state(admin, host).await?);
+    if let Some(version) = version {
+        admin.directory_states.insert(host, version, state.clone());
+    }
+    Ok(state)
 }
 
 pub(super) async fn save_state(admin: &Admin, host: &str, state: &SyncState) -> Result<(), Error> {

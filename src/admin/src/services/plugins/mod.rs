@@ -5,24 +5,26 @@ mod webhook_delivery;
 mod webhook_withdrawal;
 pub(crate) mod webhooks;
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use serde_json::json;
 use tokio::task::JoinSet;
+use vesta_common::jobs::Schedule;
+use vesta_engine::roster;
+use vesta_modules::groups::commands::Group;
 use vesta_plugins::Config;
 use vesta_plugins::config::Plugin;
 use vesta_plugins::grpc::Client;
-use vesta_xmpp::Jid;
+use vesta_xmpp::{BareJid, Jid};
 
 use self::webhooks::{Queue, Wakers};
-use crate::command_registry::{Caller, text_of};
 use crate::error::{Result, none_if_not_found};
 use crate::state::Admin;
+use crate::types::Domain;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
-/// How often the members of the groups that rules name are reloaded.
+/// How often the groups that rules name are checked for changes.
 const GROUPS_REFRESH_INTERVAL: Duration = Duration::from_secs(10);
 
 pub(crate) fn start(admin: &Arc<Admin>) {
@@ -83,8 +85,10 @@ fn update_streams(admin: &Admin, config: &Config, streams: &mut PluginStreams) {
 }
 
 async fn refresh_groups(admin: Arc<Admin>, groups: Vec<String>) {
+    let (schedule, mut pause) = (Schedule::new("rule-groups"), Duration::ZERO);
     while !groups.is_empty() {
-        let pause = match load_group_members(&admin, &groups).await {
+        schedule.wait(pause).await;
+        pause = match load_group_members(&admin, &groups).await {
             Ok(members) => {
                 admin.plugin_hub.set_groups(members);
                 GROUPS_REFRESH_INTERVAL
@@ -94,20 +98,19 @@ async fn refresh_groups(admin: Arc<Admin>, groups: Vec<String>) {
                 POLL_INTERVAL
             }
         };
-        tokio::time::sleep(pause).await;
     }
 }
 
-/// Returns the members of each group. A group that does not exist has no members.
-async fn load_group_members(admin: &Arc<Admin>, groups: &[String]) -> Result<HashMap<String, HashSet<String>>> {
-    let mut all = HashMap::new();
-    for (name, domain) in groups.iter().filter_map(|it| it.rsplit_once('@')) {
-        let members = none_if_not_found(
-            admin
-                .call_list_command(&Caller::ctl(), "group.show", json!({ "domain": domain, "name": name }), usize::MAX)
-                .await,
-        )?;
-        all.insert(format!("{name}@{domain}"), members.iter().flatten().map(|it| text_of(&it["account"])).collect());
+/// Returns the current version of each group that exists.
+async fn load_group_members(admin: &Arc<Admin>, groups: &[String]) -> Result<HashMap<String, Arc<roster::Group>>> {
+    let (call, mut all) = (admin.unrestricted_module_call(), HashMap::new());
+    for key in groups {
+        if let Some((name, domain)) = key.rsplit_once('@')
+            && let Ok(domain) = BareJid::parse(domain)
+        {
+            let group = Group { domain: Domain(domain), name: name.into() };
+            all.extend(none_if_not_found(group.current(&call).await)?.map(|it| (key.clone(), it)));
+        }
     }
     Ok(all)
 }

@@ -159,8 +159,12 @@ impl MemberArguments {
             output::print_json(&json!({ "message": message }));
             return Ok(());
         }
-        let members = list_all_pages(server, "group.show", self.group.to_command_input()).await?;
-        output::print_line(format_args!("Members of {:?}: {}", self.group.name, members.len()));
+        let count = match call("group.show", self.group.to_command_input()).await?["total"].as_u64() {
+            Some(total) => total,
+            // Servers of earlier releases give no total.
+            None => list_all_pages(server, "group.show", self.group.to_command_input()).await?.len() as u64,
+        };
+        output::print_line(format_args!("Members of {:?}: {count}", self.group.name));
         Ok(())
     }
 }
