@@ -6,7 +6,7 @@ use vesta_engine::{Store, StoreError};
 use vesta_xmpp::payload::data_form::{Field, FieldKind};
 use vesta_xmpp::sasl::Hash;
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{BareJid, Element, Envelope, Flags, Jid, MessageType, StanzaError, StanzaType, ns};
+use vesta_xmpp::{BareJid, Element, Envelope, Flags, IqType, Jid, MessageType, StanzaError, StanzaType, ns};
 
 /// Hashes any name into a valid localpart or key: the first 128 bits of its SHA-256, in hexadecimal.
 pub(crate) fn hash_name(name: &str) -> String {
@@ -77,6 +77,12 @@ impl Place<bool> for Flag {
 /// A stanza's payload, unless it is missing or malformed.
 pub(crate) fn payload_of(stanza: &Envelope) -> Option<Element> {
     stanza.payload_element().ok().flatten()
+}
+
+/// Whether a stanza is a service discovery query or a ping.
+pub(crate) fn is_discovery_or_ping(stanza: &Envelope) -> bool {
+    let namespace = stanza.payload.as_ref().map(|payload| &*payload.namespace);
+    stanza.kind == StanzaType::Iq(IqType::Get) && matches!(namespace, Some(ns::DISCO_INFO | ns::DISCO_ITEMS | ns::PING))
 }
 
 /// Parses a required attribute as a JID.

@@ -297,6 +297,10 @@ fn results_element(found: &[(BareJid, SearchableValues)], as_form: bool) -> Elem
 
 #[async_trait]
 impl Service for UserSearch {
+    fn is_stateless(&self, stanza: &Envelope) -> bool {
+        crate::entity::is_discovery_or_ping(stanza)
+    }
+
     async fn inbound(&self, context: &mut Context<'_>, stanza: Arc<Envelope>) {
         if stanza.kind.may_be_answered() && !matches!(stanza.kind, StanzaType::Presence(_)) {
             let outcome = self.answer_iq(context, &stanza).await;

@@ -150,6 +150,10 @@ impl Service for Proxy {
         Some(bytestreams::destination_address(query.attribute("sid")?, stanza.from.as_ref()?, &target))
     }
 
+    fn is_stateless(&self, stanza: &Envelope) -> bool {
+        matches!(stanza.kind, StanzaType::Iq(_))
+    }
+
     async fn inbound(&self, context: &mut Context<'_>, stanza: Arc<Envelope>) {
         if stanza.kind.may_be_answered() && !matches!(stanza.kind, StanzaType::Presence(_)) {
             respond(context, &stanza, self.answer_iq(context, &stanza).map_err(Into::into));

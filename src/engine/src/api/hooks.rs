@@ -98,6 +98,11 @@ pub trait IqHandler: Send + Sync {
 pub trait IqResponder: Send + Sync {
     /// Sends exactly one response with [`Context::respond`]. The account may not exist, which strangers must not learn (T14).
     async fn respond(&self, context: &mut Context<'_>, request: &IqRequest<'_>);
+
+    /// As [`Service::is_stateless`](crate::service::Service::is_stateless), for all requests to a responder that extends a service.
+    fn is_stateless(&self) -> bool {
+        false
+    }
 }
 
 /// Handles IQ requests to the server that involve other accounts, and so must run outside the requesting account's sequential event

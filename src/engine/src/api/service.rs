@@ -51,6 +51,12 @@ pub trait Service: Send + Sync + 'static {
         None
     }
 
+    /// Whether the service itself handles this IQ or presence without its caches, records, timers and writes. A local client's stanza then
+    /// runs on its sender's shard, and does not queue behind those of other users.
+    fn is_stateless(&self, _stanza: &Envelope) -> bool {
+        false
+    }
+
     /// Delivers the stored messages that a session lacks between its newest one, `after`, and the entity's `groupchat` message `next`. Runs
     /// in the context of the session's account.
     ///

@@ -52,6 +52,10 @@ impl Service for Upload {
         Some(hash_name(stanza.from.as_ref().filter(|_| is_request)?.bare_str()))
     }
 
+    fn is_stateless(&self, stanza: &Envelope) -> bool {
+        crate::entity::is_discovery_or_ping(stanza)
+    }
+
     async fn inbound(&self, context: &mut Context<'_>, stanza: Arc<Envelope>) {
         if !stanza.kind.may_be_answered() || matches!(stanza.kind, StanzaType::Presence(_)) {
             return;

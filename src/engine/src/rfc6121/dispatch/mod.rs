@@ -21,6 +21,7 @@ use super::routing::rules::{AddressMatch, DeliveryAction};
 use super::routing::{
     Destination, bounce, copy, deliver, destination, entity, feed, filter, iq, message, offline, rules, size, store,
 };
+use crate::api::account::Account;
 use crate::api::hooks::{Context, Direction, Scope, receive_signal};
 use crate::api::service::Service;
 use crate::api::timers;
@@ -29,7 +30,7 @@ use crate::data::store::StoreError;
 use crate::data::writes::{AfterWriteStep, OfflineState, StoredEntry};
 use crate::rfc6121::routing::repair;
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{Envelope, Flags, IqType, Jid, PresenceType, StanzaError, StanzaType};
+use vesta_xmpp::{BareJid, Envelope, Flags, IqType, Jid, PresenceType, StanzaError, StanzaType};
 
 /// Dispatches a stanza from a session's client.
 pub(crate) async fn handle_outbound(context: &mut Context<'_>, session: &Arc<Session>, stanza: Arc<Envelope>) {
@@ -59,8 +60,31 @@ pub(crate) async fn route_outbound(context: &mut Context<'_>, stanza: Arc<Envelo
         // Boxed, because this case is rare and would otherwise enlarge the future of every event.
         Destination::OwnAccount => Box::pin(handle_for_account(context, stanza)).await,
         Destination::Server => handle_for_server(context, &stanza).await,
-        Destination::Elsewhere => context.ports.route_client_stanza(stanza),
+        Destination::Elsewhere => match stateless_service(context, &stanza) {
+            Some((address, service)) => Box::pin(handle_on_own_shard(context, address, service, stanza)).await,
+            None => context.ports.route_client_stanza(stanza),
+        },
         Destination::Unroutable => bounce(context, &stanza, &Condition::RemoteServerNotFound.into()),
+    }
+}
+
+/// The service that the stanza is addressed to, if it [needs no state](Service::is_stateless) for it.
+fn stateless_service<'a>(context: &Context<'a>, stanza: &Envelope) -> Option<(BareJid, &'a dyn Service)> {
+    let to = stanza.to.as_ref().filter(|to| to.is_domain() && stanza.kind.may_be_answered())?;
+    let service = &*context.services.get(to.domain())?.service;
+    let extension = iq::service_extension(context.deployment.hooks_for(to.domain())?, to.domain(), stanza);
+    let is_stateless = match extension.filter(|_| matches!(stanza.kind, StanzaType::Iq(_))) {
+        Some(extension) => extension.is_stateless(),
+        None => service.is_stateless(stanza),
+    };
+    (is_stateless && service.locate(stanza).is_none()).then(|| (to.to_bare(), service))
+}
+
+/// Lets a service handle a stanza within its sender's event. The response is routed, so the sender's filters apply to it.
+async fn handle_on_own_shard(sender: &Context<'_>, address: BareJid, service: &dyn Service, stanza: Arc<Envelope>) {
+    let mut account = Account::new(address);
+    if let Some(mut context) = sender.deployment.context(&mut account, None, sender.ports) {
+        handle_for_service(&mut context, service, stanza).await;
     }
 }
 

@@ -7,7 +7,7 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Envelope, StanzaType, ns};
 
 use super::deliver::{bounce, reply};
-use crate::api::hooks::{Context, Hooks, IqAnswer, IqHandler, IqRequest, Scope};
+use crate::api::hooks::{Context, Hooks, IqAnswer, IqHandler, IqRequest, IqResponder, Scope};
 
 /// Registers the engine's own IQ handlers.
 pub(crate) fn register(hooks: &mut Hooks) {
@@ -39,13 +39,18 @@ pub(crate) async fn answer(context: &mut Context<'_>, stanza: &Envelope, scope: 
 
 /// Answers a request to a service's domain if a module extends the service with its namespace.
 pub(crate) async fn answer_for_service(context: &mut Context<'_>, stanza: &Envelope) -> bool {
-    let mut extensions = context.hooks.service_extensions.iter();
-    let extension = extensions.find(|(domain, namespace, _)| {
-        domain == context.account.jid.as_str() && has_payload_namespace(stanza, namespace)
-    });
-    let (Some((.., handler)), Some(from)) = (extension, &stanza.from) else { return false };
+    let extension = service_extension(context.hooks, context.account.jid.as_str(), stanza);
+    let (Some(handler), Some(from)) = (extension, &stanza.from) else { return false };
     handler.respond(context, &IqRequest { stanza, from, scope: Scope::Server }).await;
     true
+}
+
+/// The responder that extends the service at `address` with the stanza's namespace.
+pub(crate) fn service_extension<'a>(hooks: &'a Hooks, address: &str, stanza: &Envelope) -> Option<&'a dyn IqResponder> {
+    let mut extensions = hooks.service_extensions.iter();
+    let (.., handler) =
+        extensions.find(|(domain, namespace, _)| domain == address && has_payload_namespace(stanza, namespace))?;
+    Some(&**handler)
 }
 
 fn has_payload_namespace(stanza: &Envelope, namespace: &str) -> bool {

@@ -44,6 +44,10 @@ use module::MucService;
 
 #[async_trait]
 impl Service for MucService {
+    fn is_stateless(&self, stanza: &Envelope) -> bool {
+        stanza.kind == StanzaType::Iq(IqType::Get)
+    }
+
     async fn inbound(&self, context: &mut Context<'_>, stanza: Arc<Envelope>) {
         let Some(from) = stanza.from.clone() else { return };
         let outcome = match is_service_itself(&context.account.jid) {
