@@ -10,6 +10,7 @@
 //! | `access`, `identity`, `passwords`, `login_cache` | who may use an account; the cache between SCRAM's two steps |
 //! | `inbox_index` | the order and the totals of an account's conversations |
 //! | `audit`, `retraction` | the parts of a stored message that only administrators see; the XML of retractions |
+//! | `catalog` | the sorted lists of a service's rooms or nodes |
 //! | `feed` | an entity's messages to subscribed accounts |
 //! | `account_id`, `rename` | an account's permanent id; its change of name |
 //! | `submission` | messages that a command sends in the name of an account or a room |
@@ -20,6 +21,7 @@ pub mod account_id;
 pub mod archive_ids;
 pub(crate) mod audience;
 pub mod audit;
+pub mod catalog;
 pub mod dedup;
 pub(crate) mod delivery_class;
 pub(crate) mod entity;

@@ -12,6 +12,7 @@ use vesta_xmpp::{BareJid, Jid, Secret};
 use super::access::{AccountAccess, CredentialGeneration};
 use super::account_id::{AccountId, IdOwner, NameOwner};
 use super::inbox_index::{End, IndexedChat, Selection, Totals};
+use super::catalog::{CatalogEntry, CatalogQuery, CatalogRow, StaleValue};
 use super::message_store::{DedupHash, MessageEntry, MessageStoreState, StoredId, StoredMessage, StoredQuery};
 use super::rename::{PendingRename, Rename};
 use super::roster::RosterItem;
@@ -532,8 +533,35 @@ pub trait Store: Send + Sync + 'static {
         Ok(GroupChanges { position: GroupLogPosition::default(), entities, is_full_list: true })
     }
 
-    /// How many accounts of a host have a value under one key.
+    /// How many accounts of a host have a value under one key. The cost is proportional to that number.
     async fn data_count(&self, host: &str, key: &str) -> Result<u64, StoreError>;
+
+    /// Like [`Store::data_count`], for a key with a [catalog](crate::catalog). A database reads only the stale entries.
+    async fn catalog_size(&self, domain: &str, key: &str) -> Result<u64, StoreError> {
+        self.data_count(domain, key).await
+    }
+
+    /// Reads the entries of a catalog as they were last filled in.
+    async fn catalog_rows(&self, _domain: &str, _key: &str, _: &CatalogQuery) -> Result<Vec<CatalogRow>, StoreError> {
+        Ok(Vec::new())
+    }
+
+    /// Like [`Store::data_by_account`], for the values whose catalog entries are stale.
+    async fn stale_catalog_values(
+        &self,
+        domain: &str,
+        key: &str,
+        after: Option<&BareJid>,
+        limit: u32,
+    ) -> Result<Vec<StaleValue>, StoreError> {
+        let values = self.data_by_account(domain, key, after, limit).await?.into_iter();
+        Ok(values.map(|(owner, value)| StaleValue { owner, created_at: Timestamp(0), value, change_id: 0 }).collect())
+    }
+
+    /// Fills in stale entries. Any router may do so: an entry whose value has changed again stays stale.
+    async fn fill_catalog(&self, _key: &str, _entries: &[(StaleValue, CatalogEntry)]) -> Result<(), StoreError> {
+        Ok(())
+    }
 
     /// The entries of a collection, in order.
     async fn item_index(&self, account: &BareJid, collection: &str) -> Result<Vec<ItemEntry>, StoreError>;

@@ -139,6 +139,7 @@ impl SqliteCopy {
         // The old content's retention must not expire the new content, and work tables must not keep its messages.
         target.execute("SELECT archive_discard_rewrite(); DELETE FROM archive_cutoffs").await?;
         target.execute("TRUNCATE audit_mentions, value_mentions, cache_invalidations").await?;
+        target.execute("TRUNCATE catalog_entries, catalog_sizes").await?;
         let truncated_tables =
             Vec::from_iter(COPIED_TABLES.iter().copied().filter(|table| *table != "deployment_secrets")).join(", ");
         target
