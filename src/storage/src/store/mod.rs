@@ -5,6 +5,7 @@ pub mod administration;
 pub mod audit;
 mod backfills;
 pub(crate) mod cache_epoch;
+mod catalog;
 pub(crate) mod erasure;
 mod inbox_index;
 mod groups;
@@ -18,5 +19,6 @@ pub mod rollback;
 pub mod search;
 pub mod secrets;
 mod sql_store;
+mod values_by_key;
 
 pub use sql_store::SqlStore;

@@ -10,6 +10,7 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use vesta_engine::account_id::{AccountId, IdOwner, NameOwner};
 use vesta_engine::inbox_index::{End, IndexedChat, Selection, Totals};
+use vesta_engine::catalog::{CatalogEntry, CatalogQuery, CatalogRow, StaleValue};
 use vesta_engine::login::{AccountAccess, CredentialGeneration};
 use vesta_engine::message_store::{MessageStoreState, StoredId, StoredMessage, StoredQuery};
 use vesta_engine::rename::{PendingRename, Rename};
@@ -21,7 +22,7 @@ use vesta_engine::{Fence, Store, StoreError, Timestamp};
 use vesta_xmpp::sasl::Hash;
 use vesta_xmpp::{BareJid, Secret};
 
-use super::SqlStore;
+use super::{SqlStore, catalog, values_by_key};
 use crate::fault::DatabaseFault;
 use crate::statements::message_store::due::Expiry;
 use crate::statements::message_store::{offline, state};
@@ -343,10 +344,29 @@ impl Store for SqlStore {
     }
 
     async fn data_count(&self, host: &str, key: &str) -> Result<u64, StoreError> {
-        let sql = "SELECT COUNT(*) AS found FROM account_data d CROSS JOIN accounts a \
-                   WHERE d.key = $2 AND a.account = d.account AND a.domain = $1";
-        let row = self.reader.fetch_optional_row(sql, &[Value::Text(host), Value::Text(key)]).await?;
-        Ok(row.map_or(Ok(0), |row| row.get_u64("found"))?)
+        values_by_key::count(self, host, key).await
+    }
+
+    async fn catalog_size(&self, domain: &str, key: &str) -> Result<u64, StoreError> {
+        catalog::size(self, domain, key).await
+    }
+
+    async fn catalog_rows(&self, domain: &str, key: &str, query: &CatalogQuery) -> Result<Vec<CatalogRow>, StoreError> {
+        catalog::rows(self, domain, key, query).await
+    }
+
+    async fn stale_catalog_values(
+        &self,
+        domain: &str,
+        key: &str,
+        after: Option<&BareJid>,
+        limit: u32,
+    ) -> Result<Vec<StaleValue>, StoreError> {
+        catalog::stale_values(self, domain, key, after, limit).await
+    }
+
+    async fn fill_catalog(&self, key: &str, entries: &[(StaleValue, CatalogEntry)]) -> Result<(), StoreError> {
+        catalog::fill(self, key, entries).await
     }
 
     async fn item_index(&self, account: &BareJid, collection: &str) -> Result<Vec<ItemEntry>, StoreError> {
@@ -378,14 +398,7 @@ impl Store for SqlStore {
         after: Option<&BareJid>,
         limit: u32,
     ) -> Result<Vec<(BareJid, Bytes)>, StoreError> {
-        // Few accounts have the key, so CROSS JOIN forces SQLite to start from `account_data`.
-        let sql = "SELECT d.account, d.value FROM account_data d CROSS JOIN accounts a \
-                   WHERE d.key = $2 AND d.account > $3 AND a.account = d.account AND a.domain = $1 \
-                   ORDER BY d.account LIMIT $4 + 0";
-        let after = after.map_or("", |account| account.as_str());
-        let values = [Value::Text(host), Value::Text(key), Value::Text(after), Value::Integer(limit.into())];
-        let rows = self.reader.fetch_rows(sql, &values).await?;
-        rows.iter().map(|row| Ok((read_account_jid(row)?, row.get::<Vec<u8>>("value")?.into()))).collect()
+        values_by_key::page(self, host, key, after, limit).await
     }
 
     async fn write(&self, fence: Fence, account: &BareJid, mut changes: Vec<Change>) -> Result<(), StoreError> {

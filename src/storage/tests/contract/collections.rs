@@ -2,6 +2,7 @@
 
 use futures_util::future::join_all;
 use vesta_engine::Store;
+use vesta_engine::catalog::{CatalogEntry, CatalogQuery, StaleValue};
 use vesta_engine::message_store::{MessageEntry, StoredId};
 use vesta_engine::roster::RosterItem;
 use vesta_engine::store::{ALL_POSITIONS, Change};
@@ -56,6 +57,39 @@ pub async fn values_are_found_by_prefix_and_counted_by_host(store: &SqlStore) {
         assert_eq!(store.data_keys(&owner).await.map(|keys| keys.len()), Ok(5));
     }
     assert_eq!(store.data_count("m.example", "m:Z").await, Ok(2));
+}
+
+pub async fn catalog_follows_its_values(store: &SqlStore) {
+    const DOMAIN: &str = "rooms.m.example";
+    let save = |title: &'static str| vec![Change::DataPut { key: "room".into(), value: title.into() }];
+    let mut rooms = Vec::new();
+    for (name, title) in [("a", "oak"), ("b", "ash_"), ("c", "elm")] {
+        let room = create_account(store, &format!("{name}@{DOMAIN}")).await;
+        assert_eq!(store.write(LEADER_FENCE, &room, save(title)).await, Ok(()));
+        rooms.push(room);
+    }
+    let with_entry = |it: StaleValue| {
+        let (name, title) = (it.owner.as_str()[..1].to_owned(), String::from_utf8_lossy(&it.value).into_owned());
+        (it, CatalogEntry { name, sort_keys: vec![Some(title.clone())], search_text: title, ..Default::default() })
+    };
+    let stale = async || store.stale_catalog_values(DOMAIN, "room", None, 9).await.expect("the store works");
+    let names = async |query: CatalogQuery| {
+        let rows = store.catalog_rows(DOMAIN, "room", &CatalogQuery { limit: 9, ..query }).await;
+        String::from_iter(rows.expect("the store works").into_iter().map(|row| row.name))
+    };
+    let entries = Vec::from_iter(stale().await.into_iter().map(with_entry));
+    assert_eq!(store.write(LEADER_FENCE, &rooms[2], save("fir")).await, Ok(()));
+    assert_eq!(store.fill_catalog("room", &entries).await, Ok(()));
+    assert_eq!(Vec::from_iter(stale().await.into_iter().map(|it| it.value)), ["fir"]);
+    assert_eq!(names(CatalogQuery::default()).await, "ba");
+    assert_eq!(names(CatalogQuery { descending: true, ..Default::default() }).await, "ab");
+    assert_eq!(names(CatalogQuery { words: vec!["_".into()], ..Default::default() }).await, "b");
+    assert_eq!(store.write(LEADER_FENCE, &rooms[0], save("yew")).await, Ok(()));
+    for (room, size) in rooms.iter().zip([2, 1, 0]) {
+        assert_eq!(store.remove_account(LEADER_FENCE, room).await, Ok(true));
+        assert_eq!(store.catalog_size(DOMAIN, "room").await, Ok(size));
+    }
+    assert_eq!(names(CatalogQuery::default()).await, "");
 }
 
 pub async fn concurrent_reads_each_get_their_own_rows(store: &SqlStore) {

@@ -75,6 +75,7 @@ contract_tests! {
     collections::items_are_ordered_replaced_by_key_and_removed_by_position,
     collections::replaced_entity_has_only_its_new_data,
     collections::concurrent_reads_each_get_their_own_rows,
+    collections::catalog_follows_its_values,
     collections::values_are_found_by_prefix_and_counted_by_host,
     groups::log_lists_only_changed_groups,
     groups::values_of_several_groups_are_read_by_range,

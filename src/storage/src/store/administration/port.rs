@@ -12,7 +12,7 @@ use vesta_xmpp::BareJid;
 
 use super::idempotency_keys;
 use super::values::read_account_value;
-use crate::store::SqlStore;
+use crate::store::{SqlStore, values_by_key};
 
 #[async_trait]
 impl Database for SqlStore {
@@ -23,11 +23,7 @@ impl Database for SqlStore {
         range: Range<&str>,
         limit: u64,
     ) -> Result<Vec<AccountValue>, StoreError> {
-        let sql = "SELECT a.account, a.created_at, d.value FROM accounts a JOIN account_data d ON d.account = a.account AND d.key = $5 \
-                   WHERE a.domain = $1 AND a.account >= $2 AND a.account < $3 AND d.account >= $2 AND d.account < $3 \
-                   ORDER BY a.account LIMIT $4";
-        let params = [domain.into(), range.start.into(), range.end.into(), limit.into(), key.into()];
-        self.query(sql, &params).await?.iter().map(read_account_value).collect()
+        values_by_key::in_range(self, domain, key, range, limit).await?.iter().map(read_account_value).collect()
     }
 
     async fn next_owner_with_value(&self, key: &str, after: &str) -> Result<Option<(String, Vec<u8>)>, StoreError> {

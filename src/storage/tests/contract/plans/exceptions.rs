@@ -8,6 +8,7 @@ pub const SMALL_TABLES: &[(&str, &str)] = &[
     ("backfills", "a backfill in the code"),
     ("bridge_reports", "a bridge"),
     ("cache_invalidations", "one of the last 100 steps of the cache epoch"),
+    ("catalog_sizes", "a service and concurrent writer"),
     ("deployment_counters", "a counter in the code"),
     ("deployment_secrets", "a secret in the code or a certificate"),
     ("directory_state", "a domain"),
@@ -43,6 +44,7 @@ pub const TAIL_INDEXES: &[(&str, &str)] = &[
     ("admin_tokens_by_parent", "parent IS NOT NULL"),
     ("admin_tokens_for_api", "kind = 'api'"),
     ("group_changes_in_order", "change_id >= $2"),
+    ("catalog_stale", "change_id <> 0"),
     ("login_history_by_hour", "hour <= $1"),
 ];
 
@@ -73,7 +75,7 @@ pub const ACCEPTED_SCANS: &[AcceptedScan] = &[
     scan("account_data", "LIKE '%@shared-state.%'", "only the few shared values have this key"),
     scan("audit_log", "SET input = replace(input", "hides a secret once, when encryption is turned on"),
     scan("account_data", "WHERE key = $1 AND value = $2", "an import removes the markers that it has written"),
-    scan("account_data", "COUNT(*) AS found FROM account_data d", "counts a service's rooms, or one user's nodes"),
+    scan("account_data", "d WHERE key = $2 AND substr(account", "the key names one user, group or device"),
     scan("account_data", "SELECT domain = $1 AND created_at < $2", "only guests have this key"),
     scan("account_data", "WHERE d.key = $1 ORDER BY d.account", "returns all groups or rooms that have the key"),
     scan("accounts", "AS found FROM accounts a WHERE", "returns a row for each entity of a service"),
@@ -82,6 +84,7 @@ pub const ACCEPTED_SCANS: &[AcceptedScan] = &[
     scan("admin_tokens", "DELETE FROM admin_tokens WHERE domain", "once per removed domain"),
     scan("audit_log", "substr(command, 1, length($2))", "an administrator searches for substrings and counts them"),
     scan("group_changes", "DELETE FROM group_changes", "once per removed domain"),
+    scan("catalog_entries", "search_text || $5 LIKE", "a search for substrings reads on until its page is full"),
     scan("statistics", "AND day >= $2", "reads only the requested days"),
     scan("statistics", "AND value = 1", "once per erasure, on at most 100 client names a day"),
     scan("user_index", "email LIKE '%@%'", "a command copies all of a domain's addresses, in pages"),

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use vesta_engine::account_id::AccountId;
 use vesta_engine::inbox_index::{End, Selection};
+use vesta_engine::catalog::{CatalogEntry, CatalogQuery, ORDERS_MAX};
 use vesta_engine::message_store::{StoredId, StoredQuery, View};
 use vesta_engine::rename::Rename;
 use vesta_engine::store::Change;
@@ -38,6 +39,7 @@ pub async fn run(store: &SqlStore) -> Outcome {
     read_account(store, &account).await?;
     read_inbox(store, &account).await?;
     crate::round_trips::serve_accounts(store, 3).await?;
+    list_rooms(store).await?;
     list_users(store, &account).await?;
     use_audit_log(store).await?;
     let delivery = NewDelivery { id: "1".into(), event: "login", body: "{}".into(), created_at: NOW.0 };
@@ -81,6 +83,23 @@ async fn read_inbox(store: &SqlStore, account: &BareJid) -> Outcome {
         store.inbox_count(account, &selection).await?;
     }
     store.inbox_totals(account).await.map(drop)
+}
+
+async fn list_rooms(store: &SqlStore) -> Outcome {
+    let room = create_account(store, "garden@rooms.a.example").await;
+    store.write(LEADER_FENCE, &room, vec![Change::DataPut { key: "room".into(), value: "".into() }]).await?;
+    for key in ["room", "member:juliet"] {
+        store.data_count(DOMAIN, key).await?;
+        store.data_by_account(DOMAIN, key, None, 1).await?;
+        vesta_management::Database::values_in_domain(store, DOMAIN, key, "a".."b", 1).await?;
+    }
+    for order in 0..ORDERS_MAX {
+        for descending in [false, true] {
+            store.catalog_rows(DOMAIN, "room", &CatalogQuery { order, descending, ..Default::default() }).await?;
+        }
+    }
+    let stale = store.stale_catalog_values(room.domain(), "room", None, 1).await?.remove(0);
+    store.fill_catalog("room", &[(stale, CatalogEntry::default())]).await
 }
 
 async fn read_account(store: &SqlStore, account: &BareJid) -> Outcome {

@@ -1,0 +1,137 @@
+//! Reads and fills the [catalogs](vesta_engine::catalog) of rooms and nodes.
+
+use std::array;
+use std::cmp::Reverse;
+use std::sync::LazyLock;
+
+use vesta_engine::catalog::{CatalogEntry, CatalogQuery, CatalogRow, ORDERS_MAX, StaleValue};
+use vesta_engine::{StoreError, Timestamp};
+use vesta_xmpp::BareJid;
+
+use super::SqlStore;
+use crate::database::ColumnType::{Integer, OptionalText, Text};
+use crate::database::{BulkStatement, Row, Value, read_account_jid};
+
+/// The characters of a search word that the database compares.
+const WORD_CHARS_MAX: usize = 64;
+
+/// Above every position, because a name has fewer than 1,024 bytes.
+static END: LazyLock<String> = LazyLock::new(|| char::MAX.to_string().repeat(256));
+
+/// For each order, the ascending and the descending statement.
+static SELECT_ROWS: LazyLock<[[String; 2]; ORDERS_MAX]> = LazyLock::new(|| {
+    let words =
+        ["$6", "$7", "$8"].map(|it| format!("({it} = '%' OR search_text || $5 LIKE {it} ESCAPE '!')")).join(" AND ");
+    array::from_fn(|order| {
+        [(">=", "ASC"), ("<", "DESC")].map(|(comparison, direction)| {
+            format!(
+                "SELECT sort_{order} || name AS place, name, summary FROM catalog_entries WHERE domain = $1 AND key = $2 \
+                 AND sort_{order} IS NOT NULL AND sort_{order} || name {comparison} $3 AND {words} \
+                 ORDER BY sort_{order} || name {direction} LIMIT $4 + 0"
+            )
+        })
+    })
+});
+
+static FILL: LazyLock<BulkStatement> = LazyLock::new(|| {
+    let mut fields = Vec::from(["name", "search_text", "summary"].map(String::from));
+    fields.extend((0..ORDERS_MAX).map(|order| format!("sort_{order}")));
+    let mut columns = vec![("account", Text), ("key", Text), ("change_id", Integer)];
+    columns.extend(fields.iter().map(|it| (it.as_str(), OptionalText)));
+    let assign_from = |source: &str| Vec::from_iter(fields.iter().map(|it| format!("{it} = {source}.{it}"))).join(", ");
+    let is_unchanged = "c.account = rows.account AND c.key = rows.key AND c.change_id = rows.change_id";
+    // Skipping locked rows rules out a deadlock with a shard's writer. Unlike `UPDATE … FROM`, the upsert has no join to plan.
+    let postgres = format!(
+        "INSERT INTO catalog_entries (account, key, domain, {names}) SELECT account, key, domain, {names} \
+         FROM rows, LATERAL (SELECT domain FROM catalog_entries c WHERE {is_unchanged} FOR UPDATE SKIP LOCKED) entry \
+         ON CONFLICT (account, key) DO UPDATE SET change_id = 0, {}",
+        assign_from("excluded"),
+        names = fields.join(", "),
+    );
+    let sqlite = format!(
+        "UPDATE catalog_entries AS c SET change_id = 0, {} FROM rows WHERE {is_unchanged}",
+        assign_from("rows")
+    );
+    BulkStatement::per_dialect(&columns, &postgres, &sqlite)
+});
+
+pub(super) async fn size(store: &SqlStore, domain: &str, key: &str) -> Result<u64, StoreError> {
+    let sql = "SELECT COUNT(*) - COUNT(name) + \
+               (SELECT CAST(COALESCE(SUM(entries), 0) AS BIGINT) FROM catalog_sizes WHERE domain = $1 AND key = $2) AS size \
+               FROM catalog_entries WHERE domain = $1 AND key = $2 AND change_id <> 0";
+    let row = store.reader.fetch_optional_row(sql, &[domain.into(), key.into()]).await?;
+    row.map_or(Ok(0), |row| row.number("size"))
+}
+
+/// The `LIKE` patterns of the three longest words.
+fn patterns(words: &[String]) -> [String; 3] {
+    let mut words = Vec::from_iter(words);
+    words.sort_by_key(|word| Reverse(word.len()));
+    array::from_fn(|index| {
+        let Some(word) = words.get(index) else { return "%".into() };
+        let word = String::from_iter(word.chars().take(WORD_CHARS_MAX).take_while(|it| *it != '\0'));
+        format!("%{}%", word.replace('!', "!!").replace('%', "!%").replace('_', "!_"))
+    })
+}
+
+pub(super) async fn rows(
+    store: &SqlStore,
+    domain: &str,
+    key: &str,
+    query: &CatalogQuery,
+) -> Result<Vec<CatalogRow>, StoreError> {
+    let statements = SELECT_ROWS.get(query.order).ok_or_else(|| StoreError::Broken("no such catalog order".into()))?;
+    let bound = query.bound.as_deref().unwrap_or(if query.descending { END.as_str() } else { "" });
+    let suffix =
+        if query.searches_domain { vesta_management::list::fold(&format!("@{domain}")) } else { String::new() };
+    let patterns = patterns(&query.words);
+    let mut values =
+        vec![domain.into(), key.into(), bound.into(), Value::from_u64(query.limit as u64), Value::Text(&suffix)];
+    values.extend(patterns.iter().map(|it| Value::Text(it)));
+    let rows = store.reader.fetch_rows(statements[usize::from(query.descending)].as_str(), &values).await?;
+    let read = |row: &Row| {
+        Ok(CatalogRow { position: row.text("place")?, name: row.text("name")?, summary: row.text("summary")? })
+    };
+    rows.iter().map(read).collect()
+}
+
+pub(super) async fn stale_values(
+    store: &SqlStore,
+    domain: &str,
+    key: &str,
+    after: Option<&BareJid>,
+    limit: u32,
+) -> Result<Vec<StaleValue>, StoreError> {
+    let sql = "SELECT account, change_id, (SELECT created_at FROM accounts a WHERE a.account = c.account) AS created_at, \
+               (SELECT value FROM account_data d WHERE d.account = c.account AND d.key = c.key) AS value \
+               FROM catalog_entries c WHERE domain = $1 AND key = $2 AND change_id <> 0 AND account || '' > $3 \
+               ORDER BY account || '' LIMIT $4 + 0";
+    let values = [domain.into(), key.into(), after.map_or("", |it| it.as_str()).into(), Value::Integer(limit.into())];
+    let read = |row: &Row| {
+        Ok(StaleValue {
+            owner: read_account_jid(row)?,
+            created_at: Timestamp(row.number("created_at")?),
+            value: row.bytes("value")?.into(),
+            change_id: row.number("change_id")?,
+        })
+    };
+    store.reader.fetch_rows(sql, &values).await?.iter().map(read).collect()
+}
+
+pub(super) async fn fill(
+    store: &SqlStore,
+    key: &str,
+    entries: &[(StaleValue, CatalogEntry)],
+) -> Result<(), StoreError> {
+    let mut values = Vec::new();
+    for (stale, entry) in entries {
+        values.extend([Value::Text(stale.owner.as_str()), Value::Text(key), Value::from_u64(stale.change_id)]);
+        values
+            .extend([&entry.name, &entry.search_text, &entry.summary].map(|it| Value::OptionalText(Some(it.as_str()))));
+        values.extend(
+            (0..ORDERS_MAX).map(|order| Value::OptionalText(entry.sort_keys.get(order).and_then(Option::as_deref))),
+        );
+    }
+    store.reader.ready_database()?.fetch_bulk_rows(&FILL, &values).await?;
+    Ok(())
+}

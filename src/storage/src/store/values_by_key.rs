@@ -1,0 +1,74 @@
+//! Finds the values that a domain's accounts have under one key.
+//!
+//! A fixed key, such as `vcard`, is common in every domain, so `account_data_by_domain` indexes it with its domain. A key with a colon
+//! names one user, group or device, and `account_data_by_key` suffices.
+
+use std::ops::Range;
+use std::sync::LazyLock;
+
+use bytes::Bytes;
+use vesta_engine::StoreError;
+use vesta_xmpp::BareJid;
+
+use super::SqlStore;
+use crate::database::{Row, Value, read_account_jid};
+
+/// The part of `account` after its `@`, in both dialects.
+const DOMAIN: &str = "substr(account, length(rtrim(account, replace(account, '@', ''))) + 1)";
+
+/// A statement on the values of the domain `$1` under the key `$2`.
+struct Statement {
+    for_fixed_key: String,
+    for_other_key: String,
+}
+
+impl Statement {
+    fn new(columns: &str, rest: &str) -> Self {
+        let select = |condition: String| format!("SELECT {columns} FROM account_data d WHERE {condition} {rest}");
+        Self {
+            for_fixed_key: select(format!("key || '@' || {DOMAIN} = $2 || '@' || $1 AND key NOT LIKE '%:%'")),
+            for_other_key: select(format!("key = $2 AND {DOMAIN} = $1")),
+        }
+    }
+
+    fn sql(&self, key: &str) -> &str {
+        if key.contains(':') { &self.for_other_key } else { &self.for_fixed_key }
+    }
+}
+
+static COUNT: LazyLock<Statement> = LazyLock::new(|| Statement::new("COUNT(*) AS found", ""));
+static PAGE: LazyLock<Statement> =
+    LazyLock::new(|| Statement::new("account, value", "AND account > $3 ORDER BY account LIMIT $4 + 0"));
+static RANGE: LazyLock<Statement> = LazyLock::new(|| {
+    Statement::new(
+        "account, value, (SELECT created_at FROM accounts a WHERE a.account = d.account) AS created_at",
+        "AND account >= $3 AND account < $4 ORDER BY account LIMIT $5 + 0",
+    )
+});
+
+pub(super) async fn count(store: &SqlStore, domain: &str, key: &str) -> Result<u64, StoreError> {
+    let row = store.reader.fetch_optional_row(COUNT.sql(key), &[domain.into(), key.into()]).await?;
+    row.map_or(Ok(0), |row| row.number("found"))
+}
+
+pub(super) async fn page(
+    store: &SqlStore,
+    domain: &str,
+    key: &str,
+    after: Option<&BareJid>,
+    limit: u32,
+) -> Result<Vec<(BareJid, Bytes)>, StoreError> {
+    let values = [domain.into(), key.into(), after.map_or("", |it| it.as_str()).into(), Value::Integer(limit.into())];
+    let rows = store.reader.fetch_rows(PAGE.sql(key), &values).await?;
+    rows.iter().map(|row| Ok((read_account_jid(row)?, row.bytes("value")?.into()))).collect()
+}
+
+pub(super) async fn in_range(
+    store: &SqlStore,
+    domain: &str,
+    key: &str,
+    range: Range<&str>,
+    limit: u64,
+) -> Result<Vec<Row>, StoreError> {
+    store.query(RANGE.sql(key), &[domain.into(), key.into(), range.start.into(), range.end.into(), limit.into()]).await
+}
