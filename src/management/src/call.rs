@@ -91,6 +91,11 @@ pub trait Server: Send + Sync {
         BTreeMap::new()
     }
 
+    /// The number of replicated records, such as occupants, of each entity of these services that has any. `None` unless all shards tell.
+    async fn record_counts(&self, _services: &[BareJid]) -> coded::Result<Option<BTreeMap<String, u64>>> {
+        Ok(None)
+    }
+
     /// Removes an account.
     async fn remove_account(&self, account: &BareJid) -> Result<()>;
 

@@ -96,6 +96,20 @@ impl Router {
         self.shard_count() > 0 && self.active_shard_leader(shard_of(address.as_str(), self.shard_count())).is_some()
     }
 
+    /// For each shard that this router leads, by number: the entities of these services that have records, with how many.
+    pub fn record_counts(&self, services: &[String]) -> Vec<(u32, Vec<(String, u64)>)> {
+        let mut shards = Vec::new();
+        for leader in self.active_shard_leaders() {
+            let counts = leader.state.read(|state| {
+                let all = state.entities().record_counts();
+                let wanted = all.filter(|(entity, _)| services.iter().any(|it| it == entity.domain()));
+                Vec::from_iter(wanted.map(|(entity, count)| (entity.to_string(), count as u64)))
+            });
+            shards.push((leader.shard.0, counts));
+        }
+        shards
+    }
+
     /// The queues for other servers and components, in the shards that this router leads.
     pub fn peer_statuses(&self) -> Vec<(BareJid, PeerStatus)> {
         self.active_shard_leaders().iter().flat_map(|leader| leader.peers.statuses()).collect()

@@ -41,6 +41,8 @@ pub const FEEDS: u32 = 9;
 pub const BROADCAST_PARTS: u32 = 10;
 /// Rooms know accounts by their permanent ids.
 pub const ACCOUNT_IDS: u32 = 10;
+/// Routers report the number of occupants of all their rooms.
+pub const RECORD_COUNTS: u32 = 10;
 /// Routers read encrypted secrets.
 pub const ENCRYPTION: u32 = 10;
 /// Routers maintain the index tables that backfills fill.

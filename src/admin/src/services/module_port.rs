@@ -12,8 +12,10 @@ use vesta_engine::{Engine, Timestamp};
 use vesta_management::call::Server;
 use vesta_management::{Database, Result, coded};
 use vesta_wire::administration::AccountAction;
+use vesta_wire::levels;
 use vesta_xmpp::{BareJid, Element};
 
+use super::peers::requests::Request;
 use crate::command_registry::{Call, Caller};
 use crate::state::Admin;
 use crate::support::crypto::{digest, random_secret};
@@ -127,6 +129,17 @@ impl Server for ModulePort {
         let mut visible = BTreeSet::from_iter(accounts.iter().map(String::as_str));
         visible.retain(|account| own_domain.is_none() || account.split('@').nth(1) == own_domain);
         super::user_index::names(&self.admin, visible).await
+    }
+
+    async fn record_counts(&self, services: &[BareJid]) -> coded::Result<Option<BTreeMap<String, u64>>> {
+        let router = &self.admin.router;
+        if !router.config.is_single_node() && router.feature_level() < levels::RECORD_COUNTS {
+            return Ok(None);
+        }
+        let request = Request::RecordCounts(services.iter().map(BareJid::to_string).collect());
+        let answers = self.admin.query_all_routers::<Vec<(u32, _)>>(request).await?;
+        let shards: BTreeMap<u32, Vec<(String, u64)>> = answers.into_iter().flatten().collect();
+        Ok((shards.len() == router.shard_count() as usize).then(|| shards.into_values().flatten().collect()))
     }
 
     async fn remove_account(&self, account: &BareJid) -> Result<()> {

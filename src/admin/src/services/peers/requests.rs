@@ -43,6 +43,7 @@ pub(crate) enum Request {
         limit: Option<usize>,
     },
     Warnings,
+    RecordCounts(Vec<String>),
     Process,
     Plugins,
     FlushStatistics,
@@ -89,6 +90,7 @@ impl Admin {
                 let with_node_name = |warning| Warning { node: self.router.config.name.clone(), ..warning };
                 json!((self.warnings)().into_iter().map(with_node_name).collect::<Vec<_>>())
             }
+            Request::RecordCounts(services) => json!(self.router.record_counts(&services)),
             Request::Peers { dial } => json!(local::local_peers(self, dial.as_deref())),
             Request::Process => {
                 json!((&self.router.config.name, Process::current(crate::types::Time(self.started_at))))

@@ -53,6 +53,11 @@ impl EntityRecords {
         of_domain.fold((0, 0), |(entities, all), (_, records)| (entities + 1, all + records.len()))
     }
 
+    /// Each service entity with the number of its records.
+    pub fn record_counts(&self) -> impl Iterator<Item = (&BareJid, usize)> {
+        self.0.iter().map(|(entity, records)| (entity, records.len()))
+    }
+
     pub fn contains(&self, entity: &BareJid) -> bool {
         self.0.contains_key(entity)
     }
