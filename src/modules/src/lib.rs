@@ -15,6 +15,7 @@ pub mod access_lists;
 mod account;
 pub mod announcements;
 pub mod back_end;
+mod catalog;
 #[cfg(test)]
 mod client_xeps;
 mod compat;

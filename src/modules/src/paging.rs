@@ -1,13 +1,16 @@
-//! Result set management (XEP-0059) for lists that are in memory.
+//! Result set management (XEP-0059) for lists that are in memory or in a catalog.
 
 use std::ops::Range;
 
+use vesta_engine::catalog::{CatalogQuery, CatalogRow};
 use vesta_xmpp::payload::rsm::{Page, Position, Request};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, StanzaError, escape_into, ns};
 
+use crate::catalog::successor;
+
 /// The maximum number of items in one page.
-const PAGE_ITEMS_MAX: usize = 2_000;
+pub(crate) const PAGE_ITEMS_MAX: usize = 2_000;
 /// The maximum total size of a page's items. With the `<set/>`, it stays within the 1 MiB that `vesta-client` accepts. A page always has at
 /// least one item.
 const PAGE_BYTES_MAX: u64 = 1000 * 1024;
@@ -21,6 +24,18 @@ pub(crate) fn escaped_size<'a>(texts: impl IntoIterator<Item = &'a str>) -> u64 
     written.len() as u64
 }
 
+/// How many of these items fit into a page. Each is an id and the escaped size of its other content.
+fn count_fitting<'a>(items: impl Iterator<Item = (&'a str, u64)>) -> usize {
+    let mut bytes = 0;
+    items
+        .take_while(|(id, rest)| {
+            let is_first = bytes == 0;
+            bytes += ITEM_OVERHEAD_BYTES + escaped_size([*id]) + rest;
+            is_first || bytes <= PAGE_BYTES_MAX
+        })
+        .count()
+}
+
 /// Selects the page that `query` requests. `describe` returns an item's id and the escaped size of its other content. The `<set/>` is
 /// returned if the request had one, or if the page is not the whole list.
 pub(crate) fn select_page<T>(
@@ -31,19 +46,8 @@ pub(crate) fn select_page<T>(
     let request = query.child(ns::RSM, "set").map(Request::parse).transpose()?;
     let max = request.as_ref().and_then(|it| it.max).map_or(PAGE_ITEMS_MAX, |max| PAGE_ITEMS_MAX.min(max as usize));
     let find = |id: &str| all.iter().position(|item| describe(item).0 == id).ok_or(Condition::ItemNotFound);
-    let count_fitting = |items: &mut dyn Iterator<Item = &T>| {
-        let mut bytes = 0;
-        items
-            .take(max)
-            .take_while(|item| {
-                let (is_first, (id, rest)) = (bytes == 0, describe(item));
-                bytes += ITEM_OVERHEAD_BYTES + escaped_size([id]) + rest;
-                is_first || bytes <= PAGE_BYTES_MAX
-            })
-            .count()
-    };
-    let from = |start: usize| start..start + count_fitting(&mut all[start..].iter());
-    let until = |end: usize| end - count_fitting(&mut all[..end].iter().rev())..end;
+    let from = |start: usize| start..start + count_fitting(all[start..].iter().take(max).map(&describe));
+    let until = |end: usize| end - count_fitting(all[..end].iter().rev().take(max).map(&describe))..end;
     let range = match request.as_ref().map(|it| &it.position) {
         None | Some(Position::First) => from(0),
         Some(Position::After(id)) => from(find(id)? + 1),
@@ -56,6 +60,58 @@ pub(crate) fn select_page<T>(
     let set =
         Page { first: items.first().map(id), first_index, last: items.last().map(id), count: Some(all.len() as u32) };
     Ok((range, (request.is_some() || items.len() < all.len()).then(|| set.to_element())))
+}
+
+/// A client's request for a page of a catalog, in an order by name.
+pub(crate) struct CatalogPaging {
+    /// Selects the rows that [`CatalogPaging::select`] needs.
+    pub(crate) query: CatalogQuery,
+    skipped: usize,
+    max: usize,
+    has_set: bool,
+}
+
+impl CatalogPaging {
+    pub(crate) fn parse(payload: &Element, order: usize, default_max: usize) -> Result<Self, StanzaError> {
+        let request = payload.child(ns::RSM, "set").map(Request::parse).transpose()?;
+        let max = request.as_ref().and_then(|it| it.max).map_or(default_max, |max| PAGE_ITEMS_MAX.min(max as usize));
+        let (bound, descending, skipped) = match request.as_ref().map(|it| &it.position) {
+            None | Some(Position::First) => (None, false, 0),
+            Some(Position::After(id)) => (Some(successor(id)), false, 0),
+            Some(Position::Index(index)) => (None, false, *index as usize),
+            Some(Position::Before(id)) => (Some(id.clone()), true, 0),
+            Some(Position::Last) => (None, true, 0),
+        };
+        // XEP-0059 §2.7: a request for no items asks for the count.
+        let limit = skipped.saturating_add(1 + if max == 0 { PAGE_ITEMS_MAX } else { max });
+        let query = CatalogQuery { order, descending, bound, limit, ..CatalogQuery::default() };
+        Ok(Self { query, skipped, max, has_set: request.is_some() })
+    }
+
+    /// Like [`select_page`]. The `<set/>` has the count and the index only if the rows reveal them.
+    pub(crate) fn select(&self, mut rows: Vec<CatalogRow>) -> (Vec<CatalogRow>, Option<Element>) {
+        /// The markup around the fields of a summary.
+        const FIELDS_OVERHEAD_BYTES: u64 = 192;
+        let (found, is_unbounded) = (rows.len(), self.query.bound.is_none());
+        let is_complete = found < self.query.limit;
+        rows.drain(..self.skipped.min(found));
+        let sizes = rows.iter().map(|row| (row.name.as_str(), FIELDS_OVERHEAD_BYTES + escaped_size([&*row.summary])));
+        let length = count_fitting(sizes.take(self.max));
+        rows.truncate(length);
+        let first_index = if self.query.descending {
+            rows.reverse();
+            is_complete.then_some(found - length)
+        } else {
+            is_unbounded.then_some(self.skipped)
+        };
+        let set = Page {
+            first: rows.first().map(|row| row.name.clone()),
+            first_index: rows.first().and(first_index).map(|index| index as u32),
+            last: rows.last().map(|row| row.name.clone()),
+            count: (is_unbounded && is_complete).then_some(found as u32),
+        };
+        (rows, (self.has_set || length < found).then(|| set.to_element()))
+    }
 }
 
 #[cfg(test)]

@@ -2,6 +2,7 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use vesta_engine::catalog::CatalogRow;
 use vesta_engine::shard_request::ShardRequest;
 use vesta_management::Role::{Operator, Viewer};
 use vesta_management::coded::{Error, Result, none_if_not_found, unreadable_response};
@@ -10,16 +11,18 @@ use vesta_management::list::{Listing, Page};
 use vesta_management::people::{Named, Person, page_with_names};
 use vesta_management::types::{Address, Domain, Done, Prose, Saved};
 use vesta_management::{CommandContext, Declarations};
+use vesta_xmpp::BareJid;
 use vesta_xmpp::payload::data_form::{Form, FormKind};
-use vesta_xmpp::payload::rsm;
 
 use super::configuration::Configuration;
+use super::directory::{ALL_NODES, BY_FOLDED_NAME, BY_TITLE, NODES, title_of};
 use super::node_address;
 use super::options::{FORM_TYPE, Options};
 use super::requests::{
-    self, Affiliate, Affiliations, Configure, Create, Delete, Get, ItemRow, Items, NodeRow, Purge, Set, Subscription,
+    Affiliate, Affiliations, Configure, Create, Delete, Get, ItemRow, Items, NodeRow, Purge, Set, Subscription,
     Subscriptions,
 };
+use crate::catalog::{Filter, UPDATE_INTERVAL, has_search};
 use crate::forms::{self, Setting};
 
 const FIELD_PREFIX: &str = "pubsub#";
@@ -64,6 +67,14 @@ pub(crate) fn declare_commands(it: &mut Declarations) {
     it.define("pubsub.purge", "DELETE /domains/{domain}/nodes/{node}/items", Operator, text, purge);
     let text = "Delete node. Its items and subscriptions are deleted too.";
     it.define("pubsub.delete", "DELETE /domains/{domain}/nodes/{node}", Operator, text, delete);
+    it.define_job("pubsub", UPDATE_INTERVAL, update_catalog);
+}
+
+async fn update_catalog(call: CommandContext, host: BareJid) -> Result<()> {
+    for service in call.services_of("pubsub", host.as_str())? {
+        NODES.update(call.database(), &service).await?;
+    }
+    Ok(())
 }
 
 #[derive(Serialize, Deserialize, JsonSchema)]
@@ -101,18 +112,17 @@ struct ListNodes {
 }
 
 async fn list_nodes(call: CommandContext, ListNodes { domain, listing }: ListNodes) -> Result<Page<NodeRow>> {
-    let (service, mut rows) = (call.service_of("pubsub", domain.as_str())?, Vec::new());
-    let mut position = rsm::Position::First;
-    loop {
-        let page = call.request(&service, requests::ListNodes(Some(rsm::Request { max: None, position }))).await?;
-        let Some(last) = page.rows.last() else { break };
-        position = rsm::Position::After(last.node.clone());
-        rows.extend(page.rows);
-    }
-    rows.retain(|it| {
-        listing.matches_search(&it.node) || it.title.as_ref().is_some_and(|title| listing.matches_search(title))
-    });
-    listing.sorted_page(rows, |it| it.node.clone())
+    let services = [call.service_of("pubsub", domain.as_str())?];
+    let order = match listing.sorted_field::<NodeRow>()? {
+        None => ALL_NODES,
+        Some("title") => BY_TITLE,
+        Some(_) => BY_FOLDED_NAME,
+    };
+    let matches = |row: &CatalogRow| listing.matches_search(&row.name) || listing.matches_search(&row.summary);
+    let filter = has_search(&listing).then_some::<Filter<'_>>(&matches);
+    let Page { items, next, total } = NODES.page(call.database(), &services, &listing, order, filter).await?;
+    let items = items.into_iter().map(|row| NodeRow { title: title_of(&row), node: row.name }).collect();
+    Ok(Page { items, next, total })
 }
 
 async fn show_settings(call: CommandContext, node: Node) -> Result<Page<Setting>> {

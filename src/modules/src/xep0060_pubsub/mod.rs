@@ -13,7 +13,7 @@
 //! | `notifications`, `discovery` | event notifications and their recipients; disco for nodes |
 //! | `last_items` | sends and caches the nodes' newest items |
 //! | `owner_view` | items that only a personal node's account sees |
-//! | `service` | the service's domain |
+//! | `service`, `directory` | the service's domain; the catalog of its nodes |
 //! | `commands`, `configuration`, `requests` | the administrators' commands; their typed fields; their requests to nodes |
 //! | `stored`, `personal_data` | whole nodes, for imports and exports; an account's data in other owners' nodes |
 //!
@@ -22,6 +22,7 @@
 mod access;
 pub(crate) mod commands;
 mod configuration;
+mod directory;
 mod discovery;
 mod errors;
 mod items;

@@ -5,7 +5,7 @@ use serde::Serialize;
 use vesta_engine::admin_requests::GetAsOwner;
 use vesta_engine::shard_request::{Children, Each, Encoded, Place, ShardRequest};
 use vesta_xmpp::payload::data_form::Form;
-use vesta_xmpp::payload::{disco, rsm};
+use vesta_xmpp::payload::disco;
 use vesta_xmpp::{BareJid, Element, ns};
 
 const INTERNAL_NAMESPACE: &str = "urn:vesta:pubsub";
@@ -111,14 +111,14 @@ impl ShardRequest for Create {
     }
 }
 
-/// Lists the nodes of a service or an account (§5.2), or a page of them.
-pub(crate) struct ListNodes(pub(crate) Option<rsm::Request>);
+/// Lists the nodes of an account (§5.2).
+pub(crate) struct ListNodes;
 
 impl ShardRequest for ListNodes {
     type Response = NodeList;
 
     fn to_iq(&self) -> (bool, Element) {
-        (false, disco::Items::default().to_element().with_children(self.0.iter().map(rsm::Request::to_element)))
+        (false, disco::Items::default().to_element())
     }
 }
 

@@ -1,6 +1,5 @@
 //! The pubsub service: a request that names a node is routed to that node's internal JID, and the service itself answers the rest.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use async_trait::async_trait;
@@ -12,18 +11,18 @@ use vesta_xmpp::payload::disco::{Identity, Info, Item, Items};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope, Flags, IqType, Jid, PresenceType, StanzaType, ns};
 
-use super::access::{self, Access};
-use super::discovery::{FEATURES, title};
+use super::directory::{ALL_NODES, NODES, PUBLIC_NODES, read_discoverable, title_of};
+use super::discovery::FEATURES;
 use super::errors::pubsub_error;
 use super::lifecycle::{INSTANT_NODE_ATTRIBUTE, too_many_nodes};
 use super::management::authorization_form;
-use super::node::{Member, NODES_KEY, Node, creator_key, member_key};
+use super::node::{Member, NODES_KEY, creator_key, member_key};
 use super::requests::{Available, Forget, InternalRequest};
 use super::subscriptions::memberships_result;
 use super::transaction::{Transaction, action_element};
 use super::{Creation, Notification, Pubsub, node_address};
-use crate::entity::{hash_name, parse_stored_xml, payload_of, values_by_account};
-use crate::paging;
+use crate::entity::{hash_name, is_discovery_or_ping, parse_stored_xml, payload_of, values_by_account};
+use crate::paging::{CatalogPaging, PAGE_ITEMS_MAX};
 use crate::refusal::{Refusal, respond};
 
 /// The node that a stanza is about.
@@ -40,10 +39,26 @@ fn target_node_name(stanza: &Envelope) -> Option<String> {
     named.attribute("node").filter(|node| !node.is_empty()).map(str::to_owned)
 }
 
+/// The request for a user's own subscriptions or affiliations (§5.6, §5.7).
+fn membership_query(payload: &Element) -> Option<&Element> {
+    action_element(payload)
+        .filter(|verb| payload.namespace() == ns::PUBSUB && matches!(verb.name(), "subscriptions" | "affiliations"))
+}
+
 #[async_trait]
 impl Service for Pubsub {
     fn locate(&self, stanza: &Envelope) -> Option<String> {
         target_node_name(stanza).map(|node| hash_name(&node))
+    }
+
+    fn is_stateless(&self, stanza: &Envelope) -> bool {
+        match stanza.kind {
+            StanzaType::Presence(_) => true,
+            StanzaType::Iq(IqType::Get) => {
+                is_discovery_or_ping(stanza) || payload_of(stanza).is_some_and(|it| membership_query(&it).is_some())
+            }
+            _ => false,
+        }
     }
 
     async fn inbound(&self, context: &mut Context<'_>, stanza: Arc<Envelope>) {
@@ -182,13 +197,11 @@ impl Pubsub {
                 return Err(Refusal::from(Condition::Forbidden).with_text("You may not create nodes here."));
             }
         }
-        for (key, limit, quota_subject) in [
-            (creator_key(from), self.config.limits.nodes_per_account, "An account"),
-            (NODES_KEY.into(), self.config.nodes_max, "The service"),
-        ] {
-            if store.data_count(domain, &key).await? >= limit {
-                return Err(too_many_nodes(limit, quota_subject));
-            }
+        if store.data_count(domain, &creator_key(from)).await? >= self.config.limits.nodes_per_account {
+            return Err(too_many_nodes(self.config.limits.nodes_per_account, "An account"));
+        }
+        if store.catalog_size(domain, NODES_KEY).await? >= self.config.nodes_max {
+            return Err(too_many_nodes(self.config.nodes_max, "The service"));
         }
         Ok(())
     }
@@ -209,9 +222,7 @@ impl Pubsub {
         stanza: &Envelope,
     ) -> Result<Option<Element>, Refusal> {
         let payload = payload_of(stanza).ok_or(Condition::ServiceUnavailable)?;
-        let membership_query =
-            action_element(&payload).filter(|verb| matches!(verb.name(), "subscriptions" | "affiliations"));
-        match (payload.namespace(), stanza.kind, membership_query) {
+        match (payload.namespace(), stanza.kind, membership_query(&payload)) {
             (ns::DISCO_INFO, StanzaType::Iq(IqType::Get), _) => {
                 let features = FEATURES
                     .iter()
@@ -238,29 +249,18 @@ impl Pubsub {
 
     /// §5.2: the nodes that are public or that the requester is a member of, by name.
     async fn list_nodes(&self, context: &Context<'_>, from: &Jid, query: &Element) -> Result<Element, Refusal> {
-        let members: BTreeMap<_, _> = load_memberships(context, from).await?.into_iter().collect();
-        let mut nodes = Vec::new();
-        for (_, value) in values_by_account(context, context.account.jid.domain(), NODES_KEY).await? {
-            for node in parse_stored_xml(&value)?.children().map(Node::parse) {
-                let (name, node) = node?;
-                let member = members.get(&name).cloned().unwrap_or_default();
-                let access = access::read_access(
-                    member.affiliation,
-                    node.options.access_model(),
-                    !member.subscriptions.is_empty(),
-                );
-                if matches!(access, Access::Granted | Access::NeedsApproval) || self.is_administrator(context, from) {
-                    nodes.push((name, title(&node)));
-                }
-            }
-        }
-        nodes.sort();
-        let (range, set) =
-            paging::select_page(query, &nodes, |(name, title)| (name, paging::escaped_size(title.as_deref())))?;
-        let items = nodes.drain(range).map(|(node, name)| Item {
-            jid: context.account.jid.clone().into(),
-            node: Some(node),
-            name,
+        let (service, sees_all) = (&context.account.jid, self.is_administrator(context, from));
+        let paging = CatalogPaging::parse(query, if sees_all { ALL_NODES } else { PUBLIC_NODES }, PAGE_ITEMS_MAX)?;
+        let (rows, set) = paging.select(if sees_all {
+            NODES.read(context.store(), service, &paging.query, &|_| true).await?
+        } else {
+            let memberships = load_memberships(context, from).await?.into_iter().collect();
+            read_discoverable(context, &paging.query, memberships).await?
+        });
+        let items = rows.into_iter().map(|row| Item {
+            jid: service.clone().into(),
+            name: title_of(&row),
+            node: Some(row.name),
         });
         Ok(Items { node: None, items: items.collect() }.to_element().with_children(set))
     }

@@ -287,6 +287,27 @@ fn quota_errors_state_the_exceeded_limit() {
 }
 
 #[test]
+fn node_pages_include_own_closed_nodes_and_omit_bans() {
+    let world = world("");
+    let [juliet, romeo] = set_up_node(&world, "");
+    for request in [create_xml("a", ""), create_xml("b", "access_model=whitelist"), affiliation_xml("romeo", "outcast")]
+    {
+        assert_iq_set_response(&juliet, &request, IQ_RESULT_PATTERN);
+    }
+    world.forget_received();
+    for (user, position, expected) in [
+        (&juliet, "<after>a</after>", "node='b' !node='a' !node='n'"),
+        (&juliet, "<before>n</before>", "node='b' !node='a' !node='n'"),
+        (&juliet, "<before/>", "node='n' !node='b'"),
+        (&romeo, "<after>a</after>", "result !<item"),
+    ] {
+        let set = format!("<set xmlns='{}'><max>1</max>{position}</set>", ns::RSM);
+        let query = format!("<query xmlns='{}'>{set}</query>", ns::DISCO_ITEMS);
+        assert_iq_response(user, "get", SERVICE, &query, expected);
+    }
+}
+
+#[test]
 fn discovery_shows_public_nodes_and_their_items() {
     let world = world("");
     let [juliet, romeo] = set_up_node(&world, "title=News");

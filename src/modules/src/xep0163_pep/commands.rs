@@ -28,7 +28,7 @@ struct Node {
 
 async fn node_names(call: &CommandContext, account: &Account) -> Result<Vec<String>> {
     call.require_account(account).await?;
-    Ok(call.request(account, AsOwner(ListNodes(None))).await?.rows.into_iter().map(|row| row.node).collect())
+    Ok(call.request(account, AsOwner(ListNodes)).await?.rows.into_iter().map(|row| row.node).collect())
 }
 
 async fn list_nodes(call: CommandContext, OneAccount { account }: OneAccount) -> Result<Page<Node>> {

@@ -1,0 +1,203 @@
+//! Reads and updates a service's [catalog](vesta_engine::catalog), and pages it for commands.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use vesta_engine::catalog::{CatalogEntry, CatalogQuery, CatalogRow, StaleValue};
+use vesta_engine::{Store, StoreError};
+use vesta_management::coded;
+use vesta_management::list::{Listing, Page, fold, search_words};
+use vesta_xmpp::BareJid;
+
+/// The pause between two updates. Each reader parses the values that have changed since the last one.
+pub(crate) const UPDATE_INTERVAL: Duration = Duration::from_secs(20);
+/// Separates the fields of a summary, and ends a sort key. It sorts before every character of XML.
+pub(crate) const SEPARATOR: &str = "\u{1}";
+const STALE_BATCH_SIZE: u32 = 128;
+const ROW_BATCH_SIZE_MAX: usize = 4_096;
+/// With a name, a sort key must fit into an entry of PostgreSQL's index.
+const SORT_KEY_CHARS_MAX: usize = 128;
+/// A filtered list has a total if it has at most this many items, or only one page.
+const COUNTED_MATCHES_MAX: usize = 50;
+
+/// Decides whether a row belongs to a result.
+pub(crate) type Filter<'a> = &'a (dyn Fn(&CatalogRow) -> bool + Sync);
+
+/// The catalogs of one key.
+pub(crate) struct Catalog {
+    pub(crate) key: &'static str,
+    pub(crate) describe: fn(&StaleValue) -> CatalogEntry,
+}
+
+/// Sorts without regard to case and accents.
+pub(crate) fn text_key(text: &str) -> String {
+    String::from_iter(fold(text).chars().take(SORT_KEY_CHARS_MAX)) + SEPARATOR
+}
+
+pub(crate) fn number_key(number: u64) -> String {
+    format!("{number:016x}")
+}
+
+/// The lowest bound above a position.
+pub(crate) fn successor(position: &str) -> String {
+    [position, SEPARATOR].concat()
+}
+
+pub(crate) fn is_within_bound(query: &CatalogQuery, position: &str) -> bool {
+    query.bound.as_deref().is_none_or(|bound| (position < bound) == query.descending)
+}
+
+/// Sorts rows from several sources, and applies the query's limit.
+pub(crate) fn merge(rows: &mut Vec<CatalogRow>, query: &CatalogQuery) {
+    rows.sort_by(
+        |one, other| {
+            if query.descending { other.position.cmp(&one.position) } else { one.position.cmp(&other.position) }
+        },
+    );
+    rows.truncate(query.limit);
+}
+
+pub(crate) fn has_search(listing: &Listing) -> bool {
+    listing.search.as_deref().is_some_and(|search| search_words(search).next().is_some())
+}
+
+/// The query for a command's search and direction, without a bound or limit.
+pub(crate) fn listing_query(listing: &Listing, order: usize) -> CatalogQuery {
+    let search = fold(listing.search.as_deref().unwrap_or_default());
+    let (words, searches_domain) = (search_words(&search).map(str::to_owned).collect(), search.contains('@'));
+    CatalogQuery { order, descending: listing.descending, bound: None, words, searches_domain, limit: usize::MAX }
+}
+
+impl Catalog {
+    /// The next stale values with their new entries. Advances `after`, and clears it at the end.
+    async fn next_stale(
+        &self,
+        store: &dyn Store,
+        domain: &str,
+        after: &mut Option<BareJid>,
+    ) -> Result<Vec<(StaleValue, CatalogEntry)>, StoreError> {
+        let values = store.stale_catalog_values(domain, self.key, after.as_ref(), STALE_BATCH_SIZE).await?;
+        *after = values.get(STALE_BATCH_SIZE as usize - 1).map(|last| last.owner.clone());
+        let entries = Vec::from_iter(values.iter().map(self.describe));
+        Ok(values.into_iter().zip(entries).collect())
+    }
+
+    /// Fills in a service's stale entries.
+    pub(crate) async fn update(&self, store: &dyn Store, service: &BareJid) -> Result<(), StoreError> {
+        let mut after = None;
+        loop {
+            let entries = self.next_stale(store, service.domain(), &mut after).await?;
+            if !entries.is_empty() {
+                store.fill_catalog(self.key, &entries).await?;
+            }
+            if after.is_none() {
+                return Ok(());
+            }
+        }
+    }
+
+    /// A service's current rows. The query's words only save work, so `filter` must check them too.
+    pub(crate) async fn read(
+        &self,
+        store: &dyn Store,
+        service: &BareJid,
+        query: &CatalogQuery,
+        filter: Filter<'_>,
+    ) -> Result<Vec<CatalogRow>, StoreError> {
+        let (mut rows, mut stale_names, mut after) = (Vec::new(), BTreeSet::new(), None);
+        // The stale entries come first, so that a concurrent update cannot hide one from both reads.
+        loop {
+            for (_, entry) in self.next_stale(store, service.domain(), &mut after).await? {
+                stale_names.insert(entry.name.clone());
+                rows.extend(
+                    entry.into_row(query.order).filter(|row| is_within_bound(query, &row.position) && filter(row)),
+                );
+            }
+            if rows.len() > query.limit {
+                merge(&mut rows, query);
+            }
+            if after.is_none() {
+                break;
+            }
+        }
+        let (wanted, mut next) = (query.limit.saturating_add(rows.len()), query.clone());
+        next.limit = query.limit.saturating_add(stale_names.len()).min(ROW_BATCH_SIZE_MAX);
+        while rows.len() < wanted {
+            let batch = store.catalog_rows(service.domain(), self.key, &next).await?;
+            let last = batch.get(next.limit - 1).map(|row| row.position.clone());
+            rows.extend(batch.into_iter().filter(|row| !stale_names.contains(&row.name) && filter(row)));
+            let Some(last) = last else { break };
+            next.bound = Some(if query.descending { last } else { successor(&last) });
+            next.limit = (next.limit * 2).min(ROW_BATCH_SIZE_MAX);
+        }
+        merge(&mut rows, query);
+        Ok(rows)
+    }
+
+    /// Like [`Catalog::read`], across services.
+    pub(crate) async fn read_merged(
+        &self,
+        store: &dyn Store,
+        services: &[BareJid],
+        query: &CatalogQuery,
+        filter: Filter<'_>,
+    ) -> Result<Vec<CatalogRow>, StoreError> {
+        let mut rows = Vec::new();
+        for service in services {
+            rows.extend(self.read(store, service, query, filter).await?);
+        }
+        merge(&mut rows, query);
+        Ok(rows)
+    }
+
+    pub(crate) async fn size(&self, store: &dyn Store, services: &[BareJid]) -> Result<u64, StoreError> {
+        let mut size = 0;
+        for service in services {
+            size += store.catalog_size(service.domain(), self.key).await?;
+        }
+        Ok(size)
+    }
+
+    /// The page that a command requests. A cursor is the position of the page's first row, in hexadecimal if the list is sorted by a field.
+    pub(crate) async fn page(
+        &self,
+        store: &dyn Store,
+        services: &[BareJid],
+        listing: &Listing,
+        order: usize,
+        filter: Option<Filter<'_>>,
+    ) -> coded::Result<Page<CatalogRow>> {
+        let limit = listing.paging.fetch_limit() as usize;
+        let query = CatalogQuery { bound: cursor_bound(listing)?, limit, ..listing_query(listing, order) };
+        let (rows, total) = match filter {
+            None => {
+                (self.read_merged(store, services, &query, &|_| true).await?, Some(self.size(store, services).await?))
+            }
+            Some(filter) => {
+                let first = CatalogQuery { bound: None, limit: limit.max(COUNTED_MATCHES_MAX + 1), ..query.clone() };
+                let mut rows = self.read_merged(store, services, &first, filter).await?;
+                let total = (rows.len() < first.limit).then_some(rows.len() as u64);
+                rows.retain(|row| is_within_bound(&query, &row.position));
+                if total.is_none() && rows.len() < limit {
+                    rows = self.read_merged(store, services, &query, filter).await?;
+                }
+                (rows, total)
+            }
+        };
+        let cursor =
+            |row: &CatalogRow| if listing.sort.is_some() { hex::encode(&row.position) } else { row.position.clone() };
+        Ok(Page { total, ..listing.paging.build_page(rows, cursor) })
+    }
+}
+
+fn cursor_bound(listing: &Listing) -> coded::Result<Option<String>> {
+    let Some(cursor) = listing.paging.cursor.as_ref().filter(|it| !it.is_empty()) else { return Ok(None) };
+    let position = match listing.sort {
+        Some(_) => hex::decode(cursor).ok().and_then(|bytes| String::from_utf8(bytes).ok()),
+        None => Some(cursor.clone()),
+    };
+    let position = position
+        .filter(|it| !it.contains('\0'))
+        .ok_or_else(|| invalid!("cursor-invalid", "invalid cursor").at("cursor"))?;
+    Ok(Some(if listing.descending { successor(&position) } else { position }))
+}

@@ -1,0 +1,93 @@
+//! The catalog of the service's nodes, for administrators' lists and service discovery (§5.2).
+
+use std::collections::BTreeMap;
+
+use futures_util::future::try_join_all;
+use vesta_engine::StoreError;
+use vesta_engine::catalog::{CatalogEntry, CatalogQuery, CatalogRow, StaleValue};
+use vesta_engine::hooks::Context;
+use vesta_management::list::fold;
+
+use super::access::{Access, AccessModel, read_access};
+use super::node::{Member, NODES_KEY, Node};
+use super::node_address;
+use crate::catalog::{Catalog, is_within_bound, merge, text_key};
+use crate::entity::parse_stored_xml;
+
+/// An entry's summary is the node's title.
+pub(super) const NODES: Catalog = Catalog { key: NODES_KEY, describe };
+
+/// The order of all nodes by name.
+pub(super) const ALL_NODES: usize = 0;
+/// The same order, of the nodes that strangers can discover.
+pub(super) const PUBLIC_NODES: usize = 1;
+/// The order by name without regard to case and accents.
+pub(super) const BY_FOLDED_NAME: usize = 2;
+pub(super) const BY_TITLE: usize = 3;
+
+/// The number of a member's nodes that are read at once.
+const BATCH_SIZE: usize = 64;
+
+pub(super) fn title_of(row: &CatalogRow) -> Option<String> {
+    Some(row.summary.clone()).filter(|title| !title.is_empty())
+}
+
+fn may_discover(member: &Member, model: AccessModel) -> bool {
+    let access = read_access(member.affiliation, model, !member.subscriptions.is_empty());
+    matches!(access, Access::Granted | Access::NeedsApproval)
+}
+
+fn parse_node(value: &[u8]) -> Result<Option<(String, Node)>, StoreError> {
+    let list = parse_stored_xml(value)?;
+    list.children().next().map(Node::parse).transpose()
+}
+
+fn entry(name: String, node: &Node) -> CatalogEntry {
+    let (title, is_public) = (node.options.get("title"), may_discover(&Member::default(), node.options.access_model()));
+    CatalogEntry {
+        sort_keys: vec![Some(String::new()), is_public.then(String::new), Some(text_key(&name)), Some(text_key(title))],
+        search_text: fold(&format!("{title} {name}")),
+        summary: title.to_owned(),
+        name,
+    }
+}
+
+fn describe(stored: &StaleValue) -> CatalogEntry {
+    let node = parse_node(&stored.value).unwrap_or_else(|error| {
+        tracing::warn!(node = %stored.owner, %error, "a stored pubsub node is corrupt; lists omit it");
+        None
+    });
+    node.map(|(name, node)| entry(name, &node)).unwrap_or_default()
+}
+
+/// Reads the nodes that a user with these memberships can discover. `query` selects from [`PUBLIC_NODES`].
+pub(super) async fn read_discoverable(
+    context: &Context<'_>,
+    query: &CatalogQuery,
+    mut memberships: BTreeMap<String, Member>,
+) -> Result<Vec<CatalogRow>, StoreError> {
+    let (store, service) = (context.store(), &context.account.jid);
+    let is_admitted =
+        |row: &CatalogRow| memberships.get(&row.name).is_none_or(|it| may_discover(it, AccessModel::Open));
+    let mut rows = NODES.read(store, service, query, &is_admitted).await?;
+    for row in &rows {
+        memberships.remove(&row.name);
+    }
+    let last = rows.last().filter(|_| rows.len() == query.limit);
+    memberships.retain(|name, _| {
+        is_within_bound(query, name) && last.is_none_or(|last| (*name > last.name) == query.descending)
+    });
+    let addresses = Vec::from_iter(memberships.keys().filter_map(|name| node_address(service, name)));
+    for batch in addresses.chunks(BATCH_SIZE) {
+        let reads = Vec::from_iter(batch.iter().map(|address| store.data(address, NODES_KEY)));
+        for value in try_join_all(reads).await?.into_iter().flatten() {
+            if let Some((name, node)) = parse_node(&value)?
+                && memberships.get(&name).is_some_and(|it| may_discover(it, node.options.access_model()))
+            {
+                rows.extend(entry(name, &node).into_row(ALL_NODES));
+            }
+        }
+    }
+    merge(&mut rows, query);
+    Ok(rows)
+}
