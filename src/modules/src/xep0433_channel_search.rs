@@ -5,17 +5,19 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use vesta_engine::catalog::CatalogRow;
 use vesta_engine::hooks::{Context, Hooks, IqRequest, IqResponder};
 use vesta_engine::module::{Module, Spec, Status};
+use vesta_management::list::fold;
 use vesta_xmpp::payload::data_form::{Field, FieldKind, FieldOption, Form, FormKind};
 use vesta_xmpp::stanza_error::{Condition, ErrorType};
 use vesta_xmpp::{Element, StanzaError, ns};
 
 use crate::entity::{field, parse_boolean, service_address};
 use crate::manifest::Manifest;
-use crate::paging;
+use crate::paging::CatalogPaging;
 use crate::refusal::{Refusal, respond};
-use crate::xep0045_muc::{Channel, find_public_channels};
+use crate::xep0045_muc::{PUBLIC_ROOMS, ROOMS, RoomSummary};
 
 pub use crate::switch::Switch as Config;
 
@@ -36,6 +38,8 @@ const SEARCH_FORM_TYPE: &str = "urn:xmpp:channel-search:0:search-params";
 const ORDER_BY_ADDRESS: &str = "{urn:xmpp:channel-search:0:order}address";
 const MUC_SERVICE_TYPE: &str = "xep-0045";
 const TERMS_MAX: usize = 16;
+/// The number of results if the client names none.
+const DEFAULT_PAGE_ITEMS: usize = 200;
 
 /// The channel search module.
 pub struct ChannelSearch {
@@ -113,13 +117,15 @@ fn parse_search_terms(form: &Form) -> Result<Vec<String>, Refusal> {
     }
 }
 
-fn result_item(channel: &Channel) -> Element {
+fn result_item(row: &CatalogRow) -> Element {
+    let channel = RoomSummary::of(row);
+    let is_open = !channel.is_members_only && !channel.has_password;
     let anonymity =
         if channel.is_non_anonymous { "{urn:xmpp:channel-search:0:anonymity}none" } else { "muc_semianonymous" };
     let texts = [
-        ("name", &*channel.name),
-        ("description", &channel.description),
-        ("language", &channel.language),
+        ("name", channel.name),
+        ("description", channel.description),
+        ("language", channel.language),
         ("service-type", MUC_SERVICE_TYPE),
         ("anonymity-mode", anonymity),
     ];
@@ -128,8 +134,8 @@ fn result_item(channel: &Channel) -> Element {
         .filter(|(_, text)| !text.is_empty())
         .map(|(name, text)| Element::new(NAMESPACE, name).with_text(text));
     Element::new(NAMESPACE, "item")
-        .with("address", channel.address.as_str())
-        .with_children(texts.chain(channel.is_open.then(|| Element::new(NAMESPACE, "is-open"))))
+        .with("address", channel.address)
+        .with_children(texts.chain(is_open.then(|| Element::new(NAMESPACE, "is-open"))))
 }
 
 async fn search(context: &Context<'_>, request: &IqRequest<'_>) -> Result<Element, Refusal> {
@@ -139,29 +145,33 @@ async fn search(context: &Context<'_>, request: &IqRequest<'_>) -> Result<Elemen
     let wants_rooms = form
         .field("types")
         .is_none_or(|types| types.values.is_empty() || types.values.iter().any(|it| it == MUC_SERVICE_TYPE));
-    let matches = |channel: &Channel| {
-        let searchable_fields = [
-            ("sinname", &*channel.name),
-            ("sindescription", &channel.description),
-            ("sinaddr", channel.address.as_str()),
-        ];
-        let text = searchable_fields
-            .map(|(field, text)| if form.value(field).and_then(parse_boolean) == Some(false) { "" } else { text })
-            .join(" ")
-            .to_lowercase();
-        wants_rooms && terms.iter().all(|term| text.contains(term))
+    let [in_name, in_description, in_address] =
+        ["sinname", "sindescription", "sinaddr"].map(|field| form.value(field).and_then(parse_boolean) != Some(false));
+    let generation = context.raft_generation();
+    let matches = |row: &CatalogRow| {
+        let room = RoomSummary::of(row);
+        let texts = [(in_name, room.name), (in_description, room.description), (in_address, room.address)];
+        let text = texts.map(|(is_searched, text)| if is_searched { text } else { "" }).join(" ").to_lowercase();
+        room.is_listed(generation) && terms.iter().all(|term| text.contains(term))
     };
-    let found = find_public_channels(context, matches).await?;
-    let (range, set) = paging::select_page(&search, &found, |it| {
-        (it.address.as_str(), 128 + paging::escaped_size([&*it.name, &it.description]))
-    })?;
-    Ok(Element::new(NAMESPACE, "result").with_children(found[range].iter().map(result_item)).with_children(set))
+    let mut paging = CatalogPaging::parse(&search, PUBLIC_ROOMS, DEFAULT_PAGE_ITEMS)?;
+    paging.query.words = terms.iter().map(|term| fold(term)).collect();
+    paging.query.searches_domain = in_address;
+    let (rows, set) = paging.select(match wants_rooms {
+        true => ROOMS.read(context.store(), &context.account.jid, &paging.query, &matches).await?,
+        false => Vec::new(),
+    });
+    Ok(Element::new(NAMESPACE, "result").with_children(rows.iter().map(result_item)).with_children(set))
 }
 
 #[async_trait]
 impl IqResponder for ChannelSearch {
     async fn respond(&self, context: &mut Context<'_>, request: &IqRequest<'_>) {
         respond(context, request.stanza, search(context, request).await.map(Some));
+    }
+
+    fn is_stateless(&self) -> bool {
+        true
     }
 }
 
@@ -200,6 +210,18 @@ mod tests {
             ("", "no-search-conditions"),
         ] {
             let payload = format!("<search xmlns='{}'>{}</search>", super::NAMESPACE, form_xml("", fields));
+            assert_iq_response(&juliet, "get", "rooms.example.com", &payload, expected);
+        }
+        for (set, expected) in [
+            ("<max>1</max>", "ball@ !feast@ !<count"),
+            ("<after>ball@rooms.example.com</after>", "feast@ !ball@"),
+            ("<before>feast@rooms.example.com</before>", "ball@ !feast@"),
+            ("<max>1</max><before/>", "feast@ !ball@"),
+            ("<index>1</index>", "feast@ !ball@ <count>2<"),
+            ("<max>0</max>", "<count>2< !<item"),
+        ] {
+            let (form, set) = (form_xml("", "all=true"), format!("<set xmlns='{}'>{set}</set>", super::ns::RSM));
+            let payload = format!("<search xmlns='{}'>{form}{set}</search>", super::NAMESPACE);
             assert_iq_response(&juliet, "get", "rooms.example.com", &payload, expected);
         }
     }

@@ -1,56 +1,103 @@
-//! Lists the public rooms for channel search (XEP-0433).
+//! The catalog of a service's rooms, for administrators' lists and channel search (XEP-0433).
 
-use vesta_engine::StoreError;
-use vesta_engine::hooks::Context;
+use vesta_engine::catalog::{CatalogEntry, CatalogRow, StaleValue};
+use vesta_management::list::fold;
 use vesta_xmpp::payload::data_form::Form;
-use vesta_xmpp::{BareJid, Element, ns};
+use vesta_xmpp::{Element, ns};
 
-use super::room::{DirectoryEntry, ROOM_KEY, RoomConfig};
+use super::room::{ROOM_KEY, RoomConfig};
+use crate::catalog::{Catalog, SEPARATOR, number_key, text_key};
 
-/// The number of rooms per database query.
-const PAGE_SIZE: u32 = 500;
+pub(crate) const ROOMS: Catalog = Catalog { key: ROOM_KEY, describe };
 
-/// A public room.
-pub(crate) struct Channel {
-    pub(crate) address: BareJid,
-    pub(crate) name: String,
-    pub(crate) description: String,
-    pub(crate) language: String,
-    /// Whether anyone can join.
-    pub(crate) is_open: bool,
+/// The order of all rooms by address.
+pub(super) const ALL_ROOMS: usize = 0;
+/// The order of the public rooms by address.
+pub(crate) const PUBLIC_ROOMS: usize = 1;
+/// The fields of `room.list` by which the remaining orders sort.
+const SORT_FIELDS: [&str; 8] =
+    ["room", "title", "created", "public", "members_only", "persistent", "announcements", "password_protected"];
+
+pub(super) fn order_by(field: &str) -> Option<usize> {
+    SORT_FIELDS.iter().position(|it| *it == field).map(|index| PUBLIC_ROOMS + 1 + index)
+}
+
+/// A room as its catalog entry describes it.
+pub(crate) struct RoomSummary<'a> {
+    pub(crate) address: &'a str,
+    pub(crate) name: &'a str,
+    /// Empty unless the room is public.
+    pub(crate) description: &'a str,
+    pub(crate) language: &'a str,
+    pub(crate) created_at: u64,
+    pub(crate) is_public: bool,
+    pub(crate) is_members_only: bool,
+    pub(crate) is_persistent: bool,
+    pub(crate) is_for_announcements: bool,
+    pub(crate) has_password: bool,
     pub(crate) is_non_anonymous: bool,
+    is_locked: bool,
+    temporary_room_generation: Option<u64>,
 }
 
-fn parse_public_room(address: BareJid, value: &[u8], generation: u64) -> Option<Channel> {
-    DirectoryEntry::parse(value).filter(|listing| listing.exists_in_generation(generation))?;
-    let room = Element::parse(value).ok().filter(|room| room.attribute("locked").is_none())?;
-    let config = RoomConfig::default().with_form(&Form::parse(room.child(ns::DATA_FORMS, "x")?).ok()?).ok()?;
-    let (is_open, is_non_anonymous) = (!config.is_members_only && !config.has_password, config.is_non_anonymous);
-    config.is_public.then_some(Channel {
-        address,
-        name: config.name,
-        description: config.description,
-        language: config.language,
-        is_open,
-        is_non_anonymous,
-    })
-}
-
-/// Returns the service's public rooms that satisfy `matches`, sorted by address.
-pub(crate) async fn find_public_channels(
-    context: &Context<'_>,
-    matches: impl Fn(&Channel) -> bool,
-) -> Result<Vec<Channel>, StoreError> {
-    let (mut found, mut after) = (Vec::new(), None);
-    loop {
-        let page =
-            context.store().data_by_account(context.account.jid.domain(), ROOM_KEY, after.as_ref(), PAGE_SIZE).await?;
-        after = page.last().filter(|_| page.len() == PAGE_SIZE as usize).map(|(last, _)| last.clone());
-        let generation = context.raft_generation();
-        let rooms = page.into_iter().filter_map(|(address, value)| parse_public_room(address, &value, generation));
-        found.extend(rooms.filter(&matches));
-        if after.is_none() {
-            return Ok(found);
+impl<'a> RoomSummary<'a> {
+    pub(crate) fn of(row: &'a CatalogRow) -> Self {
+        let mut fields = row.summary.split(SEPARATOR);
+        let [flags, created_at, generation, name, description, language] =
+            std::array::from_fn(|_| fields.next().unwrap_or_default());
+        let flag = |index: usize| flags.as_bytes().get(index) == Some(&b'1');
+        Self {
+            address: &row.name,
+            name,
+            description,
+            language,
+            created_at: created_at.parse().unwrap_or(0),
+            is_public: flag(0),
+            is_members_only: flag(1),
+            is_persistent: flag(2),
+            is_for_announcements: flag(3),
+            has_password: flag(4),
+            is_non_anonymous: flag(5),
+            is_locked: flag(6),
+            temporary_room_generation: generation.parse().ok(),
         }
+    }
+
+    /// Whether users can find the room in this cluster generation.
+    pub(crate) fn is_listed(&self, generation: u64) -> bool {
+        self.is_public && !self.is_locked && self.temporary_room_generation.is_none_or(|it| it == generation)
+    }
+}
+
+fn describe(stored: &StaleValue) -> CatalogEntry {
+    let (address, room) = (&stored.owner, Element::parse(&stored.value).ok());
+    let form = room.as_ref().and_then(|room| Form::parse(room.child(ns::DATA_FORMS, "x")?).ok());
+    let config = form.and_then(|form| RoomConfig::default().with_form(&form).ok()).unwrap_or_else(|| {
+        tracing::warn!(room = %address, "a room's stored configuration is corrupt; only administrators can list it");
+        RoomConfig { is_public: false, ..RoomConfig::default() }
+    });
+    let attribute = |name| room.as_ref().and_then(|room| room.attribute(name));
+    let flags = [
+        config.is_public,
+        config.is_members_only,
+        config.is_persistent,
+        config.is_for_announcements,
+        config.has_password,
+        config.is_non_anonymous,
+        attribute("locked").is_some(),
+    ]
+    .map(|flag| u8::from(flag).to_string());
+    let mut sort_keys = vec![Some(String::new()), config.is_public.then(String::new)];
+    let keys = [text_key(address.as_str()), text_key(&config.name), number_key(stored.created_at.0)];
+    sort_keys.extend(keys.into_iter().chain(flags.clone()).take(SORT_FIELDS.len()).map(Some));
+    let (name, description) = (config.name.as_str(), if config.is_public { config.description.as_str() } else { "" });
+    let (flags, created_at, generation) =
+        (flags.concat(), stored.created_at.0.to_string(), attribute("generation").unwrap_or_default());
+    CatalogEntry {
+        name: address.to_string(),
+        sort_keys,
+        // The localpart comes last, so that a search can append the domain.
+        search_text: fold(&[name, description, address.local().unwrap_or_default()].join(" ")),
+        summary: [flags.as_str(), &created_at, generation, name, description, &config.language].join(SEPARATOR),
     }
 }

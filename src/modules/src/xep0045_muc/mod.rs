@@ -15,7 +15,7 @@
 //! | [`administration`] | the commands of `vesta ctl`, REST and the console; export and erasure |
 //! | `settings` | the configuration |
 //! | `defaults` | the configuration with which a service's new rooms start |
-//! | `directory` | the public rooms, for searches |
+//! | `directory` | the catalog of rooms, for lists and searches |
 //! | `removal` | revokes a removed account's affiliations |
 //!
 //! These optional parts are omitted: rooms do not rewrite nicks (status code 210), do not notify absent users of affiliation
@@ -38,7 +38,7 @@ mod subscription;
 pub(crate) mod tests;
 
 pub use defaults::put_room_defaults;
-pub(crate) use directory::{Channel, find_public_channels};
+pub(crate) use directory::{PUBLIC_ROOMS, ROOMS, RoomSummary};
 pub use requests::GroupAffiliation;
 pub use room::stored::{ImportedAffiliation, StoredRoom};
 pub(crate) use service::inbox;

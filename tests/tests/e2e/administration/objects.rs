@@ -102,6 +102,11 @@ async fn check_list_routes(api: &ApiClient) {
         api.request_ok("POST /rooms", json!({ "room": format!("{name}@rooms.{DOMAIN}"), "owner": [owner] })).await;
         api.request_ok(&format!("POST /domains/{DOMAIN}/groups"), json!({ "name": name })).await;
         api.request_ok(&format!("POST /domains/{DOMAIN}/nodes"), json!({ "node": name })).await;
+        // The lists must merge the catalogs' entries with newer rooms and nodes.
+        if name == "joann_a" {
+            api.request_ok("POST /cluster/jobs/muc/run", json!({})).await;
+            api.request_ok("POST /cluster/jobs/pubsub/run", json!({})).await;
+        }
     }
     let names = async |path: String, field: &str| {
         Vec::from_iter(

@@ -45,14 +45,13 @@ const FORM_FIELDS: [(&str, &str); 4] = [
 const HISTORY_LENGTH: usize = 100;
 
 pub(super) async fn list(call: &Call) -> Outcome<Value> {
-    let suffix = format!("@{}", services::requested(call)?);
-    let mut rows = call.list("room.list", json!({ "domain": call.domain })).await?;
-    rows.retain(|row| {
-        let (room, search) = (text_of(&row["room"]), call.query.text("search"));
-        room.ends_with(&suffix)
-            && (row["public"] == true || call.query.text("type") == Some("all"))
-            && (matches(search, localpart(&room)) || matches(search, &text_of(&row["title"])))
-    });
+    let (service, search) = (services::requested(call)?, call.query.text("search"));
+    let subdomain = service.as_str().strip_suffix(format!(".{}", call.domain).as_str());
+    let only_public = call.query.text("type") != Some("all");
+    let input = json!({ "domain": call.domain, "service": subdomain, "only_public": only_public, "search": search });
+    let mut rows = call.list("room.list", input).await?;
+    // Openfire looks for the whole term, and the command for each of its words.
+    rows.retain(|row| matches(search, localpart(&text_of(&row["room"]))) || matches(search, &text_of(&row["title"])));
     let rooms = stream::iter(rows).map(|row| async move { none_if_not_found(details(call, &row).await) });
     let rooms: Vec<_> = rooms.buffered(CONCURRENT_COMMANDS).try_collect().await?;
     Ok(json!({ "chatRooms": Value::from_iter(rooms.into_iter().flatten()) }))

@@ -1,7 +1,6 @@
 //! The admin commands for the affiliations of groups.
 
-use std::collections::BTreeMap;
-
+use futures_util::future::try_join_all;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use vesta_engine::shard_request::Encoded;
@@ -13,14 +12,16 @@ use vesta_management::{CommandContext, Declarations};
 use vesta_xmpp::BareJid;
 use vesta_xmpp::payload::muc::Affiliation;
 
-use super::list::stored_configuration;
 use super::people::parse_affiliation;
 use super::{RoomListing, affiliations_of, check_room, no_room, send_to_room, services};
 use crate::entity::{parse_stored_xml, stored_values};
 use crate::groups::commands::Group;
 use crate::groups::{REFERENCE_KEY_PREFIX, reference_key};
 use crate::xep0045_muc::requests::{GroupAffiliation, SetGroupAffiliation};
-use crate::xep0045_muc::room::ROOM_KEY;
+use crate::xep0045_muc::room::{DirectoryEntry, ROOM_KEY};
+
+/// The number of rooms whose titles are read at once.
+const TITLE_BATCH_SIZE: usize = 64;
 
 pub(super) fn declare(it: &mut Declarations) {
     let text = "Groups. Lists the groups whose members are affiliated with the room.";
@@ -126,19 +127,32 @@ async fn list_rooms(call: CommandContext, RoomsQuery { group, listing }: RoomsQu
     group.sharing(&call).await?;
     let mut rows = Vec::new();
     for service in services(&call, group.domain.as_str())? {
-        let references = stored_values(call.database(), service.as_str(), &reference_key(&group.name)).await?;
-        if references.is_empty() {
-            continue;
-        }
-        let rooms = BTreeMap::from_iter(stored_values(call.database(), service.as_str(), ROOM_KEY).await?);
-        for (room, value) in references {
-            let title = rooms.get(&room).and_then(|it| stored_configuration(it).title).unwrap_or_default();
-            let grant = GroupAffiliation::decode(&parse_stored_xml(&value)?);
+        for (room, value) in stored_values(call.database(), service.as_str(), &reference_key(&group.name)).await? {
+            let (grant, title) = (GroupAffiliation::decode(&parse_stored_xml(&value)?), String::new());
             rows.extend(grant.map(|it| RoomRow { room: Room(room), affiliation: it.affiliation.name(), title }));
         }
     }
-    rows.retain(|it| listing.matches_search(it.room.as_str()) || listing.matches_search(&it.title));
-    listing.sorted_page(rows, |it| it.room.to_string())
+    let needs_all_titles = listing.search.is_some() || listing.sort.as_deref() == Some("title");
+    if needs_all_titles {
+        add_titles(&call, &mut rows).await?;
+        rows.retain(|it| listing.matches_search(it.room.as_str()) || listing.matches_search(&it.title));
+    }
+    let mut page = listing.sorted_page(rows, |it| it.room.to_string())?;
+    if !needs_all_titles {
+        add_titles(&call, &mut page.items).await?;
+    }
+    Ok(page)
+}
+
+async fn add_titles(call: &CommandContext, rows: &mut [RoomRow]) -> Result<()> {
+    for batch in rows.chunks_mut(TITLE_BATCH_SIZE) {
+        let reads = Vec::from_iter(batch.iter().map(|row| call.database().data(&row.room, ROOM_KEY)));
+        let values = try_join_all(reads).await?;
+        for (row, value) in batch.iter_mut().zip(values) {
+            row.title = value.and_then(|it| DirectoryEntry::parse(&it)).unwrap_or_default().name;
+        }
+    }
+    Ok(())
 }
 
 /// Lists the groups through which a user has an affiliation with a room. Empty if there are none.

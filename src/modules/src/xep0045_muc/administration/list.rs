@@ -1,24 +1,25 @@
 //! The admin command that lists rooms.
 
+use std::collections::BTreeMap;
+
 use futures_util::{StreamExt, TryStreamExt, stream};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use vesta_engine::Timestamp;
+use vesta_engine::catalog::{CatalogQuery, CatalogRow, StaleValue};
 use vesta_management::Role::Viewer;
 use vesta_management::coded::Result;
-use vesta_management::database::AccountValue;
 use vesta_management::list::{Listing, Page};
 use vesta_management::types::{Domain, Time};
 use vesta_management::{CommandContext, Declarations};
-use vesta_xmpp::payload::data_form::Form;
-use vesta_xmpp::{BareJid, Element, ns};
+use vesta_xmpp::BareJid;
 
+use super::super::directory::{ALL_ROOMS, PUBLIC_ROOMS, ROOMS, RoomSummary, order_by};
 use super::super::room::ROOM_KEY;
-use super::configuration::Configuration;
 use super::{main_service, service_named, services};
+use crate::catalog::{Filter, has_search, listing_query, successor};
 use crate::xep0045_muc::requests::CountOccupants;
 
-/// The number of rooms per database query when scanning all rooms.
-const SCAN_PAGE_SIZE: u64 = 1_000;
 /// The number of rooms that are asked for their occupant counts at once.
 const COUNT_CONCURRENCY: usize = 32;
 
@@ -28,7 +29,7 @@ pub(super) fn declare(it: &mut Declarations) {
 
 /// The number of a service's rooms.
 pub async fn room_count(call: &CommandContext, service: &BareJid) -> Result<u64> {
-    Ok(call.database().data_count(service.as_str(), ROOM_KEY).await?)
+    Ok(call.database().catalog_size(service.as_str(), ROOM_KEY).await?)
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -37,6 +38,9 @@ struct ListRooms {
     domain: Domain,
     /// Lists only the rooms of the service at this subdomain.
     service: Option<String>,
+    /// Lists only the public rooms.
+    #[serde(default)]
+    only_public: bool,
     /// Counts each room's occupants.
     #[serde(default)]
     with_occupants: bool,
@@ -62,73 +66,99 @@ struct RoomRow {
     occupants: Option<u64>,
 }
 
-pub(super) fn stored_configuration(value: &[u8]) -> Configuration {
-    let form = Element::parse(value).ok().and_then(|room| Form::parse(room.child(ns::DATA_FORMS, "x")?).ok());
-    form.as_ref().map(Configuration::read).unwrap_or_default()
-}
-
-fn parse_room_row(stored: AccountValue) -> RoomRow {
-    let it = stored_configuration(&stored.value);
+fn room_row(row: &CatalogRow) -> RoomRow {
+    let it = RoomSummary::of(row);
     RoomRow {
-        room: stored.account,
-        title: it.title.unwrap_or_default(),
-        public: it.public == Some(true),
-        members_only: it.members_only == Some(true),
-        persistent: it.persistent == Some(true),
-        created: Time(stored.created_at),
-        announcements: it.announcements == Some(true),
-        password_protected: it.password_protected == Some(true),
+        room: it.address.into(),
+        title: it.name.into(),
+        public: it.is_public,
+        members_only: it.is_members_only,
+        persistent: it.is_persistent,
+        created: Time(it.created_at),
+        announcements: it.is_for_announcements,
+        password_protected: it.has_password,
         occupants: None,
     }
 }
 
-async fn read_room_rows(call: &CommandContext, service: &str, start: &str, limit: u64) -> Result<Vec<RoomRow>> {
-    let end = char::MAX.to_string();
-    let stored = call.database().values_in_domain(service, ROOM_KEY, start..&end, limit).await?;
-    Ok(stored.into_iter().map(parse_room_row).collect())
-}
-
 async fn list(
     call: CommandContext,
-    ListRooms { domain, service, with_occupants, listing }: ListRooms,
+    ListRooms { domain, service, only_public, with_occupants, listing }: ListRooms,
 ) -> Result<Page<RoomRow>> {
     main_service(&call, domain.as_str())?;
     let services = match service {
         Some(name) => vec![service_named(&call, domain.as_str(), &name)?],
         None => services(&call, domain.as_str())?,
     };
-    let mut page = read_page(&call, &services, &listing).await?;
+    let matches = |row: &CatalogRow| {
+        let room = RoomSummary::of(row);
+        (room.is_public || !only_public) && (listing.matches_address(room.address) || listing.matches_search(room.name))
+    };
+    let filter = (only_public || has_search(&listing)).then_some::<Filter<'_>>(&matches);
+    let default_order = if only_public { PUBLIC_ROOMS } else { ALL_ROOMS };
+    let Some(order) = listing.sorted_field::<RoomRow>()?.map_or(Some(default_order), order_by) else {
+        return page_by_occupants(&call, &services, &listing, filter).await;
+    };
+    let Page { items, next, total } = ROOMS.page(call.database(), &services, &listing, order, filter).await?;
+    let mut page = Page { items: items.iter().map(room_row).collect(), next, total };
     if with_occupants && let Err(error) = add_occupant_counts(&call, &mut page.items).await {
         tracing::warn!(%error, "listing rooms without some of their occupant counts");
     }
     Ok(page)
 }
 
-/// A search or a non-default sort order has to scan all rooms.
-async fn read_page(call: &CommandContext, services: &[BareJid], listing: &Listing) -> Result<Page<RoomRow>> {
-    let (mut rows, mut total) = (Vec::new(), 0);
-    if listing.search.is_none() && listing.has_default_order() {
-        let (start, limit) = (listing.paging.start_key(), listing.paging.fetch_limit());
-        for service in services {
-            rows.extend(read_room_rows(call, service.as_str(), start, limit).await?);
-            total += room_count(call, service).await?;
+/// Only the routers know the occupants, so this order is not in the catalog.
+async fn page_by_occupants(
+    call: &CommandContext,
+    services: &[BareJid],
+    listing: &Listing,
+    filter: Option<Filter<'_>>,
+) -> Result<Page<RoomRow>> {
+    let (store, counts) = (call.database(), call.record_counts(services).await?);
+    let (found, total) = match (&counts, filter) {
+        (Some(counts), None) => {
+            (first_by_occupants(call, services, listing, counts).await?, Some(ROOMS.size(store, services).await?))
         }
-        return Ok(Page { total: Some(total), ..listing.paging.sort_and_page(rows, |row| row.room.clone()) });
-    }
-    for service in services {
-        let mut start = Some(String::new());
-        while let Some(from) = start {
-            let mut page = read_room_rows(call, service.as_str(), &from, SCAN_PAGE_SIZE + 1).await?;
-            start = page.split_off(page.len().min(SCAN_PAGE_SIZE as usize)).pop().map(|next| next.room);
-            rows.extend(
-                page.into_iter().filter(|row| listing.matches_address(&row.room) || listing.matches_search(&row.title)),
-            );
+        _ => {
+            let query = listing_query(listing, ALL_ROOMS);
+            (ROOMS.read_merged(store, services, &query, &|row| filter.is_none_or(|it| it(row))).await?, None)
         }
+    };
+    let mut rows = Vec::from_iter(found.iter().map(room_row));
+    match counts {
+        Some(counts) => rows.iter_mut().for_each(|row| row.occupants = Some(*counts.get(&row.room).unwrap_or(&0))),
+        None => add_occupant_counts(call, &mut rows).await?,
     }
-    if listing.sort.as_deref() == Some("occupants") {
-        add_occupant_counts(call, &mut rows).await?;
+    let page = listing.sorted_page(rows, |row| row.room.clone())?;
+    Ok(Page { total: total.or(page.total), ..page })
+}
+
+/// Enough of the empty and of the occupied rooms to reach the end of the page with either.
+async fn first_by_occupants(
+    call: &CommandContext,
+    services: &[BareJid],
+    listing: &Listing,
+    counts: &BTreeMap<String, u64>,
+) -> Result<Vec<CatalogRow>> {
+    let limit = (listing.paging.position()? + listing.paging.fetch_limit()) as usize;
+    let query = CatalogQuery { order: ALL_ROOMS, limit, ..CatalogQuery::default() };
+    let mut rows = ROOMS.read_merged(call.database(), services, &query, &|row| !counts.contains_key(&row.name)).await?;
+    let mut occupied = Vec::from_iter(counts);
+    occupied.sort_by_key(|(_, count)| if listing.descending { u64::MAX - **count } else { **count });
+    occupied.truncate(if listing.descending { limit } else { limit - rows.len() });
+    for (room, _) in occupied {
+        let (Ok(owner), end) = (BareJid::from_prepared(room), successor(room)) else { continue };
+        let stored =
+            call.database().values_in_domain(owner.domain(), ROOM_KEY, room.as_str()..end.as_str(), 1).await?.pop();
+        let stored = stored.map(|it| StaleValue {
+            owner,
+            created_at: Timestamp(it.created_at),
+            value: it.value.into(),
+            change_id: 0,
+        });
+        rows.extend(stored.and_then(|it| (ROOMS.describe)(&it).into_row(ALL_ROOMS)));
     }
-    listing.sorted_page(rows, |row| row.room.clone())
+    Ok(rows)
 }
 
 async fn add_occupant_count(call: &CommandContext, row: &mut RoomRow) -> Result<()> {

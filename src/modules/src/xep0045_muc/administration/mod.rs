@@ -60,8 +60,16 @@ pub(crate) fn declare(declarations: &mut Declarations) {
     groups::declare(declarations);
     history::declare(declarations);
     subscriptions::declare(declarations);
-    super::mucsub::ended::declare(declarations);
+    declarations.define_job(MODULE_NAME, crate::catalog::UPDATE_INTERVAL, maintain);
     declarations.personal_data.push(Box::new(personal_data::RoomPersonalData));
+}
+
+async fn maintain(call: CommandContext, host: BareJid) -> Result<()> {
+    let services = services(&call, host.as_str())?;
+    for service in &services {
+        super::directory::ROOMS.update(call.database(), service).await?;
+    }
+    super::mucsub::ended::prune_expired(&call, &services).await
 }
 
 #[derive(Deserialize, JsonSchema)]

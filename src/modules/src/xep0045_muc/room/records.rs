@@ -40,7 +40,7 @@ use crate::xep0045_muc::requests::GroupAffiliation;
 use crate::xep0045_muc::subscription;
 use crate::xep0045_muc::subscription::Subscription;
 
-/// The key of a room's configuration and metadata.
+/// The key of a room's configuration and metadata. The triggers of the table `catalog_entries` also name it.
 pub(crate) const ROOM_KEY: &str = "room";
 pub(super) const SUBJECT_KEY: &str = "subject";
 pub(crate) const AFFILIATION_KEY_PREFIX: &str = "person:";

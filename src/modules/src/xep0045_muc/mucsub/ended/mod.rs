@@ -12,22 +12,22 @@ pub(crate) mod retained;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
 
 use async_trait::async_trait;
+use vesta_engine::catalog::{CatalogEntry, CatalogQuery, StaleValue};
 use vesta_engine::hooks::{Context, Flow, Hook, Hooks, Signal};
 use vesta_engine::message_store::StoredId;
 use vesta_engine::store::Change;
 use vesta_engine::{StoreError, Timestamp};
-use vesta_management::{CommandContext, Declarations};
+use vesta_management::CommandContext;
 use vesta_xmpp::BareJid;
 
 use super::super::room::{Effects, ROOM_KEY};
-use super::super::settings::MODULE_NAME;
+use crate::catalog::{Catalog, number_key};
 use crate::xep0045_muc::requests::{EndedRequest, Prune};
 use crate::xep0045_muc::subscription::period::{self, Period};
 
-/// The key of a [`Summary`]. Only a room with periods has it.
+/// The key of a [`Summary`]. Only a room with periods has it. The triggers of the table `catalog_entries` also name it.
 const SUMMARY_KEY: &str = "ended-subscriptions";
 /// The signal from an account to a room. Its topic is the id up to which the account needs nothing more.
 const RECEIVED_SIGNAL: &str = "mucsub-received";
@@ -57,10 +57,6 @@ impl Summary {
 
 pub(crate) fn register(hooks: &mut Hooks) {
     hooks.signal(RECEIVED_SIGNAL, Arc::new(Release));
-}
-
-pub(crate) fn declare(declarations: &mut Declarations) {
-    declarations.define_job("muc", Duration::from_secs(3_600), prune_expired);
 }
 
 /// Adds the ended subscriptions of local accounts to the store changes, and gives their notices an id behind the room's messages.
@@ -162,10 +158,23 @@ async fn prune(context: &mut Context<'_>) -> Result<(), StoreError> {
     context.write(changes).await
 }
 
-async fn prune_expired(call: CommandContext, host: BareJid) -> vesta_management::coded::Result<()> {
-    for service in call.services_of(MODULE_NAME, host.as_str())? {
-        for (room, value) in crate::entity::stored_values(call.database(), service.as_str(), SUMMARY_KEY).await? {
-            if Summary::parse(&value).is_none_or(|it| it.first_expiry <= call.now()) {
+/// The rooms that have periods, by their first expiry. A corrupt summary is due at once.
+const EXPIRIES: Catalog = Catalog { key: SUMMARY_KEY, describe };
+
+fn describe(stored: &StaleValue) -> CatalogEntry {
+    let expiry = Summary::parse(&stored.value).map_or(0, |it| it.first_expiry.0);
+    CatalogEntry { name: stored.owner.to_string(), sort_keys: vec![Some(number_key(expiry))], ..Default::default() }
+}
+
+/// Prunes the rooms with a period that has expired before the current hour, so that each room reads its data at most once an hour.
+pub(crate) async fn prune_expired(call: &CommandContext, services: &[BareJid]) -> vesta_management::coded::Result<()> {
+    const HOUR_MS: u64 = 3_600_000;
+    let bound = Some(number_key(call.now().0 / HOUR_MS * HOUR_MS));
+    let due = CatalogQuery { descending: true, bound, limit: usize::MAX, ..Default::default() };
+    for service in services {
+        EXPIRIES.update(call.database(), service).await?;
+        for row in EXPIRIES.read(call.database(), service, &due, &|_| true).await? {
+            if let Ok(room) = BareJid::from_prepared(&row.name) {
                 call.request(&room, Prune {}).await?;
             }
         }
