@@ -21,8 +21,13 @@ type Step = for<'a> fn(&'a Arc<Admin>, &'a str) -> BoxFuture<'a, Result<Option<S
 
 /// The backfills, in the order in which they run.
 const BACKFILLS: &[(&str, Step)] = &[
-(SqlStore::INBOX_BACKFILL, |admin, position| Box::pin(async move { Ok(admin.store.backfill_inboxes(position).await?) })),
-(SqlStore::MESSAGE_HOLDERS_BACKFILL, |admin, position| Box::pin(async move { Ok(admin.store.backfill_message_holders(position).await?) }))];
+    (SqlStore::INBOX_BACKFILL, |admin, position| {
+        Box::pin(async move { Ok(admin.store.backfill_inboxes(position).await?) })
+    }),
+    (SqlStore::MESSAGE_HOLDERS_BACKFILL, |admin, position| {
+        Box::pin(async move { Ok(admin.store.backfill_message_holders(position).await?) })
+    }),
+];
 
 pub(crate) async fn run(admin: Arc<Admin>) {
     let (schedule, mut pause) = (Schedule::new("backfill"), Duration::from_secs(1));

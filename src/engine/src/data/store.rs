@@ -11,8 +11,8 @@ use vesta_xmpp::{BareJid, Jid, Secret};
 
 use super::access::{AccountAccess, CredentialGeneration};
 use super::account_id::{AccountId, IdOwner, NameOwner};
-use super::inbox_index::{End, IndexedChat, Selection, Totals};
 use super::catalog::{CatalogEntry, CatalogQuery, CatalogRow, StaleValue};
+use super::inbox_index::{End, IndexedChat, Selection, Totals};
 use super::message_store::{DedupHash, MessageEntry, MessageStoreState, StoredId, StoredMessage, StoredQuery};
 use super::rename::{PendingRename, Rename};
 use super::roster::RosterItem;

@@ -14,7 +14,7 @@ use crate::store::SqlStore;
 use crate::store::message_holders::backfill::RESTART_BACKFILL;
 
 /// The tables to copy, in an order that satisfies their foreign keys. `fences` is left out, because its fencing tokens apply only to the
-/// old cluster's shard leaders. The target's triggers fill `inbox_chats`, `inbox_totals` and `user_index` and the tables of mentions.
+/// old cluster's shard leaders.
 const COPIED_TABLES: &[&str] = &[
     "accounts",
     "account_ids",
@@ -46,6 +46,20 @@ const COPIED_TABLES: &[&str] = &[
     "idempotency_keys",
     "bridge_reports",
     "deployment_secrets",
+];
+/// The tables that are never copied, because the target's triggers fill them or they concern only running routers.
+pub(crate) const DERIVED_TABLES: &[&str] = &[
+    "account_counts",
+    "account_states",
+    "audit_mentions",
+    "cache_invalidations",
+    "catalog_entries",
+    "catalog_sizes",
+    "group_changes",
+    "inbox_chats",
+    "inbox_totals",
+    "user_index",
+    "value_mentions",
 ];
 /// The name of the deployment secret that ties a database to its cluster's Raft logs. It is not copied.
 pub(crate) const CLUSTER_SECRET_NAME: &str = "cluster";
@@ -138,14 +152,9 @@ impl SqliteCopy {
     ) -> Result<(), sqlx::Error> {
         // The old content's retention must not expire the new content, and work tables must not keep its messages.
         target.execute("SELECT archive_discard_rewrite(); DELETE FROM archive_cutoffs").await?;
-        target.execute("TRUNCATE audit_mentions, value_mentions, cache_invalidations").await?;
-        target.execute("TRUNCATE catalog_entries, catalog_sizes").await?;
-        let truncated_tables =
-            Vec::from_iter(COPIED_TABLES.iter().copied().filter(|table| *table != "deployment_secrets")).join(", ");
+        let tables = COPIED_TABLES.iter().chain(DERIVED_TABLES).copied().filter(|table| *table != "deployment_secrets");
         target
-            .execute(AssertSqlSafe(format!(
-                "TRUNCATE archive_cutoffs, inbox_chats, inbox_totals, user_index, account_states, account_counts, {truncated_tables}"
-            )))
+            .execute(AssertSqlSafe(format!("TRUNCATE archive_cutoffs, {}", Vec::from_iter(tables).join(", "))))
             .await?;
         sqlx::query("DELETE FROM deployment_secrets WHERE name <> $1")
             .persistent(false)
@@ -243,18 +252,7 @@ mod tests {
         let mut copy = SqliteCopy::open(&directory.path().join("vesta.db")).await.unwrap();
         let sql = "SELECT name FROM sqlite_schema WHERE type = 'table' AND name NOT LIKE '%sql%' AND name NOT LIKE 'search_words%' ORDER BY name";
         let mut tables: Vec<String> = sqlx::query_scalar(sql).fetch_all(&mut copy.source).await.unwrap();
-        tables.retain(|table| !COPIED_TABLES.contains(&table.as_str()));
-        assert_eq!(
-            tables,
-            [
-                "audit_mentions",
-                "backfills",
-                "cache_invalidations",
-                "backfills", "deployment_counters",
-                "fences",
-                "inbox_chats", "inbox_totals", "group_changes", "user_index",
-                "value_mentions"
-            ]
-        );
+        tables.retain(|table| COPIED_TABLES.iter().chain(DERIVED_TABLES).all(|it| it != table));
+        assert_eq!(tables, ["backfills", "deployment_counters", "fences", "user_index_suffixes"]);
     }
 }

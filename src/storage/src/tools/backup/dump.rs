@@ -10,17 +10,10 @@ use sqlx::{AssertSqlSafe, ConnectOptions, Connection, Executor, PgConnection, Ro
 use crate::database::SQLITE_MIGRATIONS;
 use crate::store::message_holders::backfill::RESTART_BACKFILL;
 use crate::tools::citus_setup::layout::{self, Layout};
+use crate::tools::copy::DERIVED_TABLES;
 
-/// SQLite has its own migrations, fences and invalidations apply only to the running cluster, and triggers fill the other tables.
-const SKIPPED_TABLES: &[&str] = &[
-    "_sqlx_migrations",
-    "fences",
-    "cache_invalidations",
-    "audit_mentions",
-    "search_words_deletions",
-    "user_index",
-    "value_mentions",
-];
+/// SQLite has its own migrations, fences apply only to the running cluster, and triggers fill the other tables.
+const SKIPPED_TABLES: &[&str] = &["_sqlx_migrations", "fences", "search_words_deletions", "user_index_suffixes"];
 const ROWS_PER_INSERT: usize = 64;
 const OWNERS_PER_READ: usize = 200;
 
@@ -65,7 +58,7 @@ pub(super) async fn copy_tables(source: &mut PgConnection, version: i64, to: &Pa
     let sql = "SELECT name FROM pragma_table_list WHERE type = 'table' AND name NOT LIKE 'sqlite%'";
     let tables: Vec<String> = sqlx::query_scalar(sql).fetch_all(&mut target).await?;
     target.execute("BEGIN").await?;
-    for table in tables.iter().filter(|table| !SKIPPED_TABLES.contains(&table.as_str())) {
+    for table in tables.iter().filter(|table| SKIPPED_TABLES.iter().chain(DERIVED_TABLES).all(|it| it != table)) {
         if layout::TABLES.contains(&table.as_str()) && Layout::read(source, table).await? != Layout::Local {
             copy_distributed_table(source, &mut target, table).await?;
         } else {

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use vesta_engine::account_id::AccountId;
-use vesta_engine::inbox_index::{End, Selection};
 use vesta_engine::catalog::{CatalogEntry, CatalogQuery, ORDERS_MAX};
+use vesta_engine::inbox_index::{End, Selection};
 use vesta_engine::message_store::{StoredId, StoredQuery, View};
 use vesta_engine::rename::Rename;
 use vesta_engine::store::Change;
@@ -18,8 +18,8 @@ use vesta_storage::{SqlStore, audit, import};
 use vesta_xmpp::BareJid;
 use vesta_xmpp::sasl::Hash;
 
-use crate::archive_scans::backfill;
 use crate::account_lists::SORT_FIELDS;
+use crate::archive_scans::backfill;
 use crate::message_store::{ARCHIVE_QUERY, append, entry, id};
 use crate::support::{LEADER_FENCE, NOW, create_account, credentials, jid};
 
