@@ -23,6 +23,8 @@ const LIST_INDEXING_TIME: Duration = Duration::from_secs(3);
 const SEARCH_BYTES_MAX: usize = 2_048;
 /// The number of accounts per query on the way to an offset.
 const SEEK_ACCOUNTS: u64 = 2_000;
+/// More than the largest page. A longer list of online accounts is fetched in parts, and has no total.
+const ONLINE_ACCOUNTS_MAX: usize = 2_000;
 
 pub(crate) fn register(registry: &mut Registry) {
     let text = "Users. The search covers user names, full names and email addresses, and ignores case and accents.";
@@ -67,13 +69,27 @@ async fn list(call: Call, ListUsers { domain, locked, online, listing }: ListUse
     } else {
         user_index::update(&call, domain, LIST_INDEXING_TIME).await?;
     }
-    let online_accounts =
-        if online.is_some() || sort == "online" { online_users::in_domain(&call, domain).await? } else { Vec::new() };
+    let is_plain_online_list = online == Some(true) && search.is_empty() && !locked && listing.has_default_order();
+    let mut online_accounts = Vec::new();
+    if online.is_some() || sort == "online" {
+        let limit = if is_plain_online_list { ONLINE_ACCOUNTS_MAX } else { usize::MAX };
+        online_accounts = online_users::page(&call, domain, "", limit).await?;
+    }
+    let is_partial = is_plain_online_list && online_accounts.len() == ONLINE_ACCOUNTS_MAX;
+    if is_partial && !listing.paging.start_key().is_empty() {
+        online_accounts = online_users::page(&call, domain, listing.paging.start_key(), ONLINE_ACCOUNTS_MAX).await?;
+    }
     let query = UserQuery { domain, search, only_locked: locked, online, online_accounts: &online_accounts };
     let order = UserOrder { field: sort, is_descending: listing.descending };
     let Page { items, next, .. } = read_page(&call, query, order, &listing).await?;
     let is_only_page = listing.paging.start_key().is_empty() && next.is_none();
-    let total = if is_only_page { Some(items.len() as u64) } else { call.store.count_matching_users(query).await? };
+    let total = if is_only_page {
+        Some(items.len() as u64)
+    } else if is_partial {
+        None
+    } else {
+        call.store.count_matching_users(query).await?
+    };
     Ok(Page { items: with_online_state(&call, items).await?, next, total })
 }
 

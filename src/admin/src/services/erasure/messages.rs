@@ -52,7 +52,7 @@ pub(super) async fn erase(admin: &Admin, call: &CommandContext, erasure: &mut Er
     changed_owners.dedup();
     if !changed_owners.is_empty() {
         // Shard leaders cache the number of each account's offline messages, so invalidate their caches.
-        admin.store.increment_cache_epoch().await?;
+        admin.store.invalidate_caches(&changed_owners).await?;
     }
     if is_final {
         admin.store.forget_mentions(account, &authors).await?;

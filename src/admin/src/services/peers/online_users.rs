@@ -46,11 +46,6 @@ pub(crate) struct Batch {
     next: Option<String>,
 }
 
-/// All online accounts of a domain.
-pub(crate) async fn in_domain(admin: &Admin, domain: &str) -> Result<Vec<String>> {
-    page(admin, domain, "", usize::MAX).await
-}
-
 /// The first `limit` online accounts of a domain in JID order, from `start` inclusive.
 pub(crate) async fn page(admin: &Admin, domain: &str, start: &str, limit: usize) -> Result<Vec<String>> {
     if admin.router.feature_level() < levels::SESSION_QUERIES {
