@@ -7,7 +7,7 @@ use vesta_xmpp::BareJid;
 
 use super::holders::{Holders, IndexedInsert};
 use super::peer;
-use crate::database::{BulkStatement, ColumnType, Connection, Value};
+use crate::database::{ColumnType, Connection, Value};
 use crate::fault::DatabaseFault;
 use crate::statements::citus::insert::ShardInsert;
 use crate::statements::citus::location::Locations;
