@@ -172,5 +172,5 @@ class Deployment:
 
     def catch_up(self) -> None:
         """Lets the jobs index the generated data."""
-        for name in ["backfill", *self.jobs()]:
+        for name in self.jobs():
             self.run_job(name)

@@ -34,6 +34,7 @@ SELECT removal FROM deferred \\gexec
 FINISH = """
 SET maintenance_work_mem = '1GB';
 SELECT creation FROM deferred \\gexec
+DELETE FROM backfills;
 SELECT setval(pg_get_serial_sequence('logs', 'number'), max(number)) FROM logs;
 COMMIT;
 VACUUM ANALYZE;
@@ -61,6 +62,7 @@ def fill_sqlite(path: Path, tables: Iterable[tuple[str, Rows]]) -> None:
     with closing(sqlite3.connect(path)) as database, database:
         if database.execute("SELECT 1 FROM accounts").fetchone():
             sys.exit(NOT_EMPTY)
+        database.execute("DELETE FROM backfills")
         database.execute("PRAGMA cache_size = -500000")
         for table, rows in tables:
             progress(f"filling {table.split()[0]}")

@@ -38,4 +38,8 @@ UNMEASURED = {
 }
 
 # Measured operations that may grow.
-MAY_GROW = {}
+MAY_GROW = {
+    "audit.list search": "looks for a substring in every entry of the chosen period",
+    "audit.list total": "counts every entry on request",
+    "job file-scan": "compares all stored files with their records, once a week",
+}
