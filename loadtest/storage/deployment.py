@@ -29,6 +29,7 @@ modules.inbox.enabled = true
 modules.invitations.accounts = "administrators"
 modules.mucsub.enabled = true
 modules.search.enabled = true
+plugins.private_ranges = ["127.0.0.1/32"]
 """
 
 

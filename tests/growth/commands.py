@@ -158,7 +158,7 @@ def settings(call, n):
         call(f"plugin.{verb}", name=name)
     key = "modules.invitations.valid_days"
     call("setting.set", key=key, value="3")
-    call("setting.update", set={key: "4"})
+    call("setting.update", set=[f"{key}=4"])
     call("setting.reset", key=key)
     call("ldap.configure", base_dn=f"dc={name}")
     call("oidc.configure", client_id=name)
