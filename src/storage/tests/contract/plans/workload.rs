@@ -45,7 +45,7 @@ pub async fn run(store: &SqlStore) -> Outcome {
     let delivery = NewDelivery { id: "1".into(), event: "login", body: "{}".into(), created_at: NOW.0 };
     store.queue_deliveries("hook", &[delivery], NOW.0).await?;
     import_account(store).await?;
-    store.log_prune(DOMAIN, id(0), 1).await?;
+    store.log_prune(DOMAIN, vesta_engine::message_store::StoredId(1), 1).await?;
     rename_and_erase(store, &account).await
 }
 

@@ -139,8 +139,9 @@ fn addresses(stanza: &str) -> impl Iterator<Item = &str> {
         let after = stanza[at + 1..].trim_start_matches(|it| !ends_address(it));
         let word = &stanza[before.len()..stanza.len() - after.len()];
         let is_value = before.ends_with(['\'', '"', '>']) && after.starts_with(['\'', '"', '/', '<']);
-        let in_text = is_notice.then(|| without_punctuation(word, at - before.len()));
-        (is_value && !before.ends_with(" id='")).then_some(word).into_iter().chain(in_text.into_iter().flatten())
+        let is_id = before.ends_with(" id='");
+        let in_text = (is_notice && !is_id).then(|| without_punctuation(word, at - before.len()));
+        (is_value && !is_id).then_some(word).into_iter().chain(in_text.into_iter().flatten())
     })
 }
 
