@@ -157,7 +157,13 @@ async fn shrinking_cluster_removes_the_last_routers_and_admits_no_more() {
 async fn shard_without_quorum_recovers_from_one_surviving_voter() {
     let cluster = cluster_grown_by(&EXTRA_ROUTERS).await;
     let before = meta_state(&cluster);
-    let (sender, recipient) = (account_in_shard(1), account_in_shard(0));
+    // Both shards must lose their quorum. Otherwise the sender's leader bounces the message that waits for the recovery.
+    let voters = |shard| before.placement(ShardId(shard)).expect("a shard").voters.clone();
+    let (sender_shard, shared_voters) = (1..SHARD_COUNT)
+        .map(|shard| (shard, Vec::from_iter(voters(0).into_iter().filter(|it| voters(shard).contains(it)))))
+        .find(|(_, shared)| shared.len() >= 2)
+        .expect("a shard with two of the first shard's voters");
+    let (sender, recipient) = (account_in_shard(sender_shard), account_in_shard(0));
     cluster.subscribe_mutually(&sender, &recipient).await;
     let mut manager = FakeManager::attach(&cluster, "cm-1").await;
     let (sending, receiving) =
@@ -169,7 +175,7 @@ async fn shard_without_quorum_recovers_from_one_surviving_voter() {
     assert_eq!(manager.next_stanza_ids(receiving, 1).await, ["before"]);
 
     // Kill two of five routers: `meta` keeps its quorum, but some shards lose theirs.
-    let lost = &before.placement(ShardId(0)).expect("a shard").voters[..2];
+    let lost = &shared_voters[..2];
     let names: Vec<_> = lost.iter().map(|node| before.router(*node).expect("a router").name.clone()).collect();
     names.iter().for_each(|name| cluster.kill(name));
     manager.send_chat(sending, &recipient, "meanwhile");
