@@ -9,6 +9,7 @@ use vesta_engine::{StoreError, Timestamp};
 use vesta_xmpp::BareJid;
 
 use super::SqlStore;
+use super::query::SUBSTRING_SEARCH;
 use crate::database::ColumnType::{Integer, OptionalText, Text};
 use crate::database::{BulkStatement, Row, Value, read_account_jid};
 
@@ -18,17 +19,44 @@ const WORD_CHARS_MAX: usize = 64;
 /// Above every position, because a name has fewer than 1,024 bytes.
 static END: LazyLock<String> = LazyLock::new(|| char::MAX.to_string().repeat(256));
 
-/// For each order, the ascending and the descending statement.
-static SELECT_ROWS: LazyLock<[[String; 2]; ORDERS_MAX]> = LazyLock::new(|| {
+/// A search first examines this many pages' worth of entries in order, which fills its page if matches are common.
+const WINDOW_PAGES: usize = 4;
+
+/// The statements for one order and direction.
+struct Selects {
+    /// The position at an offset.
+    window_end: String,
+    /// The matches up to the position `$9`.
+    window: String,
+    /// The matches that the substring index has for the words in `$9`, on PostgreSQL and on SQLite.
+    indexed: [String; 2],
+}
+
+/// For each order, the ascending and the descending statements.
+static SELECTS: LazyLock<[[Selects; 2]; ORDERS_MAX]> = LazyLock::new(|| {
     let words =
         ["$6", "$7", "$8"].map(|it| format!("({it} = '%' OR search_text || $5 LIKE {it} ESCAPE '!')")).join(" AND ");
+    let candidates = [
+        "search_text <> '' AND user_trigrams(domain, search_text || '@') @@ user_trigram_query($1, $9)",
+        // Looks up the rarest word.
+        "account IN (SELECT account FROM (SELECT word FROM (SELECT word, (SELECT COUNT(*) FROM (SELECT 1 FROM catalog_suffixes \
+         WHERE domain = $1 AND suffix >= word AND suffix < word || x'ff' LIMIT 500)) AS found \
+         FROM (SELECT substr(value, 1, 16) AS word FROM json_each($9))) ORDER BY found LIMIT 1) \
+         CROSS JOIN catalog_suffixes WHERE domain = $1 AND suffix >= word AND suffix < word || x'ff')",
+    ];
     array::from_fn(|order| {
-        [(">=", "ASC"), ("<", "DESC")].map(|(comparison, direction)| {
-            format!(
-                "SELECT sort_{order} || name AS place, name, summary FROM catalog_entries WHERE domain = $1 AND key = $2 \
-                 AND sort_{order} IS NOT NULL AND sort_{order} || name {comparison} $3 AND {words} \
-                 ORDER BY sort_{order} || name {direction} LIMIT $4 + 0"
-            )
+        [(">=", "<=", "ASC"), ("<", ">=", "DESC")].map(|(from, to, direction)| {
+            let place = format!("sort_{order} || name");
+            let select = format!("SELECT {place} AS place, name, summary FROM catalog_entries");
+            let range = format!("domain = $1 AND key = $2 AND sort_{order} IS NOT NULL AND {place} {from} $3");
+            let sorted = format!("ORDER BY {place} {direction}");
+            Selects {
+                window_end: format!("{select} WHERE {range} {sorted} LIMIT 1 OFFSET $4 + 0"),
+                window: format!("{select} WHERE {range} AND {place} {to} $9 AND {words} {sorted} LIMIT $4 + 0"),
+                indexed: candidates.map(|it| {
+                    format!("{select} WHERE {it} AND key || '' = $2 AND {place} || '' {from} $3 AND {words} {sorted} LIMIT $4 + 0")
+                }),
+            }
         })
     })
 });
@@ -74,21 +102,43 @@ fn patterns(words: &[String]) -> [String; 3] {
     })
 }
 
+/// The parts of the words that must be in a match's search text, and not in the `suffix` that follows it.
+fn indexed_words(words: &[String], suffix: &str) -> Vec<String> {
+    let heads = words.iter().filter_map(|word| word.split(['@', ' ', '\0']).next()).filter(|it| !suffix.contains(it));
+    heads.take(3).map(|it| it.chars().take(WORD_CHARS_MAX).collect()).collect()
+}
+
 pub(super) async fn rows(
     store: &SqlStore,
     domain: &str,
     key: &str,
     query: &CatalogQuery,
 ) -> Result<Vec<CatalogRow>, StoreError> {
-    let statements = SELECT_ROWS.get(query.order).ok_or_else(|| StoreError::Broken("no such catalog order".into()))?;
-    let bound = query.bound.as_deref().unwrap_or(if query.descending { END.as_str() } else { "" });
+    let statements = SELECTS.get(query.order).ok_or_else(|| StoreError::Broken("no such catalog order".into()))?;
+    let selects = &statements[usize::from(query.descending)];
+    let (first, last) = if query.descending { (END.as_str(), "") } else { ("", END.as_str()) };
+    let bound = query.bound.as_deref().unwrap_or(first);
     let suffix =
         if query.searches_domain { vesta_management::list::fold(&format!("@{domain}")) } else { String::new() };
     let patterns = patterns(&query.words);
     let mut values =
         vec![domain.into(), key.into(), bound.into(), Value::from_u64(query.limit as u64), Value::Text(&suffix)];
     values.extend(patterns.iter().map(|it| Value::Text(it)));
-    let rows = store.reader.fetch_rows(statements[usize::from(query.descending)].as_str(), &values).await?;
+    let (words, mut window_end) = (indexed_words(&query.words, &suffix), None);
+    if !words.is_empty() {
+        let size = Value::from_u64(query.limit.saturating_mul(WINDOW_PAGES) as u64);
+        let row =
+            store.reader.fetch_optional_row(&selects.window_end, &[values[0], values[1], values[2], size]).await?;
+        window_end = row.map(|it| it.text("place")).transpose()?;
+    }
+    let words = serde_json::json!(words).to_string();
+    values.push(window_end.as_deref().unwrap_or(last).into());
+    let mut rows = store.reader.fetch_rows(&selects.window, &values).await?;
+    if window_end.is_some() && rows.len() < query.limit {
+        values[8] = Value::Text(&words);
+        let sql = store.for_dialect(&selects.indexed[0], &selects.indexed[1]);
+        rows = store.reader.ready_database()?.fetch_rows_with(&SUBSTRING_SEARCH, sql, &values).await?;
+    }
     let read = |row: &Row| {
         Ok(CatalogRow { position: row.text("place")?, name: row.text("name")?, summary: row.text("summary")? })
     };

@@ -3,7 +3,13 @@
 use vesta_engine::StoreError;
 
 use super::SqlStore;
-use crate::database::{Database, Row, Value};
+use crate::database::{Database, Profile, Row, Value};
+
+/// GIN supports only bitmap scans. If a bitmap exceeded `work_mem`, PostgreSQL would compute the trigrams of its pages' rows again.
+pub(crate) const SUBSTRING_SEARCH: Profile = Profile {
+    settings: &[("enable_bitmapscan", "on"), ("work_mem", "32MB"), ("max_parallel_workers_per_gather", "0")],
+    ..Profile::DEFAULT
+};
 
 impl<'a> From<&'a str> for Value<'a> {
     fn from(text: &'a str) -> Self {

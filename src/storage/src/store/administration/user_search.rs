@@ -14,6 +14,7 @@ use super::user_statements::{Order, Source, Statement};
 use super::users::{StoredUser, read_user};
 use crate::database::{Database, Profile, Row, Value, read_account_jid};
 use crate::store::SqlStore;
+use crate::store::query::SUBSTRING_SEARCH;
 
 /// The number of accounts in the first window.
 const WINDOW_ACCOUNTS: u64 = 800;
@@ -25,12 +26,6 @@ const COUNTED_ACCOUNTS_MAX: u64 = 1_000;
 const WORDS_MAX: usize = 3;
 /// The substring index is asked only for this much of a word.
 const WORD_CHARS_MAX: usize = 32;
-
-/// GIN supports only bitmap scans. If a bitmap exceeded `work_mem`, PostgreSQL would compute the trigrams of its pages' rows again.
-const SUBSTRING_SEARCH: Profile = Profile {
-    settings: &[("enable_bitmapscan", "on"), ("work_mem", "32MB"), ("max_parallel_workers_per_gather", "0")],
-    ..Profile::DEFAULT
-};
 
 /// The filter for a list of accounts.
 #[derive(Clone, Copy, Debug)]

@@ -45,7 +45,7 @@ pub async fn run(store: &SqlStore) -> Outcome {
     let delivery = NewDelivery { id: "1".into(), event: "login", body: "{}".into(), created_at: NOW.0 };
     store.queue_deliveries("hook", &[delivery], NOW.0).await?;
     import_account(store).await?;
-    store.log_prune(DOMAIN, vesta_engine::message_store::StoredId(1), 1).await?;
+    store.log_prune(DOMAIN, id(0), 1).await?;
     rename_and_erase(store, &account).await
 }
 
@@ -93,13 +93,25 @@ async fn list_rooms(store: &SqlStore) -> Outcome {
         store.data_by_account(DOMAIN, key, None, 1).await?;
         vesta_management::Database::values_in_domain(store, DOMAIN, key, "a".."b", 1).await?;
     }
+    store.write(LEADER_FENCE, &room, vec![Change::DataPut { key: "retention-days".into(), value: "1".into() }]).await?;
+    store.prune_entities(room.domain(), vesta_engine::Timestamp(9 * 86_400_000), 1).await?;
+    for number in 0..9 {
+        let other = create_account(store, &format!("room{number}@rooms.a.example")).await;
+        store.write(LEADER_FENCE, &other, vec![Change::DataPut { key: "room".into(), value: "".into() }]).await?;
+    }
+    for stale in store.stale_catalog_values(room.domain(), "room", None, 10).await? {
+        let (name, sort_keys) = (stale.owner.to_string(), vec![Some(String::new()); ORDERS_MAX]);
+        let entry = CatalogEntry { search_text: format!("a {name}"), name, sort_keys, summary: String::new() };
+        store.fill_catalog("room", &[(stale, entry)]).await?;
+    }
     for order in 0..ORDERS_MAX {
-        for descending in [false, true] {
-            store.catalog_rows(DOMAIN, "room", &CatalogQuery { order, descending, ..Default::default() }).await?;
+        // Each match lies beyond the first window.
+        for (descending, word) in [(false, "m8@ro"), (true, "arde")] {
+            let query = CatalogQuery { order, descending, words: vec![word.into()], limit: 1, ..Default::default() };
+            assert!(store.catalog_rows(room.domain(), "room", &query).await?[0].name.contains(word));
         }
     }
-    let stale = store.stale_catalog_values(room.domain(), "room", None, 1).await?.remove(0);
-    store.fill_catalog("room", &[(stale, CatalogEntry::default())]).await
+    Ok(())
 }
 
 async fn read_account(store: &SqlStore, account: &BareJid) -> Outcome {
