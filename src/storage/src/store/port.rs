@@ -224,7 +224,7 @@ impl Store for SqlStore {
         limit: u32,
     ) -> Result<Vec<AccountRecord>, StoreError> {
         let sql = "SELECT account, created_at FROM accounts \
-                   WHERE domain = $1 AND account > $2 ORDER BY account LIMIT $3";
+                   WHERE (domain, account) > ($1, $2) AND domain <= $1 ORDER BY domain, account LIMIT $3";
         let after = after.map_or("", |account| account.as_str());
         let values = [Value::Text(host), Value::Text(after), Value::Integer(limit.into())];
         let rows = self.reader.fetch_rows(sql, &values).await?;

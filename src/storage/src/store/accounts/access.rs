@@ -90,7 +90,7 @@ impl SqlStore {
         limit: u32,
     ) -> Result<Vec<(BareJid, AccountAccess)>, StoreError> {
         let sql = select_access!(
-            "(SELECT account, generation FROM accounts WHERE domain = $1 AND account > $2 ORDER BY account LIMIT $3)",
+            "(SELECT account, generation FROM accounts WHERE (domain, account) > ($1, $2) AND domain <= $1 ORDER BY domain, account LIMIT $3)",
             "ORDER BY a.account"
         );
         let values = [Value::Text(host), Value::Text(after.map_or("", |it| it.as_str())), Value::Integer(limit.into())];

@@ -87,7 +87,7 @@ impl SqlStore {
         let sql = "SELECT a.account, CAST(COALESCE((SELECT number FROM logs WHERE account = a.account), 0) AS BIGINT) AS owner, CAST( \
         COALESCE((SELECT SUM(length(value)) FROM account_data WHERE account = a.account), 0) \
         + COALESCE((SELECT SUM(length(value)) FROM collection_items WHERE account = a.account), 0) AS BIGINT) AS bytes \
-        FROM accounts a WHERE a.domain = $1 AND a.account > $2 ORDER BY a.account LIMIT 100";
+        FROM accounts a WHERE (a.domain, a.account) > ($1, $2) AND a.domain <= $1 ORDER BY a.domain, a.account LIMIT 100";
         let rows = self.query_replica(sql, &[domain.into(), after.into()]).await?;
         let bytes = rows.iter().map(|row| row.number("bytes")).sum::<Result<u64, _>>()?;
         let Some(last) = rows.last() else { return Ok(None) };

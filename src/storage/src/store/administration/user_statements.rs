@@ -96,7 +96,12 @@ impl Statement {
         let ((table, scope), is_match) = (self.scope(), self.is_match());
         let (from_start, order) = self.range(key.map(|_| "sort_key"));
         let page = if self.source == Source::Window {
-            let (from_start, order) = self.range(key);
+            let (from_start, order) = match (self.order, self.is_descending) {
+                // With `domain = $1`, PostgreSQL would walk the index of all accounts for the largest domain, past every room.
+                (Order::Account, false) => ("(domain, account) >= ($1, $11)".into(), "domain, account".into()),
+                (Order::Account, true) => ("(domain, account) <= ($1, $11)".into(), "domain DESC, account DESC".into()),
+                _ => self.range(key),
+            };
             // Both databases keep the window's order. With a second ORDER BY, SQLite would read all of it.
             format!(
                 "SELECT account, sort_key, 0 AS total FROM (SELECT account, {sort_key} AS sort_key, {is_match} AS is_match \
@@ -128,7 +133,9 @@ impl Statement {
             (Source::Locked, _) | (Source::Window, Order::LockedAccount) => {
                 (STATES, "domain = $1 AND domain <> '' AND is_locked = 1")
             }
-            (Source::Window, Order::Account) => (PROFILES, "domain = $1"),
+            (Source::Window, Order::Account) => {
+                (PROFILES, if self.is_descending { "domain >= $1" } else { "domain <= $1" })
+            }
             (Source::Window, order) => (order.key(self.is_postgres).0, "domain = $1 AND domain <> ''"),
             (Source::Online, _) if self.is_postgres => {
                 (STATES, "account = ANY (ARRAY(SELECT json_array_elements_text($6::json)))")

@@ -31,7 +31,7 @@ impl Searcher {
     /// The archives of a domain's next accounts after `after`.
     pub(super) async fn archives(&self, domain: &str, after: &str, limit: usize) -> Result<Vec<Archive>, StoreError> {
         let sql = "SELECT a.account, (SELECT CAST(number AS BIGINT) FROM logs l WHERE l.account = a.account) AS number \
-                   FROM accounts a WHERE a.domain = $1 AND a.account > $2 ORDER BY a.account LIMIT $3 + 0";
+                   FROM accounts a WHERE (a.domain, a.account) > ($1, $2) AND a.domain <= $1 ORDER BY a.domain, a.account LIMIT $3 + 0";
         let values = [Value::Text(domain), Value::Text(after), Value::from_u64(limit as u64)];
         let rows = self.reader.fetch_rows(sql, &values).await?;
         rows.iter().map(|row| Ok(Archive { account: row.get("account")?, number: row.get("number")? })).collect()
