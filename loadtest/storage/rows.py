@@ -182,7 +182,7 @@ class Site:
                 f"<vCard xmlns='vcard-temp'><FN>Name {digest(user(number))[:8]}</FN>{email}</vCard>",
             )
         for number, at in self.support_messages():
-            yield SUPPORT, f"inbox:chat:{user(number)}", f"1 0 0 {at:x} 1 {at:x} {at:x} 0 0 0"
+            yield SUPPORT, f"inbox:chat:{user(number)}", f"1 0 0 {at:x} 1 {at:x} {at:x} 0 0 0 {at:x} 0 0 0"
 
     def support_messages(self) -> list[tuple[int, int]]:
         """The sender and id of each. There are fewer than the conversations that an inbox holds."""

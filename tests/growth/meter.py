@@ -14,9 +14,10 @@ METRICS = {
 }
 # What the pollers can add to one measurement beyond their mean.
 NOISE = {"pages": 50, "rows": 25, "statements": 15, "steps": 1500, "frames": 60}
+# The periodic check for gaps between partitions reads only the catalog.
 TAKE_STATEMENTS = r"""
 SELECT shared_blks_hit + shared_blks_read, rows, calls, regexp_replace(left(query, 200), '\s+', ' ', 'g')
-FROM pg_stat_statements WHERE query NOT LIKE '%pg_stat_statements%' ORDER BY 1 DESC;
+FROM pg_stat_statements WHERE query !~ 'pg_stat_statements|archive_gaps' ORDER BY 1 DESC;
 SELECT pg_stat_statements_reset() \gset
 """
 
