@@ -4,6 +4,7 @@ use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use vesta_engine::rename::Rename;
+use vesta_engine::shard_request::upload::Swept;
 use vesta_management::coded::Result;
 use vesta_management::command::Effect;
 use vesta_management::list::{Listing, Page};
@@ -104,6 +105,10 @@ impl PersonalData for UploadedFiles {
         let deleted = call.delete_files(&folder(erasure.account.domain(), &home)).await;
         (erasure.deleted_file_count, erasure.remaining_file_count) =
             (erasure.deleted_file_count + deleted, erasure.remaining_file_count.saturating_sub(deleted));
+        // The entity waits for the sweep, and its name is a hash of the account's.
+        if deleted > 0 && erasure.remaining_file_count == 0 && call.database().account_exists(&home).await? {
+            erasure.record_outcome(&home, call.request(&home, Swept { kept: 0 }).await.map_err(Into::into))?;
+        }
         Ok(())
     }
 }

@@ -74,13 +74,12 @@ impl Service for Upload {
     }
 
     async fn administer(&self, context: &mut Context<'_>, request: &Arc<Envelope>) -> IqAnswer {
-        let Some(Request::Purge { account }) = payload_of(request).and_then(|it| Request::decode(true, &it)) else {
-            return Err(Condition::BadRequest.into());
-        };
-        match account {
-            Some(account) => owners::purge(context, &account).await?,
+        match payload_of(request).and_then(|it| Request::decode(true, &it)) {
+            Some(Request::Purge { account: Some(account) }) => owners::purge(context, &account).await?,
             // Routers before protocol version 7 name no account. No account is renamed while they run.
-            None => context.remove_entity().await?,
+            Some(Request::Purge { account: None }) => context.remove_entity().await?,
+            Some(Request::Swept { kept }) => due::reschedule(context, kept).await?,
+            _ => return Err(Condition::BadRequest.into()),
         }
         Ok(None)
     }
