@@ -44,3 +44,12 @@ MAY_GROW = {
     "job storage-measurement": "sums the size of all stored data, once a day",
     "job file-scan": "compares all stored files with their records, once a week",
 }
+
+# Source files that use a store and a timer without a `Schedule`. Each reads a fixed number of rows, or the work in progress.
+POLLERS = {
+    "admin/src/services": "cache_epoch plugins/webhook_delivery plugins/webhooks rename secrets settings",
+    "connection-manager/src": "admission/reputation/tracker web/file_store/health",
+    "router/src": "administration cluster/placer cluster/resharding cluster/rollback shard/leader/drain",
+    "server/src/compose": "distribution last_backup readiness recovery rollback/mod router",
+    "server/src/probe": "account",
+}

@@ -1,6 +1,7 @@
 """No operation may cost more than twice as much on a site of ten times the size."""
 
 import asyncio
+import re
 import time
 from contextlib import ExitStack
 from unittest.mock import MagicMock
@@ -9,11 +10,11 @@ import clients
 import commands
 import pytest
 from deployment import Deployment, wait_until
-from exceptions import MAY_GROW, UNMEASURED
+from exceptions import MAY_GROW, POLLERS, UNMEASURED
 from generate import generate
 from meter import Meter, growing
 from pages import console_pages
-from programs import postgres, sql
+from programs import ROOT, postgres, sql
 from rows import DAY_MS, Site, user
 
 # Enough to fill the first page of every list.
@@ -142,3 +143,15 @@ def test_every_command_is_measured_or_listed(tmp_path):
     with Deployment(tmp_path / "site", None) as deployment:
         assert deployment.routes.keys() - UNMEASURED.keys() == measured
         assert UNMEASURED.keys() <= deployment.routes.keys()
+
+
+def test_every_periodic_reader_is_a_job_or_listed():
+    """Jobs are measured without being listed."""
+
+    def is_poller(text):
+        has_timer = re.search(r"(sleep|interval)\([\w:]*INTERVAL", text) and "Schedule" not in text
+        return has_timer and re.search(r"\bstore\s*\.|impl SqlStore", text)
+
+    sources = (it for it in ROOT.glob("src/*/src/**/*.rs") if "tests" not in str(it.relative_to(ROOT)))
+    found = {it for it in sources if is_poller(it.read_text().partition("#[cfg(test)]")[0])}
+    assert found == {ROOT / f"src/{folder}/{name}.rs" for folder, names in POLLERS.items() for name in names.split()}
