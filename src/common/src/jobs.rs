@@ -83,9 +83,9 @@ pub fn list(name: Option<&str>) -> Vec<Status> {
     find(name).iter().map(|job| job.borrow().clone()).collect()
 }
 
-/// Starts the jobs of this name, and returns whether they have ended within `patience`.
-pub async fn run(name: &str, patience: Duration) -> bool {
-    let (deadline, mut have_ended) = (Instant::now() + patience, true);
+/// Starts the jobs of this name, and returns whether they have ended within `timeout`.
+pub async fn run(name: &str, timeout: Duration) -> bool {
+    let (deadline, mut have_ended) = (Instant::now() + timeout, true);
     for job in find(Some(name)) {
         job.send_modify(|it| it.is_requested = true);
         have_ended &= timeout_at(deadline, job.subscribe().wait_for(|it| !it.is_busy())).await.is_ok();

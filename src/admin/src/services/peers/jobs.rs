@@ -11,7 +11,7 @@ use crate::state::Admin;
 use crate::types::{Time, now};
 
 /// How long a request waits for the job that it has started. Other routers must answer before their call times out.
-const PATIENCE: Duration = Duration::from_secs(1);
+const RUN_TIMEOUT: Duration = Duration::from_secs(1);
 
 #[derive(Serialize, Deserialize)]
 pub(crate) enum Action {
@@ -34,7 +34,7 @@ pub(super) async fn apply_locally(admin: &Admin, action: &Action) -> Vec<JobStat
     let name = match action {
         Action::List => None,
         Action::Run(name) => {
-            jobs::run(name, PATIENCE).await;
+            jobs::run(name, RUN_TIMEOUT).await;
             Some(name.as_str())
         }
         Action::Postpone(name, duration) => {
