@@ -14,10 +14,10 @@ METRICS = {
 }
 # What the pollers can add to one measurement beyond their mean.
 NOISE = {"pages": 50, "rows": 25, "statements": 15, "steps": 1500, "frames": 60}
-# The periodic check for gaps between partitions reads only the catalog.
+IDLE_SECONDS = 5
 TAKE_STATEMENTS = r"""
-SELECT shared_blks_hit + shared_blks_read, rows, calls, regexp_replace(left(query, 200), '\s+', ' ', 'g')
-FROM pg_stat_statements WHERE query !~ 'pg_stat_statements|archive_gaps' ORDER BY 1 DESC;
+SELECT shared_blks_hit + shared_blks_read, rows, calls, regexp_replace(query, '\s+', ' ', 'g')
+FROM pg_stat_statements WHERE query !~ 'pg_stat_statements';
 SELECT pg_stat_statements_reset() \gset
 """
 
@@ -25,40 +25,48 @@ SELECT pg_stat_statements_reset() \gset
 class Meter:
     def __init__(self, deployment, url):
         self.deployment, self.url = deployment, url
-        self.costs, self.worst_statements, self.totals, self.idle_rates = {}, {}, Counter(), Counter()
+        self.costs, self.worst_statements, self.totals, self.idle = {}, {}, Counter(), Counter()
         self.taken_at = time.monotonic()
 
-    def take(self):
-        """The work since the last call, without that of an idle server; and the statement with the most pages."""
-        cost, worst = Counter(), ""
-        if self.url:
-            for line in sql(self.url, TAKE_STATEMENTS).splitlines():
-                pages, rows, calls, text = line.split("|", 3)
-                cost.update(pages=int(pages), rows=int(rows), statements=int(calls))
-                worst = worst or f"{calls} × {text}"
+    def read_counts(self):
+        """The counts since the last call, by unit and statement. Metrics have the empty statement."""
+        counts = Counter()
+        for line in sql(self.url, TAKE_STATEMENTS).splitlines() if self.url else ():
+            pages, rows, calls, text = line.split("|", 3)
+            counts.update({("pages", text): int(pages), ("rows", text): int(rows), ("statements", text): int(calls)})
         units = ["frames"] * (len(self.deployment.nodes) > 1) if self.url else ["steps", "statements"]
         for node in (it for it in self.deployment.nodes if it.process and units):
             metrics = node.metrics()
             for unit in units:
                 total = sum(map(int, re.findall(rf"(?m)^{METRICS[unit]}_total\S* (\d+)", metrics)))
-                cost[unit] += total - self.totals[node.process.pid, unit]
+                counts[unit, ""] += total - self.totals[node.process.pid, unit]
                 self.totals[node.process.pid, unit] = total
-        seconds, self.taken_at = time.monotonic() - self.taken_at, time.monotonic()
-        return {unit: max(0, round(count - self.idle_rates[unit] * seconds)) for unit, count in cost.items()}, worst
+        return counts
+
+    def take(self):
+        """The counts without those of an idle server. A poller's allowance applies only to its own statement."""
+        counts = self.read_counts()
+        periods, self.taken_at = (time.monotonic() - self.taken_at) / IDLE_SECONDS, time.monotonic()
+        return counts - Counter({key: round(it * (periods + bool(key[1]))) for key, it in self.idle.items()})
+
+    def record(self, name, counts):
+        """Keeps the least of all rounds."""
+        cost = {unit: sum(it for key, it in counts.items() if key[0] == unit) for unit in NOISE}
+        self.costs[name] = {unit: min(cost[unit], self.costs.get(name, cost)[unit]) for unit in NOISE}
+        self.worst_statements[name] = max(counts, key=counts.get, default=("", ""))[1][:200]
 
     def calibrate(self):
-        self.idle_rates.clear()
+        self.idle.clear()
         self.take()
-        with self("idle"):
-            time.sleep(5)
-        self.idle_rates.update({unit: count / 5 for unit, count in self.costs["idle"].items()})
+        time.sleep(IDLE_SECONDS)
+        self.idle = self.take()
+        self.record("idle", self.idle)
 
     @contextmanager
     def __call__(self, name):
-        """Measures from the end of the previous operation, so that no late work escapes. Keeps the least of all rounds."""
+        """Measures from the end of the previous operation, so that no late work escapes."""
         yield
-        cost, self.worst_statements[name] = self.take()
-        self.costs[name] = {unit: min(cost.get(unit, 0), self.costs.get(name, cost).get(unit, 0)) for unit in NOISE}
+        self.record(name, self.take())
 
 
 def growing(small, large):
