@@ -76,10 +76,10 @@ fn series(StoredId(first): StoredId, count: u64) -> impl Iterator<Item = Message
 
 #[tokio::test]
 #[ignore = "needs PostgreSQL: tests/run"]
-async fn drop_keeps_offline_messages_longer_retentions_and_the_last_id() {
+async fn drop_keeps_offline_messages_and_longer_retentions() {
     let mut fixture = Fixture::new().await;
-    let old = days_ago(130);
-    append(&fixture.store, &fixture.romeo, series(old, 1500).chain([offline(days_ago(131))])).await;
+    let (waiting, old) = (days_ago(131), days_ago(130));
+    append(&fixture.store, &fixture.romeo, series(old, 1500).chain([offline(waiting)])).await;
     for (name, count) in [("a@forever.example", 1100), ("a@longer.example", 2), ("a@shorter.example", 3)] {
         append(&fixture.store, &create_account(&fixture.store, name).await, series(old, count)).await;
     }
@@ -91,11 +91,32 @@ async fn drop_keeps_offline_messages_longer_retentions_and_the_last_id() {
     assert_eq!(first + second, 1);
     assert_eq!([fixture.rows("log_entries").await, fixture.rows("search_entries").await], [1103; 2]);
     let state = fixture.store.log_state(LEADER_FENCE, &fixture.romeo, 1).await.expect("reads");
-    assert_eq!((state.last, state.waiting), (StoredId(old.0 + 1499), 1));
+    assert_eq!((state.last, state.waiting), (waiting, 1));
 
     let delivered = vec![Change::LogSettle { from: StoredId(0), up_to: old }];
     assert_eq!(fixture.store.write(LEADER_FENCE, &fixture.romeo, delivered).await, Ok(()));
     assert_eq!(fixture.prune().await, 1);
+    fixture.finish().await;
+}
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL: tests/run"]
+async fn drop_finds_survivors_between_expired_owners() {
+    let mut fixture = Fixture::new().await;
+    let old = days_ago(130);
+    for (number, kind) in "eeoekke-eooe-keeoee".chars().enumerate() {
+        let (domain, entry) = match kind {
+            'e' => (HOST, archived(old)),
+            'o' => (HOST, offline(old)),
+            'k' => ("kept.example", archived(old)),
+            _ => ("recent.example", archived(days_ago(1))),
+        };
+        let owner = create_account(&fixture.store, &format!("user{number}@{domain}")).await;
+        append(&fixture.store, &owner, [entry]).await;
+    }
+    fixture.prune().await;
+    assert_eq!(fixture.maintain().await, 1);
+    assert_eq!([fixture.rows("log_entries WHERE waiting").await, fixture.rows("log_entries").await], [4, 9]);
     fixture.finish().await;
 }
 

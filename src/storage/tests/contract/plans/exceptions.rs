@@ -35,6 +35,9 @@ pub const UNSENT_STATEMENTS: &[&str] = &[
     "WITH rows (account, key) AS (SELECT unnest($1::text[]), unnest($2::text[])) \
      UPDATE account_data SET value = value WHERE (account, key) IN (SELECT account, key FROM rows)",
     "SELECT DISTINCT CAST(owner AS BIGINT) AS owner FROM log_entries WHERE waiting AND owner IN ($1, $2)",
+    // From the function `archive_copy_step`.
+    "SELECT split_part(account, '@', -1), number FROM logs \
+     WHERE (split_part(account, '@', -1), number) >= ($1, $2) ORDER BY 1, 2 LIMIT 1",
 ];
 
 /// Indexes with a condition that has only one bound, but selects few rows: the expired ones, or those of a rare kind.
