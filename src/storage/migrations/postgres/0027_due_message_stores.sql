@@ -39,6 +39,8 @@ CREATE INDEX IF NOT EXISTS logs_by_domain ON logs (split_part(account, '@', -1),
 -- step
 -- Identifies the day and the domains' retentions for which `retention_hours` was chosen.
 ALTER TABLE archive_maintenance ADD COLUMN IF NOT EXISTS sampled_for TEXT;
+-- Identifies the expiry and the domains' retentions for which the survivors' stores were made due.
+ALTER TABLE archive_maintenance ADD COLUMN IF NOT EXISTS marked_for TEXT;
 
 SELECT set_config('search_path', format('%I, pg_temp', current_schema()), true);
 

@@ -275,8 +275,8 @@ impl Store for SqlStore {
     }
 
     async fn log_prune(&self, host: &str, before: StoredId, limit: u32) -> Result<u64, StoreError> {
-        let before = self.cutoffs.publish(&self.reader, host, before).await?;
-        self.pruner.prune_batch(&self.reader, host, before, limit).await
+        let expiry = self.cutoffs.publish(&self.reader, host, before).await?;
+        self.pruner.prune_batch(&self.reader, host, expiry, limit).await
     }
 
     async fn prune_entities(&self, service: &str, now: Timestamp, limit: u32) -> Result<u64, StoreError> {

@@ -11,6 +11,7 @@ use parking_lot::RwLock;
 use vesta_engine::StoreError;
 use vesta_engine::message_store::StoredId;
 
+use super::due::Expiry;
 use super::partition_plan;
 use crate::database::reads::Reader;
 use crate::database::{Database, Row, Value};
@@ -41,35 +42,34 @@ impl Cutoffs {
         self.by_domain.read().get(domain).copied().unwrap_or(StoredId(0))
     }
 
-    /// Records that a domain's messages before `cutoff` have expired. Returns the id before which the caller must delete them by row.
-    pub(crate) async fn publish(
-        &self,
-        reader: &Reader,
-        domain: &str,
-        cutoff: StoredId,
-    ) -> Result<StoredId, StoreError> {
+    /// Records that a domain's messages before `cutoff` have expired. Returns those that the caller must delete by row.
+    pub(crate) async fn publish(&self, reader: &Reader, domain: &str, cutoff: StoredId) -> Result<Expiry, StoreError> {
         if !matches!(reader.ready_database()?, Database::Postgres(_)) {
-            return Ok(cutoff);
+            return Ok(Expiry::Before(cutoff));
         }
         if cutoff == StoredId(0) {
             reader.fetch_rows("DELETE FROM archive_cutoffs WHERE domain = $1", &[Value::Text(domain)]).await?;
             self.by_domain.write().remove(domain);
-            return Ok(cutoff);
+            return Ok(Expiry::Before(cutoff));
         }
         let hours = age_in_hours(cutoff);
         reader
             .fetch_rows(UPSERT_CUTOFF, &[Value::Text(domain), Value::from_u64(cutoff.0), Value::Integer(hours)])
             .await?;
         if self.is_exact.load(Ordering::Relaxed) {
-            return Ok(cutoff);
+            return Ok(Expiry::Before(cutoff));
         }
         let grace = partition_plan::grace(hours);
         let values = [Value::Text(domain), Value::Integer(grace)];
-        let Some(row) = reader.fetch_optional_row(SELECT_IF_DROPPED_SOON, &values).await? else { return Ok(cutoff) };
+        let Some(row) = reader.fetch_optional_row(SELECT_IF_DROPPED_SOON, &values).await? else {
+            return Ok(Expiry::Before(cutoff));
+        };
         self.by_domain.write().insert(domain.to_owned(), cutoff);
         // Former survivors are deleted by row, and so is all that maintenance has failed to drop in time.
-        let overdue = cutoff.0.saturating_sub(grace.unsigned_abs());
-        Ok(cutoff.min(StoredId(overdue.max(row.get_u64("expired_until")?))))
+        let overdue = StoredId(cutoff.0.saturating_sub(grace.unsigned_abs()));
+        let dropped = StoredId(row.get_u64("expired_until")?);
+        let before = dropped.clamp(overdue, cutoff);
+        Ok(if before == dropped && dropped > StoredId(0) { Expiry::Survivors(before) } else { Expiry::Before(before) })
     }
 
     /// Loads the cutoffs that all routers have published.

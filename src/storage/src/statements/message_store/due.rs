@@ -7,11 +7,15 @@
 //! |---|---|
 //! | a new store, or one of an earlier release | 0 |
 //! | pruning finds nothing more to delete | the oldest unexpired id, but at most the current time |
-//! | an offline message below the bound is delivered | that message's id |
+//! | an offline message below the bound is delivered | 0 |
+//! | messages survive the drop of their partition | 0 |
 //! | an import adds messages | a new negative value |
 //!
 //! Every store is thus examined at least once per retention period. That also finds entries below the bound, which a late clock, a router
 //! of an earlier release, or a delivery during the examination can leave.
+//!
+//! Dropping a partition outdates the bounds of all its owners, and examining them would find nothing. So while maintenance drops a domain's
+//! messages in time, only the stores without a positive bound are due, and `store/partitions/survivors` resets the bounds that matter.
 
 use std::collections::HashMap;
 use std::sync::LazyLock;
@@ -56,6 +60,8 @@ static RESET_BOUNDS: LazyLock<BulkStatement> = LazyLock::new(|| {
 #[derive(Clone, Copy)]
 pub(crate) enum Expiry {
     Before(StoredId),
+    /// Those before this id, up to which the partitions have been dropped.
+    Survivors(StoredId),
     /// Those that their owner's own retention no longer covers at this time.
     PerEntity(Timestamp),
 }
@@ -70,10 +76,10 @@ pub(super) struct DueStore {
 /// Some of a domain's due stores, beginning with the most overdue.
 pub(super) async fn next_page(reader: &Reader, domain: &str, expiry: Expiry) -> Result<Vec<DueStore>, StoreError> {
     let sql = match (reader.ready_database()?, expiry) {
-        (Database::Postgres(_), Expiry::Before(_)) => {
+        (Database::Postgres(_), Expiry::Before(_) | Expiry::Survivors(_)) => {
             "SELECT number::bigint, oldest_id FROM logs WHERE split_part(account, '@', -1) = $1 AND oldest_id < $2 ORDER BY oldest_id LIMIT 256"
         }
-        (Database::Sqlite { .. }, Expiry::Before(_)) => {
+        (Database::Sqlite { .. }, Expiry::Before(_) | Expiry::Survivors(_)) => {
             "SELECT number, oldest_id FROM logs WHERE substr(account, instr(account, '@') + 1) = $1 AND oldest_id < $2 \
              ORDER BY oldest_id LIMIT 256"
         }
@@ -88,7 +94,7 @@ pub(super) async fn next_page(reader: &Reader, domain: &str, expiry: Expiry) -> 
     };
     let read = |row: &Row| {
         let cutoff = match expiry {
-            Expiry::Before(id) => id,
+            Expiry::Before(id) | Expiry::Survivors(id) => id,
             Expiry::PerEntity(now) => {
                 let days = u32::try_from(row.get_u64("retention_days")?).unwrap_or(0);
                 StoredId::first_at_or_after(retention_cutoff(days, now))
@@ -96,7 +102,10 @@ pub(super) async fn next_page(reader: &Reader, domain: &str, expiry: Expiry) -> 
         };
         Ok(DueStore { number: row.get_u64("number")?, cutoff, bound: row.get("oldest_id")? })
     };
-    let (Expiry::Before(StoredId(end)) | Expiry::PerEntity(Timestamp(end))) = expiry;
+    let end = match expiry {
+        Expiry::Before(StoredId(end)) | Expiry::PerEntity(Timestamp(end)) => end,
+        Expiry::Survivors(_) => 1,
+    };
     reader.fetch_rows(sql, &[Value::Text(domain), Value::from_u64(end)]).await?.iter().map(read).collect()
 }
 

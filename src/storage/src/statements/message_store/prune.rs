@@ -34,15 +34,15 @@ impl Pruner {
         &self,
         reader: &Reader,
         host: &str,
-        before: StoredId,
+        expiry: Expiry,
         limit: u32,
     ) -> Result<u64, StoreError> {
         let limit = u64::from(limit);
         let deleted = prune_removed_accounts(reader, limit).await?;
-        if before == StoredId(0) {
+        if matches!(expiry, Expiry::Before(StoredId(0))) {
             return Ok(deleted);
         }
-        Ok(deleted + self.prune_expired(reader, host, Expiry::Before(before), limit - deleted).await?)
+        Ok(deleted + self.prune_expired(reader, host, expiry, limit - deleted).await?)
     }
 
     pub(crate) async fn prune_expired(

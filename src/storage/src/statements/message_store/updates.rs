@@ -32,8 +32,8 @@ static DELETE_DELIVERED: RepeatedStatement<3> = RepeatedStatement::with_bulk_for
 );
 static RAISE_LAST_ID: RepeatedStatement<2> =
     RepeatedStatement::new([Integer, Integer], "UPDATE logs SET last_id = $2 WHERE number = $1 AND last_id < $2");
-static LOWER_OLDEST_ID: RepeatedStatement<2> =
-    RepeatedStatement::new([Integer, Integer], "UPDATE logs SET oldest_id = $2 WHERE number = $1 AND oldest_id > $2");
+static RESET_OLDEST_ID: RepeatedStatement<2> =
+    RepeatedStatement::new([Integer, Integer], "UPDATE logs SET oldest_id = 0 WHERE number = $1 AND oldest_id > $2");
 static MARK_DELIVERED: RepeatedStatement<3> = RepeatedStatement::with_bulk_form(
     [Text, Integer, Integer],
     "UPDATE log_entries SET waiting = FALSE WHERE owner = (SELECT number FROM logs WHERE account = $1) \
@@ -95,7 +95,7 @@ impl<'a> MessageUpdates<'a> {
             *oldest = row.get::<i64>("id")?.min(*oldest);
         }
         let bounds = Vec::from_iter(oldest_by_owner.into_iter().map(|(owner, id)| [owner, id].map(Value::Integer)));
-        LOWER_OLDEST_ID.run(connection, &bounds).await.map(drop)
+        RESET_OLDEST_ID.run(connection, &bounds).await.map(drop)
     }
 }
 

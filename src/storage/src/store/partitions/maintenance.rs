@@ -12,7 +12,7 @@ use vesta_engine::StoreError;
 use vesta_engine::message_store::StoredId;
 
 use super::catalog::{self, BACKGROUND, fetch_one};
-use super::report;
+use super::{report, survivors};
 use crate::database::{Database, OPERATION_TIMEOUT, Profile, Row, Value};
 use crate::fault::DatabaseFault;
 use crate::statements::message_store::partition_plan::Rewrite;
@@ -170,10 +170,10 @@ impl<'a> Run<'a> {
             self.report.created += extension.bounds.len() as u64 - 2;
             archive.partitions = catalog::partitions(self.database).await?;
         }
-        match archive.expiry() {
-            Some(expiry) => self.rewrite(&expiry).await,
-            None => Ok(()),
+        if let Some(expiry) = archive.expiry() {
+            self.rewrite(&expiry).await?;
         }
+        survivors::mark_due(self.database).await
     }
 
     async fn split(&mut self, ids: &[StoredId]) -> Result<(), DatabaseFault> {

@@ -8,12 +8,14 @@
 //! | `catalog` | reads the input of `statements/message_store/partition_plan`, which decides which partitions to replace |
 //! | `unexpired` | hides expired messages until their partition is dropped |
 //! | `maintenance` | carries out the plan through the functions of migrations 18 and 27 |
+//! | `survivors` | hands the messages that have outlived their partition over to pruning |
 //! | `report` | metrics and status lines |
 
 mod catalog;
 mod maintenance;
 mod report;
 mod sample;
+mod survivors;
 mod unexpired;
 
 pub use maintenance::MaintenanceReport;

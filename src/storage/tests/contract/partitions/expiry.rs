@@ -122,6 +122,32 @@ async fn drop_finds_survivors_between_expired_owners() {
 
 #[tokio::test]
 #[ignore = "needs PostgreSQL: tests/run"]
+async fn pruning_after_a_drop_examines_only_survivors() {
+    let mut fixture = Fixture::new().await;
+    let old = days_ago(130);
+    append(&fixture.store, &fixture.romeo, series(old, 10)).await;
+    let absent = create_account(&fixture.store, "absent@montague.example").await;
+    append(&fixture.store, &absent, [offline(old)]).await;
+    append(&fixture.store, &create_account(&fixture.store, "a@longer.example").await, [archived(old)]).await;
+    assert_eq!(fixture.store.log_prune("longer.example", days_ago(365), 100).await, Ok(0));
+    fixture.prune().await;
+    assert_eq!(fixture.maintain().await, 1);
+    assert_eq!(fixture.prune().await, 0);
+    assert_eq!(fixture.rows(&format!("logs WHERE oldest_id = {}", old.0)).await, 1);
+
+    let delivered = vec![Change::LogSettle { from: old, up_to: old }];
+    assert_eq!(fixture.store.write(LEADER_FENCE, &absent, delivered).await, Ok(()));
+    assert_eq!(fixture.prune().await, 1);
+
+    for (days, deleted) in [(365, 0), (120, 0), (120, 1)] {
+        assert_eq!(fixture.store.log_prune("longer.example", days_ago(days), 100).await, Ok(deleted));
+        fixture.maintain().await;
+    }
+    fixture.finish().await;
+}
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL: tests/run"]
 async fn expired_messages_are_hidden_unless_undelivered_and_deleted_when_overdue() {
     let fixture = Fixture::new().await;
     let [overdue, unarchived, waiting, expired, recent] = [150, 124, 123, 122, 118].map(days_ago);

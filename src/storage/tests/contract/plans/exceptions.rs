@@ -87,6 +87,7 @@ pub const ACCEPTED_SCANS: &[AcceptedScan] = &[
     scan("admin_tokens", "DELETE FROM admin_tokens WHERE domain", "once per removed domain"),
     scan("audit_log", "substr(command, 1, length($2))", "an administrator searches for substrings and counts them"),
     scan("group_changes", "DELETE FROM group_changes", "once per removed domain"),
+    scan("log_entries", "AS survivor FROM", "the id selects whole partitions, so the limit ends the scan"),
     scan("statistics", "AND day >= $2", "reads only the requested days"),
     scan("statistics", "AND value = 1", "once per erasure, on at most 100 client names a day"),
     scan("user_index", "email LIKE '%@%'", "a command copies all of a domain's addresses, in pages"),
