@@ -55,11 +55,13 @@ impl SqlStore {
     pub async fn run_archive_maintenance(&self) {
         let Database::Postgres(_) = *self.database else { return };
         let refresh = async {
+            let (schedule, mut pause) = (Schedule::new("partition-status"), Duration::ZERO);
             loop {
+                schedule.wait(pause).await;
+                pause = REFRESH_INTERVAL;
                 if let Err(error) = self.refresh_partitions().await {
                     debug!(%error, "cannot check the archive's partitions; will retry");
                 }
-                sleep(REFRESH_INTERVAL).await;
             }
         };
         let maintain = async {
