@@ -48,6 +48,7 @@ async fn advance(admin: &Arc<Admin>, trigger: Trigger) -> Result<Duration> {
     if !is_upgraded || router.store.is_away() || !first_host.is_some_and(|host| router.leads_shard_of(&host)) {
         return Ok(CHECK_INTERVAL);
     }
+    admin.store.restart_outdated_message_holders().await?;
     for (name, step) in BACKFILLS {
         while let Some(position) = admin.store.backfill_position(name).await? {
             let next = step(admin, &position).await?;

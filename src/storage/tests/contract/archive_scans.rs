@@ -46,6 +46,7 @@ async fn mentions_of(store: &SqlStore, account: &str) -> BTreeSet<(String, Store
 
 pub async fn backfill(store: &SqlStore) {
     let name = SqlStore::MESSAGE_HOLDERS_BACKFILL;
+    store.restart_outdated_message_holders().await.expect("writes");
     while let Some(position) = store.backfill_position(name).await.expect("reads") {
         let next = store.backfill_message_holders(&position).await.expect("indexes");
         store.advance_backfill(name, &position, next.as_deref()).await.expect("writes");
@@ -90,12 +91,17 @@ pub async fn index_is_rebuilt_after_an_earlier_release_has_run(database: &TestDa
     append(&store, &juliet, [notice_about(1, TYBALT)]).await;
     assert_eq!(count_holders(&store, TYBALT).await, Some(1));
 
-    database.execute("DELETE FROM message_holders").await;
-    database.execute("UPDATE deployment_counters SET value = value + 1 WHERE name = 'generation'").await;
-    assert_eq!(count_holders(&store, TYBALT).await, None);
-    store.next_generation().await.expect("a number");
-    backfill(&store).await;
-    assert_eq!(count_holders(&store, TYBALT).await, Some(1));
+    // A rolling upgrade begins no generation.
+    for is_rolling_upgrade in [false, true] {
+        database.execute("DELETE FROM message_holders").await;
+        database.execute("UPDATE deployment_counters SET value = value + 1 WHERE name = 'generation'").await;
+        if !is_rolling_upgrade {
+            store.next_generation().await.expect("a number");
+        }
+        assert_eq!(count_holders(&store, TYBALT).await, None);
+        backfill(&store).await;
+        assert_eq!(count_holders(&store, TYBALT).await, Some(1));
+    }
     assert_eq!(store.erase_conversations(&jid(TYBALT)).await, Ok((1, vec![romeo])));
 }
 

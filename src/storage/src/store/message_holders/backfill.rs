@@ -1,7 +1,7 @@
 //! Indexes the messages that are already stored.
 //!
-//! A single process can go back to a release that does not maintain the index. Each of its starts increments the counter `generation`, but
-//! not `indexed-generation`. So the index is complete only while both are equal, and otherwise the backfill starts again.
+//! A deployment can go back to a release that does not maintain the index, as a single process or a new cluster. That increments the counter
+//! `generation`, but not `indexed-generation`. So the index is complete only while both are equal, and otherwise the backfill starts again.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -26,34 +26,40 @@ impl SqlStore {
 
     /// Whether the index covers all stored messages.
     pub(crate) async fn has_message_holders(&self) -> Result<bool, StoreError> {
+        Ok(!self.has_earlier_release_run().await? && self.is_backfilled(Self::MESSAGE_HOLDERS_BACKFILL).await?)
+    }
+
+    async fn has_earlier_release_run(&self) -> Result<bool, StoreError> {
         let sql = "SELECT 1 FROM deployment_counters WHERE name = 'generation' \
                    AND value NOT IN (SELECT value FROM deployment_counters WHERE name = 'indexed-generation')";
-        Ok(self.reader.fetch_rows(sql, &[]).await?.is_empty()
-            && self.is_backfilled(Self::MESSAGE_HOLDERS_BACKFILL).await?)
+        Ok(self.reader.fetch_optional_row(sql, &[]).await?.is_some())
     }
 
-    /// Increments the deployment's generation, and restarts the backfill if an earlier release has done so meanwhile.
-    pub(crate) async fn increment_generation(&self) -> Result<u64, StoreError> {
-        let sql = "INSERT INTO deployment_counters (name, value) VALUES ('generation', 1), ('indexed-generation', 1) \
-                   ON CONFLICT (name) DO UPDATE SET value = deployment_counters.value + 1 RETURNING name, value";
-        let (mut generation, mut indexed) = (None, None);
-        for row in self.reader.fetch_rows(sql, &[]).await? {
-            let counter = if row.text("name")? == "generation" { &mut generation } else { &mut indexed };
-            *counter = Some(row.number("value")?);
-        }
-        if generation != indexed {
+    /// Restarts the backfill if an earlier release has run since it began. All routers must maintain the index by now.
+    pub async fn restart_outdated_message_holders(&self) -> Result<(), StoreError> {
+        if self.has_earlier_release_run().await? {
             self.reader.fetch_rows(RESTART_BACKFILL, &[]).await?;
-        }
-        generation.ok_or_else(|| StoreError::Broken("the generation counter returned no value".into()))
-    }
-
-    /// Indexes one batch of messages after a position, which is empty at first. Returns the next position, or `None` at the end.
-    pub async fn backfill_message_holders(&self, position: &str) -> Result<Option<String>, StoreError> {
-        if position.is_empty() {
             let sql = "INSERT INTO deployment_counters (name, value) SELECT 'indexed-generation', value FROM deployment_counters \
                        WHERE name = 'generation' ON CONFLICT (name) DO UPDATE SET value = excluded.value";
             self.reader.fetch_rows(sql, &[]).await?;
         }
+        Ok(())
+    }
+
+    /// Increments both counters, and returns the generation.
+    pub(crate) async fn increment_generation(&self) -> Result<u64, StoreError> {
+        let sql = "INSERT INTO deployment_counters (name, value) VALUES ('generation', 1), ('indexed-generation', 1) \
+                   ON CONFLICT (name) DO UPDATE SET value = deployment_counters.value + 1 RETURNING name, value";
+        for row in self.reader.fetch_rows(sql, &[]).await? {
+            if row.text("name")? == "generation" {
+                return row.number("value");
+            }
+        }
+        Err(StoreError::Broken("the generation counter returned no value".into()))
+    }
+
+    /// Indexes one batch of messages after a position, which is empty at first. Returns the next position, or `None` at the end.
+    pub async fn backfill_message_holders(&self, position: &str) -> Result<Option<String>, StoreError> {
         let after = MessageCursor::from_position(position);
         let stores = self.message_stores_from(after.owner, after.store_limit()).await?;
         let Some(last) = stores.last() else { return Ok(None) };
