@@ -72,8 +72,10 @@ pub async fn index_follows_new_messages_and_renames(database: &TestDatabase) {
         append(&store, &juliet, [message]).await;
     }
     assert_eq!(mentions_of(&store, TYBALT).await.len(), 2);
-    store.forget_mentions(&jid(TYBALT), &[]).await.expect("deletes");
-    assert_eq!(count_holders(&store, TYBALT).await, Some(0));
+    for (erased_from, remaining) in [(&romeo, 1), (&juliet, 0)] {
+        store.forget_mentions(&jid(TYBALT), &[], |it| it == erased_from).await.expect("deletes");
+        assert_eq!(count_holders(&store, TYBALT).await, Some(remaining));
+    }
 
     let rename = Rename { old: jid(TYBALT), new: create_account(&store, "cat@verona.example").await };
     database.execute("INSERT INTO pending_renames VALUES ('cat@verona.example', 'tybalt@verona.example', TRUE)").await;

@@ -1,5 +1,7 @@
 //! Deletes an erased account's messages from other accounts' archives and offline messages, and from the memory of rooms without an archive.
 
+use std::collections::BTreeSet;
+
 use vesta_engine::account_id::AccountId;
 use vesta_management::CommandContext;
 use vesta_management::personal_data::Erasure;
@@ -29,33 +31,34 @@ pub(super) async fn erase(admin: &Admin, call: &CommandContext, erasure: &mut Er
         }
         None => (ids.iter().map(|it| it.as_str().to_owned()).collect(), None),
     };
-    // A later erasure needs the index for the name's earlier owners, and for domains that are not served now.
-    let is_final = predecessors.0 == 0
-        && holders.iter().flatten().all(|(holder, _)| call.engine().host_of(holder.domain()).is_some());
-    let hosts = admin.hosts();
+    let (hosts, mut undecided_owners) = (admin.hosts(), BTreeSet::new());
+    let is_served = |domain: &str| call.engine().host_of(domain).is_some();
     let mut mentions = Mentions::new(&admin.store, &hosts, account, holders);
     while let Some(messages) = mentions.next_batch().await? {
         for message in messages.into_iter().filter(|it| it.id > predecessors) {
-            if let (Ok(owner), Ok(stanza)) = (BareJid::parse(&message.owner), Element::parse(&message.stanza))
-                && involves_account(admin, call, &stanza, account).await?
-            {
-                if let Some(from) = stanza.attribute("from").and_then(|from| Jid::parse(from).ok()).filter(Jid::is_full)
-                {
+            let (Ok(owner), Ok(stanza)) = (BareJid::parse(&message.owner), Element::parse(&message.stanza)) else {
+                continue;
+            };
+            let Some(from) = stanza.attribute("from").and_then(|from| Jid::parse(from).ok()) else { continue };
+            if involves_account(admin, call, &stanza, &from, account).await? {
+                if from.is_full() {
                     erasure
                         .record_outcome(&owner, forget_conversation(call, &owner, from).await.map_err(Into::into))?;
                 }
                 count += admin.store.delete_messages(&owner, &[message.id]).await?;
                 changed_owners.push(owner);
+            } else if !is_served(from.domain()) {
+                undecided_owners.insert(owner);
             }
         }
     }
     changed_owners.dedup();
-    if !changed_owners.is_empty() {
-        // Shard leaders cache the number of each account's offline messages, so invalidate their caches.
-        admin.store.invalidate_caches(&changed_owners).await?;
-    }
-    if is_final {
-        admin.store.forget_mentions(account, &authors).await?;
+    // Shard leaders cache the number of each account's offline messages.
+    admin.store.invalidate_caches(&changed_owners).await?;
+    // A later erasure needs the index for the name's earlier owners, and for the messages in or from domains that are not served now.
+    if predecessors.0 == 0 {
+        let is_erased_from = |holder: &BareJid| is_served(holder.domain()) && !undecided_owners.contains(holder);
+        admin.store.forget_mentions(account, &authors, is_erased_from).await?;
     }
     erasure.deleted_message_count += count;
     Ok(())
@@ -72,8 +75,13 @@ async fn erase_unarchived(admin: &Admin, call: &CommandContext, account: &BareJi
 }
 
 /// Whether the account sent the message, directly or through a module, or the message is a server notice that names the account.
-async fn involves_account(admin: &Admin, call: &CommandContext, message: &Element, account: &BareJid) -> Result<bool> {
-    let Some(from) = message.attribute("from").and_then(|from| Jid::parse(from).ok()) else { return Ok(false) };
+async fn involves_account(
+    admin: &Admin,
+    call: &CommandContext,
+    message: &Element,
+    from: &Jid,
+    account: &BareJid,
+) -> Result<bool> {
     let body = || message.child(ns::CLIENT, "body").map(Element::text).unwrap_or_default();
     let is_notice = from.is_domain() && admin.host_of(from.domain()).is_some();
     if from.bare_str() == account.as_str() || (is_notice && mentions::contains(&body(), account)) {

@@ -117,6 +117,11 @@ impl SqlStore {
     /// Deletes the rows of these stores' conversations with `peer`, unless that name has an owner. Returns the stores that had one. The
     /// caller must read those again, because a message that has arrived meanwhile has relied on its row.
     pub(crate) async fn forget_peer(&self, peer: &BareJid, stores: &[u64]) -> Result<Vec<u64>, StoreError> {
+        self.forget(Key::Peer(peer.as_str()).digest(), peer, stores).await
+    }
+
+    /// Deletes these stores' rows of a key, unless `name` has an owner. Returns the stores that had one.
+    async fn forget(&self, digest: i64, name: &BareJid, stores: &[u64]) -> Result<Vec<u64>, StoreError> {
         let Some((&first, &last)) = stores.iter().min().zip(stores.iter().max()) else { return Ok(Vec::new()) };
         let sql = self.for_dialect(
             "DELETE FROM message_holders WHERE digest = $1 AND owner BETWEEN $4 AND $5 AND owner = ANY (translate($2, '[]', '{}')::int[]) \
@@ -125,22 +130,28 @@ impl SqlStore {
              AND NOT EXISTS (SELECT 1 FROM accounts WHERE account = $3) RETURNING owner AS number",
         );
         let owners = number_list(stores.iter().copied());
-        let values = [
-            Value::Integer(Key::Peer(peer.as_str()).digest()),
-            Value::Text(&owners),
-            Value::Jid(peer),
-            first.into(),
-            last.into(),
-        ];
+        let values = [Value::Integer(digest), Value::Text(&owners), Value::Jid(name), first.into(), last.into()];
         self.reader.fetch_rows(sql, &values).await?.iter().map(|row| row.number("number")).collect()
     }
 
-    /// Takes an erased account's address and its ids as an author out of the index, unless the name has a new owner.
-    pub async fn forget_mentions(&self, address: &BareJid, authors: &[String]) -> Result<(), StoreError> {
-        let sql =
-            "DELETE FROM message_holders WHERE digest = $1 AND NOT EXISTS (SELECT 1 FROM accounts WHERE account = $2)";
+    /// Takes an erased account's address and its ids as an author out of the index, unless the name has a new owner. Only the holders that
+    /// `is_erased_from` accepts lose their rows, so that a later erasure finds the others.
+    pub async fn forget_mentions(
+        &self,
+        address: &BareJid,
+        authors: &[String],
+        is_erased_from: impl Fn(&BareJid) -> bool,
+    ) -> Result<(), StoreError> {
         for digest in self.used_keys(address, authors).await? {
-            self.reader.fetch_rows(sql, &[Value::Integer(digest), Value::Jid(address)]).await?;
+            let mut stores = Vec::new();
+            for row in self.all_holders(digest).await? {
+                if row.optional_text("account")?.is_none() || is_erased_from(&read_account_jid(&row)?) {
+                    stores.push(row.number("number")?);
+                }
+            }
+            for stores in stores.chunks(STORES_PER_STATEMENT as usize) {
+                self.forget(digest, address, stores).await?;
+            }
         }
         Ok(())
     }
