@@ -135,18 +135,26 @@ impl Connection {
         bulk: &'static BulkStatement,
         values: &[Value<'_>],
     ) -> Result<(), DatabaseFault> {
+        self.execute_bulk_counted(bulk, values).await.map(drop)
+    }
+
+    /// Like [`Connection::execute_bulk`], and returns the number of changed rows.
+    pub(crate) async fn execute_bulk_counted(
+        &mut self,
+        bulk: &'static BulkStatement,
+        values: &[Value<'_>],
+    ) -> Result<u64, DatabaseFault> {
+        let mut count = 0;
         match self {
             Connection::Sqlite(connection) => {
                 for chunk in bulk.split_into_chunks(values) {
-                    chunk.bind()?.execute(&mut **connection).await?;
+                    count += chunk.bind()?.execute(&mut **connection).await?.rows_affected();
                 }
             }
             Connection::Postgres(_) if values.is_empty() => {}
-            Connection::Postgres(connection) => {
-                connection.execute(bulk.bind_arrays(values)?).await?;
-            }
+            Connection::Postgres(connection) => count = connection.execute(bulk.bind_arrays(values)?).await?,
         }
-        Ok(())
+        Ok(count)
     }
 }
 

@@ -90,9 +90,9 @@ impl SqlStore {
     pub async fn record_rollback(&self, previous: Option<Rollback>, new: Rollback) -> Result<bool, StoreError> {
         if self.reader.is_archive_distributed().await? {
             self.retire_lost_owner_numbers().await?;
-            // The workers also keep messages whose rows in `message_holders` are lost.
-            self.query(RESTART_BACKFILL, &[]).await?;
         }
+        // Citus workers keep messages whose rows in `message_holders` are lost, and a writer may have cached such rows.
+        self.query(RESTART_BACKFILL, &[]).await?;
         self.replace_deployment_secret(ROLLBACK_KEY, previous.map(Rollback::encode).as_deref(), &new.encode()).await
     }
 

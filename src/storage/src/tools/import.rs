@@ -18,6 +18,7 @@ use crate::statements::citus::location::Locations;
 use crate::statements::citus::settings;
 use crate::statements::message_store::append::PendingEntries;
 use crate::statements::message_store::due;
+use crate::statements::message_store::holders::{COUNT_DELETION, HolderCache};
 use crate::statements::random_step::{VERSION_STEP_MAX, random_step};
 use crate::statements::verifiers::{encode_keys, hash_name};
 use crate::store::SqlStore;
@@ -312,7 +313,11 @@ impl Writer {
         }
         self.insert_messages(&messages, is_distributed).await?;
         let owners = Vec::from_iter(messages.iter().map(|(account, _)| *account));
-        due::reset_bounds(&mut self.connection, owners).await
+        due::reset_bounds(&mut self.connection, owners).await?;
+        if rows.iter().any(|(_, row)| matches!(row, Row::Account { replaces: true, .. })) {
+            self.connection.execute(COUNT_DELETION, &[]).await?;
+        }
+        Ok(())
     }
 
     async fn insert_messages(
@@ -331,7 +336,7 @@ impl Writer {
         for (account, entry) in messages {
             entries.push(account, entry);
         }
-        entries.flush(&mut self.connection).await
+        entries.flush(&mut self.connection, &mut HolderCache::default()).await
     }
 
     /// Marks this import's accounts as complete, and makes running routers drop their caches.

@@ -14,6 +14,7 @@ use crate::statements::accounts;
 use crate::statements::citus::location::Locations;
 use crate::statements::data_changes::DataChanges;
 use crate::statements::message_store::append::PendingEntries;
+use crate::statements::message_store::holders::HolderCache;
 use crate::statements::message_store::state;
 use crate::statements::message_store::updates::MessageUpdates;
 
@@ -29,6 +30,7 @@ pub(super) struct Batch<'a> {
     pub(super) is_retry: bool,
     /// The accounts' locations, if the archive is distributed.
     pub(super) locations: Option<&'a Locations>,
+    pub(super) holders: &'a mut HolderCache,
 }
 
 impl<'a> Batch<'a> {
@@ -65,6 +67,9 @@ impl<'a> Batch<'a> {
     ) -> Result<(), DatabaseFault> {
         let (mut changes, mut changed_singly) = (AccountChanges::default(), Vec::new());
         for &Step { account, action, .. } in steps {
+            if action.changes_owner() {
+                self.holders.forget(account.as_str());
+            }
             match action {
                 Operation::Create { credentials, id, now } => {
                     changes.created.push(NewAccount {
@@ -125,7 +130,7 @@ impl<'a> Batch<'a> {
 
     /// Skips the changes of refused writes, and of operations that have had no effect.
     async fn change_data(
-        &self,
+        &mut self,
         connection: &mut Connection,
         steps: &[Step<'a, &'a Change>],
     ) -> Result<(), DatabaseFault> {
@@ -151,7 +156,7 @@ impl<'a> Batch<'a> {
                 Change::ItemsRemove { collection, positions } => data.remove_items([name, collection], positions),
             }
         }
-        entries.flush(connection).await?;
+        entries.flush(connection, self.holders).await?;
         updates.write(connection, self.locations).await?;
         data.write(connection).await
     }

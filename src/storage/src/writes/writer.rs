@@ -26,6 +26,7 @@ use crate::fault::DatabaseFault;
 use crate::metrics::METRICS;
 use crate::statements::fence;
 use crate::statements::message_store::fenced_append::{self, FencedEntry};
+use crate::statements::message_store::holders::HolderCache;
 
 /// Owns one connection and runs the writes from its queue, in order for each account.
 pub(crate) struct Writer {
@@ -37,6 +38,7 @@ pub(crate) struct Writer {
     connection: Option<Connection>,
     /// The fencing token that the database holds for each shard, as far as this writer knows.
     stored_fences: vesta_xmpp::hash::HashMap<u32, Fence>,
+    holders: HolderCache,
     /// Whether the database has already rejected the current batch once. The retry tolerates message store entries that already exist,
     /// as they may after a commit with an unknown outcome.
     is_retry: bool,
@@ -73,6 +75,7 @@ impl Writer {
                 batches: Batches::new(queue, stop),
                 connection: None,
                 stored_fences: Default::default(),
+                holders: HolderCache::default(),
                 is_retry,
                 writes_since_checkpoint: 0,
                 checkpoint_due,
@@ -140,6 +143,9 @@ impl Writer {
         loop {
             let started = Instant::now();
             let outcome = self.try_write_batch(sub_batch).await;
+            if outcome.is_err() {
+                self.holders.clear();
+            }
             METRICS.record_operation("write", started.elapsed(), outcome.is_ok());
             retry.write_failures.record_attempt(outcome.as_ref().err().map(|failure| &failure.fault));
             retry_state.record_attempt(outcome.as_ref().err().map(|failure| &failure.fault));
@@ -156,7 +162,12 @@ impl Writer {
     }
 
     async fn try_write_batch(&mut self, sub_batch: &[QueuedWrite]) -> Result<Vec<WriteOutcome>, BatchFailure> {
-        let connection = match self.connection.take().filter(|connection| !connection.is_retired()) {
+        let connection = self.connection.take().filter(|connection| !connection.is_retired());
+        if connection.is_none() || sub_batch.iter().any(|it| self.stored_fences.get(&it.fence.shard) != Some(&it.fence))
+        {
+            self.holders.clear();
+        }
+        let connection = match connection {
             Some(connection) => connection,
             None => self.database.connect().await.map_err(BatchFailure::before_commit)?,
         };
@@ -204,7 +215,7 @@ impl Writer {
         mut connection: Connection,
         entries: &[FencedEntry<'_>],
     ) -> Result<(), BatchFailure> {
-        let outcome = timeout(OPERATION_TIMEOUT, fenced_append::commit(&mut connection, entries))
+        let outcome = timeout(OPERATION_TIMEOUT, fenced_append::commit(&mut connection, entries, &mut self.holders))
             .await
             .unwrap_or_else(|_| Err(DatabaseFault::timed_out("a commit")));
         if matches!(outcome, Ok(()) | Err(DatabaseFault::Broken(_))) {
@@ -219,10 +230,12 @@ impl Writer {
         sub_batch: &[QueuedWrite],
     ) -> Result<Vec<WriteOutcome>, BatchFailure> {
         let has_search_index = self.has_search_index.load(Ordering::Relaxed);
-        let outcomes =
-            timeout(OPERATION_TIMEOUT, execute_batch(&mut connection, sub_batch, self.is_retry, has_search_index))
-                .await
-                .unwrap_or_else(|_| Err(DatabaseFault::timed_out("a transaction")));
+        let outcomes = timeout(
+            OPERATION_TIMEOUT,
+            execute_batch(&mut connection, sub_batch, self.is_retry, has_search_index, &mut self.holders),
+        )
+        .await
+        .unwrap_or_else(|_| Err(DatabaseFault::timed_out("a transaction")));
         let outcomes = match outcomes {
             Ok(outcomes) => outcomes,
             Err(fault) => {
@@ -267,12 +280,13 @@ async fn execute_batch(
     sub_batch: &[QueuedWrite],
     is_retry: bool,
     has_search_index: bool,
+    holders: &mut HolderCache,
 ) -> Result<Vec<WriteOutcome>, DatabaseFault> {
     connection.begin().await?;
     let fences = Vec::from_iter(sub_batch.iter().map(|write| write.fence));
     let passed = fence::check(connection, &fences).await?;
     let outcomes = passed.into_iter().map(|passed| if passed { ACCEPTED } else { Err(StoreError::Fenced) }).collect();
-    let mut batch = Batch { writes: sub_batch, outcomes, is_retry, locations: None };
+    let mut batch = Batch { writes: sub_batch, outcomes, is_retry, locations: None, holders };
     let applied = batch.apply(connection).await?;
     super::search_index::update_index(connection, &applied, has_search_index).await?;
     Ok(batch.outcomes)

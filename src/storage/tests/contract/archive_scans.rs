@@ -2,16 +2,17 @@
 
 use std::collections::BTreeSet;
 
-use vesta_engine::Store;
 use vesta_engine::message_store::{MessageEntry, StoredId};
 use vesta_engine::rename::Rename;
+use vesta_engine::store::Change;
+use vesta_engine::{Fence, Store};
 use vesta_management::Database;
-use vesta_storage::SqlStore;
 use vesta_storage::relayed::Mentions;
+use vesta_storage::{SqlStore, import};
 use vesta_xmpp::BareJid;
 
 use crate::message_store::{append, archived_offline_entry, entry, id};
-use crate::support::{TestDatabase, create_account, jid};
+use crate::support::{LEADER_FENCE, NOW, TestDatabase, create_account, jid};
 
 const HOST: &str = "verona.example";
 const TYBALT: &str = "tybalt@verona.example";
@@ -81,6 +82,42 @@ pub async fn index_follows_new_messages_and_renames(database: &TestDatabase) {
     database.execute("INSERT INTO pending_renames VALUES ('cat@verona.example', 'tybalt@verona.example', TRUE)").await;
     assert_eq!(store.readdress_conversations(&rename, &[HOST.into()]).await, Ok(()));
     assert_eq!(store.erase_conversations(&rename.new).await, Ok((2, vec![romeo, juliet])));
+}
+
+/// Writers cache the rows that they have stored.
+pub async fn next_message_restores_a_lost_row_of_the_index(database: &TestDatabase) {
+    let (store, other) = (database.open().await, database.open().await);
+    backfill(&store).await;
+    let (nurse, mut numbers) = (create_account(&store, NURSE).await, 1..);
+    let mut assert_indexed = async |fence: Fence, count: usize| {
+        // The second write fills the cache if the first has cleared it.
+        for _ in 0..2 {
+            let before = mentions_of(&store, TYBALT).await.len();
+            let changes = numbers.by_ref().take(count).map(|it| Change::Log(notice_about(it, TYBALT))).collect();
+            assert_eq!(store.write(fence, &nurse, changes).await, Ok(()));
+            assert_eq!(mentions_of(&store, TYBALT).await.len(), before + count);
+        }
+    };
+    assert_indexed(LEADER_FENCE, 1).await;
+
+    assert_eq!(store.remove_account(LEADER_FENCE, &nurse).await, Ok(true));
+    create_account(&store, NURSE).await;
+    assert_indexed(LEADER_FENCE, 1).await;
+
+    // Two messages need a transaction.
+    for count in [1, 2] {
+        other.forget_mentions(&jid(TYBALT), &[], |_| true).await.expect("deletes");
+        assert_indexed(LEADER_FENCE, count).await;
+    }
+
+    let mut importer = other.import_writer("source".into(), NOW).await.expect("connects");
+    importer.write(&[(nurse.clone(), import::Row::Account { created: NOW, replaces: true })]).await.expect("imports");
+    importer.finish().await.expect("imports");
+    assert_indexed(LEADER_FENCE, 1).await;
+
+    assert_eq!(other.remove_account(LEADER_FENCE, &nurse).await, Ok(true));
+    create_account(&other, NURSE).await;
+    assert_indexed(Fence { term: LEADER_FENCE.term + 1, ..LEADER_FENCE }, 1).await;
 }
 
 pub async fn index_is_rebuilt_after_an_earlier_release_has_run(database: &TestDatabase) {

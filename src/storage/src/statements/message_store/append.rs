@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 use vesta_engine::message_store::{DedupHash, MessageEntry};
 use vesta_xmpp::BareJid;
 
-use super::holders::{Holders, IndexedInsert};
+use super::holders::{HolderCache, Holders, IndexedInsert};
 use super::peer;
 use crate::database::{ColumnType, Connection, Value};
 use crate::fault::DatabaseFault;
@@ -76,14 +76,14 @@ impl<'a> PendingEntries<'a> {
     }
 
     /// Writes the whole batch.
-    pub(crate) async fn flush(&mut self, connection: &mut Connection) -> Result<(), DatabaseFault> {
+    pub(crate) async fn flush(self, connection: &mut Connection, cache: &mut HolderCache) -> Result<(), DatabaseFault> {
         // The engine may resubmit an unarchived entry (see `Change::Log`), so only archived entries are known to be new.
         let is_new = |(_, entry): &(&BareJid, &MessageEntry)| entry.archived && !self.is_retry;
-        let (new, others): (Vec<_>, Vec<_>) = std::mem::take(&mut self.entries).into_iter().partition(is_new);
-        insert_entries(connection, &APPEND_STATEMENT, &new).await?;
+        let (new, others): (Vec<_>, Vec<_>) = self.entries.into_iter().partition(is_new);
+        insert_entries(connection, &APPEND_STATEMENT, &new, cache).await?;
         match self.locations {
             Some(locations) => insert_into_shards(connection, locations, &others).await?,
-            None => insert_entries(connection, &APPEND_IF_MISSING, &others).await?,
+            None => insert_entries(connection, &APPEND_IF_MISSING, &others, cache).await?,
         }
         let count = |predicate: fn(&MessageEntry) -> bool| {
             new.iter().chain(&others).filter(|(_, entry)| predicate(entry)).count()
@@ -97,6 +97,7 @@ async fn insert_entries(
     connection: &mut Connection,
     statement: &'static IndexedInsert,
     entries: &[(&BareJid, &MessageEntry)],
+    cache: &mut HolderCache,
 ) -> Result<(), DatabaseFault> {
     if entries.is_empty() {
         return Ok(());
@@ -106,7 +107,7 @@ async fn insert_entries(
     for ((account, entry), keys) in entries.iter().zip(&dedup_keys) {
         values.extend(entry_values(account, entry, keys));
     }
-    statement.execute(connection, &values, Holders::of(entries.iter().copied())).await
+    statement.execute(connection, &values, Holders::of(entries.iter().copied()), cache).await
 }
 
 async fn insert_into_shards(

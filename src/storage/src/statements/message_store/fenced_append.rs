@@ -11,7 +11,7 @@ use vesta_engine::message_store::MessageEntry;
 use vesta_xmpp::BareJid;
 
 use super::append::{ENTRY_COLUMNS, encode_dedup_keys, entry_values, insert_sql};
-use super::holders::{Holders, IndexedInsert};
+use super::holders::{HolderCache, Holders, IndexedInsert};
 use crate::database::{BulkStatement, Connection};
 use crate::fault::DatabaseFault;
 use crate::statements::fence::{FENCE_COLUMNS, fence_values};
@@ -37,7 +37,11 @@ static FENCED_APPEND_STATEMENT: LazyLock<IndexedInsert> = LazyLock::new(|| {
 pub(crate) type FencedEntry<'a> = (Fence, &'a BareJid, &'a MessageEntry);
 
 /// Stores all entries durably, or none. They must be sorted by shard, so that all writers lock shards in the same order.
-pub(crate) async fn commit(connection: &mut Connection, entries: &[FencedEntry<'_>]) -> Result<(), DatabaseFault> {
+pub(crate) async fn commit(
+    connection: &mut Connection,
+    entries: &[FencedEntry<'_>],
+    cache: &mut HolderCache,
+) -> Result<(), DatabaseFault> {
     let dedup_keys: Vec<_> = entries.iter().map(|(.., entry)| encode_dedup_keys(entry)).collect();
     let mut values = Vec::with_capacity(entries.len() * (ENTRY_COLUMNS.len() + FENCE_COLUMNS.len()));
     for ((fence, account, entry), keys) in entries.iter().zip(&dedup_keys) {
@@ -45,7 +49,7 @@ pub(crate) async fn commit(connection: &mut Connection, entries: &[FencedEntry<'
         values.extend(fence_values(fence));
     }
     let holders = Holders::of(entries.iter().map(|&(_, account, entry)| (account, entry)));
-    FENCED_APPEND_STATEMENT.execute(connection, &values, holders).await?;
+    FENCED_APPEND_STATEMENT.execute(connection, &values, holders, cache).await?;
     crate::metrics::METRICS.record_messages(entries.len(), entries.iter().filter(|(.., entry)| entry.waiting).count());
     Ok(())
 }

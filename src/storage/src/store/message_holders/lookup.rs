@@ -120,12 +120,14 @@ impl SqlStore {
         self.forget(Key::Peer(peer.as_str()).digest(), peer, stores).await
     }
 
-    /// Deletes these stores' rows of a key, unless `name` has an owner. Returns the stores that had one.
+    /// Deletes these stores' rows of a key, unless `name` has an owner, and invalidates the writers' caches. Returns the stores that had one.
     async fn forget(&self, digest: i64, name: &BareJid, stores: &[u64]) -> Result<Vec<u64>, StoreError> {
         let Some((&first, &last)) = stores.iter().min().zip(stores.iter().max()) else { return Ok(Vec::new()) };
         let sql = self.for_dialect(
-            "DELETE FROM message_holders WHERE digest = $1 AND owner BETWEEN $4 AND $5 AND owner = ANY (translate($2, '[]', '{}')::int[]) \
-             AND NOT EXISTS (SELECT 1 FROM accounts WHERE account = $3) RETURNING CAST(owner AS BIGINT) AS number",
+            "WITH deleted AS (DELETE FROM message_holders WHERE digest = $1 AND owner BETWEEN $4 AND $5 \
+             AND owner = ANY (translate($2, '[]', '{}')::int[]) AND NOT EXISTS (SELECT 1 FROM accounts WHERE account = $3) RETURNING owner), \
+             counted AS (INSERT INTO deployment_counters AS c (name, value) SELECT 'holder-deletions', 1 FROM deleted LIMIT 1 \
+             ON CONFLICT (name) DO UPDATE SET value = c.value + 1) SELECT CAST(owner AS BIGINT) AS number FROM deleted",
             "DELETE FROM message_holders WHERE digest = $1 AND owner BETWEEN $4 AND $5 AND owner IN (SELECT value FROM json_each($2)) \
              AND NOT EXISTS (SELECT 1 FROM accounts WHERE account = $3) RETURNING owner AS number",
         );

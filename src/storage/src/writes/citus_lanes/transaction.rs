@@ -12,6 +12,7 @@ use crate::database::{Connection, WorkerId};
 use crate::fault::DatabaseFault;
 use crate::statements::citus::location::{Locations, WorkerHints};
 use crate::statements::citus::settings;
+use crate::statements::message_store::holders::HolderCache;
 use crate::writes::apply::{ACCEPTED, Batch};
 use crate::writes::queue::{QueuedWrite, WriteOutcome};
 
@@ -110,7 +111,8 @@ async fn apply(
             ACCEPTED
         });
     }
-    let mut batch = Batch { writes, outcomes, is_retry: false, locations: Some(locations) };
+    let holders = &mut HolderCache::default();
+    let mut batch = Batch { writes, outcomes, is_retry: false, locations: Some(locations), holders };
     let applied = batch.apply(connection).await?;
     search_index::update(connection, &applied, locations, has_search_index).await?;
     Ok(batch.outcomes)

@@ -2,6 +2,7 @@
 
 use std::sync::LazyLock;
 
+use super::cache::{HolderCache, SELECT_DELETIONS};
 use super::keys::{Holders, Ids};
 use crate::database::{BulkStatement, ColumnType, Connection, Value};
 use crate::fault::DatabaseFault;
@@ -49,25 +50,27 @@ impl<'a> Holders<'a> {
 
     /// Writes the rows with a statement of their own.
     pub(crate) async fn write(self, connection: &mut Connection) -> Result<(), DatabaseFault> {
-        add(connection, Vec::from_iter(self.into_values())).await
+        connection.execute_bulk(&ADD_BY_NAME, Vec::from_iter(self.into_values()).as_flattened()).await
     }
-}
-
-async fn add(connection: &mut Connection, rows: Vec<[Value<'_>; 4]>) -> Result<(), DatabaseFault> {
-    if rows.is_empty() { Ok(()) } else { connection.execute_bulk(&ADD_BY_NAME, rows.as_flattened()).await }
 }
 
 /// An insert of messages in which each input row can also carry one row of the index.
 pub(crate) struct IndexedInsert {
-    statement: BulkStatement,
+    with_holders: BulkStatement,
+    without_holders: BulkStatement,
     entry_column_count: usize,
     /// For a transaction on SQLite, where a second statement costs less than the view's trigger.
-    without_holders: Option<BulkStatement>,
+    sqlite_in_transaction: Option<BulkStatement>,
 }
 
 impl IndexedInsert {
     /// Extends an `INSERT … SELECT` into `log_entries`. The arguments are those of [`BulkStatement::per_dialect`].
     pub(crate) fn new(entry_columns: &[(&str, ColumnType)], postgres: &str, sqlite: &str) -> Self {
+        let entry_column_count = entry_columns.len();
+        let entry_columns = &[entry_columns, &[("deletions", ColumnType::Integer)]].concat()[..];
+        let (filter, is_current) = ("account IS NOT NULL", format!("deletions >= COALESCE(({SELECT_DELETIONS}), 0)"));
+        let postgres = postgres.replacen(filter, &format!("{filter} AND {is_current}"), 1);
+        let without_holders = BulkStatement::per_dialect(entry_columns, &postgres, sqlite);
         let holder_columns = columns(ColumnType::OptionalText);
         let names = holder_columns.map(|(name, _)| name).join(", ");
         // A second reference to `rows` would make PostgreSQL copy all stanzas.
@@ -76,34 +79,64 @@ impl IndexedInsert {
         let postgres = format!(", holders AS ({upsert}) {postgres}");
         let sqlite = sqlite.replacen("log_entries (", &format!("entries_and_holders ({names}, "), 1);
         let sqlite = sqlite.replacen("SELECT", &format!("SELECT {names},"), 1);
-        let statement = BulkStatement::per_dialect(&[entry_columns, &holder_columns].concat(), &postgres, &sqlite);
-        Self { statement, entry_column_count: entry_columns.len(), without_holders: None }
+        let with_holders = BulkStatement::per_dialect(&[entry_columns, &holder_columns].concat(), &postgres, &sqlite);
+        Self { with_holders, without_holders, entry_column_count, sqlite_in_transaction: None }
     }
 
     /// Like [`IndexedInsert::new`], with the arguments and the contract of [`BulkStatement::new`].
     pub(crate) fn in_transaction(entry_columns: &[(&str, ColumnType)], sql: &str) -> Self {
-        Self { without_holders: Some(BulkStatement::new(entry_columns, sql)), ..Self::new(entry_columns, sql, sql) }
+        Self {
+            sqlite_in_transaction: Some(BulkStatement::new(entry_columns, sql)),
+            ..Self::new(entry_columns, sql, sql)
+        }
     }
 
-    /// Inserts the messages and their rows of the index. If those outnumber the messages, as for a single invitation, the rest goes first.
+    /// Inserts the messages and their rows of the index. Unless they are committed, the caller must clear the cache.
     pub(crate) async fn execute(
         &'static self,
         connection: &mut Connection,
         entry_values: &[Value<'_>],
         holders: Holders<'_>,
+        cache: &mut HolderCache,
     ) -> Result<(), DatabaseFault> {
-        if let (Connection::Sqlite(_), Some(statement)) = (&connection, &self.without_holders) {
+        if matches!(connection, Connection::Postgres(_)) {
+            let missing = cache.add(&holders);
+            if missing.0.len() < holders.0.len() {
+                let inserted = self.insert(connection, entry_values, missing, cache.deletions).await?;
+                // Duplicates do not count as inserted either.
+                if inserted > 0 || !cache.clear_if_stale(connection).await? {
+                    return Ok(());
+                }
+            }
+        } else if let Some(statement) = &self.sqlite_in_transaction {
             connection.execute_bulk(statement, entry_values).await?;
             return holders.write(connection).await;
         }
+        self.insert(connection, entry_values, holders, i64::MAX).await.map(drop)
+    }
+
+    /// Returns the number of messages that PostgreSQL has inserted: none if the counter of deletions exceeds `deletions`.
+    async fn insert(
+        &'static self,
+        connection: &mut Connection,
+        entry_values: &[Value<'_>],
+        holders: Holders<'_>,
+        deletions: i64,
+    ) -> Result<u64, DatabaseFault> {
         let (entries, mut rows) = (entry_values.chunks(self.entry_column_count), Vec::from_iter(holders.into_values()));
-        let no_row = row_values(Value::OptionalText(None), 0, Ids::NONE);
-        let mut values = Vec::with_capacity(entry_values.len() + entries.len() * no_row.len());
+        let (has_rows, no_row) = (!rows.is_empty(), row_values(Value::OptionalText(None), 0, Ids::NONE));
+        let mut values = Vec::with_capacity(entry_values.len() + entries.len() * (1 + no_row.len()));
         for entry in entries {
             values.extend_from_slice(entry);
-            values.extend(rows.pop().unwrap_or(no_row));
+            values.push(Value::Integer(deletions));
+            if has_rows {
+                values.extend(rows.pop().unwrap_or(no_row));
+            }
         }
-        add(connection, rows).await?;
-        connection.execute_bulk(&self.statement, &values).await
+        // The rows can outnumber the messages, as for a single invitation.
+        connection.execute_bulk(&ADD_BY_NAME, rows.as_flattened()).await?;
+        connection
+            .execute_bulk_counted(if has_rows { &self.with_holders } else { &self.without_holders }, &values)
+            .await
     }
 }

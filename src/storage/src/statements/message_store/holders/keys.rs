@@ -44,7 +44,7 @@ impl Key<'_> {
 }
 
 /// An inclusive range of message ids.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Ids {
     pub(crate) first: u64,
     pub(crate) last: u64,

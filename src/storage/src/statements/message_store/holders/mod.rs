@@ -1,13 +1,14 @@
 //! Maintains `message_holders`, the index of who holds messages about an account.
 //!
-//! A row pairs a [`Key`] with a message store. It commits with the first such message or before it, and later messages only look it up. It
-//! stays until its store is deleted or the account is erased, so readers check the messages themselves. Nothing is cached, because another
-//! router may delete a row at any time. On Citus, the table stays on the coordinator.
+//! A row pairs a [`Key`] with a message store. It commits with the first such message or before it. It stays until its store is deleted or
+//! the account is erased, so readers check the messages themselves. On Citus, the table stays on the coordinator.
 //!
-//! `keys` derives the rows from messages, and `insert` writes them.
+//! `keys` derives the rows from messages, `cache` remembers the stored ones, and `insert` writes the others.
 
+mod cache;
 mod insert;
 mod keys;
 
+pub(crate) use cache::{COUNT_DELETION, HolderCache};
 pub(crate) use insert::{ADD_BY_NUMBER, IndexedInsert, row_values};
 pub(crate) use keys::{Holders, Ids, Key, occupant_id};

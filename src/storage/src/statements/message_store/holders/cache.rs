@@ -1,0 +1,89 @@
+//! The rows of the index that a PostgreSQL writer has stored, so that a conversation's later messages need no lookup.
+//!
+//! | a row can disappear through | safeguard |
+//! |---|---|
+//! | an erasure, a rename's cleanup, or an import that replaces its store | These raise the counter `holder-deletions`. An insert that relies on the cache then does nothing, and is repeated. |
+//! | the removal or rename of its holder | The writer runs those itself, and forgets the holder. |
+//! | another leader of the shard, a failed transaction, or a lost connection | The writer clears its cache. |
+//! | a rollback of the database behind a pooler | The backfill starts again. |
+
+use std::collections::BTreeMap;
+
+use super::keys::{Holders, Ids, Key};
+use crate::database::Connection;
+use crate::fault::DatabaseFault;
+
+/// Invalidates all writers' caches. It must commit together with the deletion.
+pub(crate) const COUNT_DELETION: &str = "INSERT INTO deployment_counters (name, value) VALUES ('holder-deletions', 1) \
+                                         ON CONFLICT (name) DO UPDATE SET value = deployment_counters.value + 1";
+pub(super) const SELECT_DELETIONS: &str = "SELECT value FROM deployment_counters WHERE name = 'holder-deletions'";
+/// About 5 MB. A full cache is cleared, which costs each conversation one lookup.
+const ROWS_MAX: usize = 100_000;
+
+#[derive(Default)]
+pub(crate) struct HolderCache {
+    /// By the digests of the holder and of the key.
+    rows: BTreeMap<(i64, i64), Ids>,
+    /// The rows exist unless the counter exceeds this value.
+    pub(super) deletions: i64,
+}
+
+impl HolderCache {
+    pub(crate) fn clear(&mut self) {
+        *self = Self::default();
+    }
+
+    pub(crate) fn forget(&mut self, holder: &str) {
+        let holder = Key::Peer(holder).digest();
+        self.rows.extract_if((holder, i64::MIN)..=(holder, i64::MAX), |_, _| true).for_each(drop);
+    }
+
+    /// Adds rows, and returns those that were missing. The caller must store them, or clear the cache.
+    pub(super) fn add<'a>(&mut self, holders: &Holders<'a>) -> Holders<'a> {
+        if self.rows.len() >= ROWS_MAX {
+            self.rows.clear();
+        }
+        let mut missing = Holders::default();
+        for (&(holder, digest), &ids) in &holders.0 {
+            let cached = self.rows.entry((Key::Peer(holder).digest(), digest)).or_insert(Ids::NONE);
+            // A row without messages may belong to another writer's store.
+            if ids == Ids::NONE || ids.first < cached.first || ids.last > cached.last {
+                cached.extend(ids);
+                missing.0.insert((holder, digest), ids);
+            }
+        }
+        missing
+    }
+
+    /// Clears the cache if the counter has risen, and returns whether it did.
+    pub(super) async fn clear_if_stale(&mut self, connection: &mut Connection) -> Result<bool, DatabaseFault> {
+        let row = connection.fetch_rows(SELECT_DELETIONS, &[]).await?.pop();
+        let deletions = row.map_or(Ok(0), |row| row.get::<i64>("value"))?;
+        let is_stale = deletions > self.deletions;
+        if is_stale {
+            *self = Self { deletions, ..Self::default() };
+        }
+        Ok(is_stale)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn is_missing(cache: &mut HolderCache, holder: &str, ids: Ids) -> bool {
+        !cache.add(&Holders([((holder, 7), ids)].into())).0.is_empty()
+    }
+
+    #[test]
+    fn row_is_skipped_while_its_range_is_cached() {
+        let cache = &mut HolderCache::default();
+        for (first, last, expected) in [(2, 5, true), (3, 5, false), (6, 9, true), (2, 9, false), (1, 5, true)] {
+            assert_eq!(is_missing(cache, "ann", Ids { first, last }), expected);
+        }
+        assert!(is_missing(cache, "ann", Ids::NONE));
+        assert_eq!(["ann", "bob"].map(|it| is_missing(cache, it, Ids::ALL)), [true, true]);
+        cache.forget("ann");
+        assert_eq!(["ann", "bob"].map(|it| is_missing(cache, it, Ids::ALL)), [true, false]);
+    }
+}
