@@ -1,28 +1,25 @@
-//! Deletes an erased account's messages from other accounts' archives and offline messages, and from the memory of rooms without an archive.
+//! Deletes an erased account's messages from other accounts' archives and offline messages.
 
 use std::collections::BTreeSet;
 
-use vesta_engine::account_id::AccountId;
 use vesta_management::CommandContext;
 use vesta_management::personal_data::Erasure;
-use vesta_modules::xep0045_muc::administration::authors::{erase_from_room, indexed_authors};
+use vesta_modules::xep0045_muc::administration::authors::indexed_authors;
 use vesta_modules::xep0430_inbox::forget_conversation;
 use vesta_storage::relayed::Mentions;
 use vesta_xmpp::{BareJid, Element, Jid, ns};
 
 use crate::command_registry::Catalog;
 use crate::error::Result;
-use crate::services::peers::requests::Request;
 use crate::state::Admin;
 use crate::support::mentions;
-use crate::types::Account;
 
 /// Deletes the account's messages from other accounts.
 pub(super) async fn erase(admin: &Admin, call: &CommandContext, erasure: &mut Erasure) -> Result<()> {
     let account = &erasure.account.clone();
     let predecessors = admin.store.end_of_predecessors(account, account).await?;
     let ids = admin.store.ids_of_name(account, true).await?;
-    erase_unarchived(admin, call, account, &ids).await?;
+    super::unarchived::erase(admin, call, account, &ids).await?;
     let (mut count, mut changed_owners) = admin.store.erase_conversations(account).await?;
     let (authors, holders) = match indexed_authors(call.database(), &ids).await? {
         Some(authors) => {
@@ -61,16 +58,6 @@ pub(super) async fn erase(admin: &Admin, call: &CommandContext, erasure: &mut Er
         admin.store.forget_mentions(account, &authors, is_erased_from).await?;
     }
     erasure.deleted_message_count += count;
-    Ok(())
-}
-
-async fn erase_unarchived(admin: &Admin, call: &CommandContext, account: &BareJid, ids: &[AccountId]) -> Result<()> {
-    let request = Request::RoomsWithUnarchivedMessages(Account(account.clone()));
-    for room in admin.query_all_routers::<Vec<String>>(request).await?.concat() {
-        if let Ok(room) = BareJid::from_prepared(&room) {
-            erase_from_room(call, &room, account, ids, None).await?;
-        }
-    }
     Ok(())
 }
 

@@ -4,12 +4,14 @@
 //! | file | subject |
 //! |---|---|
 //! | `messages` | its messages in other accounts |
+//! | `unarchived` | its messages in the memory of rooms |
 //! | `rosters` | its entries in other accounts' rosters |
 //! | `records` | the administration layer's tables |
 
 mod messages;
 mod records;
 mod rosters;
+mod unarchived;
 
 use vesta_engine::Store;
 use vesta_engine::message_store::StoredId;

@@ -83,7 +83,8 @@ impl Admin {
             Request::EraseQueued(account) => json!(super::queues::erase_locally(self, &account).await?),
             Request::RoomsWithUnarchivedMessages(account) => {
                 let rooms = rooms_with_unarchived_messages(&self.store.ids_of_name(&account, true).await?);
-                rooms.iter().map(|room| room.as_str()).collect()
+                let shards = Vec::from_iter(self.router.active_shard_leaders().iter().map(|leader| leader.shard.0));
+                json!([shards, Vec::from_iter(rooms.iter().map(|room| room.as_str()))])
             }
             Request::Stanzas(account) => json!(local::local_traced_stanzas(self, &account)),
             Request::Warnings => {

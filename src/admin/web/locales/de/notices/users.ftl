@@ -84,6 +84,7 @@ erasure-files-left = Dateien, die die nächste Bereinigung löscht: { $count }.
 erasure-interrupted = Die Daten von { $key } haben sich während des Löschens geändert. Löschen Sie erneut.
 erasure-log-in-use = Das Write-Ahead-Log von SQLite ist in Gebrauch und enthält die Daten noch. Löschen Sie erneut.
 erasure-partly-refused = Abgelehnte Löschungen: { $count }. Schalten Sie die Module ein oder beenden Sie das Upgrade, und löschen Sie erneut.
+erasure-router-silent = Ein Router hat nicht geantwortet. Löschen Sie erneut.
 first-administrator-pending = Ein anderer Router hält die Sperre.
 group-synchronized = { group-directory.note }
 identity-needs-all-domains = Nur ein Administrator aller Domains kann die Anmeldung ändern oder testen.

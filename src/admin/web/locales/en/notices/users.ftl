@@ -84,6 +84,7 @@ erasure-files-left = Files that the next cleanup deletes: { $count }.
 erasure-interrupted = The data of { $key } has changed during the erasure; run the command again.
 erasure-log-in-use = SQLite's write-ahead log is in use and still has the data. Erase again.
 erasure-partly-refused = Refused deletions: { $count }. Enable the modules or finish the upgrade, and erase again.
+erasure-router-silent = A router did not answer; run the command again.
 first-administrator-pending = Another router holds the lock.
 group-synchronized = { group-directory.note }
 identity-needs-all-domains = Only an administrator of all domains can change or test how users log in.

@@ -84,6 +84,7 @@ erasure-files-left = Archivos que eliminará la próxima limpieza: { $count }.
 erasure-interrupted = Los datos de { $key } han cambiado durante el borrado. Borre de nuevo.
 erasure-log-in-use = El registro de escritura de SQLite está en uso y aún contiene los datos. Borre de nuevo.
 erasure-partly-refused = Borrados rechazados: { $count }. Active los módulos o termine la actualización, y borre de nuevo.
+erasure-router-silent = Un router no ha respondido. Borre de nuevo.
 first-administrator-pending = Otro enrutador tiene el bloqueo.
 group-synchronized = { group-directory.note }
 identity-needs-all-domains = Solo un administrador de todos los dominios puede cambiar o probar el inicio de sesión.

@@ -1,0 +1,66 @@
+//! Drops an erased account's messages from the memory of rooms without an archive. Only each shard's leader knows those rooms.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use vesta_engine::account_id::AccountId;
+use vesta_management::CommandContext;
+use vesta_modules::xep0045_muc::administration::authors::erase_from_room;
+use vesta_wire::levels;
+use vesta_xmpp::BareJid;
+
+use crate::error::Result;
+use crate::services::peers::requests::Request;
+use crate::state::Admin;
+use crate::types::Account;
+
+/// The attempts outlast a failover.
+const ATTEMPTS: usize = 20;
+const RETRY_INTERVAL: Duration = Duration::from_millis(500);
+
+/// The shards that a router leads, and its rooms.
+type Answer = (Vec<u32>, Vec<String>);
+
+pub(super) async fn erase(admin: &Admin, call: &CommandContext, account: &BareJid, ids: &[AccountId]) -> Result<()> {
+    // Routers of earlier releases do not answer. While they run, the erasure has asked every room.
+    let shard_count = if admin.router.feature_level() >= levels::INDEX_TABLES { admin.router.shard_count() } else { 0 };
+    let query = || admin.query_all_routers(Request::RoomsWithUnarchivedMessages(Account(account.clone())));
+    for room in rooms_of_all_shards(shard_count, query).await? {
+        if let Ok(room) = BareJid::from_prepared(&room) {
+            erase_from_room(call, &room, account, ids, None).await?;
+        }
+    }
+    Ok(())
+}
+
+async fn rooms_of_all_shards<F>(shard_count: u32, mut query: impl FnMut() -> F) -> Result<BTreeSet<String>>
+where
+    F: Future<Output = Result<Vec<Answer>>>,
+{
+    let (mut shards, mut rooms) = (BTreeSet::new(), BTreeSet::new());
+    for _ in 0..ATTEMPTS {
+        for (led, found) in query().await? {
+            shards.extend(led);
+            rooms.extend(found);
+        }
+        if shards.len() >= shard_count as usize {
+            return Ok(rooms);
+        }
+        tokio::time::sleep(RETRY_INTERVAL).await;
+    }
+    Err(failure!(Unavailable, "erasure-router-silent", "a router did not answer; run the command again"))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::future::ready;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn routers_are_asked_until_every_shard_has_answered() {
+        let mut answers = [(vec![0], vec![]), (vec![1], vec!["den".to_owned()])].into_iter();
+        let rooms = rooms_of_all_shards(2, || ready(Ok(Vec::from_iter(answers.next())))).await;
+        assert_eq!(rooms.ok(), Some(["den".to_owned()].into()));
+    }
+}
