@@ -1,5 +1,4 @@
-//! Scans for mentions of an erased account in tables that have no index for them. Each statement reads a bounded number of rows, and the
-//! caller decides which of them are about the erased account.
+//! Finds and deletes an erased account's traces in webhooks' queues, documents, statistics and counters.
 
 use vesta_engine::StoreError;
 pub use vesta_management::database::Item;
