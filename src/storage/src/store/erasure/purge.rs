@@ -1,8 +1,10 @@
 //! Removes deleted text from SQLite's files: from the full-text index, and from the write-ahead log.
 //!
 //! FTS5 records a deletion as a marker that repeats the deleted words. It drops the marker and the original entry only when it merges them
-//! into the index's last level. FTS5's option `secure-delete` would slow down every deletion, and make the index unreadable for SQLite
-//! before 3.42. So a purge rewrites the whole index, unless nothing was deleted from it since the last one.
+//! into the index's last level. So a purge rewrites the whole index, unless nothing was deleted from it since the last one.
+//!
+//! FTS5's option `secure-delete` is no alternative. A deleted word that began a page stays in `search_words_idx` as that page's key. The
+//! option also makes every deletion dozens of times slower, and the index unreadable for SQLite before 3.42.
 
 use std::time::Duration;
 
