@@ -492,6 +492,16 @@ pub trait Store: Send + Sync + 'static {
         Ok(Vec::new())
     }
 
+    /// The indexed conversation that a new one displaces from a full inbox. An accepted one displaces the oldest accepted one. A stranger
+    /// displaces the oldest stranger of the domains that have the most, counting the new one.
+    async fn inbox_displaced_chat(
+        &self,
+        _: &BareJid,
+        _stranger_domain: Option<&str>,
+    ) -> Result<Option<IndexedChat>, StoreError> {
+        Ok(None)
+    }
+
     /// Counts some of an account's indexed conversations.
     async fn inbox_count(&self, _: &BareJid, _: &Selection) -> Result<u64, StoreError> {
         Ok(0)

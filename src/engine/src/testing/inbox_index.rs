@@ -1,8 +1,11 @@
 //! The in-memory store's [inbox index](crate::inbox_index), computed for each call.
 
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
 use bytes::Bytes;
 
-use crate::inbox_index::{IndexedChat, Selection, Totals};
+use crate::inbox_index::{IndexedChat, KEY_PREFIX, Selection, Totals};
 
 /// A conversation's last id, unread count and whether it is accepted.
 fn parse(value: &[u8]) -> Option<(u64, u64, bool)> {
@@ -32,4 +35,21 @@ pub(super) fn select(values: Vec<(String, Bytes)>, selection: &Selection) -> Vec
     }));
     chats.sort_by_key(|chat| chat.last_id);
     chats
+}
+
+pub(super) fn displaced(values: Vec<(String, Bytes)>, stranger_domain: Option<&str>) -> Option<IndexedChat> {
+    let chats = select(values, &Selection { last_ids: 0..=u64::MAX, is_unread_only: false });
+    let mut by_domain = BTreeMap::<_, Vec<_>>::new();
+    for chat in &chats {
+        let (.., is_accepted) = parse(&chat.value).unwrap_or_default();
+        let domain = chat.key.strip_prefix(KEY_PREFIX)?.split('/').next()?.rsplit('@').next();
+        by_domain.entry(domain.filter(|_| !is_accepted)).or_default().push(chat);
+    }
+    by_domain
+        .into_iter()
+        .filter(|(domain, _)| domain.is_some() == stranger_domain.is_some())
+        .max_by_key(|(domain, chats)| {
+            (chats.len() + usize::from(*domain == stranger_domain), Reverse(chats[0].last_id))
+        })
+        .map(|(_, chats)| chats[0].clone())
 }

@@ -630,6 +630,14 @@ impl Store for MemoryStore {
         Ok(chats)
     }
 
+    async fn inbox_displaced_chat(
+        &self,
+        account: &BareJid,
+        stranger_domain: Option<&str>,
+    ) -> Result<Option<IndexedChat>, StoreError> {
+        Ok(inbox_index::displaced(self.begin_call("inbox_displaced_chat")?.chats(account), stranger_domain))
+    }
+
     async fn inbox_count(&self, account: &BareJid, selection: &Selection) -> Result<u64, StoreError> {
         Ok(inbox_index::select(self.begin_call("inbox_count")?.chats(account), selection).len() as u64)
     }

@@ -6,11 +6,28 @@ CREATE TABLE inbox_chats (
     last_id  INTEGER NOT NULL,
     unread   INTEGER NOT NULL,
     accepted INTEGER NOT NULL,
+    bare_jid TEXT AS (ltrim(substr(key, 12, instr(key || '/', '/') - 12), '@')),
+    -- Empty if the conversation is accepted.
+    stranger_domain TEXT AS (iif(accepted, '', substr(bare_jid, instr(bare_jid, '@') + 1))),
     PRIMARY KEY (key, account)
 ) STRICT, WITHOUT ROWID;
 
 CREATE INDEX inbox_chats_by_last_id ON inbox_chats (account, last_id);
 CREATE INDEX inbox_chats_unread ON inbox_chats (account, last_id) WHERE unread > 0;
+-- With `last_id + 0`, the planner cannot prefer `inbox_chats_by_last_id`.
+CREATE INDEX inbox_chats_by_domain ON inbox_chats (stranger_domain, account, (last_id + 0));
+
+-- How many strangers an inbox has from each domain, and the lowest `last_id` among them.
+CREATE TABLE inbox_domains (
+    account   TEXT    NOT NULL,
+    domain    TEXT    NOT NULL,
+    strangers INTEGER NOT NULL,
+    oldest_id INTEGER,
+    PRIMARY KEY (domain, account)
+) STRICT, WITHOUT ROWID;
+
+-- The condition keeps lookups of one domain on the primary key.
+CREATE INDEX inbox_domains_by_size ON inbox_domains (account, strangers DESC, oldest_id) WHERE strangers > 0;
 
 -- An account without conversations has no row.
 CREATE TABLE inbox_totals (
@@ -31,6 +48,18 @@ CREATE TRIGGER inbox_chat_uncounted AFTER DELETE ON inbox_chats BEGIN
     DELETE FROM inbox_totals WHERE account = old.account AND chats = 1;
     UPDATE inbox_totals SET chats = chats - 1, accepted = accepted - old.accepted,
         unread_chats = unread_chats - (old.unread > 0), unread = unread - old.unread WHERE account = old.account;
+END;
+
+CREATE TRIGGER inbox_stranger_counted AFTER INSERT ON inbox_chats WHEN NOT new.accepted BEGIN
+    INSERT INTO inbox_domains VALUES (new.account, new.stranger_domain, 1, new.last_id)
+    ON CONFLICT (domain, account) DO UPDATE SET strangers = strangers + 1, oldest_id = min(oldest_id, new.last_id);
+END;
+
+CREATE TRIGGER inbox_stranger_uncounted AFTER DELETE ON inbox_chats WHEN NOT old.accepted BEGIN
+    DELETE FROM inbox_domains WHERE domain = old.stranger_domain AND account = old.account AND strangers = 1;
+    UPDATE inbox_domains SET strangers = strangers - 1, oldest_id =
+        (SELECT last_id FROM inbox_chats WHERE stranger_domain = old.stranger_domain AND account = old.account ORDER BY last_id + 0 LIMIT 1)
+    WHERE domain = old.stranger_domain AND account = old.account;
 END;
 
 -- A corrupt value counts as an empty conversation, and does not fail its write. SQLite has no function for hexadecimal numbers, so the

@@ -72,6 +72,21 @@ impl SqlStore {
         row.map_or(Ok(0), |row| row.number("found"))
     }
 
+    pub(super) async fn read_displaced_chat(
+        &self,
+        account: &BareJid,
+        stranger_domain: Option<&str>,
+    ) -> Result<Option<IndexedChat>, StoreError> {
+        let sql = "SELECT last_id, key, (SELECT value FROM account_data d WHERE d.account = c.account AND d.key = c.key) AS value \
+                   FROM inbox_chats c WHERE account = $1 AND stranger_domain = CASE WHEN $2 = '' THEN '' ELSE \
+                   (SELECT COALESCE((SELECT own.domain FROM inbox_domains own WHERE own.domain = $2 AND own.account = $1 \
+                   AND (own.strangers + 1, most.oldest_id) > (most.strangers, own.oldest_id)), most.domain) FROM inbox_domains most \
+                   WHERE most.account = $1 AND most.strangers > 0 ORDER BY most.strangers DESC, most.oldest_id LIMIT 1) END \
+                   ORDER BY last_id + 0 LIMIT 1";
+        let values = [Value::Jid(account), stranger_domain.unwrap_or_default().into()];
+        self.reader.fetch_optional_row(sql, &values).await?.as_ref().map(read_chat).transpose()
+    }
+
     /// Indexes a batch of the conversations that are older than the index. Returns the next position, or `None` at the end.
     pub async fn backfill_inboxes(&self, position: &str) -> Result<Option<String>, StoreError> {
         let (account, key) = position.split_once(' ').unwrap_or(("", KEY_PREFIX));

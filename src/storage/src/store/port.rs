@@ -331,6 +331,14 @@ impl Store for SqlStore {
         self.read_inbox_chats(account, selection, end, limit).await
     }
 
+    async fn inbox_displaced_chat(
+        &self,
+        account: &BareJid,
+        stranger_domain: Option<&str>,
+    ) -> Result<Option<IndexedChat>, StoreError> {
+        self.read_displaced_chat(account, stranger_domain).await
+    }
+
     async fn inbox_count(&self, account: &BareJid, selection: &Selection) -> Result<u64, StoreError> {
         self.count_inbox_chats(account, selection).await
     }

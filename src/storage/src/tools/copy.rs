@@ -57,6 +57,7 @@ pub(crate) const DERIVED_TABLES: &[&str] = &[
     "catalog_sizes",
     "group_changes",
     "inbox_chats",
+    "inbox_domains",
     "inbox_totals",
     "user_index",
     "value_mentions",

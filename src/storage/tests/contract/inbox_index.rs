@@ -51,6 +51,26 @@ pub async fn inbox_index_follows_its_values(store: &SqlStore) {
     }
 }
 
+pub async fn stranger_displaces_the_oldest_of_the_largest_domain(store: &SqlStore) {
+    let romeo = create_account(store, "romeo@a.example").await;
+    let put = |peer: &str, accepted: u8, last: u8| Change::DataPut {
+        key: format!("{KEY_PREFIX}{peer}"),
+        value: format!("{accepted} 0 0 1 1 1 1 0 0 0 {last} 0 0 0").into(),
+    };
+    for (changes, expected) in [
+        (vec![put("b", 0, 1), put("@guest@c", 0, 2), put("room@c/x@y", 0, 3)], [None, Some(1), Some(2)]),
+        (vec![put("b", 0, 4)], [None, Some(2), Some(2)]),
+        (vec![put("@guest@c", 1, 5)], [Some(5), Some(4), Some(3)]),
+        (vec![Change::DataRemove { key: format!("{KEY_PREFIX}room@c/x@y") }], [Some(5), Some(4), Some(4)]),
+    ] {
+        assert_eq!(store.write(LEADER_FENCE, &romeo, changes).await, Ok(()));
+        for (domain, last_id) in [None, Some("b"), Some("new")].into_iter().zip(expected) {
+            let found = store.inbox_displaced_chat(&romeo, domain).await.expect("reads");
+            assert_eq!(found.map(|it| it.last_id), last_id, "{domain:?}");
+        }
+    }
+}
+
 pub async fn inbox_index_is_used_once_it_is_backfilled(database: &TestDatabase) {
     let store = database.open().await;
     let romeo = create_account(&store, "romeo@a.example").await;

@@ -81,6 +81,7 @@ contract_tests! {
     groups::values_of_several_groups_are_read_by_range,
     idempotency_keys::idempotency_key_is_free_once_all_attempts_have_failed,
     idempotency_keys::idempotency_keys_expire_and_are_bounded,
+    inbox_index::stranger_displaces_the_oldest_of_the_largest_domain,
     inbox_index::inbox_index_follows_its_values,
     mentions::index_of_mentions_follows_the_values,
     mentions::items_are_found_by_publisher_and_contact,

@@ -10,7 +10,7 @@ INSERT INTO logs (account) SELECT account FROM users;
 INSERT INTO message_holders SELECT hashint4(number + k), 0, 1, number FROM logs, generate_series(1, 3) k;
 INSERT INTO credentials SELECT account, 'SHA-1', '', 1, '', '' FROM users;
 INSERT INTO account_data SELECT account, key, '' FROM users, unnest(ARRAY['last', 'private', 'member:' || account]) key;
-INSERT INTO inbox_chats SELECT account, 'inbox:chat:' || n + k, n + k, k / 3, 1 FROM users, generate_series(1, 3) k WHERE n <= 1000;
+INSERT INTO inbox_chats SELECT account, 'inbox:chat:' || n + k, n + k, k / 3, k / 3 FROM users, generate_series(1, 3) k WHERE n <= 1000;
 INSERT INTO catalog_entries SELECT account, 'room', domain, (n % 100 = 0)::int, account, account, '', '', '', n, n, n, 0, 0, 0, 0, 0 FROM users;
 INSERT INTO collection_items SELECT account, 'node', place, place, '' FROM users, generate_series(1, 2) place;
 INSERT INTO roster_items
