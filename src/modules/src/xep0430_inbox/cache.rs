@@ -26,6 +26,8 @@ const CHAT_BYTES: usize = 448;
 const ABSENT_BYTES: usize = 96;
 /// With more addresses that have no conversation, the cache is dropped.
 const ABSENT_MAX: usize = 1_024;
+/// With more such addresses, which include the evicted ones, an eviction loads all conversations. So a flood stops waiting for writes.
+const SINGLE_EVICTIONS_MAX: usize = 32;
 /// Reading this many conversations at once costs about as much as looking one up.
 const CHATS_PER_LOOKUP: u64 = 8;
 
@@ -34,7 +36,7 @@ const CHATS_PER_LOOKUP: u64 = 8;
 pub(super) struct Chat {
     pub(super) timeline: Timeline,
     pub(super) read: Position,
-    /// Whether the user has written to the peer, or the peer was a contact when the conversation began.
+    /// Whether the user has written to the peer, or the peer was a contact when the conversation began or the inbox was full.
     pub(super) is_accepted: bool,
     pub(super) is_with_guest: bool,
 }
@@ -98,20 +100,13 @@ impl Chats {
         self.unloaded.chats == 0
     }
 
-    /// Whether all conversations whose last message has a lower id are loaded.
-    pub(super) fn has_loaded_before(&self, id: u64) -> bool {
-        self.is_complete() || id <= self.loaded_before
-    }
-
     fn knows(&self, peer: &Jid) -> bool {
         self.loaded.contains_key(peer) || self.absent.contains(peer)
     }
 
     fn add_stored(&mut self, key: &str, value: &Bytes) {
-        let name = key.strip_prefix(KEY_PREFIX).unwrap_or_default();
-        let peer = Jid::from_prepared(name.trim_start_matches(GUEST_MARK)).ok();
-        let Some(peer) = peer.filter(|it| !self.knows(it)) else { return };
-        let chat = Chat { is_with_guest: name.starts_with(GUEST_MARK), ..decode(Some(value), Chat::from_numbers) };
+        let Some((peer, is_with_guest)) = parse_key(key).filter(|(peer, _)| !self.knows(peer)) else { return };
+        let chat = Chat { is_with_guest, ..decode(Some(value), Chat::from_numbers) };
         let (rest, unread) = (self.unloaded, chat.indexed_unread());
         self.unloaded = Totals {
             chats: rest.chats.saturating_sub(1),
@@ -175,14 +170,29 @@ impl Chats {
         Ok(found.last().filter(|_| found.len() as u64 == limit).map(|chat| chat.last_id))
     }
 
-    /// Loads the oldest conversations, in growing batches, until `is_enough` or all are loaded.
-    pub(super) async fn load_oldest(
+    /// Loads the conversation that a new one [displaces](vesta_engine::Store::inbox_displaced_chat), and returns its peer. With `None`,
+    /// the caller must choose among all conversations.
+    pub(super) async fn load_displaced(
         &mut self,
         context: &Context<'_>,
-        is_enough: impl Fn(&Self) -> bool,
-    ) -> Result<(), StoreError> {
+        stranger_domain: Option<&str>,
+    ) -> Result<Option<Jid>, StoreError> {
+        if self.is_complete() || self.absent.len() > SINGLE_EVICTIONS_MAX {
+            return Ok(None);
+        }
+        context.wait_for_writes().await?;
+        let found = context.store().inbox_displaced_chat(&context.account.jid, stranger_domain).await?;
+        let Some(found) = found else { return Ok(None) };
+        self.add_stored(&found.key, &found.value);
+        // The store has not seen the current event's changes.
+        let is_unchanged = |peer: &Jid| self.loaded.get(peer).is_some_and(|it| it.last_id() == found.last_id);
+        Ok(parse_key(&found.key).map(|(peer, _)| peer).filter(is_unchanged))
+    }
+
+    /// Loads the conversations whose last message is before `cutoff`, in growing batches.
+    async fn load_expired(&mut self, context: &Context<'_>, cutoff: StoredId) -> Result<(), StoreError> {
         let mut limit = 2;
-        while !self.has_loaded_before(u64::MAX) && !is_enough(self) {
+        while !self.is_complete() && self.loaded_before < cutoff.0 {
             let selection = Selection { last_ids: self.loaded_before..=u64::MAX, is_unread_only: false };
             let reached = self.load_range(context, &selection, End::Oldest, limit).await?;
             // Corrupt values share the id 0, so the next batch begins at the same id.
@@ -194,7 +204,7 @@ impl Chats {
 
     /// Loads the conversations that may be expired or blocked, so that all unloaded ones are visible.
     pub(super) async fn load_hidden(&mut self, context: &Context<'_>, cutoff: StoredId) -> Result<(), StoreError> {
-        self.load_oldest(context, |chats| chats.has_loaded_before(cutoff.0)).await?;
+        self.load_expired(context, cutoff).await?;
         if self.is_complete() {
             return Ok(());
         }
@@ -259,4 +269,10 @@ impl Chats {
 
 pub(super) fn key(peer: &Jid, is_guest: bool) -> String {
     [KEY_PREFIX, if is_guest { GUEST_MARK } else { "" }, peer.as_str()].concat()
+}
+
+/// The inverse of [`key`].
+fn parse_key(key: &str) -> Option<(Jid, bool)> {
+    let name = key.strip_prefix(KEY_PREFIX)?;
+    Some((Jid::from_prepared(name.trim_start_matches(GUEST_MARK)).ok()?, name.starts_with(GUEST_MARK)))
 }

@@ -7,41 +7,68 @@ use vesta_engine::store::Change;
 use vesta_engine::{DomainKind, StoreError};
 use vesta_xmpp::{Envelope, Flags, Jid};
 
-use super::cache::Chats;
+use super::cache::{Chat, Chats};
 use super::message::{Kind, Summary};
 use super::{Config, Inbox, NAME};
 
 /// Removes the oldest conversations beyond the limits. Strangers have their own limit, so they displace only each other.
-async fn evict(context: &mut Context<'_>, chats: &mut Chats, config: &Config) -> Result<Vec<Change>, StoreError> {
+async fn evict(
+    context: &mut Context<'_>,
+    chats: &mut Chats,
+    added: &Jid,
+    config: &Config,
+) -> Result<Vec<Change>, StoreError> {
     let total = chats.loaded.len() + chats.unloaded.chats as usize;
     if total <= config.conversations_max.min(config.strangers_max) {
         return Ok(Vec::new());
     }
     let accepted = chats.loaded.values().filter(|it| it.is_accepted).count() + chats.unloaded.accepted as usize;
-    // The choice of a stranger depends on the domains of all.
-    if total.saturating_sub(accepted) > config.strangers_max {
-        chats.load_all(context).await?;
-    }
-    let excess = accepted.saturating_sub(config.conversations_max);
-    let has_oldest = |chats: &Chats| {
-        chats.loaded.values().filter(|it| it.is_accepted && chats.has_loaded_before(it.last_id())).count() >= excess
+    let excess = (
+        accepted.saturating_sub(config.conversations_max),
+        total.saturating_sub(accepted).saturating_sub(config.strangers_max),
+    );
+    let is_accepted = chats.loaded.get(added).is_some_and(|it| it.is_accepted);
+    let displaced = match (excess, is_accepted) {
+        ((0, 0), _) => return Ok(Vec::new()),
+        ((1, 0), true) => chats.load_displaced(context, None).await?,
+        ((0, 1), false) => chats.load_displaced(context, Some(added.domain())).await?,
+        _ => None,
     };
-    chats.load_oldest(context, has_oldest).await?;
+    let mut changes = accept_contacts(context, chats).await?;
+    let evicted = match displaced {
+        Some(peer) if changes.is_empty() => vec![peer],
+        _ => {
+            chats.load_all(context).await?;
+            changes.extend(accept_contacts(context, chats).await?);
+            beyond_limits(&chats.loaded, config)
+        }
+    };
+    context.count_event(NAME, "evicted", evicted.len());
+    changes.extend(evicted.iter().map(|peer| chats.remove(peer)));
+    Ok(changes)
+}
 
+/// Accepts the loaded conversations with strangers who have become contacts, because the store's index does not know the roster.
+async fn accept_contacts(context: &mut Context<'_>, chats: &mut Chats) -> Result<Vec<Change>, StoreError> {
     let roster = context.roster().await?;
-    let (mut accepted, mut strangers): (Vec<_>, Vec<_>) =
-        chats.loaded.iter().partition(|(peer, chat)| chat.is_accepted || roster.get(peer).is_some_and(|it| it.listed));
+    let contacts =
+        chats.loaded.iter().filter(|(peer, chat)| !chat.is_accepted && roster.get(peer).is_some_and(|it| it.listed));
+    let accepted =
+        Vec::from_iter(contacts.map(|(peer, chat)| (peer.clone(), Chat { is_accepted: true, ..chat.clone() })));
+    Ok(accepted.into_iter().map(|(peer, chat)| chats.put(peer, chat)).collect())
+}
+
+/// The peers to evict, given all conversations.
+fn beyond_limits(chats: &BTreeMap<Jid, Chat>, config: &Config) -> Vec<Jid> {
+    let (mut accepted, mut strangers): (Vec<_>, Vec<_>) = chats.iter().partition(|(_, chat)| chat.is_accepted);
     accepted.sort_by_key(|(_, chat)| chat.timeline.last());
-    accepted.truncate((accepted.len() + chats.unloaded.accepted as usize).saturating_sub(config.conversations_max));
-    accepted.retain(|(_, chat)| chats.has_loaded_before(chat.last_id()));
+    accepted.truncate(accepted.len().saturating_sub(config.conversations_max));
     // The domain with the most strangers loses first, so that one server cannot displace the users of all others.
     let mut per_domain = BTreeMap::<&str, usize>::new();
     strangers.iter().for_each(|(peer, _)| *per_domain.entry(peer.domain()).or_default() += 1);
-    strangers.sort_by_key(|(peer, chat)| (std::cmp::Reverse(per_domain[peer.domain()]), chat.timeline.last()));
+    strangers.sort_by_cached_key(|(peer, chat)| (std::cmp::Reverse(per_domain[peer.domain()]), chat.timeline.last()));
     strangers.truncate(strangers.len().saturating_sub(config.strangers_max));
-    let evicted = Vec::from_iter(accepted.into_iter().chain(strangers).map(|(peer, _)| peer.clone()));
-    context.count_event(NAME, "evicted", evicted.len());
-    Ok(evicted.iter().map(|peer| chats.remove(peer)).collect())
+    accepted.into_iter().chain(strangers).map(|(peer, _)| peer.clone()).collect()
 }
 
 /// Whether the account has sent a message of its archive.
@@ -81,9 +108,9 @@ pub(super) async fn record(
                 total_observer(context).await;
             }
             let may_exceed_limit = is_new || chat.is_accepted != was_accepted;
-            changes.push(chats.put(peer, chat));
+            changes.push(chats.put(peer.clone(), chat));
             if may_exceed_limit {
-                changes.extend(evict(context, &mut chats, config).await?);
+                changes.extend(evict(context, &mut chats, &peer, config).await?);
             }
         }
     }

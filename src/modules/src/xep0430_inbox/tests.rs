@@ -442,6 +442,24 @@ fn strangers_displace_only_each_other() {
 }
 
 #[test]
+fn stranger_is_displaced_without_loading_the_inbox() {
+    let world = world("inbox.strangers_max = 3");
+    world.add_remote_domain("spam.example");
+    let [ann, ben, cat] = online_users(&world, ["ann", "ben", "cat"]);
+    send(&world, &ben, ANN, 1..=1);
+    for number in 1..=5 {
+        let message = format!("<message type='chat' from='s{number}@spam.example' to='{ANN}'><body>x</body></message>");
+        uncached(&world, || world.remote_sends(&message));
+    }
+    assert_inbox(&ann, &["jid='s5@", "jid='s4@", "jid='ben@"]);
+    // Ben would be next, but has become a contact.
+    set(&ann, "", &format!("<query xmlns='jabber:iq:roster'><item jid='{BEN}'/></query>"));
+    world.forget_caches();
+    send(&world, &cat, ANN, 2..=2);
+    assert_inbox(&ann, &["jid='cat@", "jid='s5@", "jid='s4@", "jid='ben@"]);
+}
+
+#[test]
 fn without_user_archives_only_groups_are_listed() {
     in_chat_and_group("archive.enabled = false", |world, [ann, ben], [to_ann, _]| {
         send(world, ben, to_ann, 1..=1);
