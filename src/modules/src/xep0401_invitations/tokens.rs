@@ -61,10 +61,13 @@ async fn has_valid_issuer(context: &Context<'_>, terms: &Terms) -> Result<bool, 
     Ok(context.store().access(issuer).await?.is_some_and(|access| access.check_credential(issued).is_ok()))
 }
 
-/// Splits the stored invitations into usable ones and those that have expired or whose issuer is no longer valid.
-async fn partition_usable(context: &Context<'_>) -> Result<(Vec<Invitation>, Vec<Invitation>), StoreError> {
+/// Splits invitations into usable ones and those that have expired or whose issuer is no longer valid.
+async fn partition_usable(
+    context: &Context<'_>,
+    invitations: Vec<Invitation>,
+) -> Result<(Vec<Invitation>, Vec<Invitation>), StoreError> {
     let (mut usable, mut unusable, mut issuers) = (Vec::new(), Vec::new(), BTreeMap::new());
-    for invitation in load_all(context).await? {
+    for invitation in invitations {
         let terms = &invitation.terms;
         let is_valid = match issuers.entry((terms.issuer.clone(), terms.generation, terms.api_token.clone())) {
             Entry::Occupied(known) => *known.get(),
@@ -92,15 +95,30 @@ async fn load_all(context: &Context<'_>) -> Result<Vec<Invitation>, StoreError> 
     values.iter().map(|(_, value)| decode_stored(value)).collect()
 }
 
+/// Loads at least the invitations that name an account.
+async fn load_mentioning(context: &Context<'_>, account: &BareJid) -> Result<Vec<Invitation>, StoreError> {
+    let values = context.store().data_mentioning(&context.account.jid, KEY_PREFIX, account).await?;
+    values.iter().map(|(_, value)| decode_stored(value)).collect()
+}
+
+/// A cached upper bound of the number of stored invitations. They are counted again when it reaches the limit.
+struct CountBound(usize);
+
 impl Invitations {
     async fn create(&self, context: &mut Context<'_>, terms: Terms, not_after: u64) -> Result<Creation, StoreError> {
-        let (open, expired) = partition_usable(context).await?;
         if terms.allows_account && self.config.accounts == Accounts::Nobody {
             let key = "modules.invitations.accounts";
             let notice = notice!("invitation-accounts-disabled", "Invitations to register are disabled ({key}).");
             return Ok(Creation(Err(notice)));
         }
         let is_limited = terms.creator.as_ref().is_some_and(|creator| !self.is_administrator(creator.as_str()));
+        let bound = context.account.cached::<CountBound>().map(|it| it.0).filter(|it| *it < OPEN_INVITATIONS_MAX);
+        let loaded = match (bound, &terms.creator) {
+            (None, _) => load_all(context).await?,
+            (_, Some(creator)) if is_limited => load_mentioning(context, creator).await?,
+            _ => Vec::new(),
+        };
+        let (open, expired) = partition_usable(context, loaded).await?;
         let own = open.iter().filter(|it| it.terms.creator == terms.creator).count();
         if open.len() >= OPEN_INVITATIONS_MAX || (is_limited && own >= self.config.open_max) {
             let limits = format!("at most {} per account and {OPEN_INVITATIONS_MAX} in total", self.config.open_max);
@@ -115,6 +133,7 @@ impl Invitations {
         if !context.account_exists().await? {
             context.create_entity().await?;
         }
+        context.account.cache_sized(CountBound(bound.unwrap_or(open.len()) + 1), size_of::<CountBound>());
         context.write(expired.iter().map(removal_change).chain([put_change(&invitation)]).collect()).await?;
         context.count_event("invitations", "created", 1);
         Ok(Creation(Ok(Issued { invitation, uri, url })))
@@ -164,7 +183,7 @@ impl Request for DeleteUnusableInvitations {
 impl Respond<DeleteUnusableInvitations, Error> for Invitations {
     async fn respond(&self, context: &mut Context<'_>, _: DeleteUnusableInvitations) -> coded::Result<()> {
         context.wait_for_fence().await?;
-        let (_, unusable) = partition_usable(context).await?;
+        let (_, unusable) = partition_usable(context, load_all(context).await?).await?;
         if !unusable.is_empty() {
             context.write(unusable.iter().map(removal_change).collect()).await?;
         }
@@ -190,16 +209,14 @@ impl Service for Invitations {
                 Ok(Some(self.create(context, terms, not_after.unwrap_or(u64::MAX)).await?.encode()))
             }
             Some(ServiceRequest::List {}) => {
-                let (mut invitations, _) = partition_usable(context).await?;
+                let (mut invitations, _) = partition_usable(context, load_all(context).await?).await?;
                 for Invitation { terms, .. } in &mut invitations {
                     terms.creator = terms.issuer.clone().or(terms.creator.take());
                 }
                 Ok(Some(InvitationList { invitations }.encode()))
             }
             Some(ServiceRequest::Forget { creator }) => {
-                let values = context.store().data_mentioning(&context.account.jid, KEY_PREFIX, &creator).await?;
-                let mut own =
-                    values.iter().map(|(_, it)| decode_stored(it)).collect::<Result<Vec<Invitation>, StoreError>>()?;
+                let mut own = load_mentioning(context, &creator).await?;
                 own.retain(|it| it.terms.creator.as_ref().or(it.terms.issuer.as_ref()) == Some(&creator));
                 Ok(context.write(own.iter().map(removal_change).collect()).await.map(|()| None)?)
             }
