@@ -20,6 +20,9 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 const ENTITIES_PER_BATCH: u32 = 100;
 /// The pause between batches.
 const BATCH_PAUSE: Duration = Duration::from_millis(200);
+/// The database cannot select one shard's entities. So a check delays the next one by this much for each entity that it has read, and all
+/// leaderships that begin meanwhile share one read.
+const PAUSE_PER_ENTITY: Duration = Duration::from_millis(20);
 
 /// Checks for empty temporary service entities, such as rooms, each time this router becomes a shard's leader, until shutdown.
 pub async fn run(router: Arc<Router>) {
@@ -39,20 +42,25 @@ pub async fn run(router: Arc<Router>) {
             continue;
         }
         match probe_empty_entities(&router, &new).await {
-            Ok(()) => checked.extend(new),
+            Ok(read_count) => {
+                checked.extend(new);
+                pause = pause.max(PAUSE_PER_ENTITY * read_count);
+            }
             Err(error) => tracing::warn!(%error, "cannot delete empty temporary entities; will retry"),
         }
     }
 }
 
 /// Probes these shards' temporary service entities that have no replicated state, such as rooms without occupants, so that they remove
-/// themselves.
-async fn probe_empty_entities(router: &Arc<Router>, shards: &BTreeMap<ShardId, Term>) -> Result<(), StoreError> {
+/// themselves. Returns the number of all shards' temporary entities.
+async fn probe_empty_entities(router: &Arc<Router>, shards: &BTreeMap<ShardId, Term>) -> Result<u32, StoreError> {
+    let mut read_count = 0;
     for domain in router.engine().routes().domains(DomainKind::Service) {
         let mut after: Option<BareJid> = None;
         loop {
             let page =
                 router.store.data_by_account(domain, REMOVE_WHEN_EMPTY_KEY, after.as_ref(), ENTITIES_PER_BATCH).await?;
+            read_count += page.len() as u32;
             let is_last = page.len() < ENTITIES_PER_BATCH as usize;
             for (entity, _) in page {
                 if has_no_records(router, shards, &entity) {
@@ -66,7 +74,7 @@ async fn probe_empty_entities(router: &Arc<Router>, shards: &BTreeMap<ShardId, T
             tokio::time::sleep(BATCH_PAUSE).await;
         }
     }
-    Ok(())
+    Ok(read_count)
 }
 
 fn has_no_records(router: &Router, shards: &BTreeMap<ShardId, Term>, entity: &BareJid) -> bool {

@@ -13,11 +13,16 @@ use crate::router::Router;
 
 /// How often to check for new leaderships.
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
+/// A read delays the next one by this much for each queue, so that more leaderships share it when shards move one after another.
+const PAUSE_PER_QUEUE: Duration = Duration::from_millis(2);
+const PAUSE_MAX: Duration = Duration::from_secs(10);
 
 /// Runs until the router stops.
 pub async fn run(router: Arc<Router>) {
+    let mut pause = CHECK_INTERVAL;
     loop {
-        tokio::time::sleep(CHECK_INTERVAL).await;
+        tokio::time::sleep(pause).await;
+        pause = CHECK_INTERVAL;
         // Chosen before the read, so that it sees all writes of their predecessors.
         let waiting: BTreeMap<_, _> = router
             .all_shard_leaders()
@@ -30,6 +35,7 @@ pub async fn run(router: Arc<Router>) {
         }
         // The store logs its own outages.
         let Ok(queues) = stored_queues(&*router.store).await else { continue };
+        pause = (PAUSE_PER_QUEUE * queues.len() as u32).clamp(CHECK_INTERVAL, PAUSE_MAX);
         for queue in queues {
             if let Some(leader) = waiting.get(&shard_of(queue.as_str(), router.shard_count())) {
                 leader.as_federation_leadership().wake(&queue);
