@@ -7,6 +7,7 @@ use vesta_engine::StoreError;
 use vesta_xmpp::BareJid;
 
 use super::SqlStore;
+use super::query::escape_like;
 use crate::database::{BulkStatement, ColumnType, Row, Value};
 use crate::fault::DatabaseFault;
 pub use crate::statements::audit::Entry;
@@ -154,7 +155,7 @@ impl SqlStore {
         time: &Range<u64>,
         more: &[u64],
     ) -> Result<Vec<Row>, StoreError> {
-        let pattern = |text: &String| format!("%{}%", text.replace('!', "!!").replace('%', "!%").replace('_', "!_"));
+        let pattern = |text: &String| format!("%{}%", escape_like(text));
         let texts = |term: &SearchTerm| -> [String; 5] {
             let mut texts =
                 std::iter::once(format!(" {} ", term.commands.join(" "))).chain(term.texts.iter().map(pattern));

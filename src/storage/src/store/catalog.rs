@@ -9,7 +9,7 @@ use vesta_engine::{StoreError, Timestamp};
 use vesta_xmpp::BareJid;
 
 use super::SqlStore;
-use super::query::SUBSTRING_SEARCH;
+use super::query::{SUBSTRING_SEARCH, escape_like, suffix_lookup};
 use crate::database::ColumnType::{Integer, OptionalText, Text};
 use crate::database::{BulkStatement, Row, Value, read_account_jid};
 
@@ -38,11 +38,7 @@ static SELECTS: LazyLock<[[Selects; 2]; ORDERS_MAX]> = LazyLock::new(|| {
         ["$6", "$7", "$8"].map(|it| format!("({it} = '%' OR search_text || $5 LIKE {it} ESCAPE '!')")).join(" AND ");
     let candidates = [
         "search_text <> '' AND user_trigrams(domain, search_text || '@') @@ user_trigram_query($1, $9)",
-        // Looks up the rarest word.
-        "account IN (SELECT account FROM (SELECT word FROM (SELECT word, (SELECT COUNT(*) FROM (SELECT 1 FROM catalog_suffixes \
-         WHERE domain = $1 AND suffix >= word AND suffix < word || x'ff' LIMIT 500)) AS found \
-         FROM (SELECT substr(value, 1, 16) AS word FROM json_each($9))) ORDER BY found LIMIT 1) \
-         CROSS JOIN catalog_suffixes WHERE domain = $1 AND suffix >= word AND suffix < word || x'ff')",
+        &suffix_lookup("catalog_suffixes", "$9"),
     ];
     array::from_fn(|order| {
         [(">=", "<=", "ASC"), ("<", ">=", "DESC")].map(|(from, to, direction)| {
@@ -98,7 +94,7 @@ fn patterns(words: &[String]) -> [String; 3] {
     array::from_fn(|index| {
         let Some(word) = words.get(index) else { return "%".into() };
         let word = String::from_iter(word.chars().take(WORD_CHARS_MAX).take_while(|it| *it != '\0'));
-        format!("%{}%", word.replace('!', "!!").replace('%', "!%").replace('_', "!_"))
+        format!("%{}%", escape_like(&word))
     })
 }
 

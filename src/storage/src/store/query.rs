@@ -11,6 +11,20 @@ pub(crate) const SUBSTRING_SEARCH: Profile = Profile {
     ..Profile::DEFAULT
 };
 
+/// SQLite's condition for the accounts of the domain `$1` that a table of suffixes lists under the rarest word of the JSON array `words`.
+pub(crate) fn suffix_lookup(table: &str, words: &str) -> String {
+    let suffixes = format!("{table} WHERE domain = $1 AND suffix >= word AND suffix < word || x'ff'");
+    format!(
+        "account IN (SELECT account FROM (SELECT word FROM (SELECT word, (SELECT COUNT(*) FROM (SELECT 1 FROM {suffixes} LIMIT 500)) AS found \
+         FROM (SELECT substr(value, 1, 16) AS word FROM json_each({words}))) ORDER BY found LIMIT 1) CROSS JOIN {suffixes})"
+    )
+}
+
+/// Escapes a text for `LIKE … ESCAPE '!'`.
+pub(crate) fn escape_like(text: &str) -> String {
+    text.replace('!', "!!").replace('%', "!%").replace('_', "!_")
+}
+
 impl<'a> From<&'a str> for Value<'a> {
     fn from(text: &'a str) -> Self {
         Value::Text(text)

@@ -14,7 +14,7 @@ use super::user_statements::{Order, Source, Statement};
 use super::users::{StoredUser, read_user};
 use crate::database::{Database, Profile, Row, Value, read_account_jid};
 use crate::store::SqlStore;
-use crate::store::query::SUBSTRING_SEARCH;
+use crate::store::query::{SUBSTRING_SEARCH, escape_like};
 
 /// The number of accounts in the first window.
 const WINDOW_ACCOUNTS: u64 = 800;
@@ -67,7 +67,7 @@ pub struct FoundUser {
 impl UserQuery<'_> {
     /// The `LIKE` patterns for the first word, the second word, and the remaining words in their order.
     fn patterns(&self) -> [String; WORDS_MAX] {
-        let text = fold(self.search).replace('!', "!!").replace('%', "!%").replace('_', "!_");
+        let text = escape_like(&fold(self.search));
         let text = Vec::from_iter(search_words(&text)).join(" ");
         let mut parts = text.splitn(WORDS_MAX, ' ');
         std::array::from_fn(|_| match parts.next().unwrap_or_default().replace(' ', "%") {

@@ -11,10 +11,14 @@
 //! | `$10`, `$11` | the sort key and the account at which the page starts |
 //! | `$12` | the page's size |
 
-use std::sync::OnceLock;
+use std::sync::{LazyLock, OnceLock};
+
+use crate::store::query::suffix_lookup;
 
 const PROFILES: &str = "user_index";
 const STATES: &str = "account_states";
+
+static SUFFIX_LOOKUP: LazyLock<String> = LazyLock::new(|| suffix_lookup("user_index_suffixes", "$8"));
 
 /// An order that has an index.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -144,14 +148,7 @@ impl Statement {
             (Source::Words, _) if self.is_postgres => {
                 (PROFILES, "search_text <> '' AND user_trigrams(domain, search_text) @@ user_trigram_query($1, $8)")
             }
-            // Looks up the rarest word.
-            (Source::Words, _) => (
-                PROFILES,
-                "account IN (SELECT account FROM (SELECT word FROM (SELECT word, (SELECT COUNT(*) FROM (SELECT 1 FROM user_index_suffixes \
-                 WHERE domain = $1 AND suffix >= word AND suffix < word || x'ff' LIMIT 500)) AS found \
-                 FROM (SELECT substr(value, 1, 16) AS word FROM json_each($8))) ORDER BY found LIMIT 1) \
-                 CROSS JOIN user_index_suffixes WHERE domain = $1 AND suffix >= word AND suffix < word || x'ff')",
-            ),
+            (Source::Words, _) => (PROFILES, SUFFIX_LOOKUP.as_str()),
         }
     }
 
