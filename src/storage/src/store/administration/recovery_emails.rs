@@ -51,9 +51,9 @@ impl SqlStore {
     /// sort after `after`.
     pub async fn adopt_profile_emails(&self, domain: &str, after: &str) -> Result<Vec<String>, StoreError> {
         let sql = "INSERT INTO recovery_emails (account, email, source) SELECT account, trim(email), 'profile' FROM user_index i \
-                   WHERE domain = $1 AND account > $2 AND email LIKE '%@%' \
+                   WHERE (domain, account) > ($1, $2) AND domain <= $1 AND email LIKE '%@%' \
                    AND NOT EXISTS (SELECT 1 FROM recovery_emails r WHERE r.account = i.account) \
-                   ORDER BY account LIMIT 1000 ON CONFLICT DO NOTHING RETURNING account";
+                   ORDER BY domain, account LIMIT 1000 ON CONFLICT DO NOTHING RETURNING account";
         self.query(sql, &[domain.into(), after.into()]).await?.iter().map(|row| row.text("account")).collect()
     }
 

@@ -63,7 +63,8 @@ impl SqlStore {
                    COALESCE((SELECT value FROM account_data d WHERE d.account = u.account AND d.key = 'vcard'), $3) AS vcard, \
                    COALESCE((SELECT value FROM collection_items i WHERE i.account = u.account \
                    AND i.collection = 'pubsub:urn:xmpp:vcard4' ORDER BY i.place DESC LIMIT 1), $3) AS vcard4_item \
-                   FROM user_index u WHERE domain = $1 AND account > $2 AND change_id <> 0 ORDER BY account LIMIT $4";
+                   FROM user_index u WHERE (domain, account) > ($1, $2) AND domain <= $1 AND change_id <> 0 \
+                   ORDER BY domain, account, change_id LIMIT $4";
         let read = |row: &Row| {
             Ok(StaleEntry {
                 account: row.text("account")?,

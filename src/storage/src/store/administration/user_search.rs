@@ -242,7 +242,8 @@ impl SqlStore {
         limit: u64,
     ) -> Result<Vec<BareJid>, StoreError> {
         // These come first, so that the search finds an entry that is filled in meanwhile.
-        let sql = "SELECT account FROM user_index WHERE domain = $1 AND account > $2 AND change_id <> 0 ORDER BY account LIMIT $3";
+        let sql = "SELECT account FROM user_index WHERE (domain, account) > ($1, $2) AND domain <= $1 AND change_id <> 0 \
+                   ORDER BY domain, account, change_id LIMIT $3";
         let mut rows = self.reader.fetch_rows(sql, &[domain.into(), after.into(), limit.into()]).await?;
         let (search, cursor) = (&longest_words(text).join(" "), &format!("{after}\u{1}"));
         let query = UserQuery { domain, search, only_locked: false, online: None, online_accounts: &[] };
