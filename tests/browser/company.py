@@ -68,6 +68,4 @@ class Company(Server):
             self.ctl("group", "add", "localhost", group, *map(user_name, NAMES[index::21]))
         for room, title in [("lobby", "Coffee corner"), ("dev", "Release planning")]:
             self.api("POST /rooms", room=f"{room}@rooms.localhost", title=title, owner=["anna.adler@localhost"])
-        # A search waits until the new names are indexed. Other lists wait only briefly.
-        self.api("GET /users?domain=localhost&search=nobody")
         return self

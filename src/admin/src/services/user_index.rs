@@ -1,4 +1,4 @@
-//! Keeps the index of users' names up to date. A list updates it before reading it, and a background task keeps that backlog short.
+//! Keeps the index of users' names up to date. A search updates it before reading it, and a background task keeps that backlog short.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -7,7 +7,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 use vesta_common::jobs::{Schedule, Trigger};
 use vesta_modules::xep0054_vcard::summary::Summary;
-use vesta_storage::administration::user_index::{IndexedProfile, StaleEntry};
+use vesta_storage::administration::user_index::{BATCH_ENTRIES, IndexedProfile, StaleEntry};
 use vesta_xmpp::BareJid;
 
 use crate::error::Result;
@@ -18,8 +18,8 @@ const UPDATE_INTERVAL: Duration = Duration::from_secs(20);
 const LOOKUP_BATCH_SIZE: usize = 2_000;
 /// How long an unresponsive database may delay a list that needs it only for names.
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(3);
-/// How long a lookup works on the index first.
-const LOOKUP_INDEXING_TIME: Duration = Duration::from_millis(200);
+/// How long a lookup of names reads the vCards of stale entries.
+const VCARD_READING_TIME: Duration = Duration::from_secs(2);
 
 pub(crate) async fn update_periodically(admin: Arc<Admin>) {
     let schedule = Schedule::new("user-index");
@@ -37,7 +37,7 @@ pub(crate) async fn update_periodically(admin: Arc<Admin>) {
 }
 
 /// Fills in a domain's stale entries. Returns `false` if some remain after `time_limit`.
-pub(crate) async fn update(admin: &Admin, domain: &str, time_limit: Duration) -> Result<bool> {
+async fn update(admin: &Admin, domain: &str, time_limit: Duration) -> Result<bool> {
     let (mut after, started) = (String::new(), Instant::now());
     loop {
         let stale = admin.store.stale_user_entries(domain, &after).await?;
@@ -46,10 +46,7 @@ pub(crate) async fn update(admin: &Admin, domain: &str, time_limit: Duration) ->
             return Ok(false);
         }
         after.clone_from(&last.account);
-        let entries = tokio::task::spawn_blocking(move || Vec::from_iter(stale.into_iter().map(with_profile)))
-            .await
-            .map_err(|cause| failure!(Unavailable, "user-index-failed", "cannot read the vCards: {cause}", cause))?;
-        admin.store.update_user_entries(&entries).await?;
+        admin.store.update_user_entries(&parse_vcards(stale).await?).await?;
     }
 }
 
@@ -64,13 +61,14 @@ pub(crate) async fn complete(admin: &Admin, domain: &str, time_limit: Duration) 
 /// during an outage.
 pub(crate) async fn names(admin: &Admin, accounts: BTreeSet<&str>) -> BTreeMap<String, String> {
     let mut names = BTreeMap::new();
-    let indexing_deadline = Instant::now() + LOOKUP_INDEXING_TIME;
+    let deadline = Some(Instant::now() + VCARD_READING_TIME);
     let accounts = Vec::from_iter(accounts);
     for batch in accounts.chunks(LOOKUP_BATCH_SIZE) {
-        let outcome = tokio::time::timeout(LOOKUP_TIMEOUT, look_up(admin, batch, indexing_deadline)).await;
+        let outcome = tokio::time::timeout(LOOKUP_TIMEOUT, profiles(admin, batch, deadline)).await;
         let timed_out = |_| Err(failure!(Unavailable, "database-failed", "{rest}", rest = *"the database timed out"));
         match outcome.unwrap_or_else(timed_out) {
-            Ok(found) => names.extend(found),
+            Ok(found) => names
+                .extend(found.into_iter().map(|(account, it)| (account, it.name)).filter(|(_, name)| !name.is_empty())),
             Err(error) => {
                 tracing::warn!(%error, "listing users without their full names");
                 break;
@@ -80,16 +78,31 @@ pub(crate) async fn names(admin: &Admin, accounts: BTreeSet<&str>) -> BTreeMap<S
     names
 }
 
-async fn look_up(admin: &Admin, accounts: &[&str], indexing_deadline: Instant) -> Result<Vec<(String, String)>> {
-    let domains = BTreeSet::from_iter(accounts.iter().filter_map(|it| it.split('@').nth(1)));
-    for host in admin.hosts() {
-        if domains.contains(host.as_str())
-            && let Some(time_left) = indexing_deadline.checked_duration_since(Instant::now())
-        {
-            update(admin, &host, time_left).await?;
-        }
+/// The accounts' profiles. Until the deadline, those with a stale entry are read from their vCards.
+pub(crate) async fn profiles(
+    admin: &Admin,
+    accounts: &[&str],
+    deadline: Option<Instant>,
+) -> Result<BTreeMap<String, IndexedProfile>> {
+    let (mut profiles, mut stale) = (BTreeMap::new(), Vec::new());
+    for (account, profile, is_stale) in admin.store.user_profiles(accounts).await? {
+        stale.extend(is_stale.then(|| account.clone()));
+        profiles.insert(account, profile);
     }
-    Ok(admin.store.user_names(accounts).await?)
+    for batch in stale.chunks(BATCH_ENTRIES as usize) {
+        if deadline.is_some_and(|deadline| deadline < Instant::now()) {
+            break;
+        }
+        let parsed = parse_vcards(admin.store.user_vcards(batch).await?).await?;
+        profiles.extend(parsed.into_iter().map(|(entry, profile)| (entry.account, profile)));
+    }
+    Ok(profiles)
+}
+
+async fn parse_vcards(entries: Vec<StaleEntry>) -> Result<Vec<(StaleEntry, IndexedProfile)>> {
+    tokio::task::spawn_blocking(move || Vec::from_iter(entries.into_iter().map(with_profile)))
+        .await
+        .map_err(|cause| failure!(Unavailable, "user-index-failed", "cannot read the vCards: {cause}", cause))
 }
 
 fn with_profile(entry: StaleEntry) -> (StaleEntry, IndexedProfile) {

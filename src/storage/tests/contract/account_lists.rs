@@ -69,6 +69,11 @@ pub async fn filtered_accounts_keep_each_order_across_pages(database: &TestDatab
     let unindexed = create_account(&store, "v@a.example").await;
     let candidates = store.search_accounts(DOMAIN, "ZOË", Some(&jid(&rare[1])), 5).await;
     assert_eq!(candidates, Ok(vec![jid(&rare[2]), unindexed]));
+    for (account, expected) in [(rare[0].as_str(), ("z@corp.test", false)), ("v@a.example", ("", true))] {
+        let (_, profile, is_stale) = store.user_profiles(&[account]).await.expect("reads").remove(0);
+        assert_eq!((profile.email.as_str(), is_stale), expected);
+        assert_eq!(store.user_vcards(&[account.into()]).await.expect("reads")[0].account, account);
+    }
 }
 
 pub async fn counts_follow_locks_activity_and_removals(database: &TestDatabase) {

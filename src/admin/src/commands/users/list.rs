@@ -17,8 +17,6 @@ use crate::types::{Domain, Listing, Page};
 
 /// How long a list works on the index after an upgrade or an import, if the index decides its rows or their order.
 const SEARCH_INDEXING_TIME: Duration = Duration::from_secs(20);
-/// How long any other list works on the index. Accounts that remain are listed without their new names.
-const LIST_INDEXING_TIME: Duration = Duration::from_secs(3);
 /// Keeps a folded search below SQLite's limit for a pattern. It exceeds the length of any JID.
 const SEARCH_BYTES_MAX: usize = 2_048;
 /// The number of accounts per query on the way to an offset.
@@ -66,8 +64,6 @@ async fn list(call: Call, ListUsers { domain, locked, online, listing }: ListUse
     let sort = listing.sorted_field::<ListedUser>()?.unwrap_or("account");
     if !search.is_empty() || matches!(sort, "name" | "email") {
         user_index::complete(&call, domain, SEARCH_INDEXING_TIME).await?;
-    } else {
-        user_index::update(&call, domain, LIST_INDEXING_TIME).await?;
     }
     let is_plain_online_list = online == Some(true) && search.is_empty() && !locked && listing.has_default_order();
     let mut online_accounts = Vec::new();
@@ -90,7 +86,7 @@ async fn list(call: Call, ListUsers { domain, locked, online, listing }: ListUse
     } else {
         call.store.count_matching_users(query).await?
     };
-    Ok(Page { items: with_online_state(&call, items).await?, next, total })
+    Ok(Page { items: describe_users(&call, items).await?, next, total })
 }
 
 /// Earlier releases page a sorted list by offset. Such cursors stay valid, and are issued while one of their routers may get the next request.
@@ -118,14 +114,20 @@ async fn read_page(
     paging.page_at_position(call.store.users(query, order, &cursor, paging.fetch_limit()).await?, 0)
 }
 
-async fn with_online_state(call: &Call, found: Vec<FoundUser>) -> Result<Vec<ListedUser>> {
+async fn describe_users(call: &Call, found: Vec<FoundUser>) -> Result<Vec<ListedUser>> {
     let accounts = found.iter().map(|it| it.user.account.clone()).collect();
     let online = online_users::among(call, accounts).await?;
-    let row = |FoundUser { user, name, email, .. }| ListedUser {
-        online: online.as_ref().map(|online| online.contains(&user.account)),
-        user: user_row(user),
-        name,
-        email,
+    let accounts = Vec::from_iter(found.iter().map(|it| it.user.account.as_str()));
+    let mut profiles = user_index::profiles(call, &accounts, None).await?;
+    let row = |FoundUser { user, .. }| {
+        let profile = profiles.remove(&user.account).unwrap_or_default();
+        let [name, email] = [profile.name, profile.email].map(|text| Some(text).filter(|it| !it.is_empty()));
+        ListedUser {
+            online: online.as_ref().map(|online| online.contains(&user.account)),
+            user: user_row(user),
+            name,
+            email,
+        }
     };
     Ok(found.into_iter().map(row).collect())
 }

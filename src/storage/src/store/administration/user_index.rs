@@ -2,6 +2,7 @@
 
 use std::sync::LazyLock;
 
+use serde_json::json;
 use vesta_engine::StoreError;
 use vesta_management::list::fold;
 
@@ -10,7 +11,7 @@ use crate::database::{BulkStatement, Row, Value};
 use crate::store::SqlStore;
 
 /// The number of stale entries per read. Each vCard may have a photo.
-const BATCH_ENTRIES: u64 = 128;
+pub const BATCH_ENTRIES: u64 = 128;
 /// The most searchable characters of a profile. Folding can lengthen a text many times, and each character gets an index entry.
 const SEARCH_TEXT_CHARS_MAX: usize = 2_048;
 
@@ -56,25 +57,65 @@ static UPDATE_ENTRIES: LazyLock<BulkStatement> = LazyLock::new(|| {
     BulkStatement::per_dialect(&columns, &postgres, &sqlite)
 });
 
+/// Selects the vCards of the entries `u`. `$3` is an empty value.
+macro_rules! select_vcards {
+    ($rest:literal) => {
+        concat!(
+            "SELECT account, change_id, \
+             COALESCE((SELECT value FROM account_data d WHERE d.account = u.account AND d.key = 'vcard'), $3) AS vcard, \
+             COALESCE((SELECT value FROM collection_items i WHERE i.account = u.account \
+             AND i.collection = 'pubsub:urn:xmpp:vcard4' ORDER BY i.place DESC LIMIT 1), $3) AS vcard4_item ",
+            $rest
+        )
+    };
+}
+
+fn read_entry(row: &Row) -> Result<StaleEntry, StoreError> {
+    Ok(StaleEntry {
+        account: row.text("account")?,
+        vcard: row.bytes("vcard")?,
+        vcard4_item: row.bytes("vcard4_item")?,
+        change_id: row.number("change_id")?,
+    })
+}
+
 impl SqlStore {
     /// The next batch of a domain's stale entries, in JID order.
     pub async fn stale_user_entries(&self, domain: &str, after: &str) -> Result<Vec<StaleEntry>, StoreError> {
-        let sql = "SELECT account, change_id, \
-                   COALESCE((SELECT value FROM account_data d WHERE d.account = u.account AND d.key = 'vcard'), $3) AS vcard, \
-                   COALESCE((SELECT value FROM collection_items i WHERE i.account = u.account \
-                   AND i.collection = 'pubsub:urn:xmpp:vcard4' ORDER BY i.place DESC LIMIT 1), $3) AS vcard4_item \
-                   FROM user_index u WHERE (domain, account) > ($1, $2) AND domain <= $1 AND change_id <> 0 \
-                   ORDER BY domain, account, change_id LIMIT $4";
-        let read = |row: &Row| {
-            Ok(StaleEntry {
-                account: row.text("account")?,
-                vcard: row.bytes("vcard")?,
-                vcard4_item: row.bytes("vcard4_item")?,
-                change_id: row.number("change_id")?,
-            })
-        };
+        let sql = select_vcards!(
+            "FROM user_index u WHERE (domain, account) > ($1, $2) AND domain <= $1 AND change_id <> 0 \
+             ORDER BY domain, account, change_id LIMIT $4"
+        );
         let params = [domain.into(), after.into(), b"".as_slice().into(), BATCH_ENTRIES.into()];
-        self.query(sql, &params).await?.iter().map(read).collect()
+        self.query(sql, &params).await?.iter().map(read_entry).collect()
+    }
+
+    /// The vCards of at most [`BATCH_ENTRIES`] accounts, even if their entries are no longer stale.
+    pub async fn user_vcards(&self, accounts: &[String]) -> Result<Vec<StaleEntry>, StoreError> {
+        let sql = self.for_dialect(
+            select_vcards!(
+                "FROM user_index u WHERE account = ANY (ARRAY(SELECT json_array_elements_text($1::json) LIMIT $2))"
+            ),
+            select_vcards!("FROM user_index u WHERE account IN (SELECT value FROM json_each($1) LIMIT $2)"),
+        );
+        let accounts = json!(accounts).to_string();
+        let params = [accounts.as_str().into(), BATCH_ENTRIES.into(), b"".as_slice().into()];
+        self.query(sql, &params).await?.iter().map(read_entry).collect()
+    }
+
+    /// The indexed profiles of those accounts that exist, without aliases. Each comes with its account, and with whether it is stale.
+    pub async fn user_profiles(&self, accounts: &[&str]) -> Result<Vec<(String, IndexedProfile, bool)>, StoreError> {
+        let sql = self.for_dialect(
+            "SELECT u.* FROM (SELECT DISTINCT json_array_elements_text(CAST($1 AS JSON)) AS jid) k, \
+             LATERAL (SELECT account, name, email, change_id FROM user_index WHERE account = k.jid LIMIT 1) u",
+            "SELECT account, name, email, change_id FROM user_index WHERE account IN (SELECT value FROM json_each($1))",
+        );
+        let read = |row: &Row| {
+            let profile = IndexedProfile { name: row.text("name")?, email: row.text("email")?, aliases: String::new() };
+            Ok((row.text("account")?, profile, row.number("change_id")? != 0))
+        };
+        let accounts = json!(accounts).to_string();
+        self.query(sql, &[accounts.as_str().into()]).await?.iter().map(read).collect()
     }
 
     /// Fills in stale entries. An entry that has changed again since it was read stays stale.

@@ -51,15 +51,11 @@ pub struct UserOrder<'a> {
     pub is_descending: bool,
 }
 
-/// An account with the fields of its index entry.
+/// An account with its position in a list.
 #[derive(Clone, Debug)]
 pub struct FoundUser {
     /// The account.
     pub user: StoredUser,
-    /// The full name.
-    pub name: Option<String>,
-    /// The email address.
-    pub email: Option<String>,
     /// The cursor of a page that starts with this account: its address, and then its sort key after a space.
     pub cursor: String,
 }
@@ -140,7 +136,7 @@ fn split_cursor(cursor: &str) -> (&str, &str) {
 fn read_found_user(row: &Row) -> Result<FoundUser, StoreError> {
     let (user, key) = (read_user(row)?, row.text("cursor_key")?);
     let cursor = if key.is_empty() { user.account.clone() } else { format!("{} {key}", user.account) };
-    Ok(FoundUser { user, name: row.optional_text("name")?, email: row.optional_text("email")?, cursor })
+    Ok(FoundUser { user, cursor })
 }
 
 /// The request for one page.
@@ -253,17 +249,5 @@ impl SqlStore {
         accounts.dedup();
         accounts.truncate(limit as usize);
         Ok(accounts)
-    }
-
-    /// Those of `accounts` that have a full name, each with that name.
-    pub async fn user_names(&self, accounts: &[&str]) -> Result<Vec<(String, String)>, StoreError> {
-        let sql = self.for_dialect(
-            "SELECT account, name FROM (SELECT DISTINCT json_array_elements_text(CAST($1 AS JSON)) AS jid) k, \
-             LATERAL (SELECT account, name FROM user_index WHERE account = k.jid LIMIT 1) u WHERE name <> ''",
-            "SELECT account, name FROM user_index WHERE account IN (SELECT value FROM json_each($1)) AND name <> ''",
-        );
-        let accounts = json!(accounts).to_string();
-        let rows = self.query(sql, &[accounts.as_str().into()]).await?;
-        rows.iter().map(|row| Ok((row.text("account")?, row.text("name")?))).collect()
     }
 }

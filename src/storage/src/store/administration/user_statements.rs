@@ -118,8 +118,6 @@ impl Statement {
             )
         };
         let fields = [
-            (PROFILES, "NULLIF(name, '')", "name"),
-            (PROFILES, "NULLIF(email, '')", "email"),
             (STATES, "created_at", "created_at"),
             (STATES, "seen_at", "seen_at"),
             ("account_activity", "client", "client"),

@@ -144,6 +144,7 @@ async fn list_users(store: &SqlStore, account: &BareJid) -> Outcome {
             }
         }
     }
+    store.user_vcards(&[account.to_string()]).await?;
     let stale = store.stale_user_entries(DOMAIN, "").await?;
     let profile = || IndexedProfile { name: "Romeo".into(), email: String::new(), aliases: String::new() };
     store.update_user_entries(&Vec::from_iter(stale.into_iter().map(|entry| (entry, profile())))).await?;
