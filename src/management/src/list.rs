@@ -10,6 +10,9 @@ use unicode_normalization::UnicodeNormalization;
 use crate::coded::Result;
 use crate::command::ErasedSchema;
 
+/// A larger total of a filtered list may be only an upper bound, except on the last page.
+pub const EXACT_TOTAL_MAX: u64 = 1_000;
+
 /// Which part of a list is wanted.
 #[derive(Debug, Default, Deserialize, JsonSchema)]
 pub struct Paging {

@@ -6,7 +6,7 @@ use std::time::Duration;
 use vesta_engine::catalog::{CatalogEntry, CatalogQuery, CatalogRow, StaleValue};
 use vesta_engine::{Store, StoreError};
 use vesta_management::coded;
-use vesta_management::list::{Listing, Page, fold, search_words};
+use vesta_management::list::{EXACT_TOTAL_MAX, Listing, Page, fold, search_words};
 use vesta_xmpp::BareJid;
 
 /// The pause between two updates. Each reader parses the values that have changed since the last one.
@@ -17,8 +17,10 @@ const STALE_BATCH_SIZE: u32 = 128;
 const ROW_BATCH_SIZE_MAX: usize = 4_096;
 /// With a name, a sort key must fit into an entry of PostgreSQL's index.
 const SORT_KEY_CHARS_MAX: usize = 128;
-/// A filtered list has a total if it has at most this many items, or only one page.
-const COUNTED_MATCHES_MAX: usize = 50;
+/// The store examines entries in proportion to a batch's size before it uses the substring index, so a search starts small.
+const FIRST_SEARCH_BATCH_SIZE: usize = 64;
+/// In a large catalog, the catalog's size stands in for a higher number of matches.
+const COUNTED_MATCHES_MAX: usize = 150;
 
 /// Decides whether a row belongs to a result.
 pub(crate) type Filter<'a> = &'a (dyn Fn(&CatalogRow) -> bool + Sync);
@@ -66,6 +68,13 @@ pub(crate) fn listing_query(listing: &Listing, order: usize) -> CatalogQuery {
     let search = fold(listing.search.as_deref().unwrap_or_default());
     let (words, searches_domain) = (search_words(&search).map(str::to_owned).collect(), search.contains('@'));
     CatalogQuery { order, descending: listing.descending, bound: None, words, searches_domain, limit: usize::MAX }
+}
+
+/// The query whose rows are counted for a total. If they reach its limit, the total is the catalog's `size`. Unlike an estimate, that
+/// upper bound makes no caller stop paging early.
+pub(crate) fn counting_query(query: &CatalogQuery, size: u64) -> CatalogQuery {
+    let limit = if size <= EXACT_TOTAL_MAX { usize::MAX } else { COUNTED_MATCHES_MAX + 1 };
+    CatalogQuery { bound: None, descending: false, limit, ..query.clone() }
 }
 
 impl Catalog {
@@ -121,7 +130,8 @@ impl Catalog {
             }
         }
         let (wanted, mut next) = (query.limit.saturating_add(rows.len()), query.clone());
-        next.limit = query.limit.saturating_add(stale_names.len()).min(ROW_BATCH_SIZE_MAX);
+        let batch_size = if query.words.is_empty() { ROW_BATCH_SIZE_MAX } else { FIRST_SEARCH_BATCH_SIZE };
+        next.limit = query.limit.saturating_add(stale_names.len()).min(batch_size);
         while rows.len() < wanted {
             let batch = store.catalog_rows(service.domain(), self.key, &next).await?;
             let last = batch.get(next.limit - 1).map(|row| row.position.clone());
@@ -169,24 +179,23 @@ impl Catalog {
     ) -> coded::Result<Page<CatalogRow>> {
         let limit = listing.paging.fetch_limit() as usize;
         let query = CatalogQuery { bound: cursor_bound(listing)?, limit, ..listing_query(listing, order) };
-        let (rows, total) = match filter {
-            None => {
-                (self.read_merged(store, services, &query, &|_| true).await?, Some(self.size(store, services).await?))
-            }
+        let rows = self.read_merged(store, services, &query, filter.unwrap_or(&|_| true)).await?;
+        let (size, is_last) = (self.size(store, services).await?, rows.len() < limit);
+        let total = match filter {
+            None => size,
+            Some(_) if is_last && query.bound.is_none() => rows.len() as u64,
             Some(filter) => {
-                let first = CatalogQuery { bound: None, limit: limit.max(COUNTED_MATCHES_MAX + 1), ..query.clone() };
-                let mut rows = self.read_merged(store, services, &first, filter).await?;
-                let total = (rows.len() < first.limit).then_some(rows.len() as u64);
-                rows.retain(|row| is_within_bound(&query, &row.position));
-                if total.is_none() && rows.len() < limit {
-                    rows = self.read_merged(store, services, &query, filter).await?;
+                let mut counting = counting_query(&query, size);
+                if is_last {
+                    counting.limit = usize::MAX;
                 }
-                (rows, total)
+                let found = self.read_merged(store, services, &counting, filter).await?.len();
+                if found < counting.limit { found as u64 } else { size }
             }
         };
         let cursor =
             |row: &CatalogRow| if listing.sort.is_some() { hex::encode(&row.position) } else { row.position.clone() };
-        Ok(Page { total, ..listing.paging.build_page(rows, cursor) })
+        Ok(Page { total: Some(total), ..listing.paging.build_page(rows, cursor) })
     }
 }
 

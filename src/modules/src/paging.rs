@@ -2,15 +2,16 @@
 
 use std::ops::Range;
 
+use vesta_engine::StoreError;
 use vesta_engine::catalog::{CatalogQuery, CatalogRow};
 use vesta_xmpp::payload::rsm::{Page, Position, Request};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, StanzaError, escape_into, ns};
 
-use crate::catalog::successor;
+use crate::catalog::{counting_query, successor};
 
 /// The maximum number of items in one page.
-pub(crate) const PAGE_ITEMS_MAX: usize = 2_000;
+const PAGE_ITEMS_MAX: usize = 2_000;
 /// The maximum total size of a page's items. With the `<set/>`, it stays within the 1 MiB that `vesta-client` accepts. A page always has at
 /// least one item.
 const PAGE_BYTES_MAX: u64 = 1000 * 1024;
@@ -72,9 +73,9 @@ pub(crate) struct CatalogPaging {
 }
 
 impl CatalogPaging {
-    pub(crate) fn parse(payload: &Element, order: usize, default_max: usize) -> Result<Self, StanzaError> {
+    pub(crate) fn parse(payload: &Element, order: usize) -> Result<Self, StanzaError> {
         let request = payload.child(ns::RSM, "set").map(Request::parse).transpose()?;
-        let max = request.as_ref().and_then(|it| it.max).map_or(default_max, |max| PAGE_ITEMS_MAX.min(max as usize));
+        let max = request.as_ref().and_then(|it| it.max).map_or(PAGE_ITEMS_MAX, |max| PAGE_ITEMS_MAX.min(max as usize));
         let (bound, descending, skipped) = match request.as_ref().map(|it| &it.position) {
             None | Some(Position::First) => (None, false, 0),
             Some(Position::After(id)) => (Some(successor(id)), false, 0),
@@ -88,35 +89,77 @@ impl CatalogPaging {
         Ok(Self { query, skipped, max, has_set: request.is_some() })
     }
 
-    /// Like [`select_page`]. The `<set/>` has the count and the index only if the rows reveal them.
-    pub(crate) fn select(&self, mut rows: Vec<CatalogRow>) -> (Vec<CatalogRow>, Option<Element>) {
-        /// The markup around the fields of a summary.
-        const FIELDS_OVERHEAD_BYTES: u64 = 192;
+    /// Like [`select_page`], for the rows that `read` finds in a catalog of `size` entries. In a long list, the count and the index are
+    /// approximate, as XEP-0059 allows. The index and the page's length still add up to the count only on the last page.
+    pub(crate) async fn select<F: Future<Output = Result<Vec<CatalogRow>, StoreError>>>(
+        &self,
+        size: u64,
+        read: impl Fn(CatalogQuery) -> F,
+        content_size: fn(&CatalogRow) -> u64,
+    ) -> Result<(Vec<CatalogRow>, Option<Element>), StoreError> {
+        let mut rows = read(self.query.clone()).await?;
         let (found, is_unbounded) = (rows.len(), self.query.bound.is_none());
         let is_complete = found < self.query.limit;
         rows.drain(..self.skipped.min(found));
-        let sizes = rows.iter().map(|row| (row.name.as_str(), FIELDS_OVERHEAD_BYTES + escaped_size([&*row.summary])));
-        let length = count_fitting(sizes.take(self.max));
+        let length = count_fitting(rows.iter().take(self.max).map(|row| (row.name.as_str(), content_size(row))));
         rows.truncate(length);
-        let first_index = if self.query.descending {
+        let (known_index, is_last) = if self.query.descending {
             rows.reverse();
-            is_complete.then_some(found - length)
+            (is_complete.then_some(found - length), is_unbounded)
         } else {
-            is_unbounded.then_some(self.skipped)
+            (is_unbounded.then_some(self.skipped), self.skipped + length == found)
+        };
+        let (count, counted) = if is_unbounded && is_complete {
+            (found, Vec::new())
+        } else {
+            let counting = counting_query(&self.query, size);
+            let (limit, counted) = (counting.limit, read(counting).await?);
+            (if counted.len() < limit { counted.len() } else { size as usize }, counted)
+        };
+        let index = |first: &CatalogRow| match known_index {
+            Some(index) => index,
+            None if is_last => count.saturating_sub(length),
+            None => counted.partition_point(|row| row.position < first.position),
         };
         let set = Page {
             first: rows.first().map(|row| row.name.clone()),
-            first_index: rows.first().and(first_index).map(|index| index as u32),
+            first_index: rows.first().map(|first| index(first) as u32),
             last: rows.last().map(|row| row.name.clone()),
-            count: (is_unbounded && is_complete).then_some(found as u32),
+            count: Some(count as u32),
         };
-        (rows, (self.has_set || length < found).then(|| set.to_element()))
+        Ok((rows, (self.has_set || length < found).then(|| set.to_element())))
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use futures_util::FutureExt;
+
     use super::*;
+    use crate::catalog::{is_within_bound, merge};
+
+    #[test]
+    fn long_list_reaches_its_count_only_on_the_last_page() {
+        let read = |query: CatalogQuery| async move {
+            let names = (100..500).map(|number| number.to_string()).filter(|it| is_within_bound(&query, it));
+            let mut rows =
+                Vec::from_iter(names.map(|name| CatalogRow { position: name.clone(), name, summary: String::new() }));
+            merge(&mut rows, &query);
+            Ok(rows)
+        };
+        for (size, after, index, count) in [
+            (900, "399", "300", "400"),
+            (5_000, "109", "10", "5000"),
+            (5_000, "399", "151", "5000"),
+            (5_000, "489", "4990", "5000"),
+        ] {
+            let request = Request { max: Some(10), position: Position::After(after.into()) };
+            let paging = CatalogPaging::parse(&Element::new("", "query").with_child(request.to_element()), 0).unwrap();
+            let set = paging.select(size, read, |_| 0).now_or_never().unwrap().unwrap().1.unwrap();
+            assert_eq!(set.child(ns::RSM, "first").unwrap().attribute("index"), Some(index));
+            assert_eq!(set.child(ns::RSM, "count").unwrap().text(), count);
+        }
+    }
 
     #[test]
     fn page_is_limited_by_serialized_item_size() {

@@ -15,7 +15,7 @@ use vesta_xmpp::{Element, StanzaError, ns};
 
 use crate::entity::{field, parse_boolean, service_address};
 use crate::manifest::Manifest;
-use crate::paging::CatalogPaging;
+use crate::paging::{CatalogPaging, escaped_size};
 use crate::refusal::{Refusal, respond};
 use crate::xep0045_muc::{PUBLIC_ROOMS, ROOMS, RoomSummary};
 
@@ -38,8 +38,6 @@ const SEARCH_FORM_TYPE: &str = "urn:xmpp:channel-search:0:search-params";
 const ORDER_BY_ADDRESS: &str = "{urn:xmpp:channel-search:0:order}address";
 const MUC_SERVICE_TYPE: &str = "xep-0045";
 const TERMS_MAX: usize = 16;
-/// The number of results if the client names none.
-const DEFAULT_PAGE_ITEMS: usize = 200;
 
 /// The channel search module.
 pub struct ChannelSearch {
@@ -117,6 +115,11 @@ fn parse_search_terms(form: &Form) -> Result<Vec<String>, Refusal> {
     }
 }
 
+fn item_size(row: &CatalogRow) -> u64 {
+    let room = RoomSummary::of(row);
+    128 + escaped_size([room.name, room.description])
+}
+
 fn result_item(row: &CatalogRow) -> Element {
     let channel = RoomSummary::of(row);
     let is_open = !channel.is_members_only && !channel.has_password;
@@ -154,13 +157,14 @@ async fn search(context: &Context<'_>, request: &IqRequest<'_>) -> Result<Elemen
         let text = texts.map(|(is_searched, text)| if is_searched { text } else { "" }).join(" ").to_lowercase();
         room.is_listed(generation) && terms.iter().all(|term| text.contains(term))
     };
-    let mut paging = CatalogPaging::parse(&search, PUBLIC_ROOMS, DEFAULT_PAGE_ITEMS)?;
+    let mut paging = CatalogPaging::parse(&search, PUBLIC_ROOMS)?;
     paging.query.words = terms.iter().map(|term| fold(term)).collect();
     paging.query.searches_domain = in_address;
-    let (rows, set) = paging.select(match wants_rooms {
-        true => ROOMS.read(context.store(), &context.account.jid, &paging.query, &matches).await?,
-        false => Vec::new(),
-    });
+    let (store, service, matches) = (context.store(), &context.account.jid, &matches);
+    let read = |query| async move {
+        if wants_rooms { ROOMS.read(store, service, &query, matches).await } else { Ok(Vec::new()) }
+    };
+    let (rows, set) = paging.select(store.catalog_size(service.domain(), ROOMS.key).await?, read, item_size).await?;
     Ok(Element::new(NAMESPACE, "result").with_children(rows.iter().map(result_item)).with_children(set))
 }
 
@@ -213,10 +217,10 @@ mod tests {
             assert_iq_response(&juliet, "get", "rooms.example.com", &payload, expected);
         }
         for (set, expected) in [
-            ("<max>1</max>", "ball@ !feast@ !<count"),
-            ("<after>ball@rooms.example.com</after>", "feast@ !ball@"),
+            ("<max>1</max>", "ball@ !feast@ <count>2<"),
+            ("<after>ball@rooms.example.com</after>", "feast@ !ball@ index='1' <count>2<"),
             ("<before>feast@rooms.example.com</before>", "ball@ !feast@"),
-            ("<max>1</max><before/>", "feast@ !ball@"),
+            ("<max>1</max><before/>", "feast@ !ball@ index='1' <count>2<"),
             ("<index>1</index>", "feast@ !ball@ <count>2<"),
             ("<max>0</max>", "<count>2< !<item"),
         ] {

@@ -22,7 +22,7 @@ use super::subscriptions::memberships_result;
 use super::transaction::{Transaction, action_element};
 use super::{Creation, Notification, Pubsub, node_address};
 use crate::entity::{hash_name, is_discovery_or_ping, parse_stored_xml, payload_of, values_by_account};
-use crate::paging::{CatalogPaging, PAGE_ITEMS_MAX};
+use crate::paging::{CatalogPaging, escaped_size};
 use crate::refusal::{Refusal, respond};
 
 /// The node that a stanza is about.
@@ -250,13 +250,16 @@ impl Pubsub {
     /// §5.2: the nodes that are public or that the requester is a member of, by name.
     async fn list_nodes(&self, context: &Context<'_>, from: &Jid, query: &Element) -> Result<Element, Refusal> {
         let (service, sees_all) = (&context.account.jid, self.is_administrator(context, from));
-        let paging = CatalogPaging::parse(query, if sees_all { ALL_NODES } else { PUBLIC_NODES }, PAGE_ITEMS_MAX)?;
-        let (rows, set) = paging.select(if sees_all {
-            NODES.read(context.store(), service, &paging.query, &|_| true).await?
-        } else {
-            let memberships = load_memberships(context, from).await?.into_iter().collect();
-            read_discoverable(context, &paging.query, memberships).await?
-        });
+        let paging = CatalogPaging::parse(query, if sees_all { ALL_NODES } else { PUBLIC_NODES })?;
+        let memberships = &if sees_all { Vec::new() } else { load_memberships(context, from).await? };
+        let read = |query| async move {
+            match sees_all {
+                true => NODES.read(context.store(), service, &query, &|_| true).await,
+                false => read_discoverable(context, &query, memberships.iter().cloned().collect()).await,
+            }
+        };
+        let size = context.store().catalog_size(service.domain(), NODES_KEY).await?;
+        let (rows, set) = paging.select(size, read, |row| escaped_size([&*row.summary])).await?;
         let items = rows.into_iter().map(|row| Item {
             jid: service.clone().into(),
             name: title_of(&row),

@@ -61,10 +61,12 @@ pub async fn filtered_accounts_keep_each_order_across_pages(database: &TestDatab
         }
     }
     for query in filters {
-        assert_eq!(store.count_matching_users(query).await, Ok(Some(3)), "{query:?}");
+        assert_eq!(store.count_matching_users(query, true).await, Ok(3), "{query:?}");
     }
-    for (search, total) in [("", Some(1_200)), ("example", Some(0)), ("u", None)] {
-        assert_eq!(store.count_matching_users(UserQuery { search, ..ALL }).await, Ok(total), "{search}");
+    for (search, accepts_bound, total) in
+        [("", true, 1_200), ("example", true, 0), ("u1", true, 1_200), ("u1", false, 1_000)]
+    {
+        assert_eq!(store.count_matching_users(UserQuery { search, ..ALL }, accepts_bound).await, Ok(total), "{search}");
     }
     let unindexed = create_account(&store, "v@a.example").await;
     let candidates = store.search_accounts(DOMAIN, "ZOË", Some(&jid(&rare[1])), 5).await;

@@ -10,8 +10,10 @@ use vesta_wire::levels;
 use super::accounts::{User, user_row};
 use crate::command_registry::Role::Viewer;
 use crate::command_registry::{Call, Registry};
+use crate::commands::connections::sessions::count_in_cluster;
 use crate::error::Result;
 use crate::services::peers::online_users;
+use crate::services::peers::session_query::Filter;
 use crate::services::user_index;
 use crate::types::{Domain, Listing, Page};
 
@@ -21,7 +23,7 @@ const SEARCH_INDEXING_TIME: Duration = Duration::from_secs(20);
 const SEARCH_BYTES_MAX: usize = 2_048;
 /// The number of accounts per query on the way to an offset.
 const SEEK_ACCOUNTS: u64 = 2_000;
-/// More than the largest page. A longer list of online accounts is fetched in parts, and has no total.
+/// More than the largest page. A longer list of online accounts is fetched in parts.
 const ONLINE_ACCOUNTS_MAX: usize = 2_000;
 
 pub(crate) fn register(registry: &mut Registry) {
@@ -55,8 +57,8 @@ struct ListedUser {
     online: Option<bool>,
 }
 
-async fn list(call: Call, ListUsers { domain, locked, online, listing }: ListUsers) -> Result<Page<ListedUser>> {
-    let (domain, search) = (domain.as_str(), listing.search.as_deref().unwrap_or_default().trim());
+async fn list(call: Call, ListUsers { domain: host, locked, online, listing }: ListUsers) -> Result<Page<ListedUser>> {
+    let (domain, search) = (host.as_str(), listing.search.as_deref().unwrap_or_default().trim());
     call.require_host(domain)?;
     if search.len() > SEARCH_BYTES_MAX {
         return Err(invalid!("user-search-too-long", "search must be at most {SEARCH_BYTES_MAX} bytes").at("search"));
@@ -80,13 +82,14 @@ async fn list(call: Call, ListUsers { domain, locked, online, listing }: ListUse
     let Page { items, next, .. } = read_page(&call, query, order, &listing).await?;
     let is_only_page = listing.paging.start_key().is_empty() && next.is_none();
     let total = if is_only_page {
-        Some(items.len() as u64)
+        items.len() as u64
     } else if is_partial {
-        None
+        let filter = Filter { domain: Some(host.clone()), ..Filter::default() };
+        count_in_cluster(&call, filter).await?.users
     } else {
-        call.store.count_matching_users(query).await?
+        call.store.count_matching_users(query, next.is_some()).await?
     };
-    Ok(Page { items: describe_users(&call, items).await?, next, total })
+    Ok(Page { items: describe_users(&call, items).await?, next, total: Some(total) })
 }
 
 /// Earlier releases page a sorted list by offset. Such cursors stay valid, and are issued while one of their routers may get the next request.

@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 use serde_json::Value;
-use vesta_management::list::{fold, matches_words};
+use vesta_management::list::{EXACT_TOTAL_MAX, fold, matches_words};
 
 use super::request::{ConsoleRequest, Parameters, parameter_value, parameter_values};
 use crate::command_registry::{Command, Effect, Input, text_of};
@@ -179,7 +179,9 @@ impl<'a> List<'a> {
         let mut output = self.read_pages(cursors.last().copied(), 1).await?;
         self.loaded.rows = output["items"].as_array_mut().map(std::mem::take).unwrap_or_default();
         let is_only_page = cursors.is_empty() && output["next"].is_null();
-        self.loaded.total = output["total"].as_u64().or(is_only_page.then_some(self.loaded.rows.len() as u64));
+        let is_exact = |total: &u64| *total <= EXACT_TOTAL_MAX || self.search.is_empty() || output["next"].is_null();
+        self.loaded.total =
+            output["total"].as_u64().filter(is_exact).or(is_only_page.then_some(self.loaded.rows.len() as u64));
         self.loaded.next_url =
             output["next"].as_str().map(|next| self.page_url(self.page + 1, &[&cursors[..], &[next]].concat()));
         let earlier = cursors

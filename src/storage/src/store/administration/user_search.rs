@@ -7,7 +7,7 @@ use std::cmp::Reverse;
 
 use serde_json::json;
 use vesta_engine::StoreError;
-use vesta_management::list::{fold, search_words};
+use vesta_management::list::{EXACT_TOTAL_MAX, fold, search_words};
 use vesta_xmpp::BareJid;
 
 use super::user_statements::{Order, Source, Statement};
@@ -20,8 +20,6 @@ use crate::store::query::{SUBSTRING_SEARCH, escape_like};
 const WINDOW_ACCOUNTS: u64 = 800;
 /// With this many matches in the first window, a second one is sized to fill the page twice.
 const COMMON_MATCHES: u64 = 16;
-/// In a domain with more accounts, the matches of a common search term are not counted.
-const COUNTED_ACCOUNTS_MAX: u64 = 1_000;
 /// The number of words that have a pattern of their own, and that are looked up in the substring index.
 const WORDS_MAX: usize = 3;
 /// The substring index is asked only for this much of a word.
@@ -209,24 +207,25 @@ impl SqlStore {
         Ok(found)
     }
 
-    /// Counts the accounts that match `query`. `None` if that would read a considerable part of a large domain.
-    pub async fn count_matching_users(&self, query: UserQuery<'_>) -> Result<Option<u64>, StoreError> {
+    /// Counts the accounts that match `query`. With `accepts_bound`, a common search term in a large domain counts all accounts.
+    pub async fn count_matching_users(&self, query: UserQuery<'_>, accepts_bound: bool) -> Result<u64, StoreError> {
         let (users, locked) = self.count_users(query.domain).await?;
         let mut read = PageRead { store: self, query, order: UserOrder::default(), cursor: "", limit: COMMON_MATCHES };
         let source = match query.source(Order::Account) {
-            None if query.online.is_none() => return Ok(Some(users)),
-            None => return Ok(Some(users.saturating_sub(query.online_accounts.len() as u64))),
-            Some(Source::Locked) if query.online.is_none() => return Ok(Some(locked)),
+            None if query.online.is_none() => return Ok(users),
+            None => return Ok(users.saturating_sub(query.online_accounts.len() as u64)),
+            Some(Source::Locked) if query.online.is_none() => return Ok(locked),
             Some(source) => source,
         };
-        let is_expensive = source != Source::Online
-            && users > COUNTED_ACCOUNTS_MAX
+        let is_expensive = accepts_bound
+            && source == Source::Words
+            && users > EXACT_TOTAL_MAX
             && read.fetch(Source::Window, WINDOW_ACCOUNTS).await?.len() as u64 == COMMON_MATCHES;
         if is_expensive {
-            return Ok(None);
+            return Ok(users);
         }
         read.limit = 1;
-        read.fetch(source, 0).await?.first().map_or(Ok(0), |row| row.number("total")).map(Some)
+        read.fetch(source, 0).await?.first().map_or(Ok(0), |row| row.number("total"))
     }
 
     /// Implements [`Store::search_accounts`](vesta_engine::Store::search_accounts). Any account with a stale entry may match.
