@@ -39,7 +39,7 @@ UNMEASURED = {
 
 # Measured operations that may grow.
 MAY_GROW = {
-    "audit.list search": "looks for a substring in every entry of the chosen period",
+    "audit.list search": "looks for a substring until its page is full; the console stops after half a second",
     "audit.list total": "counts every entry on request",
     "job storage-measurement": "sums the size of all stored data, once a day",
     "job file-scan": "compares all stored files with their records, once a week",

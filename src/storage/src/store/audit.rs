@@ -15,6 +15,8 @@ use crate::statements::audit::{APPEND_ON_POSTGRES, APPEND_ON_SQLITE, append_valu
 
 /// The number of entries about an account that one statement reads.
 const BATCH_SIZE: u64 = 500;
+/// The number of entries that one statement searches.
+const WINDOW_ENTRIES: u64 = 10_000;
 /// A period that ends after this time, in the year 2109, counts as open.
 const OPEN_END: u64 = 1 << 42;
 
@@ -102,34 +104,54 @@ impl Filter<'_> {
     }
 }
 
-/// A statement with the conditions of a [`Filter`], which take the parameters 1 to 65. Its end depends on the order of its [`Index`].
-macro_rules! filtered {
-    ($filter:expr, $columns:literal, $by_id:literal $(, $before_time:literal, $after_time:literal)?) => {
-        match $filter.index() {
-            Index::Id => filtered!(@sql $columns, "$1 = ''", "at + 0", $by_id),
-            Index::Domain => filtered!(@sql $columns, "domain = $1", "at + 0", $by_id),
-            Index::Outcome => filtered!(@sql $columns, "$1 = '' AND outcome <> 'done' AND substr(outcome, 1, 1) = substr($3, 1, 1)",
-                "at + 0", concat!($($before_time, "at + 0", $after_time)?)),
-            Index::Topic => filtered!(@sql $columns, "$1 = '' AND substr(command, 1, 3) = substr($2, 1, 3)",
-                "at + 0", concat!($($before_time, "at + 0", $after_time)?)),
-            Index::Time => filtered!(@sql $columns, "$1 = ''", "at", concat!($($before_time, "at", $after_time)?)),
-        }
-    };
-    (@sql $columns:literal, $key:literal, $time:literal, $end:expr) => {
-        concat!(
-            "SELECT ", $columns, " FROM audit_log WHERE ", $key,
-            " AND substr(command, 1, length($2)) = $2 AND substr(outcome, 1, length($3)) = $3 AND ", $time, " >= $4 AND ", $time, " < $5 ",
-            filtered!(@terms 6 7 8 9 10, 11 12 13 14 15, 16 17 18 19 20, 21 22 23 24 25, 26 27 28 29 30, 31 32 33 34 35,
-                36 37 38 39 40, 41 42 43 44 45, 46 47 48 49 50, 51 52 53 54 55, 56 57 58 59 60, 61 62 63 64 65), $end
-        )
-    };
-    (@terms $($commands:literal $($pattern:literal)*),*) => {
-        concat!($(
-            "AND ($", $commands, " = '' OR replace($", $commands, ", ' ' || command || ' ', '') <> $", $commands,
-            $(" OR $", $pattern, " <> '' AND lower(actor || ' ' || command || ' ' || input) LIKE lower($", $pattern, ") ESCAPE '!'",)*
-            ") "
-        ),*)
-    };
+/// The statements that read one [`Index`]. A [`Filter`] takes the parameters 1 to 65.
+struct Selects {
+    count: String,
+    /// Newest first, and oldest first. Each examines `$68` entries from the id `$66` and the time `$69`, and returns at most `$67` rows: the
+    /// matches, and then the last entry.
+    pages: [String; 2],
+}
+
+static SELECTS: LazyLock<[Selects; 5]> =
+    LazyLock::new(|| [Index::Id, Index::Domain, Index::Outcome, Index::Topic, Index::Time].map(Selects::new));
+
+impl Selects {
+    fn new(index: Index) -> Self {
+        let (key, time) = match index {
+            Index::Id => ("$1 = ''", "at + 0"),
+            Index::Domain => ("domain = $1", "at + 0"),
+            Index::Outcome => ("$1 = '' AND outcome <> 'done' AND substr(outcome, 1, 1) = substr($3, 1, 1)", "at + 0"),
+            Index::Topic => ("$1 = '' AND substr(command, 1, 3) = substr($2, 1, 3)", "at + 0"),
+            Index::Time => ("$1 = ''", "at"),
+        };
+        let entries = format!(
+            "FROM audit_log WHERE substr(command, 1, length($2)) = $2 AND substr(outcome, 1, length($3)) = $3 \
+             AND {time} >= $4 AND {time} < $5"
+        );
+        let terms = Vec::from_iter((0..SEARCH_TERMS_MAX).map(|term| term_condition(6 + 5 * term))).join(" AND ");
+        let pages = [("<", ">", "DESC"), (">", "<", "ASC")].map(|(from, to, order)| {
+            let range = match index {
+                Index::Id => format!("{key} AND id {from}= $66 ORDER BY"),
+                // With `domain = $1`, PostgreSQL may walk the primary key past other domains.
+                Index::Domain => format!("(domain, id) {from}= ($1, $66) AND domain {to}= $1 ORDER BY domain {order},"),
+                _ => format!("{key} AND (at + 0 {from} $69 OR id + 0 {from}= $66) ORDER BY {time} {order},"),
+            };
+            format!(
+                "SELECT * FROM (SELECT *, row_number() OVER (ROWS UNBOUNDED PRECEDING) AS place \
+                 FROM (SELECT id, at, actor, via, command, input, outcome, subjects {entries} AND {range} id {order} LIMIT $68) e) w \
+                 WHERE place = $68 OR {terms} LIMIT $67"
+            )
+        });
+        Self { count: format!("SELECT COUNT(*) AS count {entries} AND {key} AND {terms}"), pages }
+    }
+}
+
+/// The condition for a [`SearchTerm`]. Its four patterns follow the parameter with its commands.
+fn term_condition(commands: usize) -> String {
+    let texts = String::from_iter((commands + 1..commands + 5).map(|it| {
+        format!(" OR ${it} <> '' AND lower(actor || ' ' || command || ' ' || input) LIKE lower(${it}) ESCAPE '!'")
+    }));
+    format!("(${commands} = '' OR replace(${commands}, ' ' || command || ' ', '') <> ${commands}{texts})")
 }
 
 fn read_entry(row: &Row) -> Result<(u64, Entry), DatabaseFault> {
@@ -171,37 +193,21 @@ impl SqlStore {
 
     /// The number of matching entries. It reads them all.
     pub async fn count_audit_entries(&self, filter: &Filter<'_>) -> Result<u64, StoreError> {
-        let rows = self.query_audit_log(filtered!(filter, "COUNT(*) AS count", ""), filter, &filter.time, &[]).await?;
+        let rows = self.query_audit_log(&SELECTS[filter.index() as usize].count, filter, &filter.time, &[]).await?;
         rows.first().map_or(Ok(0), |row| row.number("count"))
     }
 
-    /// The matching entries, beginning at the id `start`.
+    /// The matching entries, beginning at the id `start`. A search that stops before the limit and the end of the log also returns the
+    /// `start` at which it continues.
     pub async fn audit_page(
         &self,
         filter: &Filter<'_>,
         start: u64,
         is_oldest_first: bool,
         limit: u64,
-    ) -> Result<Vec<ListedEntry>, StoreError> {
-        let sql = match is_oldest_first {
-            true => {
-                filtered!(
-                    filter,
-                    "id, at, actor, via, command, input, outcome, subjects",
-                    "AND id >= $66 ORDER BY id LIMIT $67",
-                    "AND (at + 0 > $68 OR id + 0 >= $66) ORDER BY ",
-                    ", id LIMIT $67"
-                )
-            }
-            false => filtered!(
-                filter,
-                "id, at, actor, via, command, input, outcome, subjects",
-                "AND id <= $66 ORDER BY id DESC LIMIT $67",
-                "AND (at + 0 < $68 OR id + 0 <= $66) ORDER BY ",
-                " DESC, id DESC LIMIT $67"
-            ),
-        };
-        let (mut time, mut more) = (filter.time.clone(), vec![start, limit]);
+    ) -> Result<(Vec<ListedEntry>, Option<u64>), StoreError> {
+        let sql = &SELECTS[filter.index() as usize].pages[usize::from(is_oldest_first)];
+        let (mut time, mut more) = (filter.time.clone(), vec![start, limit, WINDOW_ENTRIES]);
         if !matches!(filter.index(), Index::Id | Index::Domain) {
             let first = self.query("SELECT at FROM audit_log WHERE id = $1", &[start.into()]).await?.pop();
             let start_time = first.map(|row| row.number("at")).transpose()?;
@@ -225,7 +231,10 @@ impl SqlStore {
                 mentioned_accounts: row.get("subjects")?,
             })
         };
-        self.query_audit_log(sql, filter, &time, &more).await?.iter().map(entry).collect()
+        let mut rows = self.query_audit_log(sql, filter, &time, &more).await?;
+        let last_place = rows.last().map(|row| row.number("place")).transpose()?;
+        let next = rows.pop_if(|_| last_place == Some(WINDOW_ENTRIES)).map(|row| row.number("id")).transpose()?;
+        Ok((rows.iter().map(entry).collect::<Result<_, StoreError>>()?, next))
     }
 
     /// Appends an entry and returns its id. It is not retried while the database is unavailable.

@@ -58,7 +58,7 @@ pub async fn filtered_audit_pages_follow_the_time(store: &SqlStore) {
     for (start, is_oldest_first, expected) in
         [(0, true, [3, 1]), (ids[2], true, [2, 0]), (u64::MAX, false, [0, 2]), (ids[1], false, [1, 3])]
     {
-        let page = store.audit_page(&filter, start, is_oldest_first, 2).await.expect("reads");
+        let (page, _) = store.audit_page(&filter, start, is_oldest_first, 2).await.expect("reads");
         assert_eq!(Vec::from_iter(page.iter().map(|it| it.id)), expected.map(|index: usize| ids[index]));
     }
 }

@@ -1,10 +1,12 @@
 //! Reads the audit log.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use fluent_bundle::FluentArgs;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use tokio::time::Instant;
 use vesta_management::list::fold;
 use vesta_storage::audit::{Filter, ListedEntry, SEARCH_TERMS_MAX, SearchTerm};
 
@@ -17,6 +19,8 @@ use crate::error::{Notice, Result};
 use crate::services::audit::failures;
 use crate::support::pages::Language;
 use crate::types::{Page, Time};
+
+const QUICK_SEARCH_TIME: Duration = Duration::from_millis(500);
 
 pub(crate) fn register(registry: &mut Registry) {
     registry
@@ -43,6 +47,9 @@ struct AuditSearch {
     /// Also counts the matching entries, which scans the log.
     #[serde(default)]
     with_total: bool,
+    /// Ends the page after half a second of searching, even if it is empty. The next page continues the search.
+    #[serde(default)]
+    quick: bool,
     #[serde(flatten)]
     list: List,
 }
@@ -109,7 +116,7 @@ fn sentence_terms(search: &str, language: Language) -> Result<Vec<SearchTerm<'_>
 }
 
 async fn list_entries(call: Call, input: AuditSearch) -> Result<Page<Entry>> {
-    let AuditSearch { search, language, command, outcome, range, oldest_first, with_total, list } = input;
+    let AuditSearch { search, language, command, outcome, range, oldest_first, with_total, quick, list } = input;
     let List { domain, paging } = list;
     let [text, command, outcome] = [&search, &command, &outcome].map(|it| it.as_deref().unwrap_or_default().trim());
     if range.milliseconds().is_empty() {
@@ -127,7 +134,16 @@ async fn list_entries(call: Call, input: AuditSearch) -> Result<Page<Entry>> {
     let terms = std::array::from_fn(|_| terms.pop());
     let filter = Filter { domain: domain_or_empty(&domain), terms, command, outcome, time: range.milliseconds() };
     let start = if oldest_first && paging.cursor.is_none() { 0 } else { paging.upper_bound()? };
-    let rows = call.store.audit_page(&filter, start, oldest_first, paging.fetch_limit()).await?;
+    let (mut rows, mut unsearched, started) = (Vec::new(), Some(start), Instant::now());
+    while let Some(start) = unsearched {
+        let (found, next) =
+            call.store.audit_page(&filter, start, oldest_first, paging.fetch_limit() - rows.len() as u64).await?;
+        rows.extend(found);
+        unsearched = next;
+        if quick && started.elapsed() > QUICK_SEARCH_TIME {
+            break;
+        }
+    }
     let total = if with_total {
         Some(call.totals.get_or_count(&filter, call.store.count_audit_entries(&filter)).await?)
     } else {
@@ -144,7 +160,8 @@ async fn list_entries(call: Call, input: AuditSearch) -> Result<Page<Entry>> {
             id,
         };
     let entries = rows.into_iter().map(entry).collect();
-    Ok(Page { total, ..paging.build_page(entries, |entry: &Entry| entry.id.to_string()) })
+    let Page { items, next, .. } = paging.build_page(entries, |entry: &Entry| entry.id.to_string());
+    Ok(Page { items, next: next.or(unsearched.map(|id| id.to_string())), total })
 }
 
 #[cfg(test)]

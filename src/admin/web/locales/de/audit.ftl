@@ -1,6 +1,7 @@
 ### Machine-translated from English.
 
 audit = { menu-page.audit }
+    .partial = Nur ein Teil des Protokolls wurde durchsucht. Die nächste Seite setzt die Suche fort.
     .time = Zeit
     .event = Ereignis
     .via = Über

@@ -1,4 +1,5 @@
 audit = { menu-page.audit }
+    .partial = Only a part of the log was searched. The next page continues the search.
     .time = Time
     .event = Event
     .via = Through

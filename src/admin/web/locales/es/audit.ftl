@@ -1,6 +1,7 @@
 ### Machine-translated from English.
 
 audit = { menu-page.audit }
+    .partial = Solo se buscó en una parte del registro. La página siguiente continúa la búsqueda.
     .time = Hora
     .event = Evento
     .via = Mediante
