@@ -5,19 +5,25 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use vesta_engine::DomainKind;
 use vesta_management::coded::Result;
-use vesta_management::list::Page;
+use vesta_management::list::{Page, Paging};
 use vesta_management::personal_data::{Erasure, PersonalData};
 use vesta_management::types::Domain;
 use vesta_management::{CommandContext, Declarations, Role};
 use vesta_xmpp::{BareJid, Element};
 
-use super::REPORTS_KEY;
 use super::requests::{self, Erase, List};
+use super::{REPORTS_KEY, newest};
+use crate::catalog::UPDATE_INTERVAL;
 use crate::erasure::{erase_from_values, refers_to};
 
 pub(crate) fn declare_commands(it: &mut Declarations) {
     it.define("report.list", "GET /domains/{domain}/reports", Role::UserManager, "Reports of abuse", list_reports);
     it.personal_data.push(Box::new(ReportsAboutAccount));
+    it.define_job("spam_reports", UPDATE_INTERVAL, update_catalog);
+}
+
+async fn update_catalog(call: CommandContext, host: BareJid) -> Result<()> {
+    Ok(newest::REPORTERS.update(call.database(), &host).await?)
 }
 
 struct ReportsAboutAccount;
@@ -41,6 +47,9 @@ struct ListReports {
     domain: Domain,
     /// The `next` value of the previous page.
     cursor: Option<String>,
+    /// Sorts by time instead of by reporter.
+    #[serde(default)]
+    newest_first: bool,
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -57,12 +66,23 @@ struct Report {
     messages: String,
 }
 
-async fn list_reports(call: CommandContext, ListReports { domain, cursor }: ListReports) -> Result<Page<Report>> {
+async fn list_reports(
+    call: CommandContext,
+    ListReports { domain, cursor, newest_first }: ListReports,
+) -> Result<Page<Report>> {
     call.require_host(domain.as_str())?;
-    let page = call.request(&domain, List { after: cursor }).await?;
     let row = |it| {
         let requests::Report { time, reported, reason, by, text, messages } = it;
         Report { time, reported: reported.to_string(), reason, by, text, messages }
     };
+    if newest_first {
+        let mut paging = Paging::default();
+        paging.cursor = cursor;
+        let skipped = paging.position()? as usize;
+        let reports = newest::read(call.database(), &domain, skipped + paging.fetch_limit() as usize).await?;
+        let page = paging.page_at_position(reports.into_iter().skip(skipped).map(row).collect(), 0)?;
+        return Ok(Page { total: None, ..page });
+    }
+    let page = call.request(&domain, List { after: cursor }).await?;
     Ok(Page { items: page.reports.into_iter().map(row).collect(), next: page.last, total: None })
 }

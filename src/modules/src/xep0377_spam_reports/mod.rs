@@ -3,6 +3,7 @@
 //! Reports are stored with the reporter's account, for `vesta ctl report list`, and can be sent to administrators as messages.
 
 pub(crate) mod commands;
+mod newest;
 mod requests;
 
 use std::sync::Arc;
@@ -41,6 +42,7 @@ pub const SPEC: Spec = Spec {
 
 const NAMESPACE: &str = "urn:xmpp:reporting:1";
 const LEGACY_NAMESPACE: &str = "urn:xmpp:reporting:0";
+/// The triggers of the table `catalog_entries` also name this key.
 const REPORTS_KEY: &str = "reports";
 /// Maximum number of stored reports per reporter. The newest are kept.
 const REPORTS_PER_ACCOUNT_MAX: usize = 50;
@@ -182,8 +184,29 @@ impl IqHandler for SpamReports {
 
 #[cfg(test)]
 mod tests {
+    use futures_util::FutureExt;
+
     use super::*;
     use crate::transcript::{assert_iq_response, assert_receives, online_users, world};
+
+    #[test]
+    fn newest_reports_interleave_their_reporters() {
+        let world = world("");
+        let [juliet, romeo] = online_users(&world, ["juliet", "romeo"]);
+        for (user, name) in [(&romeo, "a"), (&juliet, "b"), (&romeo, "c"), (&juliet, "d")] {
+            let item = format!("<item jid='{name}.test'><report xmlns='{NAMESPACE}'/></item>");
+            assert_iq_response(user, "set", "", &format!("<block xmlns='urn:xmpp:blocking'>{item}</block>"), "result");
+            world.advance(1_000);
+        }
+        let host = BareJid::parse("example.com").unwrap();
+        for limit in 1..=4 {
+            let found = newest::read(world.store(), &host, limit).now_or_never().unwrap().unwrap();
+            assert_eq!(
+                Vec::from_iter(found.iter().map(|it| it.reported.as_str())),
+                ["d.test", "c.test", "b.test", "a.test"][..limit]
+            );
+        }
+    }
 
     #[test]
     fn report_is_stored_and_announced_once() {

@@ -1,4 +1,4 @@
--- The catalogs of services' rooms, nodes and ended subscriptions, which `engine/data/catalog.rs` describes. `change_id` identifies the last
+-- The catalogs of rooms, nodes, reports and ended subscriptions, which `engine/data/catalog.rs` describes. `change_id` identifies the last
 -- change of the value, and is 0 once the entry is up to date. `name` is NULL until the entry is first filled in.
 CREATE TABLE catalog_entries (
     account     TEXT NOT NULL,
@@ -52,29 +52,29 @@ END;
 
 -- A service's node has 32 digits as its localpart, which tells it from nearly all accounts with personal nodes.
 CREATE TRIGGER catalog_value_added AFTER INSERT ON account_data
-WHEN new.key IN ('room', 'ended-subscriptions') OR (new.key = 'pubsub' AND instr(new.account, '@') = 33) BEGIN
+WHEN new.key IN ('room', 'reports', 'ended-subscriptions') OR (new.key = 'pubsub' AND instr(new.account, '@') = 33) BEGIN
     INSERT INTO catalog_entries (account, key, domain) VALUES (new.account, new.key, substr(new.account, instr(new.account, '@') + 1))
     ON CONFLICT (account, key) DO UPDATE SET change_id = excluded.change_id;
 END;
 
 CREATE TRIGGER catalog_value_changed AFTER UPDATE ON account_data
-WHEN new.key IN ('room', 'ended-subscriptions') OR (new.key = 'pubsub' AND instr(new.account, '@') = 33) BEGIN
+WHEN new.key IN ('room', 'reports', 'ended-subscriptions') OR (new.key = 'pubsub' AND instr(new.account, '@') = 33) BEGIN
     INSERT INTO catalog_entries (account, key, domain) VALUES (new.account, new.key, substr(new.account, instr(new.account, '@') + 1))
     ON CONFLICT (account, key) DO UPDATE SET change_id = excluded.change_id;
 END;
 
 CREATE TRIGGER catalog_value_moved BEFORE UPDATE OF account ON account_data
-WHEN old.key IN ('room', 'ended-subscriptions') OR old.key = 'pubsub' BEGIN
+WHEN old.key IN ('room', 'reports', 'ended-subscriptions') OR old.key = 'pubsub' BEGIN
     DELETE FROM catalog_entries WHERE account = old.account AND key = old.key;
 END;
 
 CREATE TRIGGER catalog_value_removed AFTER DELETE ON account_data
-WHEN old.key IN ('room', 'ended-subscriptions') OR old.key = 'pubsub' BEGIN
+WHEN old.key IN ('room', 'reports', 'ended-subscriptions') OR old.key = 'pubsub' BEGIN
     DELETE FROM catalog_entries WHERE account = old.account AND key = old.key;
 END;
 
 INSERT INTO catalog_entries (account, key, domain) SELECT account, key, substr(account, instr(account, '@') + 1) FROM account_data
-WHERE key IN ('room', 'ended-subscriptions') OR (key = 'pubsub' AND instr(account, '@') = 33);
+WHERE key IN ('room', 'reports', 'ended-subscriptions') OR (key = 'pubsub' AND instr(account, '@') = 33);
 
 -- Who in a domain has a value under a fixed key, such as `directory`. `values_by_key.rs` repeats the expression.
 CREATE INDEX account_data_by_domain ON account_data
