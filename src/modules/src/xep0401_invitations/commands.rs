@@ -5,29 +5,45 @@ use std::time::Duration;
 use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use vesta_engine::catalog::CatalogQuery;
 use vesta_management::Role::UserManager;
 use vesta_management::coded::{ErrorKind, Result, none_if_not_found};
 use vesta_management::list::Page;
 use vesta_management::personal_data::{Erasure, PersonalData};
-use vesta_management::types::{Address, Domain, Done, OneDomain};
+use vesta_management::types::{Address, Domain, Done};
 use vesta_management::{CommandContext, Declarations};
+use vesta_xmpp::payload::date_time::DateTime;
 use vesta_xmpp::{BareJid, Jid};
 
 use super::requests::{self, Create, Issued, List, Revoke, Terms};
-use super::tokens::{DeleteUnusableInvitations, KEY_PREFIX, token_store_address};
+use super::tokens::{CATALOG_KEY, KEY_PREFIX, is_unexpired, partition_usable, token_store_address};
 use crate::entity::decode_stored;
+
+const PAGE_SIZE: usize = 50;
 
 pub(crate) fn declare_commands(it: &mut Declarations) {
     it.define("invite.list", "GET /domains/{domain}/invitations", UserManager, "Invitations", list_invitations);
     let text = "Create invitation. It needs modules.invitations.accounts.";
     it.define("invite.create", "POST /invitations", UserManager, text, invite);
     it.define("invite.revoke", "DELETE /domains/{domain}/invitations/{id}", UserManager, "Revoke", revoke);
-    it.define_job("invitations", Duration::from_secs(6 * 3600), delete_unusable_invitations);
+    it.define_job("invitations", Duration::from_secs(6 * 3600), delete_expired_invitations);
     it.personal_data.push(Box::new(AccountInvitations));
 }
 
-async fn delete_unusable_invitations(call: CommandContext, host: BareJid) -> Result<()> {
-    call.send_json(&call.service_of("invitations", host.as_str())?, DeleteUnusableInvitations).await
+async fn delete_expired_invitations(call: CommandContext, host: BareJid) -> Result<()> {
+    let service = call.service_of("invitations", host.as_str())?;
+    let bound = Some(DateTime::from_unix_ms(call.now().0).to_string());
+    let mut query = CatalogQuery { descending: true, bound, limit: PAGE_SIZE, ..CatalogQuery::default() };
+    while query.bound.is_some() {
+        let rows = call.database().catalog_rows(service.as_str(), CATALOG_KEY, &query).await?;
+        query.bound = rows.get(PAGE_SIZE - 1).map(|row| row.position.clone());
+        for row in rows {
+            if !is_unexpired(call.now(), &decode_stored(row.summary.as_bytes())?) {
+                call.database().delete_uncached_value(&service, &row.name).await?;
+            }
+        }
+    }
+    Ok(())
 }
 
 struct AccountInvitations;
@@ -65,12 +81,48 @@ struct Invitation {
     expires: String,
 }
 
-async fn list_invitations(call: CommandContext, OneDomain { domain }: OneDomain) -> Result<Page<Invitation>> {
+#[derive(Deserialize, JsonSchema)]
+struct ListInvitations {
+    /// The domain.
+    domain: Domain,
+    /// Returns pages instead of the whole list, beginning with the invitation that expires last.
+    #[serde(default)]
+    newest_first: bool,
+    /// The `next` value of the previous page.
+    cursor: Option<String>,
+}
+
+async fn list_invitations(
+    call: CommandContext,
+    ListInvitations { domain, newest_first, cursor }: ListInvitations,
+) -> Result<Page<Invitation>> {
+    let service = service(&call, domain.as_str())?;
     let row = |requests::Invitation { id, expires, terms, .. }| {
-        let creator = terms.creator.map(|it| it.to_string()).unwrap_or_default();
+        let creator = terms.issuer.or(terms.creator).map(|it| it.to_string()).unwrap_or_default();
         Invitation { id, user_name: terms.username.unwrap_or_default(), creator, expires }
     };
-    Ok(call.request(&service(&call, domain.as_str())?, List {}).await?.invitations.into_iter().map(row).collect())
+    if !newest_first {
+        return Ok(call.request(&service, List {}).await?.invitations.into_iter().map(row).collect());
+    }
+    if cursor.as_ref().is_some_and(|it| it.contains('\0')) {
+        return Err(invalid!("cursor-invalid", "invalid cursor").at("cursor"));
+    }
+    let mut page = Page { items: Vec::new(), next: cursor, total: None };
+    loop {
+        let query =
+            CatalogQuery { descending: true, bound: page.next, limit: PAGE_SIZE + 1, ..CatalogQuery::default() };
+        let rows = call.database().catalog_rows(service.as_str(), CATALOG_KEY, &query).await?;
+        let found = rows.iter().map(|it| Ok(decode_stored(it.summary.as_bytes())?));
+        let mut found: Vec<requests::Invitation> = found.collect::<Result<_>>()?;
+        let has_more = found.get(PAGE_SIZE).is_some_and(|it| is_unexpired(call.now(), it));
+        page.next = has_more.then(|| rows[PAGE_SIZE - 1].position.clone());
+        found.truncate(PAGE_SIZE);
+        let (usable, _) = partition_usable(call.database(), call.now(), found).await?;
+        page.items.extend(usable.into_iter().map(row));
+        if !has_more || !page.items.is_empty() {
+            return Ok(page);
+        }
+    }
 }
 
 #[derive(Deserialize, JsonSchema)]

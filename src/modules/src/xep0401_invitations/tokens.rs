@@ -6,12 +6,12 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
-use vesta_engine::StoreError;
 use vesta_engine::hooks::{AccountError, Context, IqAnswer};
 use vesta_engine::login::CredentialGeneration;
 use vesta_engine::service::{Service, is_service_itself};
 use vesta_engine::shard_request::Encoded;
 use vesta_engine::store::Change;
+use vesta_engine::{Store, StoreError, Timestamp};
 use vesta_management::coded::{self, Error};
 use vesta_management::request::{self as typed, Request, Respond};
 use vesta_xmpp::payload::date_time::DateTime;
@@ -24,6 +24,8 @@ use crate::entity::{decode_stored, hash_name, payload_of, service_address};
 use crate::refusal::respond;
 
 pub(super) const KEY_PREFIX: &str = "invitation:";
+/// The key of the catalog that the database's triggers fill. It is sorted by expiry, and has each stored key as a name and each value as a summary.
+pub(super) const CATALOG_KEY: &str = "invitation";
 const OPEN_INVITATIONS_MAX: usize = 10_000;
 /// The characters that are percent-encoded in an XMPP URI (RFC 5122 §2.2).
 const URI_ESCAPE_SET: &AsciiSet = &NON_ALPHANUMERIC.remove(b'.').remove(b'-').remove(b'_').remove(b'@');
@@ -44,26 +46,27 @@ pub(super) fn invitation_uri(terms: &Terms, host: &str, token: &str) -> String {
     format!("xmpp:{}?{action};preauth={token}{suffix}", utf8_percent_encode(&address, URI_ESCAPE_SET))
 }
 
-fn is_unexpired(context: &Context<'_>, invitation: &Invitation) -> bool {
-    DateTime::parse(&invitation.expires).is_some_and(|expires| expires > DateTime::from_unix_ms(context.now().0))
+pub(super) fn is_unexpired(now: Timestamp, invitation: &Invitation) -> bool {
+    DateTime::parse(&invitation.expires).is_some_and(|expires| expires > DateTime::from_unix_ms(now.0))
 }
 
 /// Whether the issuing administrator's logins and API token have not been revoked since the invitation was issued. The administrator may
 /// belong to another host.
-async fn has_valid_issuer(context: &Context<'_>, terms: &Terms) -> Result<bool, StoreError> {
+async fn has_valid_issuer(store: &dyn Store, terms: &Terms) -> Result<bool, StoreError> {
     if let Some(hash) = &terms.api_token
-        && !context.store().has_api_token(hash).await?
+        && !store.has_api_token(hash).await?
     {
         return Ok(false);
     }
     let Some(issuer) = &terms.issuer else { return Ok(true) };
     let issued = terms.generation.map(CredentialGeneration);
-    Ok(context.store().access(issuer).await?.is_some_and(|access| access.check_credential(issued).is_ok()))
+    Ok(store.access(issuer).await?.is_some_and(|access| access.check_credential(issued).is_ok()))
 }
 
 /// Splits invitations into usable ones and those that have expired or whose issuer is no longer valid.
-async fn partition_usable(
-    context: &Context<'_>,
+pub(super) async fn partition_usable(
+    store: &dyn Store,
+    now: Timestamp,
     invitations: Vec<Invitation>,
 ) -> Result<(Vec<Invitation>, Vec<Invitation>), StoreError> {
     let (mut usable, mut unusable, mut issuers) = (Vec::new(), Vec::new(), BTreeMap::new());
@@ -71,9 +74,9 @@ async fn partition_usable(
         let terms = &invitation.terms;
         let is_valid = match issuers.entry((terms.issuer.clone(), terms.generation, terms.api_token.clone())) {
             Entry::Occupied(known) => *known.get(),
-            Entry::Vacant(new) => *new.insert(has_valid_issuer(context, terms).await?),
+            Entry::Vacant(new) => *new.insert(has_valid_issuer(store, terms).await?),
         };
-        if is_valid && is_unexpired(context, &invitation) { &mut usable } else { &mut unusable }.push(invitation);
+        if is_valid && is_unexpired(now, &invitation) { &mut usable } else { &mut unusable }.push(invitation);
     }
     Ok((usable, unusable))
 }
@@ -90,19 +93,19 @@ fn removal_change(invitation: &Invitation) -> Change {
     Change::DataRemove { key: storage_key(&invitation.id) }
 }
 
-async fn load_all(context: &Context<'_>) -> Result<Vec<Invitation>, StoreError> {
-    let values = context.store().data_with_prefix(&context.account.jid, KEY_PREFIX).await?;
-    values.iter().map(|(_, value)| decode_stored(value)).collect()
+/// The usable and the unusable invitations. With an account, it may skip those that do not name it.
+async fn load(
+    context: &Context<'_>,
+    account: Option<&BareJid>,
+) -> Result<(Vec<Invitation>, Vec<Invitation>), StoreError> {
+    let (store, service) = (context.store(), &context.account.jid);
+    let values = match account {
+        Some(account) => store.data_mentioning(service, KEY_PREFIX, account).await?,
+        None => store.data_with_prefix(service, KEY_PREFIX).await?,
+    };
+    let invitations = values.iter().map(|(_, value)| decode_stored(value)).collect::<Result<_, StoreError>>()?;
+    partition_usable(store, context.now(), invitations).await
 }
-
-/// Loads at least the invitations that name an account.
-async fn load_mentioning(context: &Context<'_>, account: &BareJid) -> Result<Vec<Invitation>, StoreError> {
-    let values = context.store().data_mentioning(&context.account.jid, KEY_PREFIX, account).await?;
-    values.iter().map(|(_, value)| decode_stored(value)).collect()
-}
-
-/// A cached upper bound of the number of stored invitations. They are counted again when it reaches the limit.
-struct CountBound(usize);
 
 impl Invitations {
     async fn create(&self, context: &mut Context<'_>, terms: Terms, not_after: u64) -> Result<Creation, StoreError> {
@@ -112,13 +115,14 @@ impl Invitations {
             return Ok(Creation(Err(notice)));
         }
         let is_limited = terms.creator.as_ref().is_some_and(|creator| !self.is_administrator(creator.as_str()));
-        let bound = context.account.cached::<CountBound>().map(|it| it.0).filter(|it| *it < OPEN_INVITATIONS_MAX);
-        let loaded = match (bound, &terms.creator) {
-            (None, _) => load_all(context).await?,
-            (_, Some(creator)) if is_limited => load_mentioning(context, creator).await?,
-            _ => Vec::new(),
+        let stored = context.store().catalog_size(context.account.jid.as_str(), CATALOG_KEY).await?;
+        let (open, expired) = if stored >= OPEN_INVITATIONS_MAX as u64 {
+            load(context, None).await?
+        } else if is_limited {
+            load(context, terms.creator.as_ref()).await?
+        } else {
+            (Vec::new(), Vec::new())
         };
-        let (open, expired) = partition_usable(context, loaded).await?;
         let own = open.iter().filter(|it| it.terms.creator == terms.creator).count();
         if open.len() >= OPEN_INVITATIONS_MAX || (is_limited && own >= self.config.open_max) {
             let limits = format!("at most {} per account and {OPEN_INVITATIONS_MAX} in total", self.config.open_max);
@@ -133,7 +137,6 @@ impl Invitations {
         if !context.account_exists().await? {
             context.create_entity().await?;
         }
-        context.account.cache_sized(CountBound(bound.unwrap_or(open.len()) + 1), size_of::<CountBound>());
         context.write(expired.iter().map(removal_change).chain([put_change(&invitation)]).collect()).await?;
         context.count_event("invitations", "created", 1);
         Ok(Creation(Ok(Issued { invitation, uri, url })))
@@ -148,7 +151,7 @@ async fn use_invitation(context: &Context<'_>, request: TokenRequest) -> IqAnswe
     let value = context.store().data(&context.account.jid, &storage_key(id)).await?;
     let mut invitation: Invitation = decode_stored(&value.ok_or(Condition::ItemNotFound)?)?;
     let (terms, claimed) = (&invitation.terms, invitation.claimed.as_ref().filter(|name| !name.is_empty()));
-    if !is_unexpired(context, &invitation) || !has_valid_issuer(context, terms).await? {
+    if !is_unexpired(context.now(), &invitation) || !has_valid_issuer(context.store(), terms).await? {
         return Err(Condition::ItemNotFound.into());
     }
     let registers = |name| terms.allows_account && terms.username.iter().chain(claimed).all(|it| it == name);
@@ -170,7 +173,7 @@ async fn use_invitation(context: &Context<'_>, request: TokenRequest) -> IqAnswe
     Ok(Some(invitation.encode()))
 }
 
-/// Deletes the invitations that can no longer be used.
+/// Deletes the invitations that can no longer be used. Only routers of earlier releases send this.
 #[derive(serde::Serialize, serde::Deserialize)]
 pub(super) struct DeleteUnusableInvitations;
 
@@ -183,7 +186,7 @@ impl Request for DeleteUnusableInvitations {
 impl Respond<DeleteUnusableInvitations, Error> for Invitations {
     async fn respond(&self, context: &mut Context<'_>, _: DeleteUnusableInvitations) -> coded::Result<()> {
         context.wait_for_fence().await?;
-        let (_, unusable) = partition_usable(context, load_all(context).await?).await?;
+        let (_, unusable) = load(context, None).await?;
         if !unusable.is_empty() {
             context.write(unusable.iter().map(removal_change).collect()).await?;
         }
@@ -209,14 +212,16 @@ impl Service for Invitations {
                 Ok(Some(self.create(context, terms, not_after.unwrap_or(u64::MAX)).await?.encode()))
             }
             Some(ServiceRequest::List {}) => {
-                let (mut invitations, _) = partition_usable(context, load_all(context).await?).await?;
+                let (mut invitations, _) = load(context, None).await?;
                 for Invitation { terms, .. } in &mut invitations {
                     terms.creator = terms.issuer.clone().or(terms.creator.take());
                 }
                 Ok(Some(InvitationList { invitations }.encode()))
             }
             Some(ServiceRequest::Forget { creator }) => {
-                let mut own = load_mentioning(context, &creator).await?;
+                let values = context.store().data_mentioning(&context.account.jid, KEY_PREFIX, &creator).await?;
+                let mut own =
+                    values.iter().map(|(_, it)| decode_stored(it)).collect::<Result<Vec<Invitation>, StoreError>>()?;
                 own.retain(|it| it.terms.creator.as_ref().or(it.terms.issuer.as_ref()) == Some(&creator));
                 Ok(context.write(own.iter().map(removal_change).collect()).await.map(|()| None)?)
             }

@@ -116,6 +116,36 @@ WITH batch AS (
 )
 SELECT max(account) FROM batch;
 
+-- step
+-- Each invitation has an entry that is never stale, in the order of expiry. Its summary is the stored value. Only an update counts an entry.
+CREATE OR REPLACE FUNCTION catalog_invitation() RETURNS trigger LANGUAGE plpgsql SET enable_seqscan = off AS $$ BEGIN
+    IF TG_OP <> 'INSERT' THEN
+        DELETE FROM catalog_entries WHERE account = old.key || '@' || old.account;
+    END IF;
+    IF TG_OP <> 'DELETE' THEN
+        INSERT INTO catalog_entries (account, key, domain, change_id, summary)
+        VALUES (new.key || '@' || new.account, 'invitation', new.account, 0, convert_from(new.value, 'UTF8'));
+        UPDATE catalog_entries SET name = new.key, sort_0 = substr(summary, strpos(summary, ' expires=') + 10, 23)
+        WHERE account = new.key || '@' || new.account;
+    END IF;
+    RETURN NULL;
+END $$;
+
+CREATE OR REPLACE TRIGGER invitation_saved AFTER INSERT OR UPDATE ON account_data FOR EACH ROW
+    WHEN (new.key LIKE 'invitation:%' AND new.account NOT LIKE '%@%') EXECUTE FUNCTION catalog_invitation();
+
+CREATE OR REPLACE TRIGGER invitation_removed AFTER DELETE ON account_data FOR EACH ROW
+    WHEN (old.key LIKE 'invitation:%') EXECUTE FUNCTION catalog_invitation();
+
+-- step: batches
+WITH batch AS (
+    SELECT key FROM account_data WHERE key > GREATEST(current_setting('vesta.cursor', true), 'invitation:') AND key < 'invitation' || chr(59)
+    ORDER BY key LIMIT 200
+), saved AS (
+    UPDATE account_data SET value = value WHERE key = ANY (ARRAY(SELECT key FROM batch))
+)
+SELECT max(key) FROM batch;
+
 -- Who in a domain has a value under a fixed key, such as `directory`. `values_by_key.rs` repeats the expression.
 -- step: concurrently
 CREATE INDEX IF NOT EXISTS account_data_by_domain ON account_data

@@ -76,6 +76,28 @@ END;
 INSERT INTO catalog_entries (account, key, domain) SELECT account, key, substr(account, instr(account, '@') + 1) FROM account_data
 WHERE key IN ('room', 'reports', 'ended-subscriptions') OR (key = 'pubsub' AND instr(account, '@') = 33);
 
+-- Each invitation has an entry that is never stale, in the order of expiry. Its summary is the stored value. Only an update counts an entry.
+CREATE TRIGGER catalog_invitation_added AFTER INSERT ON account_data WHEN new.key LIKE 'invitation:%' AND new.account NOT LIKE '%@%' BEGIN
+    INSERT INTO catalog_entries (account, key, domain, change_id, summary)
+    VALUES (new.key || '@' || new.account, 'invitation', new.account, 0, CAST(new.value AS TEXT));
+    UPDATE catalog_entries SET name = new.key, sort_0 = substr(summary, instr(summary, ' expires=') + 10, 23)
+    WHERE account = new.key || '@' || new.account;
+END;
+
+CREATE TRIGGER catalog_invitation_changed AFTER UPDATE ON account_data WHEN new.key LIKE 'invitation:%' AND new.account NOT LIKE '%@%' BEGIN
+    DELETE FROM catalog_entries WHERE account = old.key || '@' || old.account;
+    INSERT INTO catalog_entries (account, key, domain, change_id, summary)
+    VALUES (new.key || '@' || new.account, 'invitation', new.account, 0, CAST(new.value AS TEXT));
+    UPDATE catalog_entries SET name = new.key, sort_0 = substr(summary, instr(summary, ' expires=') + 10, 23)
+    WHERE account = new.key || '@' || new.account;
+END;
+
+CREATE TRIGGER catalog_invitation_removed AFTER DELETE ON account_data WHEN old.key LIKE 'invitation:%' BEGIN
+    DELETE FROM catalog_entries WHERE account = old.key || '@' || old.account;
+END;
+
+UPDATE account_data SET value = value WHERE key GLOB 'invitation:*';
+
 -- Who in a domain has a value under a fixed key, such as `directory`. `values_by_key.rs` repeats the expression.
 CREATE INDEX account_data_by_domain ON account_data
     ((key || '@' || substr(account, length(rtrim(account, replace(account, '@', ''))) + 1)), account) WHERE key NOT LIKE '%:%';
