@@ -91,6 +91,11 @@ pub trait Server: Send + Sync {
         BTreeMap::new()
     }
 
+    /// Those of the accounts that have a session. Some may be missing, for example while a router is unreachable.
+    async fn online_among(&self, _accounts: &[BareJid]) -> coded::Result<BTreeSet<String>> {
+        Ok(BTreeSet::new())
+    }
+
     /// The number of replicated records, such as occupants, of each entity of these services that has any. `None` unless all shards tell.
     async fn record_counts(&self, _services: &[BareJid]) -> coded::Result<Option<BTreeMap<String, u64>>> {
         Ok(None)

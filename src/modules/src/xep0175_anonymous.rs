@@ -33,6 +33,8 @@ pub const SPEC: Spec = Spec {
 };
 
 const SWEEP_INTERVAL: Duration = Duration::from_secs(600);
+/// The number of guests that one request to the routers asks about.
+const SWEEP_BATCH_SIZE: usize = 2_000;
 
 /// The module for anonymous guest logins.
 pub struct Guests;
@@ -60,9 +62,14 @@ pub(crate) fn declare(declarations: &mut Declarations) {
 /// Removes guest accounts that were left behind because the guest never bound a resource, or because the server was killed.
 async fn remove_abandoned_guests(call: CommandContext, host: BareJid) -> vesta_management::coded::Result<()> {
     let created_before = call.now().0.saturating_sub(SWEEP_INTERVAL.as_millis() as u64);
-    for account in
-        call.database().accounts_created_before(host.as_str(), &identity_key("anonymous"), created_before).await?
-    {
+    let guests =
+        call.database().accounts_created_before(host.as_str(), &identity_key("anonymous"), created_before).await?;
+    let mut candidates = Vec::new();
+    for batch in guests.chunks(SWEEP_BATCH_SIZE) {
+        let online = call.online_among(batch).await?;
+        candidates.extend(batch.iter().filter(|it| !online.contains(it.as_str())).cloned());
+    }
+    for account in candidates {
         // The session count comes from the leader of the account's shard, so an unreachable router cannot make a guest look offline.
         let devices = none_if_not_found(call.request(&account, admin_requests::ListDevices {}).await)?;
         if devices.is_some_and(|it| it.sessions == Some(0)) {

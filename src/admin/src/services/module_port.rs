@@ -131,6 +131,11 @@ impl Server for ModulePort {
         super::user_index::names(&self.admin, visible).await
     }
 
+    async fn online_among(&self, accounts: &[BareJid]) -> coded::Result<BTreeSet<String>> {
+        let accounts = accounts.iter().map(BareJid::to_string).collect();
+        Ok(super::peers::online_users::among(&self.admin, accounts).await?.unwrap_or_default())
+    }
+
     async fn record_counts(&self, services: &[BareJid]) -> coded::Result<Option<BTreeMap<String, u64>>> {
         let router = &self.admin.router;
         if !router.config.is_single_node() && router.feature_level() < levels::RECORD_COUNTS {
