@@ -20,6 +20,8 @@ const INDEX_BATCH_SIZE: u32 = 500;
 const INDEX_BATCHES_MAX: u64 = 20;
 /// Up to this many archives are read one by one. For more, the search goes through the newest messages of all domains.
 const SEPARATE_ARCHIVES_MAX: u64 = 500;
+/// With more archives than this, a search of a small domain also begins with the newest messages of all domains.
+const FEW_ARCHIVES_MAX: u64 = 20;
 /// The search of the newest messages stops after the batch in which it reaches this many matches.
 const NEWEST_MATCHES_MAX: usize = 1_000;
 
@@ -94,7 +96,7 @@ impl<'a, F: FnMut(Message) -> Option<StoredId>> Scan<'a, F> {
         self.merge(unread).await
     }
 
-    async fn search_domains(self, domains: &[&str]) -> Result<Option<StoredId>> {
+    async fn search_domains(mut self, domains: &[&str]) -> Result<Option<StoredId>> {
         if self.uses_index() {
             return self.search_index(domains).await;
         }
@@ -104,6 +106,9 @@ impl<'a, F: FnMut(Message) -> Option<StoredId>> Scan<'a, F> {
         }
         if archive_count > SEPARATE_ARCHIVES_MAX {
             return self.search_newest(domains).await;
+        }
+        if archive_count > FEW_ARCHIVES_MAX && self.search_while_dense(domains).await? {
+            return Ok(None);
         }
         let (after, before) = self.bounds();
         let archives = self.call.store.recent_archives(domains, after, before, BATCHES_MAX + 1).await?;
@@ -136,6 +141,31 @@ impl<'a, F: FnMut(Message) -> Option<StoredId>> Scan<'a, F> {
             }
         }
         Ok(unread.pop().map(|(before, _)| before))
+    }
+
+    /// Searches the newest messages of all archives while that takes fewer queries than reading each archive, and lowers the query's
+    /// upper bound accordingly. Returns whether it has searched all messages.
+    async fn search_while_dense(&mut self, domains: &[&str]) -> Result<bool> {
+        let words = fold(self.text);
+        for _ in 0..INDEX_BATCHES_MAX {
+            let (after, before) = self.bounds();
+            let (mut hits, next) =
+                self.call.store.newest_messages(domains, after, (before, 0), INDEX_BATCH_SIZE).await?;
+            // Several archives can have the same id, so the next query reads all messages with that one.
+            hits.retain(|hit| next.is_none_or(|(id, _)| hit.id > id));
+            for hit in &hits {
+                let message = message_row(&hit.owner, hit.id, &hit.stanza);
+                if has_words(&message, &words) {
+                    self.report(message).await?;
+                }
+            }
+            let Some((id, _)) = next else { return Ok(true) };
+            self.query.before = Some(StoredId(id.0 + 1));
+            if hits.len() < BATCH_SIZE as usize || Some(id) < self.needed_from {
+                break;
+            }
+        }
+        Ok(false)
     }
 
     async fn search_newest(mut self, domains: &[&str]) -> Result<Option<StoredId>> {
