@@ -8,7 +8,7 @@ use vesta_xmpp::BareJid;
 
 use super::SqlStore;
 use super::query::escape_like;
-use crate::database::{BulkStatement, ColumnType, Row, Value};
+use crate::database::{BulkStatement, ColumnType, Database, Row, Value};
 use crate::fault::DatabaseFault;
 pub use crate::statements::audit::Entry;
 use crate::statements::audit::{APPEND_ON_POSTGRES, APPEND_ON_SQLITE, append_values};
@@ -112,11 +112,14 @@ struct Selects {
     pages: [String; 2],
 }
 
-static SELECTS: LazyLock<[Selects; 5]> =
-    LazyLock::new(|| [Index::Id, Index::Domain, Index::Outcome, Index::Topic, Index::Time].map(Selects::new));
+/// For SQLite and for PostgreSQL.
+static SELECTS: LazyLock<[[Selects; 5]; 2]> = LazyLock::new(|| {
+    let indexes = [Index::Id, Index::Domain, Index::Outcome, Index::Topic, Index::Time];
+    [false, true].map(|is_postgres| indexes.map(|index| Selects::new(index, is_postgres)))
+});
 
 impl Selects {
-    fn new(index: Index) -> Self {
+    fn new(index: Index, is_postgres: bool) -> Self {
         let (key, time) = match index {
             Index::Id => ("$1 = ''", "at + 0"),
             Index::Domain => ("domain = $1", "at + 0"),
@@ -131,10 +134,10 @@ impl Selects {
         let terms = Vec::from_iter((0..SEARCH_TERMS_MAX).map(|term| term_condition(6 + 5 * term))).join(" AND ");
         let pages = [("<", ">", "DESC"), (">", "<", "ASC")].map(|(from, to, order)| {
             let range = match index {
-                Index::Id => format!("{key} AND id {from}= $66 ORDER BY"),
-                // With `domain = $1`, PostgreSQL may walk the primary key past other domains.
-                Index::Domain => format!("(domain, id) {from}= ($1, $66) AND domain {to}= $1 ORDER BY domain {order},"),
-                _ => format!("{key} AND (at + 0 {from} $69 OR id + 0 {from}= $66) ORDER BY {time} {order},"),
+                // With `domain = $1`, PostgreSQL may walk the primary key past other domains. SQLite cannot seek to a row value with an id.
+Index::Domain if is_postgres => format!("(domain, id) {from}= ($1, $66) AND domain {to}= $1 ORDER BY domain {order},"),
+                Index::Id | Index::Domain => format!("{key} AND id {from}= $66 ORDER BY"),
+_ => format!("{key} AND (at + 0 {from} $69 OR id + 0 {from}= $66) ORDER BY {time} {order},"),
             };
             format!(
                 "SELECT * FROM (SELECT *, row_number() OVER (ROWS UNBOUNDED PRECEDING) AS place \
@@ -170,6 +173,10 @@ fn read_entry(row: &Row) -> Result<(u64, Entry), DatabaseFault> {
 const APPEND_ATTEMPTS_MAX: u32 = 4;
 
 impl SqlStore {
+    fn audit_selects(&self, filter: &Filter<'_>) -> &'static Selects {
+        &SELECTS[usize::from(matches!(*self.database, Database::Postgres(_)))][filter.index() as usize]
+    }
+
     async fn query_audit_log(
         &self,
         sql: &'static str,
@@ -193,7 +200,7 @@ impl SqlStore {
 
     /// The number of matching entries. It reads them all.
     pub async fn count_audit_entries(&self, filter: &Filter<'_>) -> Result<u64, StoreError> {
-        let rows = self.query_audit_log(&SELECTS[filter.index() as usize].count, filter, &filter.time, &[]).await?;
+        let rows = self.query_audit_log(&self.audit_selects(filter).count, filter, &filter.time, &[]).await?;
         rows.first().map_or(Ok(0), |row| row.number("count"))
     }
 
@@ -206,7 +213,7 @@ impl SqlStore {
         is_oldest_first: bool,
         limit: u64,
     ) -> Result<(Vec<ListedEntry>, Option<u64>), StoreError> {
-        let sql = &SELECTS[filter.index() as usize].pages[usize::from(is_oldest_first)];
+        let sql = &self.audit_selects(filter).pages[usize::from(is_oldest_first)];
         let (mut time, mut more) = (filter.time.clone(), vec![start, limit, WINDOW_ENTRIES]);
         if !matches!(filter.index(), Index::Id | Index::Domain) {
             let first = self.query("SELECT at FROM audit_log WHERE id = $1", &[start.into()]).await?.pop();

@@ -1,11 +1,12 @@
 //! Contract tests for the indexes that an erasure reads, the audit log's pages, and the log of stale caches.
 
 use vesta_engine::Store;
+use vesta_engine::catalog::CatalogQuery;
 use vesta_engine::store::Change;
 use vesta_management::database::{Database, Item};
 use vesta_storage::{SqlStore, audit};
 
-use crate::support::{LEADER_FENCE, create_account, jid};
+use crate::support::{LEADER_FENCE, TestDatabase, create_account, jid};
 
 pub async fn index_of_mentions_follows_the_values(store: &SqlStore) {
     let owner = create_account(store, "owner@a.example").await;
@@ -61,6 +62,37 @@ pub async fn filtered_audit_pages_follow_the_time(store: &SqlStore) {
         let (page, _) = store.audit_page(&filter, start, is_oldest_first, 2).await.expect("reads");
         assert_eq!(Vec::from_iter(page.iter().map(|it| it.id)), expected.map(|index: usize| ids[index]));
     }
+}
+
+pub async fn audit_search_continues_after_its_window(database: &TestDatabase) {
+    let store = database.open().await;
+    let sql = "WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 10001) \
+               INSERT INTO audit_log (at, actor, via, command, domain, input, outcome, subjects) \
+               SELECT i, CASE WHEN i < 4 THEN 'ann' ELSE '' END, '', 'user.add', 'a.example', '', 'done', '[]' FROM n";
+    database.execute(sql).await;
+    for (domain, command) in [("", ""), ("a.example", ""), ("", "user")] {
+        let mut filter = audit::Filter { domain, terms: Default::default(), command, outcome: "", time: 0..u64::MAX };
+        filter.terms[0] = Some(audit::SearchTerm { texts: vec!["ann".into()], commands: Vec::new() });
+        let (first, next) = store.audit_page(&filter, u64::MAX, false, 9).await.expect("reads");
+        let (rest, end) = store.audit_page(&filter, next.expect("a start"), false, 9).await.expect("reads");
+        assert_eq!((Vec::from_iter(first.iter().chain(&rest).map(|it| it.recorded_at)), end), (vec![3, 2, 1], None));
+    }
+}
+
+pub async fn catalog_of_invitations_follows_the_values(store: &SqlStore) {
+    let service = create_account(store, "invitations.a.example").await;
+    let put = |(id, year)| Change::DataPut {
+        key: format!("invitation:{id}"),
+        value: format!("<invitation id='{id}' expires='{year}-01-01T00:00:00Z'/>").into(),
+    };
+    let removal = Change::DataRemove { key: "invitation:c".into() };
+    for change in [("a", 2032), ("b", 2031), ("c", 2030), ("a", 2032)].map(put).into_iter().chain([removal]) {
+        store.write(LEADER_FENCE, &service, vec![change]).await.expect("writes");
+    }
+    let query = CatalogQuery { limit: 9, ..CatalogQuery::default() };
+    let rows = store.catalog_rows(service.as_str(), "invitation", &query).await.expect("reads");
+    assert_eq!(Vec::from_iter(rows.into_iter().map(|it| it.name)), ["invitation:b", "invitation:a"]);
+    assert_eq!(store.catalog_size(service.as_str(), "invitation").await, Ok(2));
 }
 
 pub async fn caches_are_invalidated_by_key_unless_a_step_is_not_logged(store: &SqlStore) {

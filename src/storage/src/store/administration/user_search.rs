@@ -207,7 +207,7 @@ impl SqlStore {
         Ok(found)
     }
 
-    /// Counts the accounts that match `query`. With `accepts_bound`, a common search term in a large domain counts all accounts.
+    /// Counts the accounts that match `query`. With `accepts_bound`, the domain's size may stand in for a common term's many matches.
     pub async fn count_matching_users(&self, query: UserQuery<'_>, accepts_bound: bool) -> Result<u64, StoreError> {
         let (users, locked) = self.count_users(query.domain).await?;
         let mut read = PageRead { store: self, query, order: UserOrder::default(), cursor: "", limit: COMMON_MATCHES };
