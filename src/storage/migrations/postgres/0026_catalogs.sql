@@ -1,4 +1,4 @@
--- The catalogs of rooms, nodes, reports and ended subscriptions, which `engine/data/catalog.rs` describes. `change_id` identifies the last
+-- The catalogs of rooms, nodes, groups and other values, which `engine/data/catalog.rs` describes. `change_id` identifies the last
 -- change of the value, and is 0 once the entry is up to date. `name` is NULL until the entry is first filled in.
 CREATE TABLE IF NOT EXISTS catalog_entries (
     account     TEXT COLLATE "C" NOT NULL,
@@ -73,11 +73,11 @@ END $$;
 -- A service's node has 32 digits as its localpart, which tells it from nearly all accounts with personal nodes.
 -- step
 CREATE OR REPLACE TRIGGER catalog_value_saved AFTER INSERT OR UPDATE ON account_data FOR EACH ROW
-    WHEN (new.key IN ('room', 'reports', 'ended-subscriptions') OR (new.key = 'pubsub' AND strpos(new.account, '@') = 33))
+    WHEN (new.key IN ('room', 'group', 'reports', 'ended-subscriptions') OR (new.key = 'pubsub' AND strpos(new.account, '@') = 33))
     EXECUTE FUNCTION mark_catalog_entry_stale();
 
 CREATE OR REPLACE TRIGGER catalog_value_removed AFTER DELETE OR UPDATE OF account ON account_data FOR EACH ROW
-    WHEN (old.key IN ('room', 'reports', 'ended-subscriptions', 'pubsub')) EXECUTE FUNCTION remove_catalog_entry();
+    WHEN (old.key IN ('room', 'group', 'reports', 'ended-subscriptions', 'pubsub')) EXECUTE FUNCTION remove_catalog_entry();
 
 -- The row locks skip values that are removed meanwhile.
 -- step: batches
@@ -145,6 +145,28 @@ WITH batch AS (
     UPDATE account_data SET value = value WHERE key = ANY (ARRAY(SELECT key FROM batch))
 )
 SELECT max(key) FROM batch;
+
+-- step
+-- A group's entry also has its description and its number of members.
+CREATE OR REPLACE FUNCTION mark_group_entry_stale() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+    UPDATE catalog_entries SET change_id = txid_current() WHERE account = new.account AND key = 'group' AND change_id <> txid_current();
+    RETURN NULL;
+END $$;
+
+CREATE OR REPLACE TRIGGER catalog_group_resized AFTER INSERT OR UPDATE ON group_sizes FOR EACH ROW EXECUTE FUNCTION mark_group_entry_stale();
+
+-- step
+CREATE OR REPLACE TRIGGER catalog_group_described AFTER INSERT OR UPDATE ON account_properties
+    FOR EACH ROW WHEN (new.account LIKE '%@roster-groups.%') EXECUTE FUNCTION mark_group_entry_stale();
+
+-- step: batches
+WITH batch AS (
+    SELECT account, key FROM account_data WHERE key = 'group' AND account > COALESCE(current_setting('vesta.cursor', true), '')
+    ORDER BY account LIMIT 2000 FOR KEY SHARE
+), inserted AS (
+    INSERT INTO catalog_entries (account, key, domain) SELECT account, key, split_part(account, '@', -1) FROM batch ON CONFLICT DO NOTHING
+)
+SELECT max(account) FROM batch;
 
 -- Who in a domain has a value under a fixed key, such as `directory`. `values_by_key.rs` repeats the expression.
 -- step: concurrently

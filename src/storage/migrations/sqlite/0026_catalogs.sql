@@ -1,4 +1,4 @@
--- The catalogs of rooms, nodes, reports and ended subscriptions, which `engine/data/catalog.rs` describes. `change_id` identifies the last
+-- The catalogs of rooms, nodes, groups and other values, which `engine/data/catalog.rs` describes. `change_id` identifies the last
 -- change of the value, and is 0 once the entry is up to date. `name` is NULL until the entry is first filled in.
 CREATE TABLE catalog_entries (
     account     TEXT NOT NULL,
@@ -52,29 +52,29 @@ END;
 
 -- A service's node has 32 digits as its localpart, which tells it from nearly all accounts with personal nodes.
 CREATE TRIGGER catalog_value_added AFTER INSERT ON account_data
-WHEN new.key IN ('room', 'reports', 'ended-subscriptions') OR (new.key = 'pubsub' AND instr(new.account, '@') = 33) BEGIN
+WHEN new.key IN ('room', 'group', 'reports', 'ended-subscriptions') OR (new.key = 'pubsub' AND instr(new.account, '@') = 33) BEGIN
     INSERT INTO catalog_entries (account, key, domain) VALUES (new.account, new.key, substr(new.account, instr(new.account, '@') + 1))
     ON CONFLICT (account, key) DO UPDATE SET change_id = excluded.change_id;
 END;
 
 CREATE TRIGGER catalog_value_changed AFTER UPDATE ON account_data
-WHEN new.key IN ('room', 'reports', 'ended-subscriptions') OR (new.key = 'pubsub' AND instr(new.account, '@') = 33) BEGIN
+WHEN new.key IN ('room', 'group', 'reports', 'ended-subscriptions') OR (new.key = 'pubsub' AND instr(new.account, '@') = 33) BEGIN
     INSERT INTO catalog_entries (account, key, domain) VALUES (new.account, new.key, substr(new.account, instr(new.account, '@') + 1))
     ON CONFLICT (account, key) DO UPDATE SET change_id = excluded.change_id;
 END;
 
 CREATE TRIGGER catalog_value_moved BEFORE UPDATE OF account ON account_data
-WHEN old.key IN ('room', 'reports', 'ended-subscriptions') OR old.key = 'pubsub' BEGIN
+WHEN old.key IN ('room', 'group', 'reports', 'ended-subscriptions') OR old.key = 'pubsub' BEGIN
     DELETE FROM catalog_entries WHERE account = old.account AND key = old.key;
 END;
 
 CREATE TRIGGER catalog_value_removed AFTER DELETE ON account_data
-WHEN old.key IN ('room', 'reports', 'ended-subscriptions') OR old.key = 'pubsub' BEGIN
+WHEN old.key IN ('room', 'group', 'reports', 'ended-subscriptions') OR old.key = 'pubsub' BEGIN
     DELETE FROM catalog_entries WHERE account = old.account AND key = old.key;
 END;
 
 INSERT INTO catalog_entries (account, key, domain) SELECT account, key, substr(account, instr(account, '@') + 1) FROM account_data
-WHERE key IN ('room', 'reports', 'ended-subscriptions') OR (key = 'pubsub' AND instr(account, '@') = 33);
+WHERE key IN ('room', 'group', 'reports', 'ended-subscriptions') OR (key = 'pubsub' AND instr(account, '@') = 33);
 
 -- Each invitation has an entry that is never stale, in the order of expiry. Its summary is the stored value. Only an update counts an entry.
 CREATE TRIGGER catalog_invitation_added AFTER INSERT ON account_data WHEN new.key LIKE 'invitation:%' AND new.account NOT LIKE '%@%' BEGIN
@@ -97,6 +97,23 @@ CREATE TRIGGER catalog_invitation_removed AFTER DELETE ON account_data WHEN old.
 END;
 
 UPDATE account_data SET value = value WHERE key GLOB 'invitation:*';
+
+-- A group's entry also has its description and its number of members.
+CREATE TRIGGER catalog_group_size_added AFTER INSERT ON group_sizes BEGIN
+    UPDATE catalog_entries SET change_id = abs(random() / 2) + 1 WHERE account = new.account AND key = 'group';
+END;
+
+CREATE TRIGGER catalog_group_size_changed AFTER UPDATE ON group_sizes BEGIN
+    UPDATE catalog_entries SET change_id = abs(random() / 2) + 1 WHERE account = new.account AND key = 'group';
+END;
+
+CREATE TRIGGER catalog_group_properties_added AFTER INSERT ON account_properties WHEN new.account LIKE '%@roster-groups.%' BEGIN
+    UPDATE catalog_entries SET change_id = abs(random() / 2) + 1 WHERE account = new.account AND key = 'group';
+END;
+
+CREATE TRIGGER catalog_group_properties_changed AFTER UPDATE ON account_properties WHEN new.account LIKE '%@roster-groups.%' BEGIN
+    UPDATE catalog_entries SET change_id = abs(random() / 2) + 1 WHERE account = new.account AND key = 'group';
+END;
 
 -- Who in a domain has a value under a fixed key, such as `directory`. `values_by_key.rs` repeats the expression.
 CREATE INDEX account_data_by_domain ON account_data

@@ -56,6 +56,8 @@ pub(crate) const DERIVED_TABLES: &[&str] = &[
     "catalog_entries",
     "catalog_sizes",
     "group_changes",
+    "group_sizes",
+    "group_viewers",
     "inbox_chats",
     "inbox_domains",
     "inbox_totals",
