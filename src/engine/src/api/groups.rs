@@ -44,7 +44,7 @@ pub trait GroupSource: Send + Sync {
         Ok(Arc::new(GroupView::new(groups.clone(), groups, None)))
     }
 
-    /// Whether [`GroupSource::view_of`] answers from memory. The engine then asks at each use.
+    /// Whether [`GroupSource::view_of`] answers from memory after its first use. The engine then asks at each use.
     fn is_cached(&self) -> bool {
         false
     }

@@ -1,4 +1,4 @@
-//! Catalogs, by which a service's rooms or nodes are paged, sorted, searched and counted without reading them all.
+//! Catalogs, by which a service's rooms, nodes or groups are paged, sorted, searched and counted without reading them all.
 //!
 //! A catalog has an entry for each value under one key in one domain. The database's triggers name the keys. They mark an entry as stale
 //! when its value is written, which covers imports and earlier releases, and the module's job then fills it in. A reader derives the stale
@@ -23,6 +23,17 @@ pub struct StaleValue {
     pub value: Bytes,
     /// Identifies the value's last change.
     pub change_id: u64,
+    /// Empty unless the value is a group's header.
+    pub group: GroupDetails,
+}
+
+/// The data beside its header on which a group's entry depends.
+#[derive(Clone, Debug, Default)]
+pub struct GroupDetails {
+    /// The number of members.
+    pub size: u64,
+    /// The administrators' notes, as JSON.
+    pub properties: Option<String>,
 }
 
 /// The data that a module derives from a value. A change of its format needs a migration that marks the entries as stale.

@@ -131,10 +131,8 @@ pub struct GroupLogPosition {
 pub struct GroupChanges {
     /// The position for the next call.
     pub position: GroupLogPosition,
-    /// The entities that may have been changed or deleted, each with its administrators' notes as JSON.
-    pub entities: BTreeMap<BareJid, Option<String>>,
-    /// Whether `entities` lists all that exist instead.
-    pub is_full_list: bool,
+    /// The groups that may have been changed or deleted. `None` stands for all.
+    pub groups: Option<Vec<BareJid>>,
 }
 
 /// The result of [`Store::data_in_range`]: values by account and key.
@@ -533,14 +531,51 @@ pub trait Store: Send + Sync + 'static {
         Ok(found)
     }
 
-    /// The entities of a groups service that have changed since a position. Lists all without a position, or if the store has no log.
+    /// An account's first `limit` values whose keys are in a range, in order.
+    async fn first_data_in_range(
+        &self,
+        account: &BareJid,
+        keys: Range<&str>,
+        limit: usize,
+    ) -> Result<Vec<(String, Bytes)>, StoreError> {
+        Ok(self.data_in_range(std::slice::from_ref(account), keys).await?.into_values().flatten().take(limit).collect())
+    }
+
+    /// The groups of a service that have changed since a position. There is no list without a position or a log, or if it would be long.
     async fn group_changes(
         &self,
-        service: &str,
+        _service: &str,
         _since: Option<&GroupLogPosition>,
     ) -> Result<GroupChanges, StoreError> {
-        let entities = self.accounts(service, None, u32::MAX).await?.into_iter().map(|it| (it.account, None)).collect();
-        Ok(GroupChanges { position: GroupLogPosition::default(), entities, is_full_list: true })
+        Ok(GroupChanges::default())
+    }
+
+    /// Pairs each of these members' keys with the groups of a service that have it.
+    async fn groups_with_keys(&self, service: &str, keys: &[String]) -> Result<Vec<(String, BareJid)>, StoreError> {
+        let mut found = Vec::new();
+        for key in keys {
+            let groups = self.data_by_account(service, key, None, u32::MAX).await?;
+            found.extend(groups.into_iter().map(|(group, _)| (key.clone(), group)));
+        }
+        Ok(found)
+    }
+
+    /// Pairs each of these groups' names with the groups that are shared with it, and possibly with others. The empty name stands for
+    /// everybody.
+    async fn groups_shown_to(&self, service: &str, viewers: &[String]) -> Result<Vec<(String, BareJid)>, StoreError> {
+        let mut found = Vec::new();
+        for name in viewers {
+            let marker = if name.is_empty() { " everybody=" } else { "<viewers " };
+            let mut groups = self.data_by_account(service, "group", None, u32::MAX).await?;
+            groups.retain(|(_, header)| String::from_utf8_lossy(header).contains(marker));
+            found.extend(groups.into_iter().map(|(group, _)| (name.clone(), group)));
+        }
+        Ok(found)
+    }
+
+    /// The number of a group's members. A database maintains it.
+    async fn group_size(&self, group: &BareJid) -> Result<u64, StoreError> {
+        Ok(self.data_with_prefix(group, "group:member:").await?.len() as u64)
     }
 
     /// How many accounts of a host have a value under one key. The cost is proportional to that number.
@@ -565,7 +600,15 @@ pub trait Store: Send + Sync + 'static {
         limit: u32,
     ) -> Result<Vec<StaleValue>, StoreError> {
         let values = self.data_by_account(domain, key, after, limit).await?.into_iter();
-        Ok(values.map(|(owner, value)| StaleValue { owner, created_at: Timestamp(0), value, change_id: 0 }).collect())
+        Ok(values
+            .map(|(owner, value)| StaleValue {
+                owner,
+                created_at: Timestamp(0),
+                value,
+                change_id: 0,
+                group: Default::default(),
+            })
+            .collect())
     }
 
     /// Fills in stale entries. Any router may do so: an entry whose value has changed again stays stale.

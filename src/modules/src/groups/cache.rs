@@ -1,13 +1,13 @@
-//! Keeps a router's copy of the groups and shared bookmarks current.
+//! Keeps a router's cached groups and shared bookmarks current.
 //!
 //! Every router that leads a shard is told of each change. A router may have missed changes before it led a shard, so it *catches up* with
-//! the store's log of changed groups in each new leadership, and once after an import. Only the first catch-up reads all groups.
+//! the store's log of changed groups in each new leadership. The first catch-up, and that after an import, empty the cache instead.
 
 use std::any::Any;
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::{Arc, Mutex};
 
-use async_lock::Semaphore;
+use async_lock::{OnceCell, Semaphore};
 use async_trait::async_trait;
 use vesta_engine::hooks::Context;
 use vesta_engine::roster::{Group, GroupSource, GroupView};
@@ -16,13 +16,15 @@ use vesta_engine::{Engine, Fence, Store, StoreError};
 use vesta_xmpp::BareJid;
 
 use super::bookmarks::{Bookmark, BookmarkList, bookmarks_address};
-use super::index::GroupIndex;
-use super::loading::{GroupLoader, lock, read_bookmarks};
-use super::stored::{LoadedGroup, SUBDOMAIN, group_address};
+use super::index::{ADDITIONS_PER_EVICTION, GroupIndex, View};
+use super::loading::{Cause, GroupLoader, lock, read_bookmarks};
+use super::stored::{GroupId, Header, Sharing, service_domain};
 
-/// The groups of each virtual host, which are read on first use.
+/// The groups of each virtual host, each of which is read on first use.
 #[derive(Default)]
 pub(crate) struct GroupCache(Mutex<HashMap<String, Arc<HostGroups>>>);
+
+type SharedRead = Arc<OnceCell<Result<(), StoreError>>>;
 
 pub(super) struct HostGroups {
     host: String,
@@ -31,6 +33,8 @@ pub(super) struct HostGroups {
     validity: Mutex<Validity>,
     /// Lets one event at a time read from the store, so that the others share its result and an older read never replaces a newer one.
     read_gate: Semaphore,
+    /// The next read of missing entries. All queries that lack one wait for it together.
+    next_read: Mutex<SharedRead>,
 }
 
 #[derive(Default)]
@@ -49,6 +53,11 @@ struct Validity {
 }
 
 impl Validity {
+    /// Whether a catch-up has followed the last invalidation.
+    fn is_valid(&self) -> bool {
+        self.finished >= self.required
+    }
+
     /// The number of the catch-up that an event needs, if that has not finished.
     fn missing_catch_up(&self, context: &Context<'_>) -> Option<u64> {
         let fence = context.fence();
@@ -82,9 +91,10 @@ impl GroupCache {
     fn host(&self, domain: &str) -> Arc<HostGroups> {
         let mut hosts = lock(&self.0);
         hosts.get(domain).cloned().unwrap_or_else(|| {
-            let (index, read_gate) = (Mutex::new(GroupIndex::new(domain)), Semaphore::new(1));
-            let (bookmarks, validity) = Default::default();
-            let host = Arc::new(HostGroups { host: domain.to_owned(), index, bookmarks, validity, read_gate });
+            let (index, read_gate) = (Mutex::new(GroupIndex::new(domain, false)), Semaphore::new(1));
+            let (bookmarks, validity, next_read) = Default::default();
+            let host =
+                Arc::new(HostGroups { host: domain.to_owned(), index, bookmarks, validity, read_gate, next_read });
             hosts.insert(domain.to_owned(), host.clone());
             host
         })
@@ -92,13 +102,19 @@ impl GroupCache {
 
     /// The current version of a group of the context's host.
     pub(crate) async fn group(&self, context: &Context<'_>, name: &str) -> Result<Option<Arc<Group>>, StoreError> {
-        Ok(self.current(context).await?.index().get(name).map(|group| group.roster.clone()))
+        Ok(self.current(context).await?.query(context, |it| it.group(name)).await?.map(|group| group.roster))
+    }
+
+    /// A local account's current view.
+    pub(super) async fn view(&self, context: &Context<'_>, account: &BareJid) -> Result<Arc<View>, StoreError> {
+        self.current_of(context, account.domain()).await?.query(context, |it| it.view_of(account)).await
     }
 
     /// The shared bookmarks that the context's account gets.
     pub(crate) async fn bookmarks_of_account(&self, context: &Context<'_>) -> Result<Vec<Arc<Bookmark>>, StoreError> {
         let (host, account) = (self.current(context).await?, &context.account.jid);
-        let groups = host.index().membership_names(account).to_vec();
+        let groups = host.query(context, |it| it.headers_of(account)).await?;
+        let groups = Vec::from_iter(groups.iter().map(|it| it.name.as_str().into()));
         Ok(host.bookmarks().for_account(account, &groups))
     }
 }
@@ -108,13 +124,48 @@ impl HostGroups {
         lock(&self.bookmarks).clone()
     }
 
-    pub(super) fn index(&self) -> MutexGuard<'_, GroupIndex> {
-        lock(&self.index)
+    pub(super) fn has_no_groups(&self) -> bool {
+        let is_valid = lock(&self.validity).is_valid();
+        is_valid && lock(&self.index).has_no_groups
+    }
+
+    fn loader<'a>(&'a self, store: &'a dyn Store) -> GroupLoader<'a> {
+        GroupLoader { store, host: &self.host, index: &self.index }
+    }
+
+    /// Repeats a query until the index has the entries that it needs.
+    pub(super) async fn query<T>(
+        &self,
+        context: &Context<'_>,
+        query: impl Fn(&mut GroupIndex) -> Option<T>,
+    ) -> Result<T, StoreError> {
+        loop {
+            if let Some(found) = query(&mut lock(&self.index)) {
+                return Ok(found);
+            }
+            if let count @ 1.. = Box::pin(self.read_missing(context.store())).await? {
+                context.count_event("groups", "loaded", count);
+            }
+        }
+    }
+
+    /// Returns how many groups this call has loaded.
+    async fn read_missing(&self, store: &dyn Store) -> Result<usize, StoreError> {
+        let (shared, mut count) = (lock(&self.next_read).clone(), 0);
+        let read = async {
+            let permit = self.enter_gate(store).await;
+            *lock(&self.next_read) = SharedRead::default();
+            let _permit = permit?;
+            count = self.loader(store).read_missing().await?;
+            Ok(())
+        };
+        shared.get_or_init(|| Box::pin(read)).await.clone()?;
+        Ok(count)
     }
 
     async fn revalidate(&self, context: &Context<'_>, number: u64) -> Result<(), StoreError> {
         let is_upgrading = !context.supports_group_signals();
-        count_loaded(context, self.finish_catch_up(context.store(), number).await?);
+        self.catch_up(context.store(), number).await?;
         let mut validity = lock(&self.validity);
         if is_upgrading {
             validity.checked_second = Some(context.now().0 / 1_000);
@@ -124,30 +175,26 @@ impl HostGroups {
         Ok(())
     }
 
-    /// Applies all changes that were stored before this call.
-    pub(super) async fn catch_up(&self, store: &dyn Store) -> Result<(), StoreError> {
-        let number = lock(&self.validity).started + 1;
-        self.finish_catch_up(store, number).await.map(drop)
-    }
-
-    /// Catches up, unless a concurrent caller finishes the catch-up `number`. Returns how many groups this call has loaded.
-    async fn finish_catch_up(&self, store: &dyn Store, number: u64) -> Result<usize, StoreError> {
+    /// Catches up, unless a concurrent caller finishes the catch-up `number`.
+    async fn catch_up(&self, store: &dyn Store, number: u64) -> Result<(), StoreError> {
         let _permit = self.enter_gate(store).await?;
         let since = {
             let mut validity = lock(&self.validity);
             if validity.finished >= number {
-                return Ok(0);
+                return Ok(());
             }
             validity.started += 1;
-            validity.position.clone()
+            validity.position.clone().filter(|_| validity.is_valid())
         };
-        let changes = store.group_changes(&format!("{SUBDOMAIN}.{}", self.host), since.as_ref()).await?;
-        let loader = GroupLoader { store, index: &self.index, accepts_unfinished_import: false };
-        let count = loader.apply_log(&changes).await?;
+        let changes = store.group_changes(&service_domain(&self.host), since.as_ref()).await?;
+        match changes.groups.map(|groups| groups.iter().filter_map(GroupId::of_address).collect()) {
+            Some(ids) => self.loader(store).read_headers(&ids, Cause::Log).await?,
+            None => self.loader(store).reset().await?,
+        }
         self.read_changed_bookmarks(store).await?;
         let mut validity = lock(&self.validity);
         (validity.finished, validity.position) = (validity.started, Some(changes.position));
-        Ok(count)
+        Ok(())
     }
 
     /// While the database is down, each caller fails by itself instead of waiting for the failures of all before it.
@@ -176,48 +223,46 @@ impl HostGroups {
         Ok(self.bookmarks())
     }
 
-    /// Brings a group up to date, and returns it.
-    pub(super) async fn reload(&self, context: &Context<'_>, name: &str) -> Result<Option<LoadedGroup>, StoreError> {
-        let (group, count) = self.read_group(context.store(), name).await?;
-        count_loaded(context, count);
-        Ok(group)
-    }
-
-    /// Like [`HostGroups::reload`], outside an event. Also returns how many groups it has loaded.
-    pub(super) async fn read_group(
+    /// Brings a group's cached parts up to date, and returns its header.
+    pub(super) async fn reload(
         &self,
         store: &dyn Store,
         name: &str,
-    ) -> Result<(Option<LoadedGroup>, usize), StoreError> {
-        let Some(address) = group_address(&self.host, Some(name)) else { return Ok((None, 0)) };
-        let _permit = self.enter_gate(store).await?;
-        let loader = GroupLoader { store, index: &self.index, accepts_unfinished_import: true };
-        let count = Box::pin(loader.read_if_changed(&[address])).await?;
-        Ok((self.index().get(name).cloned(), count))
+        cause: Cause,
+    ) -> Result<Option<Arc<Header>>, StoreError> {
+        let (_permit, id) = (self.enter_gate(store).await?, GroupId::of_name(name));
+        lock(&self.index).evict_after(ADDITIONS_PER_EVICTION);
+        Box::pin(self.loader(store).read_headers(&[id].into(), cause)).await?;
+        Ok(lock(&self.index).known(id).and_then(|it| it.header))
     }
-}
 
-fn count_loaded(context: &Context<'_>, count: usize) {
-    if count > 0 {
-        context.count_event("groups", "loaded", count);
+    /// A group's stored version with all members, outside an event.
+    pub(super) async fn read_group(&self, store: &dyn Store, name: &str) -> Result<Option<Arc<Group>>, StoreError> {
+        let required = lock(&self.validity).required;
+        Box::pin(self.catch_up(store, required)).await?;
+        self.reload(store, name, Cause::Command).await?;
+        loop {
+            if let Some(group) = lock(&self.index).group(name) {
+                return Ok(group.map(|it| it.roster));
+            }
+            Box::pin(self.read_missing(store)).await?;
+        }
     }
 }
 
 #[async_trait]
 impl GroupSource for GroupCache {
     async fn groups_of(&self, context: &Context<'_>, account: &BareJid) -> Result<Vec<Arc<Group>>, StoreError> {
-        Ok(self
-            .current_of(context, account.domain())
-            .await?
-            .index()
-            .groups_of(account)
-            .map(|it| it.roster.clone())
-            .filter(|it| !it.is_hidden)
-            .collect())
+        let query = |index: &mut GroupIndex| {
+            let own = index.headers_of(account)?;
+            index.groups(own.iter().filter(|it| it.sharing != Sharing::Nobody).map(|it| &it.name))
+        };
+        let groups = self.current_of(context, account.domain()).await?.query(context, query).await?;
+        Ok(groups.into_iter().map(|it| it.roster).collect())
     }
 
     async fn view_of(&self, context: &Context<'_>, account: &BareJid) -> Result<Arc<GroupView>, StoreError> {
-        Ok(self.current_of(context, account.domain()).await?.index().view_of(account))
+        Ok(self.view(context, account).await?.roster.clone())
     }
 
     fn is_cached(&self) -> bool {

@@ -1,262 +1,266 @@
-//! All groups of one virtual host, indexed by member and by viewer.
+//! The recently used part of a host's groups: accounts' memberships, headers, member lists, and the groups that are shown to a group.
+//!
+//! A query returns `None` if it lacks an entry, and notes that in [`GroupIndex::missing`].
 
-use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
-use std::ops::Bound;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
-use vesta_engine::roster::{Audience, GroupView};
-use vesta_xmpp::{BareJid, Jid};
+use vesta_engine::roster::GroupView;
+use vesta_xmpp::Jid;
 
-use super::stored::{Header, LoadedGroup, Sharing};
+use super::stored::{EVERYBODY, GroupId, Header, LoadedGroup, MemberChanges, Sharing};
 
-type Name = Arc<str>;
+/// After this many new accounts, groups and members, the entries that were not used meanwhile are evicted.
+pub(super) const ADDITIONS_PER_EVICTION: usize = 500_000;
+
+/// An account's groups, each with the [generation](KnownHeader::generation) in which the account was a member.
+type Memberships = Arc<[(GroupId, u64)]>;
 
 #[derive(Default)]
 pub(super) struct GroupIndex {
     host: String,
-    groups: BTreeMap<Name, LoadedGroup>,
-    names_by_address: HashMap<BareJid, Name>,
-    descriptions: HashMap<Name, String>,
-    /// Each member's groups, sorted.
-    memberships: HashMap<Jid, Vec<Name>>,
-    /// The groups that are shared with each group.
-    shown_to_group: HashMap<String, BTreeSet<Name>>,
-    shown_to_everybody: BTreeSet<Name>,
-    /// The members who are on other domains, by group.
-    other_domain_members: BTreeMap<Name, BTreeSet<Jid>>,
-    views: Views,
+    /// Whether the host is known to have no group, so that accounts need no entries.
+    pub(super) has_no_groups: bool,
+    accounts: HashMap<Jid, Entry<Memberships>>,
+    headers: HashMap<GroupId, Entry<KnownHeader>>,
+    /// Each of these also has an entry in `headers`.
+    groups: HashMap<GroupId, Entry<LoadedGroup>>,
+    /// The groups that may be shared with a group, or with [`EVERYBODY`]. Their headers decide.
+    shown_to: HashMap<String, Entry<BTreeSet<GroupId>>>,
+    views: HashMap<Memberships, Arc<View>>,
+    missing: Missing,
+    last_generation: u64,
+    additions: usize,
 }
 
-/// The views that have been built, one for each combination of memberships.
-#[derive(Default)]
-struct Views {
-    by_memberships: HashMap<Arc<[Name]>, Arc<GroupView>>,
-    /// The combinations that contain each group.
-    keys_by_group: HashMap<Name, HashSet<Arc<[Name]>>>,
+struct Entry<T> {
+    value: T,
+    is_used: bool,
 }
 
-impl Views {
-    fn insert(&mut self, memberships: Arc<[Name]>, view: Arc<GroupView>) {
-        for name in memberships.iter() {
-            self.keys_by_group.entry(name.clone()).or_default().insert(memberships.clone());
-        }
-        self.by_memberships.insert(memberships, view);
+impl<T> Entry<T> {
+    fn new(value: T) -> Self {
+        Self { value, is_used: true }
     }
 
-    fn remove(&mut self, memberships: &[Name]) {
-        if self.by_memberships.remove(memberships).is_none() {
+    fn touch(&mut self) -> &T {
+        self.is_used = true;
+        &self.value
+    }
+}
+
+#[derive(Clone)]
+pub(super) struct KnownHeader {
+    /// `None` if the group does not exist.
+    pub(super) header: Option<Arc<Header>>,
+    /// Whether the cached memberships match this version even if the router has missed announcements.
+    pub(super) is_confirmed: bool,
+    /// Changes when unknown members may have left.
+    generation: u64,
+}
+
+/// The entries that queries have lacked.
+#[derive(Default)]
+pub(super) struct Missing {
+    pub(super) accounts: BTreeSet<Jid>,
+    pub(super) headers: BTreeSet<GroupId>,
+    pub(super) groups: BTreeSet<GroupId>,
+    pub(super) shown_to: BTreeSet<String>,
+}
+
+/// Shared by the accounts that have the same memberships.
+pub(super) struct View {
+    pub(super) roster: Arc<GroupView>,
+    other_domain_members: Vec<Arc<BTreeSet<Jid>>>,
+}
+
+impl View {
+    pub(super) fn contacts_on_other_domains(&self) -> BTreeSet<Jid> {
+        self.other_domain_members.iter().flat_map(|it| it.iter()).cloned().collect()
+    }
+}
+
+/// Joins the results of queries. Runs them all, so that one read supplies everything that they lack.
+fn join<T: IntoIterator>(results: impl Iterator<Item = Option<T>>) -> Option<Vec<T::Item>> {
+    let results: Option<Vec<T>> = Vec::from_iter(results).into_iter().collect();
+    Some(results?.into_iter().flatten().collect())
+}
+
+/// Queries.
+impl GroupIndex {
+    /// The inner `None` means that the group does not exist.
+    fn header(&mut self, id: GroupId) -> Option<Option<Arc<Header>>> {
+        let found = self.headers.get_mut(&id).map(|it| it.touch().header.clone());
+        self.missing.headers.extend(found.is_none().then_some(id));
+        found
+    }
+
+    /// Like [`GroupIndex::header`], with the members.
+    pub(super) fn group(&mut self, name: &str) -> Option<Option<LoadedGroup>> {
+        let id = GroupId::of_name(name);
+        if self.header(id)?.is_none() {
+            return Some(None);
+        }
+        let found = self.groups.get_mut(&id).map(|it| it.touch().clone());
+        self.missing.groups.extend(found.is_none().then_some(id));
+        found.map(Some)
+    }
+
+    /// Those of the named groups that exist.
+    pub(super) fn groups<'a>(&mut self, names: impl IntoIterator<Item = &'a String>) -> Option<Vec<LoadedGroup>> {
+        join(names.into_iter().map(|name| self.group(name)))
+    }
+
+    fn memberships(&mut self, account: &Jid) -> Option<Memberships> {
+        if self.has_no_groups {
+            return Some(Memberships::default());
+        }
+        let found = self.accounts.get_mut(account).map(|it| it.touch().clone()).filter(|groups| {
+            groups.iter().all(|(id, seen)| self.headers.get_mut(id).is_some_and(|it| it.touch().generation == *seen))
+        });
+        if found.is_none() {
+            self.accounts.remove(account);
+            self.missing.accounts.insert(account.clone());
+        }
+        found
+    }
+
+    /// The groups that an account is in.
+    pub(super) fn headers_of(&mut self, account: &Jid) -> Option<Vec<Arc<Header>>> {
+        join(self.memberships(account)?.iter().map(|(id, _)| self.header(*id)))
+    }
+
+    /// The names of the groups that are shared with the group `viewers`, or with [`EVERYBODY`].
+    pub(super) fn shown_to(&mut self, viewers: &str) -> Option<Vec<String>> {
+        if self.has_no_groups {
+            return Some(Vec::new());
+        }
+        let found = self.shown_to.get_mut(viewers).map(|it| it.touch().clone());
+        self.missing.shown_to.extend(found.is_none().then(|| viewers.to_owned()));
+        let headers = join(found?.into_iter().map(|id| self.header(id)))?.into_iter();
+        Some(headers.filter(|it| it.sharing.viewers().any(|it| it == viewers)).map(|it| it.name.clone()).collect())
+    }
+
+    /// A local account's view. It needs the members of a hidden group only if they see the account.
+    pub(super) fn view_of(&mut self, account: &Jid) -> Option<Arc<View>> {
+        let memberships = self.memberships(account)?;
+        if let Some(view) = self.views.get(&memberships) {
+            return Some(view.clone());
+        }
+        let mut own = self.headers_of(account)?;
+        let others = join(own.iter().map(|it| it.name.as_str()).chain([EVERYBODY]).map(|it| self.shown_to(it)))?;
+        own.retain(|it| it.sharing != Sharing::Nobody);
+        let shown = BTreeSet::from_iter(own.iter().map(|it| &it.name).chain(&others));
+        let viewers = BTreeSet::from_iter(own.iter().flat_map(|it| it.sharing.viewer_groups().chain([&it.name])));
+        let (shown, viewers) = self.groups(shown).zip(self.groups(viewers))?;
+        self.additions += shown.len() + viewers.len();
+        let rosters = |groups: &[LoadedGroup]| groups.iter().map(|it| it.roster.clone()).collect();
+        let domain = own.iter().any(|it| it.sharing == Sharing::Everybody).then(|| self.host.clone());
+        let view = Arc::new(View {
+            roster: Arc::new(GroupView::new(rosters(&shown), rosters(&viewers), domain)),
+            other_domain_members: shown.into_iter().map(|it| it.other_domains).filter(|it| !it.is_empty()).collect(),
+        });
+        self.views.insert(memberships, view.clone());
+        Some(view)
+    }
+}
+
+/// Updates.
+impl GroupIndex {
+    pub(super) fn new(host: &str, has_no_groups: bool) -> Self {
+        Self { host: host.to_owned(), has_no_groups, ..Self::default() }
+    }
+
+    pub(super) fn known(&self, id: GroupId) -> Option<KnownHeader> {
+        self.headers.get(&id).map(|it| it.value.clone())
+    }
+
+    pub(super) fn has_members_of(&self, id: GroupId) -> bool {
+        self.groups.contains_key(&id)
+    }
+
+    pub(super) fn account_count(&self) -> usize {
+        self.accounts.len()
+    }
+
+    pub(super) fn take_missing(&mut self) -> Missing {
+        let mut missing = std::mem::take(&mut self.missing);
+        missing.accounts.retain(|it| !self.accounts.contains_key(it));
+        missing.groups.retain(|it| !self.groups.contains_key(it));
+        missing.shown_to.retain(|it| !self.shown_to.contains_key(it));
+        missing
+    }
+
+    /// The groups' headers must be known.
+    pub(super) fn put_account(&mut self, account: Jid, groups: BTreeSet<GroupId>) {
+        self.additions += 1 + groups.len();
+        let memberships = groups.into_iter().map(|id| (id, self.known(id).map_or(0, |it| it.generation))).collect();
+        self.accounts.insert(account, Entry::new(memberships));
+    }
+
+    pub(super) fn put_shown_to(&mut self, viewers: String, groups: BTreeSet<GroupId>) {
+        self.additions += 1 + groups.len();
+        self.shown_to.insert(viewers, Entry::new(groups));
+    }
+
+    pub(super) fn put_group(&mut self, id: GroupId, group: LoadedGroup) {
+        self.additions += group.members().len();
+        self.groups.insert(id, Entry::new(group));
+    }
+
+    /// Sets a header whose members are unknown. The accounts that were in the group become invalid.
+    pub(super) fn put_header(&mut self, id: GroupId, header: Option<Arc<Header>>, is_confirmed: bool) {
+        self.additions += 1;
+        self.last_generation += 1;
+        self.groups.remove(&id);
+        self.replace_header(id, KnownHeader { header, is_confirmed, generation: self.last_generation });
+    }
+
+    /// Advances a known group by one version.
+    pub(super) fn edit(&mut self, id: GroupId, header: Arc<Header>, is_confirmed: bool, members: MemberChanges) {
+        let Some(known) = self.known(id) else { return };
+        self.forget_accounts(members.keys());
+        if let Some(group) = self.groups.get_mut(&id) {
+            self.additions += members.len();
+            group.value.edit(&self.host, header.clone(), members);
+        }
+        self.replace_header(id, KnownHeader { header: Some(header), is_confirmed, ..known });
+    }
+
+    fn replace_header(&mut self, id: GroupId, known: KnownHeader) {
+        self.has_no_groups &= known.header.is_none();
+        let new = known.header.clone();
+        let old = self.headers.insert(id, Entry::new(known)).and_then(|it| it.value.header);
+        for (header, is_shown) in [(old, false), (new, true)] {
+            for viewers in header.iter().flat_map(|it| it.sharing.viewers()) {
+                match self.shown_to.get_mut(viewers) {
+                    Some(shown) if is_shown => shown.value.insert(id),
+                    Some(shown) => shown.value.remove(&id),
+                    None => continue,
+                };
+            }
+        }
+    }
+
+    /// Also drops the views, which queries rebuild from memory.
+    pub(super) fn forget_accounts<'a>(&mut self, accounts: impl Iterator<Item = &'a Jid>) {
+        self.views = HashMap::new();
+        accounts.for_each(|account| drop(self.accounts.remove(account)));
+    }
+
+    pub(super) fn forget_all_accounts(&mut self) {
+        (self.accounts, self.views) = Default::default();
+    }
+
+    /// Keeps the members that a room, a rule or an online account holds, because evicting them would free nothing.
+    pub(super) fn evict_after(&mut self, additions: usize) {
+        if self.additions < additions {
             return;
         }
-        for name in memberships {
-            if self.keys_by_group.get_mut(name).is_some_and(|keys| keys.remove(memberships) && keys.is_empty()) {
-                self.keys_by_group.remove(name);
-            }
-        }
-    }
-
-    fn remove_for_members_of(&mut self, group: &str) {
-        self.keys_by_group.remove(group).into_iter().flatten().for_each(|memberships| self.remove(&memberships));
-    }
-}
-
-impl GroupIndex {
-    pub(super) fn new(host: &str) -> Self {
-        Self { host: host.to_owned(), ..Self::default() }
-    }
-
-    pub(super) fn get(&self, name: &str) -> Option<&LoadedGroup> {
-        self.groups.get(name)
-    }
-
-    pub(super) fn addresses(&self) -> impl ExactSizeIterator<Item = &BareJid> {
-        self.names_by_address.keys()
-    }
-
-    /// The groups from the name `start` on, in order, each with its description.
-    pub(super) fn list_from(&self, start: &str) -> impl Iterator<Item = (&LoadedGroup, &str)> {
-        let groups = self.groups.range::<str, _>((Bound::Included(start), Bound::Unbounded));
-        groups.map(|(name, group)| (group, self.descriptions.get(name).map_or("", String::as_str)))
-    }
-
-    pub(super) fn set_description(&mut self, address: &BareJid, text: String) {
-        self.descriptions.extend(self.names_by_address.get(address).map(|name| (name.clone(), text)));
-    }
-
-    /// Adds or replaces a group.
-    pub(super) fn put(&mut self, address: &BareJid, header: Header, members: BTreeMap<Jid, String>) {
-        let known = self.get(&header.name).into_iter().flat_map(LoadedGroup::members);
-        let mut changes = Vec::from_iter(known.filter(|it| !members.contains_key(*it)).map(|it| (it.clone(), None)));
-        changes.extend(members.into_iter().map(|(member, name)| (member, Some(name))));
-        self.update(address, header, changes);
-    }
-
-    pub(super) fn remove(&mut self, address: &BareJid) {
-        let Some(name) = self.names_by_address.get(address).cloned() else { return };
-        self.put(address, Header { name: name.to_string(), ..Header::default() }, BTreeMap::new());
-        self.groups.remove(&name);
-        self.descriptions.remove(&name);
-        self.names_by_address.remove(address);
-    }
-
-    /// Sets a group's header and some of its members. Each comes with its name in rosters, or with `None` if it has left.
-    pub(super) fn update(&mut self, address: &BareJid, header: Header, members: Vec<(Jid, Option<String>)>) {
-        let known = self.groups.remove_entry(header.name.as_str());
-        let (name, mut group) = known.unwrap_or_else(|| (header.name.as_str().into(), LoadedGroup::default()));
-        for sharing in [&group.header.sharing, &header.sharing] {
-            self.remove_views_with(&name, sharing);
-        }
-        self.change_sharing(&name, &group.header.sharing, &header.sharing);
-        let roster = group.edit(header);
-        for (member, roster_name) in members {
-            let has_moved = match roster_name {
-                Some(_) => roster.members.insert(member.clone()),
-                None => roster.members.remove(&member),
-            };
-            if has_moved {
-                self.toggle_membership(&name, &member);
-            }
-            match roster_name.filter(|it| !it.is_empty()) {
-                Some(roster_name) => roster.names.insert(member, roster_name),
-                None => roster.names.remove(&member),
-            };
-        }
-        self.names_by_address.insert(address.clone(), name.clone());
-        self.groups.insert(name, group);
-    }
-
-    /// Removes the views that have a group with this sharing, as a shown group or as viewers.
-    fn remove_views_with(&mut self, name: &str, sharing: &Sharing) {
-        match sharing {
-            Sharing::Nobody => {}
-            Sharing::Everybody => self.views = Views::default(),
-            Sharing::Members | Sharing::Groups(_) => self.views.remove_for_members_of(name),
-        }
-        sharing.viewer_groups().for_each(|viewers| self.views.remove_for_members_of(viewers));
-        self.shown_to_group.get(name).into_iter().flatten().for_each(|shown| self.views.remove_for_members_of(shown));
-    }
-
-    fn change_sharing(&mut self, name: &Name, old: &Sharing, new: &Sharing) {
-        for viewers in old.viewer_groups() {
-            if self.shown_to_group.get_mut(viewers).is_some_and(|shown| shown.remove(name) && shown.is_empty()) {
-                self.shown_to_group.remove(viewers);
-            }
-        }
-        for viewers in new.viewer_groups() {
-            self.shown_to_group.entry(viewers.clone()).or_default().insert(name.clone());
-        }
-        match new {
-            Sharing::Everybody => self.shown_to_everybody.insert(name.clone()),
-            _ => self.shown_to_everybody.remove(name),
-        };
-    }
-
-    fn toggle_membership(&mut self, name: &Name, member: &Jid) {
-        let names = self.memberships.entry(member.clone()).or_default();
-        // The member may have been the last with this combination.
-        self.views.remove(names);
-        match names.binary_search(name) {
-            Ok(_) if names.len() == 1 => drop(self.memberships.remove(member)),
-            Ok(at) => drop(names.remove(at)),
-            Err(at) => names.insert(at, name.clone()),
-        }
-        if member.domain() != self.host {
-            let others = self.other_domain_members.entry(name.clone()).or_default();
-            if !others.remove(member) {
-                others.insert(member.clone());
-            } else if others.is_empty() {
-                self.other_domain_members.remove(name);
-            }
-        }
-    }
-
-    pub(super) fn membership_names(&self, member: &Jid) -> &[Name] {
-        self.memberships.get(member.bare_str()).map_or(&[], Vec::as_slice)
-    }
-
-    pub(super) fn groups_of(&self, member: &Jid) -> impl Iterator<Item = &LoadedGroup> {
-        self.membership_names(member).iter().filter_map(|name| self.get(name))
-    }
-
-    /// The groups that are shared with the group `viewers`.
-    pub(super) fn shown_to(&self, viewers: &str) -> impl Iterator<Item = &LoadedGroup> {
-        self.shown_to_group.get(viewers).into_iter().flatten().filter_map(|name| self.get(name))
-    }
-
-    /// The groups that a local account sees, by name.
-    fn shown_to_account(&self, account: &Jid) -> BTreeMap<&str, &LoadedGroup> {
-        let through_groups = self.membership_names(account).iter().flat_map(|name| self.shown_to(name));
-        let public = self.shown_to_everybody.iter().filter_map(|name| self.get(name));
-        let own = self.membership_names(account).iter().filter_map(|name| self.get(name));
-        own.chain(through_groups)
-            .chain(public)
-            .filter(|it| !it.roster.is_hidden)
-            .map(|it| (it.header.name.as_str(), it))
-            .collect()
-    }
-
-    /// The members on other domains whom a local account sees.
-    pub(super) fn contacts_on_other_domains(&self, account: &Jid) -> BTreeSet<Jid> {
-        if self.other_domain_members.is_empty() {
-            return BTreeSet::new();
-        }
-        self.shown_to_account(account)
-            .into_keys()
-            .filter_map(|name| self.other_domain_members.get(name))
-            .flatten()
-            .cloned()
-            .collect()
-    }
-
-    /// Everybody who sees this version of a group.
-    pub(super) fn audience(&self, group: &LoadedGroup) -> Audience {
-        let mut audience = match group.header.sharing {
-            Sharing::Nobody => return Audience::default(),
-            Sharing::Everybody => Audience::of_domain(&self.host),
-            Sharing::Members | Sharing::Groups(_) => Audience::default(),
-        };
-        let others = group.header.sharing.viewer_groups().filter(|name| **name != group.header.name);
-        audience.extend(others.filter_map(|name| self.get(name)).chain([group]).flat_map(LoadedGroup::members));
-        audience
-    }
-
-    /// A local account's view.
-    pub(super) fn view_of(&mut self, account: &Jid) -> Arc<GroupView> {
-        if let Some(view) = self.views.by_memberships.get(self.membership_names(account)) {
-            return view.clone();
-        }
-        let own = || self.groups_of(account).filter(|it| !it.roster.is_hidden).map(|it| &it.header);
-        let viewers = BTreeSet::from_iter(own().flat_map(|it| it.sharing.viewer_groups().chain([&it.name])));
-        let view = Arc::new(GroupView::new(
-            self.shown_to_account(account).into_values().map(|it| it.roster.clone()).collect(),
-            viewers.into_iter().filter_map(|name| self.get(name)).map(|it| it.roster.clone()).collect(),
-            own().any(|it| it.sharing == Sharing::Everybody).then(|| self.host.clone()),
-        ));
-        self.views.insert(self.membership_names(account).into(), view.clone());
-        view
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::groups::stored::group_address;
-
-    #[test]
-    fn new_member_copies_no_group_and_keeps_unrelated_views() {
-        let [juliet, romeo, tybalt] = ["j", "r", "t"].map(|it| Jid::parse(&format!("{it}@example.com")).unwrap());
-        let add = |index: &mut GroupIndex, name: &str, member: &Jid| {
-            let (address, members) =
-                (group_address("example.com", Some(name)), vec![(member.clone(), Some("".into()))]);
-            index.update(&address.unwrap(), Header { name: name.into(), ..Header::default() }, members);
-            Arc::as_ptr(&index.get(name).unwrap().roster)
-        };
-        let mut index = GroupIndex::new("example.com");
-        let staff = add(&mut index, "Staff", &juliet);
-        add(&mut index, "Guests", &tybalt);
-        let unrelated = index.view_of(&tybalt);
-        assert!(!index.view_of(&juliet).shows(&romeo));
-        assert_eq!(add(&mut index, "Staff", &romeo), staff);
-        assert!(index.view_of(&juliet).shows(&romeo));
-        assert!(Arc::ptr_eq(&unrelated, &index.view_of(&tybalt)));
+        (self.additions, self.views) = Default::default();
+        self.accounts.retain(|_, it| std::mem::take(&mut it.is_used));
+        self.shown_to.retain(|_, it| std::mem::take(&mut it.is_used));
+        self.groups.retain(|_, it| std::mem::take(&mut it.is_used) || Arc::strong_count(&it.value.roster) > 1);
+        self.headers.retain(|id, it| std::mem::take(&mut it.is_used) || self.groups.contains_key(id));
     }
 }

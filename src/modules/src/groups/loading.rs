@@ -1,128 +1,177 @@
-//! Reads the differences between the store and a router's copy of the groups and bookmarks.
+//! Reads the entries that a router's index lacks, and the changes to those that it has.
 //!
 //! A header is read before its members. They may thus be newer than the header, in which case its next version corrects them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeSet, HashMap};
 use std::ops::Range;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use bytes::Bytes;
-use futures_util::future::try_join_all;
-use vesta_engine::store::{GroupChanges, UNFINISHED_IMPORT_KEY};
+use vesta_engine::store::UNFINISHED_IMPORT_KEY;
 use vesta_engine::{Store, StoreError};
-use vesta_management::call::parse_properties;
-use vesta_xmpp::{BareJid, Jid};
+use vesta_xmpp::BareJid;
 
 use super::bookmarks::BookmarkList;
 use super::bookmarks::list::VERSION_KEY;
 use super::change::{PENDING_CHANGE_KEY, PendingBookmarks, PendingChange, read_pending};
-use super::index::GroupIndex;
-use super::stored::{GROUP_KEY, Header, MEMBER_KEY_PREFIX, find_description, member_key, parse_members};
-use crate::entity::{decode_stored, parse_stored_xml};
+use super::index::{ADDITIONS_PER_EVICTION, GroupIndex};
+use super::stored::{
+    GROUP_KEY, GroupId, Header, LoadedGroup, MEMBER_KEY_PREFIX, MEMBER_KEYS, member_key, parse_members,
+    read_member_page, read_members, service_domain,
+};
+use crate::entity::decode_stored;
 
-const GROUPS_PER_READ: usize = 1_000;
-const CONCURRENT_READS_MAX: usize = 32;
 /// The keys of the header and of the pending change.
 const HEADER_KEYS: Range<&str> = GROUP_KEY..MEMBER_KEY_PREFIX;
-/// The keys of the members, and [`UNFINISHED_IMPORT_KEY`].
-const MEMBER_KEYS: Range<&str> = MEMBER_KEY_PREFIX.."import:";
+const IMPORT_KEYS: Range<&str> = UNFINISHED_IMPORT_KEY.."import!";
 
 pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Updates an index. Only one may run at a time. Its methods return the number of groups that they have loaded.
+/// Why a header is read.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Cause {
+    /// A query lacks it.
+    Query,
+    /// An administrator reads or edits the group.
+    Command,
+    /// The group's leader has announced a change.
+    Announcement,
+    /// The store's log lists a change, whose announcement the router may have missed.
+    Log,
+}
+
+/// Updates an index. Only one may run at a time.
 pub(super) struct GroupLoader<'a> {
     pub(super) store: &'a dyn Store,
+    pub(super) host: &'a str,
     pub(super) index: &'a Mutex<GroupIndex>,
-    /// Whether a group is loaded before its import has ended, so that an administrator can repair it.
-    pub(super) accepts_unfinished_import: bool,
+}
+
+fn ids_by_key(rows: Vec<(String, BareJid)>) -> HashMap<String, BTreeSet<GroupId>> {
+    let mut found = HashMap::<_, BTreeSet<_>>::new();
+    rows.into_iter().for_each(|(key, group)| found.entry(key).or_default().extend(GroupId::of_address(&group)));
+    found
 }
 
 impl GroupLoader<'_> {
-    pub(super) async fn apply_log(&self, changes: &GroupChanges) -> Result<usize, StoreError> {
-        let (mut addresses, mut count) = (Vec::from_iter(changes.entities.keys().cloned()), 0);
-        if changes.is_full_list {
-            addresses.extend(lock(self.index).addresses().filter(|it| !changes.entities.contains_key(*it)).cloned());
-        }
-        for batch in addresses.chunks(GROUPS_PER_READ) {
-            count += self.read_if_changed(batch).await?;
-        }
-        for (group, notes) in &changes.entities {
-            match parse_properties(notes.as_deref().unwrap_or("{}")) {
-                Ok(notes) => lock(self.index).set_description(group, find_description(&notes.properties).into()),
-                Err(error) => tracing::error!(%group, %error, "skipping a group's corrupt properties; set them again"),
-            }
-        }
-        Ok(count)
+    /// Empties the index.
+    pub(super) async fn reset(&self) -> Result<(), StoreError> {
+        let first = self.store.data_by_account(&service_domain(self.host), GROUP_KEY, None, 1).await?;
+        *lock(self.index) = GroupIndex::new(self.host, first.is_empty());
+        Ok(())
     }
 
-    pub(super) async fn read_if_changed(&self, groups: &[BareJid]) -> Result<usize, StoreError> {
-        let (mut stored, mut outdated, mut count) =
-            (self.store.data_in_range(groups, HEADER_KEYS).await?, BTreeMap::new(), 0);
-        for address in groups {
-            let values = stored.remove(address).unwrap_or_default();
-            let Some(header) = values.get(GROUP_KEY).and_then(|it| parse_header(address, it)) else {
-                lock(self.index).remove(address);
-                continue;
-            };
-            let known = lock(self.index).get(&header.name).map(|it| it.header.clone());
-            if known.as_ref() == Some(&header) {
-                continue;
-            }
-            count += 1;
-            // The group's leader reports a corrupt record when it publishes the change.
-            match values.get(PENDING_CHANGE_KEY).map(|it| decode_stored::<PendingChange>(it)) {
-                Some(Ok(it))
-                    if known.as_ref() == Some(&it.before) && it.new_version.as_ref() == Some(&header.version) =>
-                {
-                    let members = self.read_changed_members(address, it).await?;
-                    lock(self.index).update(address, header, members);
-                }
-                _ => drop(outdated.insert(address.clone(), header)),
-            }
+    /// Reads the entries that queries have lacked, with one statement for each kind. Returns the number of member lists.
+    pub(super) async fn read_missing(&self) -> Result<usize, StoreError> {
+        lock(self.index).evict_after(ADDITIONS_PER_EVICTION);
+        let (mut missing, service) = (lock(self.index).take_missing(), service_domain(self.host));
+        let (keys, viewers) =
+            (Vec::from_iter(missing.accounts.iter().map(member_key)), Vec::from_iter(missing.shown_to));
+        let mut own = ids_by_key(self.store.groups_with_keys(&service, &keys).await?);
+        let mut shown = ids_by_key(self.store.groups_shown_to(&service, &viewers).await?);
+        missing.headers.extend(own.values().chain(shown.values()).flatten());
+        missing.headers.retain(|id| lock(self.index).known(*id).is_none());
+        self.read_headers(&missing.headers, Cause::Query).await?;
+        for (account, key) in missing.accounts.into_iter().zip(keys) {
+            lock(self.index).put_account(account, own.remove(&key).unwrap_or_default());
         }
-        self.read_all_members(outdated).await?;
-        Ok(count)
+        for name in viewers {
+            let groups = shown.remove(&name).unwrap_or_default();
+            lock(self.index).put_shown_to(name, groups);
+        }
+        self.read_groups(&missing.groups).await?;
+        Ok(missing.groups.len())
     }
 
-    async fn read_changed_members(
-        &self,
-        group: &BareJid,
-        change: PendingChange,
-    ) -> Result<Vec<(Jid, Option<String>)>, StoreError> {
-        let mut members = Vec::from_iter(change.removed.into_iter().map(|it| (it, None)));
-        for batch in Vec::from_iter(&change.added | &change.renamed).chunks(CONCURRENT_READS_MAX) {
-            let keys = Vec::from_iter(batch.iter().map(member_key));
-            let names = try_join_all(Vec::from_iter(keys.iter().map(|key| self.store.data(group, key)))).await?;
-            let names = names.into_iter().map(|name| name.map(|it| String::from_utf8_lossy(&it).into_owned()));
-            members.extend(batch.iter().cloned().zip(names));
-        }
-        Ok(members)
+    fn addresses(&self, ids: &BTreeSet<GroupId>) -> Result<Vec<BareJid>, StoreError> {
+        let addresses: Option<_> = ids.iter().map(|id| id.address(self.host)).collect();
+        addresses.ok_or_else(|| StoreError::Broken(format!("the domain {} is too long to have groups", self.host)))
     }
 
-    async fn read_all_members(&self, headers: BTreeMap<BareJid, Header>) -> Result<(), StoreError> {
-        let mut stored = self.store.data_in_range(&Vec::from_iter(headers.keys().cloned()), MEMBER_KEYS).await?;
-        for (address, mut header) in headers {
-            let values = stored.remove(&address).unwrap_or_default();
-            if values.contains_key(UNFINISHED_IMPORT_KEY) {
-                if !self.accepts_unfinished_import {
-                    lock(self.index).remove(&address);
-                    continue;
-                }
-                // The import may add members under the same version.
-                header.version.clear();
-            }
-            let members = parse_members(&address, values)?;
-            lock(self.index).put(&address, header, members);
+    async fn read_groups(&self, ids: &BTreeSet<GroupId>) -> Result<(), StoreError> {
+        let addresses = self.addresses(ids)?;
+        let mut stored = self.store.data_in_range(&addresses, MEMBER_KEYS).await?;
+        for (id, address) in ids.iter().zip(&addresses) {
+            let Some(header) = lock(self.index).known(*id).and_then(|it| it.header) else { continue };
+            let members = parse_members(address, stored.remove(address).unwrap_or_default())?;
+            let mut group = LoadedGroup::default();
+            group.edit(self.host, header, members.into_iter().map(|(member, name)| (member, Some(name))));
+            lock(self.index).put_group(*id, group);
         }
         Ok(())
     }
-}
 
-fn parse_header(group: &BareJid, value: &Bytes) -> Option<Header> {
-    let report = |error| tracing::error!(%group, %error, "skipping a corrupt group; restore it from a backup");
-    parse_stored_xml(value).map(|it| Header::parse(&it)).map_err(report).ok()
+    /// Brings headers up to date, and the cached members and memberships with them.
+    pub(super) async fn read_headers(&self, ids: &BTreeSet<GroupId>, cause: Cause) -> Result<(), StoreError> {
+        let addresses = self.addresses(ids)?;
+        let mut stored = self.store.data_in_range(&addresses, HEADER_KEYS).await?;
+        // A group whose import has not ended counts only once an administrator repairs it.
+        if matches!(cause, Cause::Query | Cause::Log) {
+            let markers = self.store.data_in_range(&addresses, IMPORT_KEYS).await?;
+            stored.retain(|group, _| markers.get(group).is_none_or(|it| it.is_empty()));
+        }
+        for (id, address) in ids.iter().zip(&addresses) {
+            let values = stored.remove(address).unwrap_or_default();
+            let header = values.get(GROUP_KEY).and_then(|it| Header::parse_or_report(address, it));
+            // The group's leader reports a corrupt record when it publishes the change.
+            let record = values.get(PENDING_CHANGE_KEY).map(|it| decode_stored(it).unwrap_or_default());
+            self.apply_header(*id, address, header.map(Arc::new), record, cause).await?;
+        }
+        Ok(())
+    }
+
+    async fn apply_header(
+        &self,
+        id: GroupId,
+        address: &BareJid,
+        header: Option<Arc<Header>>,
+        record: Option<PendingChange>,
+        cause: Cause,
+    ) -> Result<(), StoreError> {
+        let is_lookup = matches!(cause, Cause::Query | Cause::Command);
+        let known = lock(self.index).known(id).filter(|it| it.is_confirmed || cause != Cause::Log);
+        match (known, header, record) {
+            (Some(known), header, _) if known.header == header && (known.is_confirmed || is_lookup) => {}
+            // Every router that leads a shard has been told of this version. Any other finds it in the log.
+            (None, header, None) if is_lookup => lock(self.index).put_header(id, header, false),
+            (Some(known), Some(header), Some(change))
+                if known.header.as_deref() == Some(&change.before)
+                    && change.new_version.as_ref() == Some(&header.version) =>
+            {
+                let (written, is_loaded) = (&change.added | &change.renamed, lock(self.index).has_members_of(id));
+                let mut members = match is_loaded {
+                    true => read_members(self.store, address, &written).await?,
+                    false => written.into_iter().map(|it| (it, Some(String::new()))).collect(),
+                };
+                members.extend(change.removed.into_iter().map(|it| (it, None)));
+                lock(self.index).edit(id, header, known.is_confirmed || !is_lookup, members);
+            }
+            (_, header, _) => self.replace_group(id, address, header).await?,
+        }
+        Ok(())
+    }
+
+    /// Applies an unknown difference, in which any cached account may have joined. Forgets the members or all accounts, whichever are fewer.
+    async fn replace_group(
+        &self,
+        id: GroupId,
+        address: &BareJid,
+        header: Option<Arc<Header>>,
+    ) -> Result<(), StoreError> {
+        let account_count = lock(self.index).account_count();
+        let members = match header.is_some() && account_count > 0 {
+            true => read_member_page(self.store, address, "", account_count + 1).await?,
+            false => Default::default(),
+        };
+        let mut index = lock(self.index);
+        match members.len() > account_count {
+            true => index.forget_all_accounts(),
+            false => index.forget_accounts(members.keys()),
+        }
+        index.put_header(id, header, true);
+        Ok(())
+    }
 }
 
 /// The stored bookmarks. Reads them all only if `known` is neither the current version nor the previous one.
@@ -144,10 +193,91 @@ pub(super) async fn read_bookmarks(
 
 #[cfg(test)]
 mod tests {
+    use futures_util::FutureExt;
+    use vesta_engine::testing::World;
+    use vesta_xmpp::Jid;
+
     use super::*;
+    use crate::groups::Sharing;
+    use crate::groups::tests::{add_members, create_group, remove_members};
+    use crate::transcript::{online_users, world};
+
+    /// The index of a router that is told of no change.
+    struct Router {
+        world: World,
+        index: Mutex<GroupIndex>,
+    }
+
+    impl Router {
+        fn new() -> Self {
+            let world = world("");
+            online_users(&world, ["a", "b", "c", "d"]);
+            create_group(&world, "Patients", Sharing::Nobody, &["a", "b"]);
+            create_group(&world, "Doctors", Sharing::Groups(["Patients".into()].into()), &["c"]);
+            create_group(&world, "Cooks", Sharing::Members, &["d"]);
+            Self { world, index: Mutex::new(GroupIndex::new("example.com", false)) }
+        }
+
+        fn loader(&self) -> GroupLoader<'_> {
+            GroupLoader { store: self.world.store(), host: "example.com", index: &self.index }
+        }
+
+        fn sees(&self, viewer: &str, member: &str) -> bool {
+            let [viewer, member] = [viewer, member].map(|it| Jid::parse(&format!("{it}@example.com")).unwrap());
+            loop {
+                if let Some(view) = lock(&self.index).view_of(&viewer) {
+                    return view.roster.shows(&member);
+                }
+                self.loader().read_missing().now_or_never().unwrap().unwrap();
+            }
+        }
+
+        fn catch_up(&self, group: &str) {
+            self.loader().read_headers(&[GroupId::of_name(group)].into(), Cause::Log).now_or_never().unwrap().unwrap();
+        }
+
+        fn loaded(&self) -> Vec<&str> {
+            let names = ["Cooks", "Doctors", "Patients"].into_iter();
+            names.filter(|it| lock(&self.index).has_members_of(GroupId::of_name(it))).collect()
+        }
+    }
+
+    #[test]
+    fn view_loads_only_visible_groups_and_only_once() {
+        let router = Router::new();
+        assert!(router.sees("a", "c"));
+        assert_eq!(router.loaded(), ["Doctors"]);
+        router.world.store().take_calls();
+        assert!(!router.sees("a", "b"));
+        assert!(router.world.store().take_calls().is_empty());
+    }
+
+    #[test]
+    fn missed_change_is_applied_even_if_a_query_has_read_its_header() {
+        let router = Router::new();
+        assert!(!router.sees("d", "c"));
+        add_members(&router.world, "Patients", &["d"]);
+        assert!(router.sees("a", "c"));
+        router.catch_up("Patients");
+        assert!(router.sees("d", "c"));
+        remove_members(&router.world, "Patients", &["a", "b", "d"]);
+        router.catch_up("Patients");
+        assert!(!router.sees("d", "c"));
+    }
+
+    #[test]
+    fn unused_entries_are_evicted_and_read_again() {
+        let router = Router::new();
+        for (viewer, member) in [("a", "c"), ("d", "d")] {
+            assert!(router.sees(viewer, member));
+            lock(&router.index).evict_after(0);
+        }
+        assert_eq!(router.loaded(), ["Cooks"]);
+        assert!(router.sees("a", "c"));
+    }
 
     #[test]
     fn key_ranges_cover_the_record_and_the_import_marker() {
-        assert!(HEADER_KEYS.contains(&PENDING_CHANGE_KEY) && MEMBER_KEYS.contains(&UNFINISHED_IMPORT_KEY));
+        assert!(HEADER_KEYS.contains(&PENDING_CHANGE_KEY) && IMPORT_KEYS.contains(&UNFINISHED_IMPORT_KEY));
     }
 }

@@ -1,6 +1,6 @@
 //! Groups, which an administrator or a directory manages. Rosters and rooms refer to them and keep no copy.
 //!
-//! A group is an entity of the service `roster-groups.HOST`. Each router holds all groups of a host in memory. A change is stored, then
+//! A group is an entity of the service `roster-groups.HOST`. Each router caches the groups that it has used. A change is stored, then
 //! applied by each router, and then announced to the rooms and online accounts that it concerns.
 //!
 //! | part | subject |
@@ -8,7 +8,7 @@
 //! | `stored`, `requests` | a group and its stored form; the requests to a group |
 //! | [`bookmarks`] | rooms and URLs that an administrator puts into the members' clients |
 //! | `change` | the record of a change, which is stored until the change is published |
-//! | `index`, `loading`, `cache` | a host's groups in memory; how a router reads their changes, and when |
+//! | `index`, `loading`, `cache` | the cached groups; how a router reads them and their changes, and when |
 //! | `publish` | telling routers, rooms and accounts of a change |
 //! | `service` | storing a change; an account's reaction to it; members' names, renames and other domains |
 //! | [`commands`] | the commands of `vesta ctl`, REST and the console |

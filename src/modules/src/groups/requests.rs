@@ -68,6 +68,16 @@ impl ShardRequest for Request {
 }
 
 impl Request {
+    /// The users that the request names.
+    pub(super) fn users(&self) -> BTreeSet<Jid> {
+        match self {
+            Self::Add(users) | Self::Remove(users) => users.clone(),
+            Self::Replace { old, new } => [old.clone(), new.clone()].into(),
+            Self::SetName { member, .. } => [member.clone()].into(),
+            _ => BTreeSet::new(),
+        }
+    }
+
     pub(super) fn parse(element: &Element) -> Result<Self, StanzaError> {
         let text = |name| element.attribute(name).map(str::to_owned);
         Ok(match element.name() {

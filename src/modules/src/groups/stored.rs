@@ -1,8 +1,12 @@
 //! A group and its stored form: one header, and one value per member with the member's name in rosters.
+//!
+//! The database's triggers depend on the subdomain, the keys, and the XML of a header's sharing.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::sync::Arc;
 
+use futures_util::future::try_join_all;
 use vesta_engine::roster::Group;
 use vesta_engine::store::Change;
 use vesta_engine::{Store, StoreError};
@@ -11,13 +15,17 @@ use vesta_xmpp::{BareJid, Element, Jid};
 
 use crate::entity::{attribute_or_empty, hash_name, parse_stored_xml, read_xml, service_address, stored_values};
 
-/// The subdomain of the internal service that holds the groups. The triggers of the table `group_changes` also name it.
+/// The subdomain of the internal service that holds the groups.
 pub const SUBDOMAIN: &str = "roster-groups";
-/// The key of a group's header. The triggers of the table `group_changes` also name it.
+/// The key of a group's header.
 pub(super) const GROUP_KEY: &str = "group";
 /// Present if user managers may change the members of a group that carries rights.
 pub(super) const DELEGATED_KEY: &str = "delegated";
 pub(super) const MEMBER_KEY_PREFIX: &str = "group:member:";
+pub(super) const MEMBER_KEYS: Range<&str> = MEMBER_KEY_PREFIX.."group:member;";
+/// Stands for all accounts of the host, in place of a viewer group's name.
+pub(super) const EVERYBODY: &str = "";
+pub(super) const CONCURRENT_READS_MAX: usize = 32;
 pub(super) const DESCRIPTION_PREFIX: &str = "description=";
 pub(super) const NAME_BYTES_MAX: usize = 255;
 const NAME_RULE: &str = "a group name must be 1 to 255 bytes, without control characters or leading or trailing spaces";
@@ -25,6 +33,28 @@ const NAME_RULE: &str = "a group name must be 1 to 255 bytes, without control ch
 /// The address of the group `name` on a host, or of the groups service if `name` is `None`.
 pub fn group_address(host: &str, name: Option<&str>) -> Option<BareJid> {
     service_address(name.map(hash_name).as_deref(), SUBDOMAIN, host)
+}
+
+pub(super) fn service_domain(host: &str) -> String {
+    format!("{SUBDOMAIN}.{host}")
+}
+
+/// The hash of a group's name, which is the localpart of its address.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(super) struct GroupId(u128);
+
+impl GroupId {
+    pub(super) fn of_name(name: &str) -> Self {
+        Self(u128::from_str_radix(&hash_name(name), 16).expect("a hash has 32 hexadecimal digits"))
+    }
+
+    pub(super) fn of_address(group: &BareJid) -> Option<Self> {
+        u128::from_str_radix(group.local()?, 16).ok().map(Self)
+    }
+
+    pub(super) fn address(self, host: &str) -> Option<BareJid> {
+        service_address(Some(&format!("{:032x}", self.0)), SUBDOMAIN, host)
+    }
 }
 
 pub(super) fn member_key(member: &Jid) -> String {
@@ -63,6 +93,12 @@ pub enum Sharing {
 impl Sharing {
     pub(super) fn viewer_groups(&self) -> impl Iterator<Item = &String> {
         (if let Self::Groups(names) = self { Some(names) } else { None }).into_iter().flatten()
+    }
+
+    /// The viewer groups, or [`EVERYBODY`].
+    pub(super) fn viewers(&self) -> impl Iterator<Item = &str> {
+        let groups = self.viewer_groups().map(String::as_str).filter(|it| *it != EVERYBODY);
+        groups.chain((*self == Self::Everybody).then_some(EVERYBODY))
     }
 
     pub(super) fn parse(element: &Element) -> Self {
@@ -105,6 +141,11 @@ impl Header {
         Self { name, label: element.attribute("label").map(str::to_owned), sharing: Sharing::parse(element), version }
     }
 
+    pub(super) fn parse_or_report(group: &BareJid, value: &[u8]) -> Option<Self> {
+        let report = |error| tracing::error!(%group, %error, "skipping a corrupt group; restore it from a backup");
+        parse_stored_xml(value).map(|it| Self::parse(&it)).map_err(report).ok()
+    }
+
     pub(super) async fn read(store: &dyn Store, group: &BareJid) -> Result<Option<Self>, StoreError> {
         Ok(read_xml(store, group, GROUP_KEY).await?.as_ref().map(Self::parse))
     }
@@ -136,6 +177,35 @@ pub(super) fn parse_members(
     values.into_iter().filter_map(parse).collect()
 }
 
+/// Reads at most `limit` members, from the address `start` on.
+pub(super) async fn read_member_page(
+    store: &dyn Store,
+    group: &BareJid,
+    start: &str,
+    limit: usize,
+) -> Result<BTreeMap<Jid, String>, StoreError> {
+    // PostgreSQL's text cannot hold a NUL.
+    let start = [MEMBER_KEY_PREFIX, start].concat().replace('\0', "\u{1}");
+    parse_members(group, store.first_data_in_range(group, &start..MEMBER_KEYS.end, limit).await?)
+}
+
+/// Users, each with its name in rosters, or with `None` if it is not a member.
+pub(super) type MemberChanges = BTreeMap<Jid, Option<String>>;
+
+/// Looks up some users in a group.
+pub(super) async fn read_members(
+    store: &dyn Store,
+    group: &BareJid,
+    users: &BTreeSet<Jid>,
+) -> Result<MemberChanges, StoreError> {
+    let mut names = Vec::new();
+    for keys in Vec::from_iter(users.iter().map(member_key)).chunks(CONCURRENT_READS_MAX) {
+        names.extend(try_join_all(Vec::from_iter(keys.iter().map(|key| store.data(group, key)))).await?);
+    }
+    let names = names.into_iter().map(|name| name.map(|it| String::from_utf8_lossy(&it).into_owned()));
+    Ok(users.iter().cloned().zip(names).collect())
+}
+
 /// Finds a group's description among its properties.
 pub(super) fn find_description(properties: &[String]) -> &str {
     properties.iter().rev().find_map(|it| it.strip_prefix(DESCRIPTION_PREFIX)).unwrap_or_default()
@@ -144,25 +214,42 @@ pub(super) fn find_description(properties: &[String]) -> &str {
 /// One version of a group.
 #[derive(Clone, Debug, Default)]
 pub(super) struct LoadedGroup {
-    pub(super) header: Header,
+    pub(super) header: Arc<Header>,
     pub(super) roster: Arc<Group>,
+    /// The members who are not on the group's host.
+    pub(super) other_domains: Arc<BTreeSet<Jid>>,
 }
 
 impl LoadedGroup {
     /// A group whose members have no names.
-    pub(super) fn new(header: Header, members: BTreeSet<Jid>) -> Self {
+    pub(super) fn new(host: &str, header: Arc<Header>, members: BTreeSet<Jid>) -> Self {
         let mut group = Self::default();
-        group.edit(header).members = members;
+        group.edit(host, header, members.into_iter().map(|it| (it, Some(String::new()))));
         group
     }
 
-    /// Begins a new version. The members are copied only if a room or an account still holds the previous one.
-    pub(super) fn edit(&mut self, header: Header) -> &mut Group {
+    /// Applies a header and [`MemberChanges`]. The members are copied only if a room or an account still holds the previous version.
+    pub(super) fn edit(
+        &mut self,
+        host: &str,
+        header: Arc<Header>,
+        members: impl IntoIterator<Item = (Jid, Option<String>)>,
+    ) {
         let roster = Arc::make_mut(&mut self.roster);
         roster.name = header.label.as_ref().unwrap_or(&header.name).clone();
         (roster.version, roster.is_hidden) = (header.version.clone(), header.sharing == Sharing::Nobody);
         self.header = header;
-        roster
+        for (member, name) in members {
+            let update =
+                |set: &mut BTreeSet<Jid>| if name.is_some() { set.insert(member.clone()) } else { set.remove(&member) };
+            if update(&mut roster.members) && member.domain() != host {
+                update(Arc::make_mut(&mut self.other_domains));
+            }
+            match name.filter(|it| !it.is_empty()) {
+                Some(name) => roster.names.insert(member, name),
+                None => roster.names.remove(&member),
+            };
+        }
     }
 
     pub(super) fn members(&self) -> &BTreeSet<Jid> {

@@ -4,7 +4,7 @@ use std::array;
 use std::cmp::Reverse;
 use std::sync::LazyLock;
 
-use vesta_engine::catalog::{CatalogEntry, CatalogQuery, CatalogRow, ORDERS_MAX, StaleValue};
+use vesta_engine::catalog::{CatalogEntry, CatalogQuery, CatalogRow, GroupDetails, ORDERS_MAX, StaleValue};
 use vesta_engine::{StoreError, Timestamp};
 use vesta_xmpp::BareJid;
 
@@ -149,7 +149,9 @@ pub(super) async fn stale_values(
     limit: u32,
 ) -> Result<Vec<StaleValue>, StoreError> {
     let sql = "SELECT account, change_id, (SELECT created_at FROM accounts a WHERE a.account = c.account) AS created_at, \
-               (SELECT value FROM account_data d WHERE d.account = c.account AND d.key = c.key) AS value \
+               (SELECT value FROM account_data d WHERE d.account = c.account AND d.key = c.key) AS value, \
+               (SELECT properties FROM account_properties p WHERE p.account = c.account AND c.key = 'group') AS properties, \
+               (SELECT CAST(COALESCE(SUM(members), 0) AS BIGINT) FROM group_sizes s WHERE s.account = c.account AND c.key = 'group') AS size \
                FROM catalog_entries c WHERE domain = $1 AND key = $2 AND change_id <> 0 AND account || '' > $3 \
                ORDER BY account || '' LIMIT $4 + 0";
     let values = [domain.into(), key.into(), after.map_or("", |it| it.as_str()).into(), Value::Integer(limit.into())];
@@ -159,6 +161,7 @@ pub(super) async fn stale_values(
             created_at: Timestamp(row.number("created_at")?),
             value: row.bytes("value")?.into(),
             change_id: row.number("change_id")?,
+            group: GroupDetails { size: row.number("size")?, properties: row.optional_text("properties")? },
         })
     };
     store.reader.fetch_rows(sql, &values).await?.iter().map(read).collect()

@@ -1,4 +1,4 @@
-//! Reads the log of changed groups, and the values of many groups at once.
+//! Reads the log of changed groups, the groups of members and viewers, and the values of many groups at once.
 //!
 //! Triggers write the log. PostgreSQL numbers a change by its transaction, and a reader's position is a snapshot. So writers never wait for
 //! each other, and a reader finds a change that commits after later ones.
@@ -15,6 +15,8 @@ use crate::database::{Database, Row, read_account_jid};
 
 /// Keeps each statement well within the timeout of a read.
 const ROWS_PER_READ: u64 = 50_000;
+/// From this many changed groups on, a router empties its cache instead of checking each.
+const CHANGES_MAX: u64 = 1_000;
 
 /// Parses a snapshot in the form `xmin:xmax:xid,xid`.
 fn parse_snapshot(text: &str) -> Option<GroupLogPosition> {
@@ -32,16 +34,12 @@ impl SqlStore {
         // The position is read first, so a concurrent change is listed twice and not missed.
         let position = self.group_log_end(service).await?;
         // A position beyond the end comes from a database that has been replaced.
-        let since = since.filter(|it| it.next <= position.next);
-        let all = "SELECT a.account, (SELECT properties FROM account_properties p WHERE p.account = a.account) AS notes \
-                   FROM accounts a WHERE a.domain = $1";
-        let rows = match since {
-            Some(since) => self.groups_changed_since(service, since).await?,
-            None => self.reader.fetch_rows(all, &[service.into()]).await?,
+        let Some(since) = since.filter(|it| it.next <= position.next) else {
+            return Ok(GroupChanges { position, groups: None });
         };
-        let entity = |row: &Row| Ok((read_account_jid(row)?, row.optional_text("notes")?));
-        let entities = rows.iter().map(entity).collect::<Result<_, StoreError>>()?;
-        Ok(GroupChanges { position, entities, is_full_list: since.is_none() })
+        let rows = self.groups_changed_since(service, since).await?;
+        let groups = rows.iter().map(read_account_jid).collect::<Result<_, _>>()?;
+        Ok(GroupChanges { position, groups: (rows.len() < CHANGES_MAX as usize).then_some(groups) })
     }
 
     async fn group_log_end(&self, service: &str) -> Result<GroupLogPosition, StoreError> {
@@ -58,19 +56,60 @@ impl SqlStore {
     async fn groups_changed_since(&self, service: &str, since: &GroupLogPosition) -> Result<Vec<Row>, StoreError> {
         if matches!(*self.database, Database::Postgres(_)) {
             // The upper bound skips the rows that `pg_restore` has brought from a server with higher transaction ids.
-            let sql = "SELECT entity AS account, (SELECT properties FROM account_properties p WHERE p.account = entity) AS notes \
+            let sql = "SELECT entity AS account \
                        FROM (SELECT $2::bigint AS low, txid_snapshot_xmax(txid_current_snapshot()) AS high \
                        UNION ALL SELECT id, id + 1 FROM unnest(translate($3, '[]', '{}')::bigint[]) id) unread, \
-                       LATERAL (SELECT entity FROM group_changes WHERE domain = $1 AND change_id >= low AND change_id < high OFFSET 0) c";
+                       LATERAL (SELECT entity FROM group_changes WHERE domain = $1 AND change_id >= low AND change_id < high OFFSET 0) c \
+                       LIMIT $4 + 0";
             let uncommitted = number_list(since.uncommitted.iter().copied());
             return self
                 .reader
-                .fetch_rows(sql, &[service.into(), since.next.into(), uncommitted.as_str().into()])
+                .fetch_rows(sql, &[service.into(), since.next.into(), uncommitted.as_str().into(), CHANGES_MAX.into()])
                 .await;
         }
-        let sql = "SELECT entity AS account, (SELECT properties FROM account_properties p WHERE p.account = entity) AS notes \
-                   FROM group_changes WHERE domain = $1 AND change_id >= $2";
-        self.reader.fetch_rows(sql, &[service.into(), since.next.into()]).await
+        let sql = "SELECT entity AS account FROM group_changes WHERE domain = $1 AND change_id >= $2 LIMIT $3 + 0";
+        self.reader.fetch_rows(sql, &[service.into(), since.next.into(), CHANGES_MAX.into()]).await
+    }
+
+    pub(super) async fn read_groups_with_keys(
+        &self,
+        service: &str,
+        keys: &[String],
+    ) -> Result<Vec<(String, BareJid)>, StoreError> {
+        let sql = self.for_dialect(
+            "SELECT key AS term, account FROM account_data WHERE key = ANY (ARRAY(SELECT json_array_elements_text($2::text::json))) \
+             AND split_part(account, '@', 2) = $1",
+            "SELECT key AS term, account FROM account_data WHERE key IN (SELECT value FROM json_each($2)) \
+             AND substr(account, instr(account, '@') + 1) = $1",
+        );
+        self.find_groups(sql, service, keys).await
+    }
+
+    pub(super) async fn read_groups_shown_to(
+        &self,
+        service: &str,
+        viewers: &[String],
+    ) -> Result<Vec<(String, BareJid)>, StoreError> {
+        let sql = self.for_dialect(
+            "SELECT term, account FROM json_array_elements_text($2::text::json) term, \
+             LATERAL (SELECT account FROM group_viewers WHERE viewers = term AND domain = $1 OFFSET 0) shown",
+            "SELECT viewers AS term, account FROM group_viewers WHERE viewers IN (SELECT value FROM json_each($2)) AND domain = $1",
+        );
+        self.find_groups(sql, service, viewers).await
+    }
+
+    async fn find_groups(
+        &self,
+        sql: &'static str,
+        service: &str,
+        terms: &[String],
+    ) -> Result<Vec<(String, BareJid)>, StoreError> {
+        if terms.is_empty() {
+            return Ok(Vec::new());
+        }
+        let terms = serde_json::json!(terms).to_string();
+        let rows = self.reader.fetch_rows(sql, &[service.into(), terms.as_str().into()]).await?;
+        rows.iter().map(|row| Ok((row.text("term")?, read_account_jid(row)?))).collect()
     }
 
     pub(super) async fn read_data_in_range(

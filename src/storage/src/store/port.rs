@@ -347,6 +347,31 @@ impl Store for SqlStore {
         self.read_data_in_range(accounts, keys).await
     }
 
+    async fn first_data_in_range(
+        &self,
+        account: &BareJid,
+        keys: Range<&str>,
+        limit: usize,
+    ) -> Result<Vec<(String, Bytes)>, StoreError> {
+        let sql = "SELECT key, value FROM account_data WHERE account = $1 AND key >= $2 AND key < $3 ORDER BY key LIMIT $4 + 0";
+        let values = [Value::Jid(account), keys.start.into(), keys.end.into(), Value::from_u64(limit as u64)];
+        let rows = self.reader.fetch_rows(sql, &values).await?;
+        rows.iter().map(|row| Ok((row.text("key")?, row.bytes("value")?.into()))).collect()
+    }
+
+    async fn groups_with_keys(&self, service: &str, keys: &[String]) -> Result<Vec<(String, BareJid)>, StoreError> {
+        self.read_groups_with_keys(service, keys).await
+    }
+
+    async fn groups_shown_to(&self, service: &str, viewers: &[String]) -> Result<Vec<(String, BareJid)>, StoreError> {
+        self.read_groups_shown_to(service, viewers).await
+    }
+
+    async fn group_size(&self, group: &BareJid) -> Result<u64, StoreError> {
+        let sql = "SELECT CAST(COALESCE(SUM(members), 0) AS BIGINT) AS size FROM group_sizes WHERE account = $1";
+        self.reader.fetch_optional_row(sql, &[Value::Jid(group)]).await?.map_or(Ok(0), |row| row.number("size"))
+    }
+
     async fn group_changes(&self, service: &str, since: Option<&GroupLogPosition>) -> Result<GroupChanges, StoreError> {
         self.read_group_changes(service, since).await
     }

@@ -1,4 +1,4 @@
-//! Contract tests for the log of changed groups.
+//! Contract tests for the log and the indexes of groups.
 
 use vesta_engine::Store;
 use vesta_engine::store::{Change, GroupChanges};
@@ -16,6 +16,11 @@ async fn create_group(store: &SqlStore, name: &str) -> BareJid {
     group
 }
 
+async fn put_header(store: &SqlStore, group: &BareJid, header: &'static str) {
+    let change = Change::DataPut { key: "group".into(), value: header.into() };
+    store.write(LEADER_FENCE, group, vec![change]).await.expect("the store works");
+}
+
 async fn changes_after(store: &SqlStore, previous: &GroupChanges) -> GroupChanges {
     store.group_changes(SERVICE, Some(&previous.position)).await.expect("the store works")
 }
@@ -24,15 +29,34 @@ pub async fn log_lists_only_changed_groups(store: &SqlStore) {
     let (edited, deleted) = (create_group(store, "edited").await, create_group(store, "deleted").await);
     create_group(store, "unchanged").await;
     let all = store.group_changes(SERVICE, None).await.expect("the store works");
-    assert_eq!((all.is_full_list, all.entities.len()), (true, 3));
+    assert_eq!(all.groups, None);
     let new = create_group(store, "new").await;
-    store.put_properties(&edited, "{}").await.expect("the store works");
+    put_header(store, &edited, "<group/>").await;
     assert_eq!(store.remove_account(LEADER_FENCE, &deleted).await, Ok(true));
     let mut changes = changes_after(store, &all).await;
-    assert_eq!(changes.entities, [(new, None), (edited, Some("{}".into())), (deleted, None)].into());
-    assert!(changes_after(store, &changes).await.entities.is_empty());
+    changes.groups.iter_mut().for_each(|it| it.sort());
+    assert_eq!(changes.groups, Some(vec![deleted, edited, new]));
+    assert_eq!(changes_after(store, &changes).await.groups, Some(Vec::new()));
     changes.position.next = u64::MAX;
-    assert!(changes_after(store, &changes).await.is_full_list);
+    assert_eq!(changes_after(store, &changes).await.groups, None);
+}
+
+pub async fn indexes_follow_members_and_sharing(store: &SqlStore) {
+    let (group, names) = (create_group(store, "a").await, ["", "Ä's &lt;"].map(String::from));
+    let headers =
+        ["<group everybody='true'/>", "<group><viewers group='Ä&apos;s &amp;lt;'/><viewers group='b'/></group>"];
+    for (header, name) in headers.into_iter().zip(&names) {
+        put_header(store, &group, header).await;
+        assert_eq!(store.groups_shown_to(SERVICE, &names).await, Ok(vec![(name.clone(), group.clone())]));
+    }
+    let keys = ["group:member:a@m.example".to_owned()];
+    assert_eq!(store.groups_with_keys(SERVICE, &keys).await, Ok(vec![(keys[0].clone(), group.clone())]));
+    store.put_properties(&group, "{}").await.expect("the store works");
+    let stale = store.stale_catalog_values(SERVICE, "group", None, 1).await.expect("the store works").remove(0).group;
+    assert_eq!((stale.size, stale.properties.as_deref()), (1, Some("{}")));
+    let removal = keys.map(|key| Change::DataRemove { key });
+    store.write(LEADER_FENCE, &group, removal.into()).await.expect("the store works");
+    assert_eq!(store.group_size(&group).await, Ok(0));
 }
 
 pub async fn values_of_several_groups_are_read_by_range(store: &SqlStore) {

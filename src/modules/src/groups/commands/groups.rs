@@ -1,7 +1,6 @@
 //! The administrators' commands for groups.
 
 use std::collections::BTreeSet;
-use std::ops::Bound;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -19,15 +18,16 @@ use vesta_management::types::{Domain, Done, OneAccount, Properties, Saved, mark_
 use vesta_management::{CommandContext, Database, Declarations, Result as PlainResult};
 use vesta_xmpp::{BareJid, Jid};
 
-use super::sharing_fields::{SharedWith, SharingFields};
+use super::list::{self, GROUPS, GroupRow, GroupSummary};
+use super::sharing_fields::SharingFields;
 use super::window::Window;
 use super::{bookmarks, description, rights};
 use crate::entity::stored_values;
-use crate::groups::cache::{GroupCache, HostGroups};
+use crate::groups::cache::GroupCache;
 use crate::groups::change::PENDING_CHANGE_KEY;
 use crate::groups::requests::Request;
 use crate::groups::stored::{
-    GROUP_KEY, Header, LoadedGroup, SUBDOMAIN, Sharing, check_name, group_address, member_key, no_group,
+    GROUP_KEY, Header, Sharing, check_name, group_address, member_key, no_group, read_member_page, service_domain,
 };
 
 /// The maximum number of members in one add or remove request.
@@ -75,13 +75,17 @@ pub(crate) fn declare(it: &mut Declarations) {
     .effect = Effect::Change;
     it.personal_data.push(Box::new(GroupPersonalData));
     bookmarks::declare(it);
-    it.define_job("groups", REPUBLISH_INTERVAL, publish_interrupted_changes);
+    it.define_job("groups", REPUBLISH_INTERVAL, maintain);
 }
 
-async fn publish_interrupted_changes(call: CommandContext, host: BareJid) -> Result<()> {
+/// Publishes interrupted changes, and updates the catalog.
+async fn maintain(call: CommandContext, host: BareJid) -> Result<()> {
     let (service, mut outcome) = (resolve_group_address(&call, host.as_str(), None)?, Ok(()));
     for (group, _) in stored_values(call.database(), service.domain(), PENDING_CHANGE_KEY).await? {
         outcome = outcome.and(call.request(&group, Request::Publish).await);
+    }
+    if !GroupCache::for_command(&call.engine(), host.as_str()).has_no_groups() {
+        GROUPS.update(call.database(), &service).await?;
     }
     outcome
 }
@@ -92,7 +96,7 @@ struct GroupPersonalData;
 impl PersonalData for GroupPersonalData {
     /// Updates the properties in which the importer and Openfire's REST API keep the administrators of the account's groups.
     async fn rename(&self, call: &CommandContext, rename: &Rename) -> PlainResult<()> {
-        let domain = format!("{SUBDOMAIN}.{}", rename.new.domain());
+        let domain = service_domain(rename.new.domain());
         for (group, _) in stored_values(call.database(), &domain, &member_key(&rename.new)).await? {
             let mut notes = call.properties(&group).await?;
             let before = notes.properties.clone();
@@ -130,14 +134,6 @@ fn resolve_group_address(call: &CommandContext, domain: &str, name: Option<&str>
         .ok_or_else(|| invalid!("group-domain-too-long", "the domain {domain} is too long to have groups", domain))
 }
 
-/// This router's copy of a host's groups, with all stored changes.
-async fn current_groups(call: &CommandContext, domain: &Domain) -> Result<Arc<HostGroups>> {
-    resolve_group_address(call, domain.as_str(), None)?;
-    let groups = GroupCache::for_command(&call.engine(), domain.as_str());
-    groups.catch_up(call.database()).await?;
-    Ok(groups)
-}
-
 pub(crate) async fn is_member(call: &CommandContext, host: &str, group: &str, user: &Jid) -> Result<bool> {
     Ok(call.database().data(&resolve_group_address(call, host, Some(group))?, &member_key(user)).await?.is_some())
 }
@@ -170,16 +166,12 @@ impl Group {
         header.ok_or_else(|| ErrorKind::NotFound.because(no_group(&self.name)))
     }
 
-    async fn load(&self, call: &CommandContext) -> Result<LoadedGroup> {
-        self.address(call)?;
-        let groups = GroupCache::for_command(&call.engine(), self.domain.as_str());
-        let (group, _) = groups.read_group(call.database(), &self.name).await?;
-        group.ok_or_else(|| ErrorKind::NotFound.because(no_group(&self.name)))
-    }
-
     /// The group's current version, which is shared with the router's cache. Reads only the changes since the cached one.
     pub async fn current(&self, call: &CommandContext) -> Result<Arc<roster::Group>> {
-        Ok(self.load(call).await?.roster)
+        self.address(call)?;
+        let groups = GroupCache::for_command(&call.engine(), self.domain.as_str());
+        let group = groups.read_group(call.database(), &self.name).await?;
+        group.ok_or_else(|| ErrorKind::NotFound.because(no_group(&self.name)))
     }
 
     /// Copies the group's members.
@@ -255,10 +247,10 @@ impl Group {
     pub async fn delete(&self, call: &CommandContext) -> Result<()> {
         self.header(call).await?;
         self.check_permitted(call, &Request::Delete).await?;
-        let groups = current_groups(call, &self.domain).await?;
-        let shown = Vec::from_iter(groups.index().shown_to(&self.name).map(|it| it.header.clone()));
-        for Header { name, label, mut sharing, .. } in shown {
-            if let Sharing::Groups(viewers) = &mut sharing
+        let service = service_domain(self.domain.as_str());
+        for (_, shown) in call.database().groups_shown_to(&service, std::slice::from_ref(&self.name)).await? {
+            if let Some(Header { name, label, mut sharing, .. }) = Header::read(call.database(), &shown).await?
+                && let Sharing::Groups(viewers) = &mut sharing
                 && viewers.remove(&self.name)
             {
                 none_if_not_found(self.sibling(&name).send_request(call, Request::Configure { label, sharing }).await)?;
@@ -273,41 +265,6 @@ struct Name {
     name: String,
 }
 
-#[derive(Serialize, JsonSchema)]
-struct GroupSummary {
-    name: String,
-    /// Its name in rosters, if that differs.
-    label: Option<String>,
-    /// Whether it is left out of rosters.
-    hidden: bool,
-    /// Whose rosters show it.
-    shared_with: SharedWith,
-    /// The other groups whose members see it.
-    viewer_groups: Vec<String>,
-    #[schemars(extend("x-column" = false))]
-    description: String,
-    /// Whether a directory decides its members.
-    #[schemars(extend("x-column" = false))]
-    from_directory: bool,
-}
-
-impl GroupSummary {
-    fn new(header: Header, description: String, directory_groups: &BTreeSet<String>) -> Self {
-        let Header { name, label, sharing, .. } = header;
-        let (shared_with, viewer_groups) = (SharedWith::of(&sharing), sharing.viewer_groups().cloned().collect());
-        let (hidden, from_directory) = (sharing == Sharing::Nobody, directory_groups.contains(&name));
-        Self { name, label, hidden, shared_with, viewer_groups, description, from_directory }
-    }
-}
-
-#[derive(Serialize, JsonSchema)]
-struct GroupRow {
-    #[serde(flatten)]
-    group: GroupSummary,
-    #[schemars(extend("x-column" = false))]
-    member_count: u64,
-}
-
 #[derive(Deserialize, JsonSchema)]
 struct ListGroups {
     /// The domain whose groups are listed.
@@ -317,21 +274,7 @@ struct ListGroups {
 }
 
 async fn list(call: CommandContext, ListGroups { domain, listing }: ListGroups) -> Result<Page<GroupRow>> {
-    let (groups, window) = (current_groups(&call, &domain).await?, Window::of(&listing));
-    let total = groups.index().addresses().len();
-    let mut found: Vec<_> = (groups.index().list_from(window.start).take(window.length))
-        .map(|(group, description)| (group.header.clone(), description.to_owned(), group.members().len() as u64))
-        .collect();
-    found.retain(|(header, description, _)| {
-        header.label.iter().chain([&header.name, description]).any(|text| listing.matches_search(text))
-    });
-    let names = found.iter().map(|(header, ..)| header.name.clone()).collect();
-    let directory_groups = call.synchronized_among(domain.as_str(), names).await?;
-    let rows = found.into_iter().map(|(header, description, member_count)| GroupRow {
-        group: GroupSummary::new(header, description, &directory_groups),
-        member_count,
-    });
-    window.page(rows, total, |it| it.group.name.clone())
+    list::page(&call, domain.as_str(), resolve_group_address(&call, domain.as_str(), None)?, &listing).await
 }
 
 async fn groups_of_user(call: CommandContext, OneAccount { account }: OneAccount) -> Result<Page<Name>> {
@@ -356,7 +299,8 @@ struct Details {
 }
 
 async fn get(call: CommandContext, group: Group) -> Result<Details> {
-    let (member_count, header) = group.load(&call).await.map(|it| (it.members().len() as u64, it.header))?;
+    let (header, member_count) =
+        (group.header(&call).await?, call.database().group_size(&group.address(&call)?).await?);
     let description = description::read(&call, &group.address(&call)?).await?;
     let directory_groups = call.synchronized_among(group.domain.as_str(), [group.name.clone()].into()).await?;
     let summary = GroupSummary::new(header, description, &directory_groups);
@@ -479,12 +423,18 @@ struct Member {
 }
 
 async fn list_members(call: CommandContext, MemberSearch { group, listing }: MemberSearch) -> Result<Page<Member>> {
-    let (group, window) = (group.current(&call).await?, Window::of(&listing));
-    let members = (group.members.range::<str, _>((Bound::Included(window.start), Bound::Unbounded)))
-        .take(window.length)
-        .map(|it| Member { account: it.to_string(), name: group.names.get(it).cloned().unwrap_or_default() });
-    let found = members.filter(|it| listing.matches_search(&it.account) || listing.matches_search(&it.name));
-    window.page(found, group.members.len(), |it| it.account.clone())
+    let (address, window) = (group.address(&call)?, Window::of(&listing));
+    if window.is_whole_list() {
+        let group = group.current(&call).await?;
+        let member =
+            |it: &Jid| Member { account: it.to_string(), name: group.names.get(it).cloned().unwrap_or_default() };
+        let matches = |it: &Member| listing.matches_search(&it.account) || listing.matches_search(&it.name);
+        return listing.sorted_page(group.members.iter().map(member).filter(matches), |it| it.account.clone());
+    }
+    group.header(&call).await?;
+    let total = call.database().group_size(&address).await? as usize;
+    let members = read_member_page(call.database(), &address, window.start, window.length).await?.into_iter();
+    window.page(members.map(|(it, name)| Member { account: it.to_string(), name }), total, |it| it.account.clone())
 }
 
 #[derive(Deserialize, JsonSchema)]

@@ -3,6 +3,7 @@
 mod bookmarks;
 mod description;
 mod groups;
+mod list;
 mod rights;
 mod sharing_fields;
 mod window;

@@ -8,7 +8,7 @@ use vesta_management::coded::Result;
 
 use crate::groups::stored::Sharing;
 
-#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub(super) enum SharedWith {
     Nobody,

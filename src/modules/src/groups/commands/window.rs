@@ -1,4 +1,4 @@
-//! Builds a page from a sorted list in memory, without visiting the other items.
+//! Builds a page from a sorted list, without visiting the other items.
 
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -21,6 +21,10 @@ impl<'a> Window<'a> {
         }
     }
 
+    pub(super) fn is_whole_list(&self) -> bool {
+        self.length == usize::MAX
+    }
+
     /// Builds the page from the window's items that match the search. `total` is the length of the whole list.
     pub(super) fn page<T: Serialize + JsonSchema>(
         &self,
@@ -29,6 +33,6 @@ impl<'a> Window<'a> {
         key: impl Fn(&T) -> String,
     ) -> Result<Page<T>> {
         let page = self.listing.sorted_page(items, key)?;
-        Ok(if self.length == usize::MAX { page } else { Page { total: Some(total as u64), ..page } })
+        Ok(if self.is_whole_list() { page } else { Page { total: Some(total as u64), ..page } })
     }
 }

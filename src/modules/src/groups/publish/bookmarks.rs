@@ -25,9 +25,9 @@ impl PendingBookmarks {
         let has_told_routers =
             !context.supports_group_signals() || tell_other_routers(context, &BookmarksChanged {}).await;
         for before in &self.earlier {
-            let mut to = recipients(context, &groups, before);
+            let mut to = recipients(context, &groups, before).await?;
             if let Some(after) = list.by_name.get(&before.name) {
-                let (current, is_edited) = (recipients(context, &groups, after), !after.looks_like(before));
+                let (current, is_edited) = (recipients(context, &groups, after).await?, !after.looks_like(before));
                 match after.target == before.target {
                     true => to = to.combine(&current, |had, has| had != has || (has && is_edited)),
                     false => signal(context, &[after.target.as_str()], current).await?,
@@ -42,12 +42,12 @@ impl PendingBookmarks {
     }
 }
 
-fn recipients(context: &Context<'_>, groups: &HostGroups, bookmark: &Bookmark) -> Audience {
+async fn recipients(context: &Context<'_>, groups: &HostGroups, bookmark: &Bookmark) -> Result<Audience, StoreError> {
     if bookmark.is_for_everybody {
-        return Audience::of_domain(&context.host.domain);
+        return Ok(Audience::of_domain(&context.host.domain));
     }
-    let named = Vec::from_iter(bookmark.groups.iter().filter_map(|name| groups.index().get(name).cloned()));
-    named.iter().flat_map(LoadedGroup::members).chain(&bookmark.accounts).cloned().collect()
+    let named = groups.query(context, |it| it.groups(&bookmark.groups)).await?;
+    Ok(named.iter().flat_map(LoadedGroup::members).chain(&bookmark.accounts).cloned().collect())
 }
 
 async fn signal(context: &Context<'_>, targets: &[&str], mut to: Audience) -> Result<(), StoreError> {

@@ -14,10 +14,11 @@ use vesta_xmpp::StanzaError;
 use vesta_xmpp::stanza_error::Condition;
 
 use super::bookmarks::{forget_group, signal_moved_members};
-use super::notices;
+use super::notices::{self, Related};
 use crate::entity::{hash_name, values_by_account};
 use crate::groups::cache::GroupCache;
 use crate::groups::change::{PENDING_CHANGE_KEY, PendingChange};
+use crate::groups::loading::Cause;
 use crate::groups::requests::{GroupChanged, LedShards, member_list};
 use crate::groups::stored::{LoadedGroup, MEMBER_KEY_PREFIX, Sharing, parse_members};
 
@@ -49,11 +50,14 @@ impl PendingChange {
     /// Publishes the change in the group's context. An unreachable router or room does not keep the others from learning of it.
     pub(crate) async fn publish(&self, context: &mut Context<'_>, cache: &GroupCache) -> Result<(), StanzaError> {
         let (groups, name) = (cache.current(context).await?, self.before.name.clone());
-        let mut after = groups.reload(context, &name).await?;
-        // Nobody sees a hidden group, so its change does not concern the members who stay.
-        if let Some(group) = after.as_mut().filter(|it| it.roster.is_hidden && self.before.sharing == Sharing::Nobody) {
-            *group = LoadedGroup::new(group.header.clone(), self.added.clone());
-        }
+        let after = match groups.reload(context.store(), &name, Cause::Announcement).await? {
+            // Nobody sees a hidden group, so its change does not concern the members who stay.
+            Some(header) if header.sharing == Sharing::Nobody && self.before.sharing == Sharing::Nobody => {
+                Some(LoadedGroup::new(&context.host.domain, header, self.added.clone()))
+            }
+            Some(_) => Some(groups.query(context, |it| it.group(&name)).await?.ok_or(Condition::ItemNotFound)?),
+            None => None,
+        };
         let members = match &after {
             Some(group) => &(group.members() - &self.added) | &self.removed,
             // The members of a deleted group are stored until its deletion is published.
@@ -62,13 +66,14 @@ impl PendingChange {
                 parse_members(&context.account.jid, values)?.into_keys().collect()
             }
         };
-        let before = LoadedGroup::new(self.before.clone(), members);
+        let before = LoadedGroup::new(&context.host.domain, self.before.clone().into(), members);
         let (event, after) = (GroupChanged { name, is_deleted: after.is_none() }, after.unwrap_or_default());
         if !context.supports_group_signals() {
             signal_members(context, &before, &after);
         } else {
             let has_told_routers = tell_other_routers(context, &event).await;
-            let notices = notices::plan(&groups.index(), &before, &after, &self.renamed);
+            let related = groups.query(context, |it| Related::find(it, &before.header, &after.header)).await?;
+            let notices = notices::plan(&context.host.domain, &related, &before, &after, &self.renamed);
             for (mut to, notice) in notices {
                 to.exceptions.retain(|it| it.domain() == context.host.domain);
                 for part in notice.encode() {

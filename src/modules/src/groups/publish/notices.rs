@@ -10,7 +10,7 @@ use vesta_engine::roster::Audience;
 use vesta_xmpp::Jid;
 
 use crate::groups::index::GroupIndex;
-use crate::groups::stored::LoadedGroup;
+use crate::groups::stored::{Header, LoadedGroup, Sharing};
 
 /// The most addresses in each list of a notice, so that it fits a frame between routers.
 const ADDRESSES_MAX: usize = 2_000;
@@ -50,15 +50,49 @@ impl Notice {
     }
 }
 
-/// The notices for a change from `before` to `after`, each with its recipients. `index` supplies the other groups.
-pub(crate) fn plan(
-    index: &GroupIndex,
+/// The other groups that a group's change concerns.
+pub(super) struct Related {
+    /// Those that it was or is shared with.
+    viewers: Vec<LoadedGroup>,
+    /// Those that are shared with it.
+    shown: Vec<LoadedGroup>,
+}
+
+impl Related {
+    pub(super) fn find(index: &mut GroupIndex, before: &Header, after: &Header) -> Option<Self> {
+        let (shown, is_other) = (index.shown_to(&before.name)?, |name: &&String| **name != before.name);
+        let viewers = before.sharing.viewer_groups().chain(after.sharing.viewer_groups()).filter(is_other);
+        let (viewers, shown) =
+            index.groups(BTreeSet::from_iter(viewers)).zip(index.groups(shown.iter().filter(is_other)))?;
+        Some(Self { viewers, shown })
+    }
+
+    /// Everybody who sees this version of the group.
+    fn audience(&self, host: &str, group: &LoadedGroup) -> Audience {
+        let mut audience = match &group.header.sharing {
+            Sharing::Nobody => return Audience::default(),
+            Sharing::Everybody => Audience::of_domain(host),
+            Sharing::Members => Audience::default(),
+            Sharing::Groups(names) => {
+                let viewers = self.viewers.iter().filter(|it| names.contains(&it.header.name));
+                viewers.flat_map(LoadedGroup::members).cloned().collect()
+            }
+        };
+        audience.extend(group.members());
+        audience
+    }
+}
+
+/// The notices for a change from `before` to `after`, each with its recipients.
+pub(super) fn plan(
+    host: &str,
+    related: &Related,
     before: &LoadedGroup,
     after: &LoadedGroup,
     renamed: &BTreeSet<Jid>,
 ) -> Vec<(Audience, Notice)> {
     let members = [before, after].map(|group| Audience::from_iter(group.members().iter().cloned()));
-    let viewers = [before, after].map(|group| index.audience(group));
+    let viewers = [before, after].map(|group| related.audience(host, group));
     let mut notices = vec![(viewers[1].clone(), Notice { contacts: renamed.clone(), ..Notice::default() })];
     for (saw, sees) in [(true, true), (true, false), (false, true)] {
         let class = viewers[0].combine(&viewers[1], |old, new| (old, new) == (saw, sees));
@@ -75,10 +109,9 @@ pub(crate) fn plan(
         }
     }
     // Those who have joined or left also gain or lose the groups that are shared with this one.
-    let (moved, name) = (members[0].combine(&members[1], |old, new| old != new), &before.header.name);
+    let moved = members[0].combine(&members[1], |old, new| old != new);
     if !moved.is_empty() {
-        let shown = index.shown_to(name).filter(|it| it.header.name != *name).flat_map(LoadedGroup::members);
-        let shown = Audience::from_iter(shown.cloned());
+        let shown = Audience::from_iter(related.shown.iter().flat_map(LoadedGroup::members).cloned());
         notices.push((moved.clone(), Notice { contacts: shown.exceptions.clone(), ..Notice::default() }));
         notices.push((shown, Notice { viewers: moved, ..Notice::default() }));
     }

@@ -7,9 +7,11 @@ use vesta_xmpp::stanza_error::Condition;
 
 use crate::entity::{attribute_or_empty, parse_stored_xml};
 use crate::groups::Groups;
+use crate::groups::loading::Cause;
 use crate::groups::publish::NOTICE_SIGNAL;
 use crate::groups::publish::notices::Notice;
 use crate::groups::requests::members_of;
+use crate::groups::stored::GroupId;
 use crate::xep0163_pep::group_members::request_last_items;
 
 #[async_trait]
@@ -29,7 +31,7 @@ impl Groups {
             _ => self.read_legacy_signal(context, signal).await?,
         };
         let account = context.account.jid.clone();
-        let view = self.cache.current(context).await?.index().view_of(&account);
+        let view = self.cache.view(context, &account).await?.roster.clone();
         let shown = contacts.iter().filter(|it| it.as_str() != account.as_str() && view.shows(it)).cloned().collect();
         let has_other_domains = contacts.iter().any(|it| it.domain() != account.domain());
         context.group_view_changed(contacts, viewers).await?;
@@ -43,14 +45,15 @@ impl Groups {
     async fn read_legacy_signal(&self, context: &Context<'_>, signal: &Signal) -> Result<Notice, StanzaError> {
         let (change, groups) = (parse_stored_xml(&signal.body)?, self.cache.current(context).await?);
         let (name, mut contacts) = (attribute_or_empty(&change, "name"), members_of(&change)?);
-        let mut group = groups.index().get(&name).filter(|it| it.header.version == *signal.topic).cloned();
-        if group.is_none() {
-            group = groups.reload(context, &name).await?;
+        let known = groups.query(context, |it| Some(it.known(GroupId::of_name(&name)))).await?;
+        if known.filter(|it| it.is_confirmed).and_then(|it| it.header).is_none_or(|it| it.version != *signal.topic) {
+            groups.reload(context.store(), &name, Cause::Announcement).await?;
         }
         if change.attribute("hidden").is_some() && change.name() != "configure" {
             return Ok(Notice::default());
         }
         if contacts.contains(context.account.jid.as_str()) {
+            let group = groups.query(context, |it| it.group(&name)).await?;
             contacts.extend(group.iter().flat_map(|it| it.members().iter().cloned()));
         }
         Ok(Notice { viewers: contacts.iter().cloned().collect(), contacts })

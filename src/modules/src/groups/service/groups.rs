@@ -15,10 +15,11 @@ use super::{bookmarks, names};
 use crate::entity::{hash_name, payload_of, values_by_account};
 use crate::groups::bookmarks::list as bookmark_list;
 use crate::groups::change::{PendingChange, read_pending, store_pending};
+use crate::groups::loading::Cause;
 use crate::groups::publish::upgrade_pending_error;
 use crate::groups::requests::{LedShards, NAMESPACE, Request, RouterRequest, group_list, member_list};
 use crate::groups::stored::{
-    DELEGATED_KEY, GROUP_KEY, Header, LoadedGroup, Sharing, check_name, group_address, member_key, not_an_account,
+    DELEGATED_KEY, GROUP_KEY, Header, Sharing, check_name, group_address, member_key, not_an_account, read_members,
 };
 use crate::groups::{Groups, UNSHARED_MEMBERS_MAX};
 use crate::refusal::respond;
@@ -37,7 +38,9 @@ impl Service for Groups {
         if let Some(request) = RouterRequest::decode(true, &payload) {
             let groups = self.cache.current(context).await?;
             match request {
-                RouterRequest::GroupChanged { name, .. } => drop(groups.reload(context, &name).await?),
+                RouterRequest::GroupChanged { name, .. } => {
+                    drop(groups.reload(context.store(), &name, Cause::Announcement).await?)
+                }
                 RouterRequest::BookmarksChanged {} => drop(groups.reload_bookmarks(context.store()).await?),
             }
             return Ok(Some(LedShards(context.led_shards()).encode()));
@@ -52,7 +55,10 @@ impl Service for Groups {
             None => Ok(()),
         };
         let group = match Header::read(context.store(), &context.account.jid).await? {
-            Some(header) => self.cache.current(context).await?.reload(context, &header.name).await?,
+            // With this version cached, the router can apply the change as a difference.
+            Some(header) => {
+                self.cache.current(context).await?.reload(context.store(), &header.name, Cause::Command).await?
+            }
             None => None,
         };
         match (request, group) {
@@ -66,9 +72,12 @@ impl Service for Groups {
                 return Err(context.refusal(Condition::Conflict, notice.at("name")));
             }
             (_, None) => return Err(Condition::ItemNotFound.into()),
-            (Request::Show, Some(group)) => return Ok(Some(member_list("group", group.members()))),
+            (Request::Show, Some(group)) => {
+                let group = self.cache.group(context, &group.name).await?.ok_or(Condition::ItemNotFound)?;
+                return Ok(Some(member_list("group", &group.members)));
+            }
             // An unreachable router must not prevent a further change, which is published to it with the earlier one.
-            (request, Some(group)) => self.change(context, group, request).await?,
+            (request, Some(group)) => self.change(context, &group, request).await?,
         }
         Ok(None)
     }
@@ -98,8 +107,11 @@ impl Groups {
         self.commit(context, vec![before.to_store_change()], PendingChange { before, ..PendingChange::default() }).await
     }
 
-    async fn change(&self, context: &mut Context<'_>, group: LoadedGroup, request: Request) -> Result<(), StanzaError> {
-        let (mut header, mut roster_name) = (group.header.clone(), None);
+    async fn change(&self, context: &mut Context<'_>, before: &Header, request: Request) -> Result<(), StanzaError> {
+        let (mut header, mut roster_name) = (before.clone(), None);
+        let mut known = read_members(context.store(), &context.account.jid, &request.users()).await?;
+        known.retain(|_, name| name.is_some());
+        let existing = BTreeSet::from_iter(known.keys().cloned());
         let mut change = PendingChange { before: header.clone(), ..PendingChange::default() };
         match request {
             Request::Delete => {
@@ -112,13 +124,13 @@ impl Groups {
                 };
                 context.write(vec![write]).await?;
             }
-            Request::Add(members) => change.added = &members - group.members(),
-            Request::Remove(members) => change.removed = &members & group.members(),
-            Request::Replace { old, new } if old != new && group.members().contains(&old) => {
-                roster_name = group.roster.names.get(&old).cloned();
-                (change.added, change.removed) = (&BTreeSet::from([new]) - group.members(), [old].into());
+            Request::Add(members) => change.added = &members - &existing,
+            Request::Remove(_) => change.removed = existing,
+            Request::Replace { old, new } if old != new && existing.contains(&old) => {
+                roster_name = known.remove(&old).flatten().filter(|it| !it.is_empty());
+                (change.added, change.removed) = (&BTreeSet::from([new]) - &existing, [old].into());
             }
-            Request::SetName { member, name } if group.members().contains(&member) => {
+            Request::SetName { member, name } if existing.contains(&member) => {
                 (change.renamed, roster_name) = ([member].into(), Some(name))
             }
             Request::Configure { label, sharing } => {
@@ -135,11 +147,14 @@ impl Groups {
             | Request::Show
             | Request::Publish => {}
         }
-        if header == group.header && change.added.is_empty() && change.removed.is_empty() && change.renamed.is_empty() {
+        if header == *before && change.added.is_empty() && change.removed.is_empty() && change.renamed.is_empty() {
             return Ok(());
         }
-        if change.added.len() > change.removed.len() || (group.roster.is_hidden && header.sharing != Sharing::Nobody) {
-            self.check_size(context, &header.sharing, group.members().len() + change.added.len())?;
+        if change.added.len() > change.removed.len()
+            || (before.sharing == Sharing::Nobody && header.sharing != Sharing::Nobody)
+        {
+            let size = context.store().group_size(&context.account.jid).await? as usize;
+            self.check_size(context, &header.sharing, size + change.added.len())?;
         }
         check_members(context, &change.added).await?;
         let written = Vec::from_iter(&change.added | &change.renamed);
@@ -153,8 +168,6 @@ impl Groups {
         header.version = new_version(context);
         let writes = added.chain(removed).chain([header.to_store_change()]).collect();
         change.new_version = Some(header.version);
-        // The cache would have to copy a version that is still in use.
-        drop(group);
         self.commit(context, writes, change).await
     }
 

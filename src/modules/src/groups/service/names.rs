@@ -10,10 +10,8 @@ use vesta_xmpp::{Element, Jid, StanzaError, ns};
 
 use crate::groups::Groups;
 use crate::groups::requests::Request;
-use crate::groups::stored::{NAME_BYTES_MAX, group_address};
+use crate::groups::stored::{CONCURRENT_READS_MAX, NAME_BYTES_MAX, group_address, member_key};
 use crate::xep0054_vcard::{STORAGE_KEY, VCardExtension};
-
-const CONCURRENT_READS_MAX: usize = 32;
 
 fn full_name(card: &Element) -> String {
     let text = card.child(ns::VCARD, "FN").map(Element::text).unwrap_or_default();
@@ -45,12 +43,12 @@ impl VCardExtension for Groups {
             return Ok(());
         }
         let (member, name) = (Jid::from(context.account.jid.clone()), full_name(card));
-        let outdated: Vec<_> = (self.cache.current(context).await?.index().groups_of(&member))
-            .filter(|group| group.roster.names.get(&member).map_or("", String::as_str) != name)
-            .filter_map(|group| group_address(&context.host.domain, Some(&group.header.name)))
-            .collect();
-        for group in outdated {
-            context.ask_shard(&group, Request::SetName { member: member.clone(), name: name.clone() }).await?;
+        for header in self.cache.current(context).await?.query(context, |it| it.headers_of(&member)).await? {
+            if let Some(group) = group_address(&context.host.domain, Some(&header.name))
+                && context.store().data(&group, &member_key(&member)).await?.is_some_and(|stored| stored != name)
+            {
+                context.ask_shard(&group, Request::SetName { member: member.clone(), name: name.clone() }).await?;
+            }
         }
         Ok(())
     }

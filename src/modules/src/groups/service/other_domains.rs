@@ -26,13 +26,13 @@ fn send_subscription(context: &Context<'_>, kind: PresenceType, to: &Jid) {
 impl Groups {
     /// Ends a removed account's subscriptions, which the next owner of its name would inherit.
     pub(super) async fn cancel_subscriptions(&self, context: &Context<'_>) -> Result<(), StoreError> {
-        let members = self.cache.current(context).await?.index().contacts_on_other_domains(&context.account.jid);
+        let members = self.cache.view(context, &context.account.jid).await?.contacts_on_other_domains();
         members.iter().for_each(|member| send_subscription(context, PresenceType::Unsubscribe, member));
         Ok(())
     }
 
     pub(super) async fn update_subscriptions(&self, context: &mut Context<'_>) -> Result<(), StoreError> {
-        let mut wanted = self.cache.current(context).await?.index().contacts_on_other_domains(&context.account.jid);
+        let mut wanted = self.cache.view(context, &context.account.jid).await?.contacts_on_other_domains();
         wanted.retain(|member| context.domain_kind(member.domain()).is_some());
         let stored = context.read_value(ASKED_KEY).await?.unwrap_or_default();
         let asked =
@@ -84,8 +84,8 @@ impl Hook<InboundSubscription> for Groups {
         let Some(from) = event.stanza.sender_bare_jid().filter(|it| it.domain() != context.host.domain) else {
             return Flow::Continue;
         };
-        match self.cache.current(context).await {
-            Ok(groups) if groups.index().view_of(&context.account.jid).is_viewer(&from) => {}
+        match self.cache.view(context, &context.account.jid).await {
+            Ok(view) if view.roster.is_viewer(&from) => {}
             Ok(_) => return Flow::Continue,
             Err(error) => return Flow::Reject(error.into()),
         }

@@ -151,6 +151,7 @@ async fn first_by_occupants(
         let stored =
             call.database().values_in_domain(owner.domain(), ROOM_KEY, room.as_str()..end.as_str(), 1).await?.pop();
         let stored = stored.map(|it| StaleValue {
+            group: Default::default(),
             owner,
             created_at: Timestamp(it.created_at),
             value: it.value.into(),

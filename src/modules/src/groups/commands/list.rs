@@ -1,0 +1,125 @@
+//! Lists, searches and sorts a host's groups through their [catalog](vesta_engine::catalog).
+
+use std::collections::BTreeSet;
+
+use schemars::JsonSchema;
+use serde::Serialize;
+use vesta_engine::catalog::{CatalogEntry, CatalogRow, StaleValue};
+use vesta_management::CommandContext;
+use vesta_management::call::parse_properties;
+use vesta_management::coded::Result;
+use vesta_management::list::{Listing, Page, fold};
+use vesta_xmpp::BareJid;
+
+use super::sharing_fields::SharedWith;
+use crate::catalog::{Catalog, Filter, SEPARATOR, has_search, listing_query, number_key, text_key};
+use crate::entity::parse_stored_xml;
+use crate::groups::stored::{GROUP_KEY, Header, Sharing, find_description};
+
+pub(super) const GROUPS: Catalog = Catalog { key: GROUP_KEY, describe };
+/// The field of each order. The first is the default order.
+const ORDERS: [&str; 8] =
+    ["", "name", "label", "hidden", "shared_with", "viewer_groups", "description", "member_count"];
+
+#[derive(Serialize, JsonSchema)]
+pub(super) struct GroupSummary {
+    name: String,
+    /// Its name in rosters, if that differs.
+    label: Option<String>,
+    /// Whether it is left out of rosters.
+    hidden: bool,
+    /// Whose rosters show it.
+    shared_with: SharedWith,
+    /// The other groups whose members see it.
+    viewer_groups: Vec<String>,
+    #[schemars(extend("x-column" = false))]
+    description: String,
+    /// Whether a directory decides its members.
+    #[schemars(extend("x-column" = false))]
+    from_directory: bool,
+}
+
+impl GroupSummary {
+    pub(super) fn new(header: Header, description: String, directory_groups: &BTreeSet<String>) -> Self {
+        let Header { name, label, sharing, .. } = header;
+        let (shared_with, viewer_groups) = (SharedWith::of(&sharing), sharing.viewer_groups().cloned().collect());
+        let (hidden, from_directory) = (sharing == Sharing::Nobody, directory_groups.contains(&name));
+        Self { name, label, hidden, shared_with, viewer_groups, description, from_directory }
+    }
+}
+
+#[derive(Serialize, JsonSchema)]
+pub(super) struct GroupRow {
+    #[serde(flatten)]
+    group: GroupSummary,
+    #[schemars(extend("x-column" = false))]
+    member_count: u64,
+}
+
+fn describe(stored: &StaleValue) -> CatalogEntry {
+    let Some(header) = Header::parse_or_report(&stored.owner, &stored.value) else {
+        return CatalogEntry { name: stored.owner.to_string(), ..CatalogEntry::default() };
+    };
+    let description = match parse_properties(stored.group.properties.as_deref().unwrap_or("{}")) {
+        // PostgreSQL's text cannot hold a NUL.
+        Ok(notes) => find_description(&notes.properties).replace('\0', "\u{fffd}"),
+        Err(error) => {
+            tracing::error!(group = %stored.owner, %error, "skipping a group's corrupt properties; set them again");
+            String::new()
+        }
+    };
+    let (label, size) = (header.label.as_deref().unwrap_or_default(), stored.group.size);
+    let sort_keys: [String; ORDERS.len()] = [
+        String::new(),
+        text_key(&header.name),
+        text_key(label),
+        number_key((header.sharing == Sharing::Nobody).into()),
+        text_key(&format!("{:?}", SharedWith::of(&header.sharing))),
+        text_key(&format!("{:?}", Vec::from_iter(header.sharing.viewer_groups()))),
+        text_key(&description),
+        number_key(size),
+    ];
+    CatalogEntry {
+        sort_keys: sort_keys.map(Some).into(),
+        search_text: fold(&format!("{} {label} {description}", header.name)),
+        summary: [size.to_string(), String::from_utf8_lossy(&stored.value).into(), description].join(SEPARATOR),
+        name: header.name,
+    }
+}
+
+fn parse_row(row: &CatalogRow, directory_groups: &BTreeSet<String>) -> Option<GroupRow> {
+    let [size, header, description] = Vec::from_iter(row.summary.splitn(3, SEPARATOR)).try_into().ok()?;
+    let header = Header::parse(&parse_stored_xml(header.as_bytes()).ok()?);
+    Some(GroupRow {
+        group: GroupSummary::new(header, description.into(), directory_groups),
+        member_count: size.parse().ok()?,
+    })
+}
+
+pub(super) async fn page(
+    call: &CommandContext,
+    host: &str,
+    service: BareJid,
+    listing: &Listing,
+) -> Result<Page<GroupRow>> {
+    let matches = |row: &CatalogRow| {
+        parse_row(row, &BTreeSet::new()).is_some_and(|GroupRow { group, .. }| {
+            group.label.iter().chain([&group.name, &group.description]).any(|text| listing.matches_search(text))
+        })
+    };
+    let field = listing.sorted_field::<GroupRow>()?.unwrap_or_default();
+    let (order, filter) =
+        (ORDERS.iter().position(|it| *it == field), has_search(listing).then_some::<Filter<'_>>(&matches));
+    let Page { items, next, total } = match order {
+        Some(order) => GROUPS.page(call.database(), &[service], listing, order, filter).await?,
+        // The catalog does not know which groups come from a directory.
+        None => Page::from_iter(GROUPS.read(call.database(), &service, &listing_query(listing, 0), &matches).await?),
+    };
+    let names = items.iter().map(|it| it.name.clone()).collect();
+    let directory_groups = call.synchronized_among(host, names).await?;
+    let items = items.iter().filter_map(|it| parse_row(it, &directory_groups));
+    match order {
+        Some(_) => Ok(Page { items: items.collect(), next, total }),
+        None => listing.sorted_page(items, |it| it.group.name.clone()),
+    }
+}
