@@ -89,8 +89,8 @@ impl CatalogPaging {
         Ok(Self { query, skipped, max, has_set: request.is_some() })
     }
 
-    /// Like [`select_page`], for the rows that `read` finds in a catalog of `size` entries. In a long list, the count and the index are
-    /// approximate, as XEP-0059 allows. The index and the page's length still add up to the count only on the last page.
+    /// Like [`select_page`], for the rows that `read` finds in a catalog of `size` entries. A long list has no count, as XEP-0059
+    /// allows. `size` cannot stand in for it, because it includes the entries that the client must not see.
     pub(crate) async fn select<F: Future<Output = Result<Vec<CatalogRow>, StoreError>>>(
         &self,
         size: u64,
@@ -103,29 +103,27 @@ impl CatalogPaging {
         rows.drain(..self.skipped.min(found));
         let length = count_fitting(rows.iter().take(self.max).map(|row| (row.name.as_str(), content_size(row))));
         rows.truncate(length);
-        let (known_index, is_last) = if self.query.descending {
+        let known_index = if self.query.descending {
             rows.reverse();
-            (is_complete.then_some(found - length), is_unbounded)
+            is_complete.then_some(found - length)
         } else {
-            (is_unbounded.then_some(self.skipped), self.skipped + length == found)
+            is_unbounded.then_some(self.skipped)
         };
         let (count, counted) = if is_unbounded && is_complete {
-            (found, Vec::new())
+            (Some(found), Vec::new())
         } else {
             let counting = counting_query(&self.query, size);
             let (limit, counted) = (counting.limit, read(counting).await?);
-            (if counted.len() < limit { counted.len() } else { size as usize }, counted)
+            ((counted.len() < limit).then_some(counted.len()), counted)
         };
-        let index = |first: &CatalogRow| match known_index {
-            Some(index) => index,
-            None if is_last => count.saturating_sub(length),
-            None => counted.partition_point(|row| row.position < first.position),
+        let index = |first: &CatalogRow| {
+            known_index.or(count.map(|_| counted.partition_point(|row| row.position < first.position)))
         };
         let set = Page {
             first: rows.first().map(|row| row.name.clone()),
-            first_index: rows.first().map(|first| index(first) as u32),
+            first_index: rows.first().and_then(index).map(|it| it as u32),
             last: rows.last().map(|row| row.name.clone()),
-            count: Some(count as u32),
+            count: count.map(|it| it as u32),
         };
         Ok((rows, (self.has_set || length < found).then(|| set.to_element())))
     }
@@ -139,7 +137,7 @@ mod tests {
     use crate::catalog::{is_within_bound, merge};
 
     #[test]
-    fn long_list_reaches_its_count_only_on_the_last_page() {
+    fn long_list_in_a_large_catalog_has_no_count() {
         let read = |query: CatalogQuery| async move {
             let names = (100..500).map(|number| number.to_string()).filter(|it| is_within_bound(&query, it));
             let mut rows =
@@ -147,17 +145,12 @@ mod tests {
             merge(&mut rows, &query);
             Ok(rows)
         };
-        for (size, after, index, count) in [
-            (900, "399", "300", "400"),
-            (5_000, "109", "10", "5000"),
-            (5_000, "399", "151", "5000"),
-            (5_000, "489", "4990", "5000"),
-        ] {
-            let request = Request { max: Some(10), position: Position::After(after.into()) };
+        for (size, index, count) in [(900, Some("300"), Some("400")), (5_000, None, None)] {
+            let request = Request { max: Some(10), position: Position::After("399".into()) };
             let paging = CatalogPaging::parse(&Element::new("", "query").with_child(request.to_element()), 0).unwrap();
             let set = paging.select(size, read, |_| 0).now_or_never().unwrap().unwrap().1.unwrap();
-            assert_eq!(set.child(ns::RSM, "first").unwrap().attribute("index"), Some(index));
-            assert_eq!(set.child(ns::RSM, "count").unwrap().text(), count);
+            assert_eq!(set.child(ns::RSM, "first").unwrap().attribute("index"), index);
+            assert_eq!(set.child(ns::RSM, "count").map(|it| it.text()).as_deref(), count);
         }
     }
 
