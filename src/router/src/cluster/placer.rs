@@ -152,6 +152,7 @@ impl Placer {
                 tracing::debug!(reason, "shard placement step failed; retrying");
                 tokio::time::sleep(RETRY_DELAY).await;
             }
+            shards::collect_placement_changes(state.shard_count()).await;
             tokio::select! {
                 changed = applied.changed() => if changed.is_err() { return },
                 Some(done) = self.tasks.join_next() => self.finish_task(done),
@@ -381,15 +382,16 @@ impl Placer {
             term_in_generation(state.layout().generation, 0),
         )
         .await;
+        let mut loads = BTreeMap::<NodeId, usize>::new();
+        state.placements().flat_map(|(_, it)| &it.voters).for_each(|node| *loads.entry(*node).or_default() += 1);
         for (shard, generation) in overdue.into_iter().zip(generations).filter(|(shard, _)| !led_shards.contains(shard))
         {
-            let load = |node: NodeId| state.placements().filter(|(_, it)| it.voters.contains(&node)).count();
             // Prefer to recover on one of the shard's voters, because a voter still has a copy of the shard's state.
             let is_voter = |node: NodeId| state.placement(shard).is_some_and(|it| it.voters.contains(&node));
             let candidates =
                 view.members.iter().filter(|it| !it.is_unreachable && (!it.is_leaving || is_voter(it.node)));
             let Some(target_node) =
-                candidates.map(|member| member.node).min_by_key(|node| (!is_voter(*node), load(*node)))
+                candidates.map(|member| member.node).min_by_key(|node| (!is_voter(*node), loads.get(node)))
             else {
                 return Ok(());
             };

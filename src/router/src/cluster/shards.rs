@@ -43,6 +43,15 @@ const CONCURRENT_TRANSFERS_MAX: usize = 64;
 /// After this time the remaining transfers all start, so that unresponsive successors do not delay the stop for minutes.
 const TRANSFER_QUEUE_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// Pauses a loop that reads the whole placement after each change of `meta`. The number of concurrent moves grows with the number of
+/// shards, so the pause does too, and each pass serves a batch of changes. A cluster with the default number of shards needs no pause.
+pub(super) async fn collect_placement_changes(shard_count: u32) {
+    const PAUSE_PER_100_SHARDS: Duration = Duration::from_millis(5);
+    if shard_count >= 100 {
+        tokio::time::sleep(PAUSE_PER_100_SHARDS * shard_count / 100).await;
+    }
+}
+
 /// Keeps the local replicas in line with the placement until shutdown.
 pub async fn run(router: Arc<Router>, host: RaftHost) {
     let Some(meta) = router.meta_group().cloned() else { return };
@@ -74,7 +83,7 @@ pub async fn run(router: Arc<Router>, host: RaftHost) {
         layout::adopt(&router, &host, &state).await;
         let mut inherited = layout::inherited_states(&state);
         let mut opening = Vec::new();
-        for (&shard, placement) in &wanted {
+        for (&shard, &placement) in &wanted {
             let Entry::Vacant(vacant) = open.entry(shard) else { continue };
             let mut surviving = surviving
                 .remove(&shard)
@@ -97,6 +106,7 @@ pub async fn run(router: Arc<Router>, host: RaftHost) {
         if std::mem::replace(&mut routers, present) != routers {
             attach::send_router_list(&router);
         }
+        collect_placement_changes(state.shard_count()).await;
         if applied.changed().await.is_err() {
             return;
         }
@@ -113,9 +123,8 @@ pub(super) async fn exit_after_removal(router: &Router, host: &RaftHost) {
     router.stop_as_removed();
 }
 
-fn placements_on(state: &MetaState, node: NodeId) -> BTreeMap<ShardId, Placement> {
-    let assigned = state.placements().filter(|(_, placement)| placement.replica_nodes().any(|holder| holder == node));
-    assigned.map(|(shard, placement)| (shard, placement.clone())).collect()
+fn placements_on(state: &MetaState, node: NodeId) -> BTreeMap<ShardId, &Placement> {
+    state.placements().filter(|(_, placement)| placement.replica_nodes().any(|holder| holder == node)).collect()
 }
 
 /// Reads from disk the state that this router still has of a shard that it must recover. This is needed if an earlier process exited during
