@@ -2,6 +2,7 @@
 
 use std::any::Any;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicI64, Ordering};
 
 use parking_lot::RwLock;
 use tokio::sync::{oneshot, watch};
@@ -51,6 +52,8 @@ struct LeaderSlot {
 #[derive(Default)]
 pub(super) struct LeaderTable {
     slots: RwLock<Vec<LeaderSlot>>,
+    /// The number of slots with an active local leader. It changes only under the write lock of `slots`.
+    active_count: AtomicI64,
     /// Counts the changes of leaders.
     change_count: watch::Sender<u64>,
 }
@@ -79,14 +82,12 @@ impl RouterCore {
 
     pub(crate) fn set_local_leader(&self, shard: ShardId, local: Option<Arc<dyn LocalLeader>>) {
         self.with_slot(shard, |slot| (slot.is_active, slot.local_leader) = (local.is_some(), local));
-        self.metrics.led_shards.set(self.local_leaders(true).len() as i64);
         self.lanes.wake_shard(shard);
     }
 
     /// Sets whether a shard's leadership may act according to Raft. Returns whether the value changed.
     pub fn set_leader_active(&self, shard: ShardId, is_active: bool) -> bool {
         let is_change = self.with_slot(shard, |slot| std::mem::replace(&mut slot.is_active, is_active) != is_active);
-        self.metrics.led_shards.set(self.local_leaders(true).len() as i64);
         if is_active && is_change {
             self.lanes.wake_shard(shard);
         }
@@ -180,6 +181,11 @@ impl RouterCore {
         if slots.len() <= at {
             slots.resize_with(at + 1, LeaderSlot::default);
         }
-        update(&mut slots[at])
+        let count = |slot: &LeaderSlot| i64::from(slot.is_active && slot.local_leader.is_some());
+        let before = count(&slots[at]);
+        let result = update(&mut slots[at]);
+        let change = count(&slots[at]) - before;
+        self.metrics.led_shards.set(self.leaders.active_count.fetch_add(change, Ordering::Relaxed) + change);
+        result
     }
 }
