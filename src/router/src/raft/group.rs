@@ -265,7 +265,7 @@ impl<M: Machine> Group<M> {
 
     /// The replica's current status.
     pub fn status(&self) -> GroupStatus {
-        let metrics = self.metrics();
+        let metrics = self.inner.observer.metrics.borrow_watched();
         let membership = metrics.membership_config.membership();
         GroupStatus {
             group: self.inner.id,
