@@ -6,32 +6,38 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use vesta_engine::Timestamp;
 use vesta_engine::dedup::{DedupTable, ROTATION_INTERVAL};
+use vesta_wire::ShardId;
 
 use super::Failover;
 use crate::clock;
 use crate::shard::state::{Command, DedupWindowStart};
+
+/// How many shards advance their windows in one second, if their leaderships began together. Each advance is a Raft entry, and a burst of
+/// hundreds would delay stanzas. The other shards' first interval is longer.
+const ADVANCES_PER_SECOND: u32 = 16;
 
 /// A leader's in-memory state of the deduplication window.
 #[derive(Debug)]
 pub struct DedupWindow {
     /// The deduplication keys of recent stanzas.
     pub dedup_table: Arc<DedupTable>,
-    /// When the deduplication window last advanced.
-    last_advanced_at: Mutex<Instant>,
+    /// When the deduplication window advances next.
+    next_advance_at: Mutex<Instant>,
     /// The earliest timestamp that the id of a newly stored message may have.
     min_timestamp: AtomicU64,
 }
 
 impl DedupWindow {
-    pub fn new(window_start: DedupWindowStart, dedup_table: Arc<DedupTable>) -> Self {
+    pub fn new(shard: ShardId, window_start: DedupWindowStart, dedup_table: Arc<DedupTable>) -> Self {
+        let offset = Duration::from_secs((shard.0 / ADVANCES_PER_SECOND).into());
         Self {
             dedup_table,
-            last_advanced_at: Mutex::new(clock::monotonic_now()),
+            next_advance_at: Mutex::new(clock::monotonic_now() + ROTATION_INTERVAL + offset),
             min_timestamp: AtomicU64::new(window_start.latest_advance_at.0),
         }
     }
@@ -42,10 +48,10 @@ impl DedupWindow {
     }
 
     fn is_advance_due(&self, now: Instant) -> bool {
-        let mut last_advanced_at = self.last_advanced_at.lock();
-        let is_due = now.saturating_duration_since(*last_advanced_at) >= ROTATION_INTERVAL;
+        let mut next_advance_at = self.next_advance_at.lock();
+        let is_due = now >= *next_advance_at;
         if is_due {
-            *last_advanced_at = now;
+            *next_advance_at = now + ROTATION_INTERVAL;
         }
         is_due
     }
@@ -75,5 +81,20 @@ impl Failover {
                 this.dedup_window.min_timestamp.store(at.0, Ordering::Relaxed);
             }
         });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn windows_of_many_shards_advance_in_turn_and_never_early() {
+        let new = |shard| DedupWindow::new(ShardId(shard), DedupWindowStart::default(), Arc::default());
+        let windows = Vec::from_iter((0..64).map(new));
+        let just_before = clock::monotonic_now() + ROTATION_INTERVAL - Duration::from_secs(1);
+        let count_due =
+            |second| windows.iter().filter(|it| it.is_advance_due(just_before + Duration::from_secs(second))).count();
+        assert_eq!(Vec::from_iter((0..6).map(count_due)), [0, 16, 16, 16, 16, 0]);
     }
 }

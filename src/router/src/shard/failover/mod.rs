@@ -116,7 +116,8 @@ impl Failover {
         dedup_table: Arc<DedupTable>,
         leader: Weak<dyn Leader>,
     ) -> Self {
-        let dedup_window = deduplication::DedupWindow::new(state.read(ShardState::dedup_window_start), dedup_table);
+        let dedup_window =
+            deduplication::DedupWindow::new(state.shard, state.read(ShardState::dedup_window_start), dedup_table);
         let (detached_sessions, handed_over_sessions, hibernating_sessions, resumptions, unacked_sessions) =
             Default::default();
         Self {
