@@ -112,8 +112,8 @@ pub(crate) async fn drain(shared: &Arc<ManagerState>, accepting: &CancellationTo
 /// Disconnects one wave of the longest-idle sessions of `shard`, and returns their number. `waves` is the number of remaining waves.
 pub(crate) fn disconnect_idlest(shared: &ManagerState, shard: ShardId, waves: u32) -> usize {
     let now_s = shared.clock.now_seconds();
-    let mut sessions = live_sessions(shared);
-    sessions.retain(|session| session.id.shard == shard);
+    let mut sessions = shared.uplink.sessions_of_shard(shard);
+    sessions.retain(|session| session.is_live());
     let idlest = select_idlest(sessions, waves, |session| session.idle_seconds(now_s));
     idlest.iter().for_each(|session| end_stream(session));
     idlest.len()

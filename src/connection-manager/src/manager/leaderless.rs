@@ -4,6 +4,7 @@
 //! Shards are leaderless for a few seconds whenever a router dies, so until `leader_timeout` clients stay connected and their stanzas are
 //! queued. After that timeout, new logins are refused after a short wait, because another connection manager may be able to serve them.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -33,7 +34,7 @@ pub(crate) async fn run(shared: Arc<ManagerState>, time_limit: Duration, stop: C
     let mut leaderless: HashMap<ShardId, LeaderlessShard> = HashMap::default();
     while stop.run_until_cancelled(ticks.tick()).await.is_some() {
         let now = Instant::now();
-        let unreachable = shared.uplink.leaderless_shards();
+        let unreachable = BTreeSet::from_iter(shared.uplink.leaderless_shards());
         leaderless.retain(|shard, _| unreachable.contains(shard));
         for shard in unreachable {
             leaderless.entry(shard).or_insert(LeaderlessShard { leaderless_since: now, waves_left: DISCONNECT_WAVES });

@@ -182,6 +182,11 @@ impl Uplink {
         self.sessions.for_each(visit);
     }
 
+    /// The sessions of one shard, including ended ones whose end no router has confirmed yet.
+    pub(crate) fn sessions_of_shard(&self, shard: ShardId) -> Vec<Arc<Session>> {
+        self.sessions.sessions_of_shard(shard)
+    }
+
     /// Removes a session that expired long ago without any router ending it.
     pub(crate) fn remove_expired(&self, session: &Arc<Session>) {
         self.sessions.remove(session);
