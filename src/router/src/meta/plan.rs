@@ -351,7 +351,8 @@ impl<'a> Planner<'a> {
         }
     }
 
-    /// The shortest chain of handovers from a router that leads the most shards to one that leads at least two fewer.
+    /// The shortest chain of handovers from a router that leads the most shards to one that leads at least two fewer. The last
+    /// handover goes to the router that leads the fewest, so that it need not pass the leadership on later.
     fn handover_chain(&self, leaders: &[NodeId]) -> Option<Vec<(ShardId, NodeId)>> {
         let mut leadership_counts: BTreeMap<_, _> = self.candidates(&[]).map(|node| (node, 0)).collect();
         leaders.iter().for_each(|node| *leadership_counts.entry(*node).or_default() += 1);
@@ -367,16 +368,19 @@ impl<'a> Planner<'a> {
                     continue;
                 }
                 reached.insert(to, Some((shard, from)));
-                if leadership_counts[&to] + 2 <= most {
-                    let mut chain = vec![(shard, to)];
-                    let mut at = from;
-                    while let Some(Some((shard, before))) = reached.get(&at) {
-                        chain.push((*shard, at));
-                        at = *before;
-                    }
-                    return Some(chain);
-                }
                 queue.push_back(to);
+                if reached.len() == leadership_counts.len() {
+                    break;
+                }
+            }
+            let least_loaded = queue.iter().copied().min_by_key(|node| leadership_counts[node]);
+            if let Some(mut at) = least_loaded.filter(|node| leadership_counts[node] + 2 <= most) {
+                let mut chain = Vec::new();
+                while let Some(Some((shard, before))) = reached.get(&at) {
+                    chain.push((*shard, at));
+                    at = *before;
+                }
+                return Some(chain);
             }
         }
         None

@@ -278,6 +278,18 @@ fn placing_more_shards_takes_about_as_many_rounds() {
 }
 
 #[test]
+fn restarted_router_gets_its_share_of_leaderships_and_no_others_move() {
+    let mut cluster = ModelCluster::bootstrapped(300, 1);
+    cluster.join_up_to(3);
+    for (replicas, leader) in cluster.view.shards.iter_mut().zip([1, 1, 2].into_iter().cycle()) {
+        (replicas.voters, replicas.leader) = ([1, 2, 3].map(NodeId).into(), Some(NodeId(leader)));
+    }
+    let rounds = std::iter::repeat_with(|| cluster.plan_and_start_steps());
+    assert_eq!(rounds.take_while(|steps| *steps > 0).sum::<usize>(), 100);
+    cluster.assert_balanced();
+}
+
+#[test]
 fn unreachable_router_keeps_its_replicas() {
     let mut cluster = ModelCluster::bootstrapped(16, 8);
     cluster.join_up_to(5);
