@@ -344,6 +344,11 @@ async fn transfer_in_turn(router: &Router, leader: &ShardLeader, permits: &Semap
         None if leader.may_be_deposed() => {}
         None => leader.wait_until_forwarded().await,
     }
+    if let Some(reelected) =
+        router.active_shard_leader(leader.shard).filter(|it| it.state.term() != leader.state.term())
+    {
+        transfer_shard_leadership(router.node_id(), &reelected).await;
+    }
 }
 
 /// Transfers one shard's leadership, and waits until its queued work has been forwarded to the next leader.
@@ -353,6 +358,10 @@ pub(crate) async fn transfer_shard_leadership(own_node: NodeId, shard_leader: &A
         shard_leader.state.group.status().voters.into_iter().filter(|voter| *voter != own_node).collect();
     successors.sort_by_key(|successor| shard_leader.state.group.time_since_reply(*successor).unwrap_or(Duration::MAX));
     for successor in successors {
+        // After a failed transfer, this router may have been elected again. Only the new term's leader can suspend its deliveries.
+        if shard_leader.state.group.status().term != shard_leader.state.term() {
+            return shard_leader.wait_until_forwarded().await;
+        }
         let span = info_span!("hand over a shard", vesta.shard = shard_leader.shard.0, vesta.successor = successor.0);
         match shard_leader
             .state

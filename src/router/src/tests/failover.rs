@@ -486,3 +486,15 @@ async fn leadership_transfer_completes_after_its_requester_is_gone() {
     it.send("next");
     assert_eq!(second.next_stanza_ids(it.recipient_session, 2).await, ["last", "next"]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn leader_of_an_ended_term_does_not_transfer_a_later_term() {
+    let (cluster, mut manager) = cluster_and_manager().await;
+    let shard = shard_of_account(&cluster.account_led_by(ROUTER_NAMES[0]).await);
+    let ended = cluster.shard_leader(ROUTER_NAMES[0], shard);
+    manager.hand_over(&ended).await;
+    transfer_leadership(&cluster, shard, ROUTER_NAMES[0]).await;
+    let leaders = cluster.active_leaders(shard);
+    manager.hand_over(&ended).await;
+    assert_eq!(cluster.active_leaders(shard), leaders);
+}
