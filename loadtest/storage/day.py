@@ -65,19 +65,20 @@ class Day:
         progress("slowest pages: " + ", ".join(f"{it} {times[it]:.0f} ms" for it in slowest))
         self.figures["slowest page, ms"] = times[slowest[0]]
         call, number = self.deployment.call, self.site.accounts - 100
-        self.figures["rename, ms"] = milliseconds(lambda: call("user.rename", account=user(number), new_name="renamed"))
+        self.figures["rename, ms"] = milliseconds(lambda: call("user.rename", account=user(number), new_name=f"new{number}"))
         self.figures["erasure, ms"] = milliseconds(lambda: call("user.erase", account=user(number + 50)))
 
     def expire(self) -> None:
         days = ARCHIVE_DAYS - PARTITION_DAYS
         self.deployment.call("setting.set", key="modules.archive.retention_days", value=str(days))
-        expired = f"SELECT 1 FROM log_entries WHERE id < {self.site.now - days * DAY_MS << 20} LIMIT 1"
+        expired = f"SELECT 1 FROM log_entries WHERE id < {self.site.now - days * DAY_MS << 20} AND NOT waiting LIMIT 1"
         wait_until(lambda: not sql(self.url, expired), seconds=1800, pause=2)
 
     def restart_routers(self) -> None:
         for router in self.deployment.routers:
             router.stop()
             self.deployment.start([router])
+            self.deployment.wait_until_balanced()
 
 
 def measure(site: Site, shards: int, options: Namespace) -> Figures:

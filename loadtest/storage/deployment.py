@@ -9,6 +9,7 @@ import time
 from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
+from secrets import token_hex
 from typing import Any, Self
 from urllib.error import HTTPError
 from urllib.parse import quote, urlencode
@@ -88,6 +89,9 @@ class Deployment:
         settings += f'storage.url = "{url or "sqlite"}"\nfiles.directory = "{data}/files"\n'
         settings += f'web = {{ http = ["{web}"], public_url = "http://{web}" }}\n'
         if shards:
+            if not (data / "secrets.key").exists():
+                (data / "secrets.key").write_text(token_hex())
+            settings += f'storage.secrets_key_file = "{data}/secrets.key"\n'
             join = [free_address() for _ in range(3)]
             settings += f"[cluster]\njoin = {join}\nshards = {shards}\ninsecure_plain_text = true\n"
             self.routers = [
@@ -126,6 +130,9 @@ class Deployment:
             node.start()
         for node in nodes:
             wait_until(node.is_ready)
+
+    def wait_until_balanced(self) -> None:
+        wait_until(lambda: self.call("cluster.health")["status"] == "healthy", pause=2)
 
     def ctl(self, *arguments: str) -> str:
         return vesta("ctl", "--data", self.routers[0].data, "--json", "--yes", *arguments)
@@ -173,5 +180,6 @@ class Deployment:
 
     def catch_up(self) -> None:
         """Lets the jobs index the generated data."""
+        self.wait_until_balanced()
         for name in self.jobs():
             self.run_job(name)

@@ -23,6 +23,7 @@ GROUP_SIZE = 10
 # The one account and the one group that grow with the site.
 SUPPORT = f"support@{HOST}"
 LARGE_GROUP = "staff"
+INVITATIONS = f"invitations.{HOST}"
 FILE_CONTENT = b"generated\n"
 
 
@@ -36,6 +37,10 @@ def room(number: int) -> str:
 
 def digest(text: str) -> str:
     return hashlib.sha256(text.encode()).hexdigest()[:32]
+
+
+def date_time(unix_ms: int) -> str:
+    return time.strftime("%FT%TZ", time.gmtime(unix_ms // 1000))
 
 
 def entity(name: str, service: str) -> str:
@@ -90,7 +95,7 @@ class Site:
         owners = users + list(self.other_owners())
         yield (
             "accounts (account, domain, created_at)",
-            ((it, it.split("@")[1], created + n) for n, it in enumerate(owners)),
+            ((it, it.split("@")[-1], created + n) for n, it in enumerate(owners)),
         )
         yield "logs (number, account)", enumerate(owners, 1)
         yield "account_ids (id, account, name)", ((digest(it), it, it) for it in users)
@@ -104,7 +109,7 @@ class Site:
             "roster_items (account, contact, item_groups, subscription, pending_out, approved, listed)",
             self.rosters(),
         )
-        for values in (self.user_values(), self.room_values(), self.service_values()):
+        for values in (self.user_values(), self.room_values(), self.service_values(), self.moderation_values()):
             yield "account_data (account, key, value)", ((owner, key, value.encode()) for owner, key, value in values)
         yield "collection_items (account, collection, key, place, value)", self.items()
         yield from self.administration_tables(users)
@@ -161,7 +166,7 @@ class Site:
         yield from (entity(f"group{it}", "roster-groups") for it in range(self.groups))
         yield from (entity(f"node{it}", "pubsub") for it in range(self.nodes))
         yield from dict.fromkeys(f"{folder}@upload.{HOST}" for folder, _ in self.uploads())
-        yield from (SUPPORT, entity(LARGE_GROUP, "roster-groups"))
+        yield from (SUPPORT, entity(LARGE_GROUP, "roster-groups"), INVITATIONS)
 
     def uploads(self) -> Iterator[tuple[str, str]]:
         """Each file's folder and id."""
@@ -183,6 +188,16 @@ class Site:
             )
         for number, at in self.support_messages():
             yield SUPPORT, f"inbox:chat:{user(number)}", f"1 0 0 {at:x} 1 {at:x} {at:x} 0 0 0 {at:x} 0 0 0"
+
+    def moderation_values(self) -> Iterator[tuple[str, str, str]]:
+        """Spam reports, and at most half as many invitations as a domain may have."""
+        for number in range(5, self.accounts, 10):
+            at, name = date_time(self.now - number * 1000), digest(f"invitation{number}")
+            report = f"<report jid='spam{number}@example.org' by='{user(number)}' at='{at}' reason='spam' messages=''/>"
+            yield user(number), "reports", f"<list xmlns='urn:vesta:reports'>{report}</list>"
+            if number < 50_000:
+                terms = f"id='{name}' expires='{date_time(self.now + 7 * DAY_MS - number * 1000)}' account='true'"
+                yield INVITATIONS, f"invitation:{name}", f"<invitation xmlns='urn:vesta:invitations' {terms}/>"
 
     def support_messages(self) -> list[tuple[int, int]]:
         """The sender and id of each. There are fewer than the conversations that an inbox holds."""
@@ -224,9 +239,11 @@ class Site:
     def service_values(self) -> Iterator[tuple[str, str, str]]:
         groups = {f"group{it}": self.members(it, self.groups, GROUP_SIZE) for it in range(self.groups)}
         groups[LARGE_GROUP] = [user(it) for it in range(3, min(self.accounts, 200_000), 4)]
-        for name, members in groups.items():
-            address, hidden = entity(name, "roster-groups"), " hidden='true'" if name == LARGE_GROUP else ""
-            yield address, "group", f"<group name='{name}' version='1'{hidden}/>"
+        sharing = {LARGE_GROUP: "hidden='true'", f"group{self.groups - 1}": "everybody='true'"}
+        for number, (name, members) in enumerate(groups.items()):
+            address = entity(name, "roster-groups")
+            viewers = f"<viewers group='group{number - 1}'/>" if number % 2 and name not in sharing else ""
+            yield address, "group", f"<group name='{name}' version='1' {sharing.get(name, '')}>{viewers}</group>"
             yield from ((address, f"group:member:{it}", "") for it in members)
         for number in range(self.nodes):
             name, (owner,) = f"node{number}", self.members(number, self.nodes)
@@ -286,7 +303,7 @@ class Site:
                     f"<occupant-id xmlns='urn:xmpp:occupant-id:0' id='{occupant_id(names[owner], names[sender])}'/>"
                 )
                 content += f"<author xmlns='urn:vesta:audit' id='{digest(names[sender])}'/>"
-            is_waiting = at > yesterday and owner == recipient < self.accounts
+            is_waiting = (at > yesterday or owner == 1) and owner == recipient < self.accounts
             stanza = f"<message xmlns='jabber:client' {attributes} id='{at}'>{content}</message>"
             yield owner + 1, at, hashes[other], peer, 1, int(is_waiting), stanza.encode()
         support = self.accounts + 1 + list(self.other_owners()).index(SUPPORT)
