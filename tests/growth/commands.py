@@ -33,6 +33,9 @@ def lists(call, n):
     call("user.list online", online=True)
     for name in ("audit.list", "group.list", "pubsub.list", "room.list"):
         call(f"{name} search", search="nothing")
+    call("group.list sort", sort="member_count")
+    for name in ("invite.list", "report.list"):
+        call(f"{name} newest", newest_first=True)
     call("audit.list total", with_total=True)
     call("audit.list command", command="room.close")
     call("archive.search rare", reason="test", text=f"rare{n}")
@@ -135,7 +138,7 @@ def settings(call, n):
     name, closed_port = f"new{n}", "http://127.0.0.1:1"
     call("token.revoke", id=call("token.create", name=name, role="viewer")["id"])
     call("invite.create", invited=HOST)
-    call("invite.revoke", id=call("invite.list")["items"][0]["id"])
+    call("invite.revoke", id=call("invite.list newest", newest_first=True)["items"][0]["id"])
     for command in ("message.broadcast", "message.motd", "message.welcome"):
         call(command, body="hello")
     for command in ("ban.add", "ban.lift"):

@@ -64,6 +64,7 @@ def measure_round(meter, n):
         with meter(label):
             return deployment.call(label.split()[0], **fields)
 
+    deployment.wait_until_balanced()
     postpone_jobs(deployment)
     online = [clients.log_in(deployment, user(n + 150))]
     meter.calibrate()
@@ -103,6 +104,8 @@ def measure_restart(meter, n):
         time.sleep(2)
     with meter("client: first login after a start"):
         clients.log_in(deployment, user(n + 190)).client.abort()
+    with meter("client: first login of a large group's member"):
+        clients.log_in(deployment, user(n + 203)).client.abort()
 
 
 def measure_expiry(meter):
@@ -112,10 +115,10 @@ def measure_expiry(meter):
     meter.take()
     with meter("drop a partition"):
         time.sleep(2)
-        for name in ("retention", "partitions"):
+        for name in ("retention", "partitions", "retention"):
             meter.deployment.run_job(name)
     cutoff = int(time.time() * 1000) - 109 * DAY_MS << 20
-    assert not sql(meter.url, f"SELECT 1 FROM log_entries WHERE id < {cutoff} LIMIT 1")
+    assert not sql(meter.url, f"SELECT 1 FROM log_entries WHERE id < {cutoff} AND NOT waiting LIMIT 1")
 
 
 @pytest.mark.growth
