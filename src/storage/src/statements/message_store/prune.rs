@@ -7,7 +7,7 @@ use std::mem::{Discriminant, discriminant};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep};
 use vesta_engine::StoreError;
 use vesta_engine::message_store::StoredId;
 
@@ -17,6 +17,8 @@ use crate::database::{Row, Value};
 
 /// A domain's first pass examines all its stores. It yields after this time, so that other domains are pruned too.
 const BATCH_DURATION_MAX: Duration = Duration::from_secs(20);
+/// After a page of stores with nothing to delete, a pass pauses for this multiple of the page's time, to leave the database to messages.
+const PAUSE_FACTOR: u32 = 5;
 
 /// A domain, and whose retention is applied to it.
 type Pass = (String, Discriminant<Expiry>);
@@ -64,10 +66,14 @@ impl Pruner {
                 deferred.clear();
             }
             stores.retain(|it| !deferred.contains(&it.number));
+            let examined_at = Instant::now();
             let (raised, expired) = due::examine(reader, stores).await?;
             if raised == 0 && expired.is_empty() {
                 // Other transactions have locked these stores.
                 break;
+            }
+            if expired.is_empty() {
+                sleep(examined_at.elapsed() * PAUSE_FACTOR).await;
             }
             for store in expired {
                 deleted += delete_expired(reader, store.number, store.cutoff, limit - deleted).await?;
