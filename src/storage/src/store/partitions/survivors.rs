@@ -1,6 +1,6 @@
 //! Makes the message stores due whose messages have survived the drop of their partition. See `statements/message_store/due`.
 
-use crate::database::{Database, Value};
+use crate::database::{Database, Profile, Value};
 use crate::fault::DatabaseFault;
 
 /// The second word of `sampled_for` identifies the domains' retentions.
@@ -8,6 +8,8 @@ const SELECT_IF_CHANGED: &str = "SELECT expired_until, inputs \
     FROM archive_maintenance, concat(expired_until, ' ', split_part(sampled_for, ' ', 2)) inputs \
     WHERE expired_until > 0 AND marked_for IS DISTINCT FROM inputs";
 
+/// Citus has no generic plan for a query across shards.
+const CUSTOM_PLAN: Profile = Profile { settings: &[("plan_cache_mode", "force_custom_plan")], ..Profile::DEFAULT };
 const SELECT_OWNERS: &str =
     "SELECT owner::bigint AS survivor FROM log_entries WHERE owner > $1 AND id < $2 ORDER BY owner LIMIT 500";
 
@@ -20,7 +22,8 @@ pub(super) async fn mark_due(database: &Database) -> Result<(), DatabaseFault> {
     let Some(state) = database.fetch_optional_row(SELECT_IF_CHANGED, &[]).await? else { return Ok(()) };
     let (expired_until, mut after) = (Value::Integer(state.get("expired_until")?), 0);
     loop {
-        let rows = database.fetch_rows(SELECT_OWNERS, &[Value::Integer(after), expired_until]).await?;
+        let rows =
+            database.fetch_rows_with(&CUSTOM_PLAN, SELECT_OWNERS, &[Value::Integer(after), expired_until]).await?;
         let owners = rows.iter().map(|row| row.get("survivor")).collect::<Result<Vec<i64>, _>>()?;
         let Some(&last) = owners.last() else { break };
         let owners = Vec::from_iter(owners.iter().map(i64::to_string)).join(",");
