@@ -99,9 +99,11 @@ def measure_restart(meter, n):
             )
             for number in range(n + 170, n + 180):
                 clients.log_in(deployment, user(number)).client.abort()
-    with meter("start"):
-        deployment.start([router])
-        time.sleep(2)
+    deployment.start([router])
+    time.sleep(2)
+    # A process that is starting does not poll yet, so nothing is subtracted.
+    meter.record("start", meter.read_counts())
+    meter.take()
     with meter("client: first login after a start"):
         clients.log_in(deployment, user(n + 190)).client.abort()
     with meter("client: first login of a large group's member"):
