@@ -6,6 +6,7 @@ use vesta_engine::Store;
 use vesta_engine::account_id::AccountId;
 use vesta_engine::message_store::{StoredId, StoredQuery};
 use vesta_management::list::fold;
+use vesta_modules::xep0045_muc::administration::authors::indexed_authors;
 use vesta_modules::xep0045_muc::administration::senders::by_occupant_id;
 use vesta_xmpp::BareJid;
 
@@ -55,10 +56,29 @@ impl<'a, F: FnMut(Message) -> Option<StoredId>> Scan<'a, F> {
             Some(sender) => self.sender_ids = Some(self.call.store.ids_of_name(&sender.to_bare(), false).await?),
             None => domains.push(selection.domain.0.clone()),
         }
-        match owner {
-            Some(owner) => self.search_archive(&owner).await,
-            None => self.search_domains(&Vec::from_iter(domains.iter().map(|it| it.as_str()))).await,
+        if let Some(owner) = owner {
+            return self.search_archive(&owner).await;
         }
+        let domains = Vec::from_iter(domains.iter().map(|it| it.as_str()));
+        match self.rooms_of_sender(selection, &domains).await? {
+            Some(unread) if unread.len() as u64 <= SEPARATE_ARCHIVES_MAX => self.merge(unread).await,
+            _ => self.search_domains(&domains).await,
+        }
+    }
+
+    /// The rooms in which the selected sender has written, for [`Scan::merge`]. `None` without a sender, or while the index is incomplete.
+    async fn rooms_of_sender(
+        &mut self,
+        selection: &Selection,
+        domains: &[&str],
+    ) -> Result<Option<BinaryHeap<(StoredId, String)>>> {
+        let (Some(sender), Some(ids)) = (&selection.sender, &self.sender_ids) else { return Ok(None) };
+        let (store, before) = (&*self.call.store, self.bounds().1);
+        let Some(authors) = indexed_authors(store, ids).await? else { return Ok(None) };
+        Ok(vesta_management::Database::message_holders(store, &sender.to_bare(), &authors).await?.map(|holders| {
+            let rooms = holders.into_iter().filter(|(holder, _)| domains.contains(&holder.domain()));
+            rooms.map(|(room, ids)| (before.min(StoredId(ids.end().0.saturating_add(1))), room.to_string())).collect()
+        }))
     }
 
     /// Reports a message, unless it is another sender's. Returns whether it did.
