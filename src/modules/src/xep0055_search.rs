@@ -46,6 +46,8 @@ const CHANGE_SIGNAL: &str = "search";
 const VALUE_CHARS_MAX: usize = 128;
 /// The number of accounts that are read and checked together.
 const BATCH_ACCOUNTS: u32 = 128;
+/// The index does not know in which field a text is. A search checks at most this many batches of its candidates beyond its results.
+const EXTRA_BATCHES_MAX: usize = 80;
 /// A larger cache is emptied.
 const CACHED_ACCOUNTS_MAX: usize = 100_000;
 /// The searchable fields: name, label, and path in a vCard. The last field is offered only in the data form.
@@ -228,7 +230,7 @@ impl UserSearch {
         let mut directory = context.account.take_cached::<UserDirectory>().unwrap_or_default();
         let text = format!("{any_field_term} {}", terms.join(" "));
         let (mut found, mut after) = (Vec::new(), None);
-        while found.len() < self.0.results_max {
+        for _ in 0..EXTRA_BATCHES_MAX + self.0.results_max / BATCH_ACCOUNTS as usize {
             let page =
                 context.store().search_accounts(&context.host.domain, &text, after.as_ref(), BATCH_ACCOUNTS).await?;
             directory.load(context, &page).await?;
@@ -238,12 +240,17 @@ impl UserSearch {
                 rows.filter(|(values, account)| !probe_name::matches(account) && matches(account, values))
                     .map(|(values, account)| (account, values.clone())),
             );
-            if after.is_none() {
+            if after.is_none() || found.len() >= self.0.results_max {
                 break;
             }
         }
         context.account.cache(directory);
         context.account.keep_cached();
+        if found.is_empty() && after.is_some() {
+            return Err(
+                Refusal::from(Condition::ResourceConstraint).with_text("The search is too general. Use a longer text.")
+            );
+        }
         found.truncate(self.0.results_max);
         let (range, set) = paging::select_page(query, &found, |(account, values)| {
             (account.as_str(), 256 + paging::escaped_size(values.iter().map(String::as_str)))
@@ -338,5 +345,16 @@ mod tests {
         search(&romeo, "<last>capu</last>", "result !<item");
         search(&juliet, &form_xml("", "search=rom"), "<reported <value>romeo@example.com");
         search(&juliet, "<last>*</last>", "bad-request");
+    }
+
+    #[test]
+    fn search_stops_after_too_many_false_candidates() {
+        let world = world("search.enabled = true");
+        for number in 0..11_000 {
+            world.ensure_account(&format!("user{number}@example.com"));
+        }
+        let ([juliet], query) =
+            (online_users(&world, ["juliet"]), "<query xmlns='jabber:iq:search'><last>user</last></query>");
+        assert_iq_response(&juliet, "set", "search.example.com", query, "resource-constraint");
     }
 }
