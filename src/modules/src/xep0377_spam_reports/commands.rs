@@ -31,7 +31,13 @@ struct ReportsAboutAccount;
 #[async_trait]
 impl PersonalData for ReportsAboutAccount {
     async fn erase(&self, call: &CommandContext, erasure: &mut Erasure) -> vesta_management::Result<()> {
-        erase_from_values(call, erasure, DomainKind::Host, REPORTS_KEY, erase_request).await
+        erase_from_values(call, erasure, DomainKind::Host, REPORTS_KEY, erase_request).await?;
+        // A stale entry still has the erased reports' text.
+        let engine = call.engine();
+        for host in Vec::from_iter(engine.routes().domains(DomainKind::Host).filter_map(|it| BareJid::parse(it).ok())) {
+            newest::REPORTERS.update(call.database(), &host).await?;
+        }
+        Ok(())
     }
 }
 
@@ -50,6 +56,8 @@ struct ListReports {
     /// Sorts by time instead of by reporter.
     #[serde(default)]
     newest_first: bool,
+    /// Words to look for in the first 200 characters of a report's addresses, reason and text. The latest reporters come first.
+    search: Option<String>,
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -68,18 +76,24 @@ struct Report {
 
 async fn list_reports(
     call: CommandContext,
-    ListReports { domain, cursor, newest_first }: ListReports,
+    ListReports { domain, cursor, newest_first, search }: ListReports,
 ) -> Result<Page<Report>> {
     call.require_host(domain.as_str())?;
     let row = |it| {
         let requests::Report { time, reported, reason, by, text, messages } = it;
         Report { time, reported: reported.to_string(), reason, by, text, messages }
     };
-    if newest_first {
+    if newest_first || search.is_some() {
         let mut paging = Paging::default();
         paging.cursor = cursor;
         let skipped = paging.position()? as usize;
-        let reports = newest::read(call.database(), &domain, skipped + paging.fetch_limit() as usize).await?;
+        let reports = newest::read(
+            call.database(),
+            &domain,
+            &search.unwrap_or_default(),
+            skipped + paging.fetch_limit() as usize,
+        )
+        .await?;
         let page = paging.page_at_position(reports.into_iter().skip(skipped).map(row).collect(), 0)?;
         return Ok(Page { total: None, ..page });
     }

@@ -199,8 +199,10 @@ mod tests {
             world.advance(1_000);
         }
         let host = BareJid::parse("example.com").unwrap();
+        let found = newest::read(world.store(), &host, "Romeo a.te", 1).now_or_never().unwrap().unwrap();
+        assert_eq!(Vec::from_iter(found.iter().map(|it| it.reported.as_str())), ["a.test"]);
         for limit in 1..=4 {
-            let found = newest::read(world.store(), &host, limit).now_or_never().unwrap().unwrap();
+            let found = newest::read(world.store(), &host, "", limit).now_or_never().unwrap().unwrap();
             assert_eq!(
                 Vec::from_iter(found.iter().map(|it| it.reported.as_str())),
                 ["d.test", "c.test", "b.test", "a.test"][..limit]
