@@ -323,3 +323,15 @@ fn roster_name_comes_from_the_vcard_and_follows_an_administrators_change() {
     world.send_admin_iq("juliet@example.com", true, &request).unwrap();
     assert_receives(&romeo, &["name='Montague'"]);
 }
+
+#[test]
+fn removed_account_goes_offline_for_viewers_that_it_has_not_blocked() {
+    let world = world("");
+    let [juliet, romeo, tybalt] = online_users(&world, ["juliet", "romeo", "tybalt"]);
+    create_group(&world, "Staff", Sharing::Members, &["juliet", "romeo", "tybalt"]);
+    send_iq(&romeo, "set", "", "<block xmlns='urn:xmpp:blocking'><item jid='tybalt@example.com'/></block>");
+    let count_unavailable = |it| take_received_xml(it).iter().filter(|xml| xml.contains("'unavailable'")).count();
+    assert_eq!([&juliet, &tybalt].map(count_unavailable), [0, 1]);
+    world.administer("romeo@example.com", AdminCommand::Remove).unwrap();
+    assert_eq!([&juliet, &tybalt].map(count_unavailable), [1, 0]);
+}

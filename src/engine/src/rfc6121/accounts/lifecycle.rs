@@ -10,20 +10,25 @@ use async_trait::async_trait;
 use vesta_notice::notice;
 use vesta_xmpp::hash::digest128;
 use vesta_xmpp::stream_error::StreamCondition;
-use vesta_xmpp::{Secret, StreamError};
+use vesta_xmpp::{Envelope, PresenceType, Secret, StanzaType, StreamError};
 
 use super::revocation::RevocationCause;
 use super::{grants, revocation};
+use crate::api::groups;
 use crate::api::hooks::{AccountError, AccountRemoved, Context, Flow, Hook, Timer};
 use crate::data::access::{INTERNAL_PROVIDER, KERBEROS_PROVIDER, SELF_REGISTERED_KEY};
 use crate::data::account_id::AccountId;
+use crate::data::audience::Audience;
 use crate::data::extension::EventKind;
 use crate::data::passwords;
 use crate::data::passwords::SCRAM_HASHES;
 use crate::data::ports::Ports;
 use crate::data::secrets::{hmac, run_blocking};
 use crate::data::store::{AccessChange, Change, Credentials};
+use crate::data::subscription_state::State;
+use crate::rfc6121::presence::send_to_viewers;
 use crate::rfc6121::roster::subscribing;
+use crate::rfc6121::routing::filter;
 
 /// The salt length in bytes, also for the decoy salts of unknown accounts.
 pub(crate) const SALT_BYTES: usize = 16;
@@ -132,6 +137,12 @@ pub(crate) async fn remove(context: &mut Context<'_>) -> Result<(), AccountError
     let ports = context.ports;
     // Read the roster before the removal, but notify the contacts only once the removal has succeeded.
     let contacts: Vec<_> = context.account.roster(ports).await?.items().cloned().collect();
+    let mut viewers = Audience::default();
+    if context.session_count() > 0 {
+        viewers = groups::get_or_load(context).await?.audience(&context.account.jid);
+        filter::load(context).await?;
+    }
+    let rules = context.account.filter_rules.take();
     context.account.reset(None);
     let removed = ports.yield_if_fenced(ports.store().begin_removal(ports.fence(), &context.account.jid).await);
     context.login_cache.invalidate(&context.account.jid);
@@ -142,6 +153,17 @@ pub(crate) async fn remove(context: &mut Context<'_>) -> Result<(), AccountError
     for item in &contacts {
         subscribing::cancel_subscriptions(context, item);
     }
+    // By the time its sessions end, the account is in no group. Its subscribers have just been told.
+    contacts
+        .iter()
+        .filter(|it| State::from_item(it).is_contact_subscribed())
+        .for_each(|it| viewers.set(&it.contact, false));
+    context.account.filter_rules = rules;
+    for session in context.sessions().iter().filter(|it| it.available.is_some() && !viewers.is_empty()) {
+        let unavailable = Envelope::new(StanzaType::Presence(PresenceType::Unavailable)).with_from(session.jid.clone());
+        send_to_viewers(context, &unavailable, viewers.clone()).await;
+    }
+    context.account.filter_rules = None;
     let hooks = context.hooks;
     hooks.account_removed.run(context, &mut AccountRemoved).await;
     // The removal stays marked as pending even if this succeeds, because a stanza from the account may still be in flight to a room.
