@@ -9,7 +9,7 @@ use vesta_engine::Timestamp;
 use vesta_engine::catalog::{CatalogQuery, CatalogRow, StaleValue};
 use vesta_management::Role::Viewer;
 use vesta_management::coded::Result;
-use vesta_management::list::{Listing, Page};
+use vesta_management::list::{EXACT_TOTAL_MAX, Listing, Page};
 use vesta_management::types::{Domain, Time};
 use vesta_management::{CommandContext, Declarations};
 use vesta_xmpp::BareJid;
@@ -100,6 +100,8 @@ async fn list(
         return page_by_occupants(&call, &services, &listing, filter).await;
     };
     let Page { items, next, total } = ROOMS.page(call.database(), &services, &listing, order, filter).await?;
+    // For a long list, the total would be that of all rooms.
+    let total = total.filter(|it| !only_public || next.is_none() || *it <= EXACT_TOTAL_MAX);
     let mut page = Page { items: items.iter().map(room_row).collect(), next, total };
     if with_occupants && let Err(error) = add_occupant_counts(&call, &mut page.items).await {
         tracing::warn!(%error, "listing rooms without some of their occupant counts");
