@@ -11,13 +11,16 @@ def console_pages() -> list[str]:
     """Every page, with its searches."""
     rare = digest(user(60))[:8]
     queries = {
+        "abuse": ["", "search=spam1995@"],
         "archive": ["", "reason=test", "reason=test&text=rare60", f"reason=test&account={user(60)}"],
+        "audit": ["", "search=nothing"],
         "cluster": ["", "tab=shards"],
         "conversation": [f"reason=test&account={user(60)}&with={user(61)}"],
         "domain": [f"domain={HOST}"],
         "group": ["name=group1", f"name={LARGE_GROUP}&tab=members"],
         "node": ["node=node1"],
         "room": [f"room={room(1)}"],
+        "rooms": ["", "search=nothing"],
         "room-service": ["name=rooms"],
         "search": [f"q={rare}"],
         "suggestions": [f"kind={it}&search={it}" for it in ("user", "group", "room")],

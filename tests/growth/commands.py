@@ -31,7 +31,7 @@ def lists(call, n):
         call(f"user.list sort {column}", sort=column, descending=True)
     call("user.list locked", locked=True)
     call("user.list online", online=True)
-    for name in ("audit.list", "group.list", "pubsub.list", "room.list"):
+    for name in ("audit.list", "group.list", "pubsub.list", "report.list", "room.list"):
         call(f"{name} search", search="nothing")
     call("group.list sort", sort="member_count")
     for name in ("invite.list", "report.list"):
@@ -41,6 +41,7 @@ def lists(call, n):
     call("archive.search rare", reason="test", text=f"rare{n}")
     call("archive.search common", reason="test", text="hello")
     call("archive.search account", reason="test", account=user(n))
+    call("archive.search sender", reason="test", sender=user(n))
     call("archive.conversations", reason="test", account=user(n))
     call("archive.transcript", reason="test", account=user(n), **{"with": user(n + 1)})
     call("inbox.list support", account=SUPPORT, limit=20)
@@ -73,6 +74,7 @@ def accounts(call, n):
     call("user.rename new", account=new, new_name=f"newer{n}")
     call("user.erase new", account=f"newer{n}@{HOST}")
     call("user.rename", account=user(n + 20), new_name=f"renamed{n}")
+    call("user.rename staff", account=user(n + 71), new_name=f"staff{n}")
     call("user.remove", account=user(n + 40))
     call("user.erase", account=user(n + 60))
     call("user.erase staff", account=user(n + 83))
