@@ -359,7 +359,7 @@ pub(crate) async fn transfer_shard_leadership(own_node: NodeId, shard_leader: &A
     successors.sort_by_key(|successor| shard_leader.state.group.time_since_reply(*successor).unwrap_or(Duration::MAX));
     for successor in successors {
         // After a failed transfer, this router may have been elected again. Only the new term's leader can suspend its deliveries.
-        if shard_leader.state.group.status().term != shard_leader.state.term() {
+        if shard_leader.state.group.status().term.0 != shard_leader.state.fence.term {
             return shard_leader.wait_until_forwarded().await;
         }
         let span = info_span!("hand over a shard", vesta.shard = shard_leader.shard.0, vesta.successor = successor.0);

@@ -493,6 +493,7 @@ async fn leader_of_an_ended_term_does_not_transfer_a_later_term() {
     let shard = shard_of_account(&cluster.account_led_by(ROUTER_NAMES[0]).await);
     let ended = cluster.shard_leader(ROUTER_NAMES[0], shard);
     manager.hand_over(&ended).await;
+    manager.wait_for_new_leader(shard, ROUTER_NAMES[0]).await;
     transfer_leadership(&cluster, shard, ROUTER_NAMES[0]).await;
     let leaders = cluster.active_leaders(shard);
     manager.hand_over(&ended).await;
