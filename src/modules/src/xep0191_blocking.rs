@@ -245,6 +245,10 @@ fn push_change(context: &Context<'_>, verb: &str, items: &BTreeSet<String>) {
 impl Hook<Rename> for Blocking {
     /// Tells the account's clients of the change that `rename_in_stored_list` makes in the same event.
     async fn on(&self, context: &mut Context<'_>, rename: &mut Rename) -> Flow {
+        // Looking for a block list would read the keys of all members of a group or room.
+        if !context.routes.is_host(context.account.jid.domain()) {
+            return Flow::Continue;
+        }
         let list = match BlockList::load(context).await {
             Ok(list) => list,
             Err(error) => return Flow::Reject(error.into()),
