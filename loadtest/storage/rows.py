@@ -192,7 +192,8 @@ class Site:
     def moderation_values(self) -> Iterator[tuple[str, str, str]]:
         """Spam reports, and at most half as many invitations as a domain may have."""
         for number in range(5, self.accounts, 10):
-            at, name = date_time(self.now - number * 1000), digest(f"invitation{number}")
+            name = digest(f"invitation{number}")
+            at = date_time(self.now - int(name, 16) % (30 * DAY_MS))
             report = f"<report jid='spam{number}@example.org' by='{user(number)}' at='{at}' reason='spam' messages=''/>"
             yield user(number), "reports", f"<list xmlns='urn:vesta:reports'>{report}</list>"
             if number < 50_000:
