@@ -4,6 +4,7 @@ import re
 import time
 from collections import Counter
 from contextlib import contextmanager
+from statistics import median_low
 
 from programs import sql
 
@@ -50,9 +51,8 @@ class Meter:
         return counts - Counter({key: round(it * (periods + bool(key[1]))) for key, it in self.idle.items()})
 
     def record(self, name, counts):
-        """Keeps the least of all rounds."""
         cost = {unit: sum(it for key, it in counts.items() if key[0] == unit) for unit in NOISE}
-        self.costs[name] = {unit: min(cost[unit], self.costs.get(name, cost)[unit]) for unit in NOISE}
+        self.costs.setdefault(name, []).append(cost)
         self.worst_statements[name] = max(counts, key=counts.get, default=("", ""))[1][:200]
 
     def calibrate(self):
@@ -70,10 +70,14 @@ class Meter:
 
 
 def growing(small, large):
-    """Describes each operation whose cost more than doubles."""
+    """Describes each operation whose least cost on the large site is more than twice its median on the small one.
+
+    The least would be too low for the small site, because late work can count for the next operation.
+    """
     found = {}
-    for name, before in small.costs.items():
-        after = large.costs[name]
+    for name, rounds in small.costs.items():
+        before = {unit: median_low(it[unit] for it in rounds) for unit in NOISE}
+        after = {unit: min(it[unit] for it in large.costs[name]) for unit in NOISE}
         if units := [f"{before[it]} → {after[it]} {it}" for it in NOISE if after[it] > 2 * before[it] + NOISE[it]]:
             found[name] = f"{', '.join(units)}. {large.worst_statements[name]}"
     return found
