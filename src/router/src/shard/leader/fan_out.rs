@@ -10,7 +10,7 @@
 use std::sync::Arc;
 
 use smallvec::{SmallVec, smallvec};
-use vesta_engine::feed::follows_gap;
+use vesta_engine::feed::direct_previous_id;
 use vesta_engine::hooks::Activity;
 use vesta_engine::{Account, Session, SessionKey, StoreError};
 use vesta_wire::Term;
@@ -51,7 +51,9 @@ impl ShardLeader {
         }
         // A gap shows only once the sessions' marks are known. The lane retransmits the message until then.
         let has_unknown_marks = |key| !self.delivery.is_announced(key) && !self.state.is_detached(key);
-        if follows_gap(stanza) && self.sessions_of(recipients).into_iter().flatten().any(has_unknown_marks) {
+        if direct_previous_id(stanza).is_some()
+            && self.sessions_of(recipients).into_iter().flatten().any(has_unknown_marks)
+        {
             return Err(NotLeading);
         }
         let recipients = &self.resolve_recipients(stanza, recipients);
