@@ -49,9 +49,8 @@ pub use vesta_requests::{self as shard_request, encoded, shard_requests};
 pub mod feed {
     pub use crate::api::feed::FeedReader;
     pub use crate::data::feed::{
-        FeedBroadcast, FeedMarks, Publication, SubscriberGroup, Subscribers, direct_previous_id, follows_gap,
-        has_visible_content, is_announcement, is_authored_by, previous_id, set_direct_previous_id, set_follows_gap,
-        to_plain_message, wraps_presence,
+        FeedBroadcast, FeedMarks, Publication, SubscriberGroup, Subscribers, direct_previous_id, has_visible_content,
+        is_announcement, is_authored_by, previous_id, set_direct_previous_id, to_plain_message, wraps_presence,
     };
 }
 

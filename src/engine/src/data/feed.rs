@@ -201,18 +201,6 @@ pub fn direct_previous_id(stanza: &Envelope) -> Option<StoredId> {
     (is_direct && sequence == 0 && (1..stanza.stored_id()).contains(&sender)).then_some(StoredId(sender))
 }
 
-/// Notes in a message for occupants that earlier ones were dropped on the way.
-pub fn set_follows_gap(stanza: &mut Envelope) {
-    if direct_previous_id(stanza).is_some() {
-        stanza.set_dedup_origin(1);
-    }
-}
-
-/// Whether [`set_follows_gap`] has marked the message.
-pub fn follows_gap(stanza: &Envelope) -> bool {
-    direct_previous_id(stanza).is_some() && stanza.dedup_key().origin == 1
-}
-
 /// Whether a feed message only announces the id of its source's newest message. No client gets an announcement.
 pub fn is_announcement(stanza: &Envelope) -> bool {
     stanza.content.is_empty()

@@ -8,7 +8,6 @@ use std::mem::discriminant;
 use std::sync::Arc;
 use std::time::Instant;
 
-use vesta_engine::feed::set_follows_gap;
 use vesta_wire::ShardId;
 use vesta_wire::high_water::BroadcastEntry;
 use vesta_xmpp::hash::HashSet;
@@ -56,8 +55,8 @@ fn drop_superseded(lane: &mut Lane<QueuedForward>) {
     let mut later = HashSet::default();
     // The oldest stays, so that the lane still counts as stalled.
     for item in Vec::from_iter(backlog(lane).skip(1)).into_iter().rev() {
-        let ForwardItem::Broadcast(broadcast) = &mut item.forward else { continue };
-        let stanza = &mut broadcast.stanza;
+        let ForwardItem::Broadcast(broadcast) = &item.forward else { continue };
+        let stanza = &broadcast.stanza;
         let source = match BroadcastEntry::from_envelope(stanza) {
             _ if stanza.flags.has(Flags::JOIN_RESPONSE) || stanza.flags.has(Flags::TO_DOMAIN) => continue,
             Some(entry) => Ok(entry.sender_hash),
@@ -67,9 +66,6 @@ fn drop_superseded(lane: &mut Lane<QueuedForward>) {
         let known_count = later.len();
         later.extend(broadcast.recipients.iter().map(|to| (source.clone(), to.clone())));
         item.is_discarded = later.len() == known_count;
-        if source.is_ok() && !item.is_discarded {
-            set_follows_gap(Arc::make_mut(stanza));
-        }
     }
     lane.take_if(|it| it.is_discarded);
 }
