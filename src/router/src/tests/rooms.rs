@@ -298,6 +298,19 @@ async fn burst_longer_than_the_history_survives_the_rooms_leader() {
     fixture.assert_delivered().await;
 }
 
+/// P5: the newest message of a shortened backlog reaches the occupants' new leader before their manager has announced them.
+#[tokio::test(start_paused = true)]
+async fn gap_is_filled_if_the_manager_reaches_the_new_leader_late() {
+    QUEUE_LIMITS.set(TINY_QUEUES);
+    let mut fixture = RoomFixture::new().await;
+    fixture.set_second_router_active(false);
+    fixture.send_from_first(40).await;
+    fixture.cluster.kill(ROUTER_NAMES[1]);
+    // The managers process no frames meanwhile.
+    tokio::time::sleep(Duration::from_secs(4)).await;
+    fixture.assert_delivered().await;
+}
+
 /// P3: a partitioned leader still has an old presence to broadcast after the next leader has broadcast a newer one.
 #[tokio::test(start_paused = true)]
 async fn stale_occupant_presence_from_an_old_leader_is_not_delivered() {
