@@ -1,5 +1,8 @@
-//! Removes temporary service entities ([`REMOVE_WHEN_EMPTY_KEY`]), such as rooms, that are empty because the whole cluster went down and
-//! lost their replicated state, such as occupants. The check runs each time this router becomes a shard's leader.
+//! Removes temporary service entities ([`REMOVE_WHEN_EMPTY_KEY`]), such as rooms, that were left behind empty: their shard has lost its
+//! replicated records, such as occupants, or its leader has died before it could remove them.
+//!
+//! The database cannot tell which are empty. So a sweep rotates through them at one page per service and run, and goes faster only while it
+//! removes some. It rests once each of this router's leaderships has seen a whole rotation.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,72 +17,86 @@ use vesta_xmpp::BareJid;
 
 use crate::router::Router;
 
-/// How often to check whether this router has become the leader of a shard.
-const CHECK_INTERVAL: Duration = Duration::from_secs(10);
-/// How many temporary service entities, such as rooms, are checked per batch. Each removal costs several database queries.
-const ENTITIES_PER_BATCH: u32 = 100;
-/// The pause between batches.
-const BATCH_PAUSE: Duration = Duration::from_millis(200);
-/// The database cannot select one shard's entities. So a check delays the next one by this much for each entity that it has read, and all
-/// leaderships that begin meanwhile share one read.
-const PAUSE_PER_ENTITY: Duration = Duration::from_millis(20);
+const SWEEP_INTERVAL: Duration = Duration::from_secs(10);
+/// Each removal costs several database queries.
+const PAGE_SIZE: u32 = 100;
+/// How long a page's entities get to remove themselves. If the database is too busy for that, the next page waits for the next run.
+const REMOVAL_PAUSE: Duration = Duration::from_millis(200);
 
-/// Checks for empty temporary service entities, such as rooms, each time this router becomes a shard's leader, until shutdown.
+#[derive(Default)]
+struct Sweep {
+    /// The leaderships that have seen a whole rotation.
+    checked: BTreeMap<ShardId, Term>,
+    /// The leaderships at the start of the current rotation.
+    checking: BTreeMap<ShardId, Term>,
+    /// The services that the current rotation has not finished, each with the last entity read.
+    cursors: BTreeMap<String, Option<BareJid>>,
+}
+
+/// Runs until the router stops.
 pub async fn run(router: Arc<Router>) {
-    let schedule = Schedule::new("empty-entities");
+    let (schedule, mut sweep) = (Schedule::new("empty-entities"), Sweep::default());
     router.wait_until_bootstrapped().await;
-    let mut pause = Duration::ZERO;
-    // The leaderships that have already been checked.
-    let mut checked: BTreeMap<ShardId, Term> = BTreeMap::new();
     loop {
-        if schedule.wait(pause).await == Trigger::Request {
-            checked.clear();
+        if schedule.wait(SWEEP_INTERVAL).await == Trigger::Request {
+            sweep = Sweep::default();
         }
-        pause = CHECK_INTERVAL;
-        let led_terms = router.active_shard_leaders().into_iter().map(|leader| (leader.shard, leader.state.term()));
-        let new: BTreeMap<_, _> = led_terms.filter(|(shard, term)| checked.get(shard) != Some(term)).collect();
-        if new.is_empty() {
-            continue;
-        }
-        match probe_empty_entities(&router, &new).await {
-            Ok(read_count) => {
-                checked.extend(new);
-                pause = pause.max(PAUSE_PER_ENTITY * read_count);
-            }
-            Err(error) => tracing::warn!(%error, "cannot delete empty temporary entities; will retry"),
+        if let Err(error) = sweep.advance(&router).await {
+            tracing::warn!(%error, "cannot delete empty temporary entities; will retry");
         }
     }
 }
 
-/// Probes these shards' temporary service entities that have no replicated state, such as rooms without occupants, so that they remove
-/// themselves. Returns the number of all shards' temporary entities.
-async fn probe_empty_entities(router: &Arc<Router>, shards: &BTreeMap<ShardId, Term>) -> Result<u32, StoreError> {
-    let mut read_count = 0;
-    for domain in router.engine().routes().domains(DomainKind::Service) {
-        let mut after: Option<BareJid> = None;
+impl Sweep {
+    async fn advance(&mut self, router: &Arc<Router>) -> Result<(), StoreError> {
+        if self.cursors.is_empty() {
+            let terms = router.active_shard_leaders().iter().map(|it| (it.shard, it.state.term())).collect();
+            self.checked = std::mem::replace(&mut self.checking, terms);
+            if self.checking.iter().any(|(shard, term)| self.checked.get(shard) != Some(term)) {
+                self.cursors =
+                    router.engine().routes().domains(DomainKind::Service).map(|it| (it.into(), None)).collect();
+            }
+        }
+        for (domain, after) in self.cursors.clone() {
+            match self.probe_pages(router, &domain, after).await? {
+                None => self.cursors.remove(&domain),
+                last => self.cursors.insert(domain, last),
+            };
+        }
+        Ok(())
+    }
+
+    /// Probes entities so that the empty ones remove themselves, up to a page on which none does. Returns that page's last entity, or `None`
+    /// at the service's end.
+    async fn probe_pages(
+        &self,
+        router: &Arc<Router>,
+        domain: &str,
+        mut after: Option<BareJid>,
+    ) -> Result<Option<BareJid>, StoreError> {
         loop {
-            let page =
-                router.store.data_by_account(domain, REMOVE_WHEN_EMPTY_KEY, after.as_ref(), ENTITIES_PER_BATCH).await?;
-            read_count += page.len() as u32;
-            let is_last = page.len() < ENTITIES_PER_BATCH as usize;
-            for (entity, _) in page {
-                if has_no_records(router, shards, &entity) {
-                    router.send_presence_probe(entity.to_domain(), entity.clone());
-                }
-                after = Some(entity);
+            let read_page = || router.store.data_by_account(domain, REMOVE_WHEN_EMPTY_KEY, after.as_ref(), PAGE_SIZE);
+            let mut page = read_page().await?;
+            let last = page.get(PAGE_SIZE as usize - 1).map(|(entity, _)| entity.clone());
+            page.retain(|(entity, _)| self.needs_probe(router, entity));
+            page.iter().for_each(|(entity, _)| router.send_presence_probe(entity.to_domain(), entity.clone()));
+            if last.is_none() || page.is_empty() {
+                return Ok(last);
             }
-            if is_last {
-                break;
+            // An entity without records may have another reason to stay, as a room with subscribers does.
+            tokio::time::sleep(REMOVAL_PAUSE).await;
+            let remaining = read_page().await?;
+            if page.iter().all(|it| remaining.contains(it)) {
+                return Ok(last);
             }
-            tokio::time::sleep(BATCH_PAUSE).await;
+            after = last;
         }
     }
-    Ok(read_count)
-}
 
-fn has_no_records(router: &Router, shards: &BTreeMap<ShardId, Term>, entity: &BareJid) -> bool {
-    let shard = shard_of(entity.as_str(), router.shard_count());
-    // If this router no longer leads the shard, the next leader checks this room or other service entity.
-    let leader = router.active_shard_leader(shard).filter(|_| shards.contains_key(&shard));
-    leader.is_some_and(|leader| !leader.state.read(|state| state.entities().contains(entity)))
+    fn needs_probe(&self, router: &Router, entity: &BareJid) -> bool {
+        router.shard_leader_in_any_phase(shard_of(entity.as_str(), router.shard_count())).is_some_and(|leader| {
+            self.checked.get(&leader.shard) != Some(&leader.state.term())
+                && !leader.state.read(|state| state.entities().contains(entity))
+        })
+    }
 }

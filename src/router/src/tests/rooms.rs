@@ -5,6 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use vesta_engine::Store;
+use vesta_engine::service::REMOVE_WHEN_EMPTY_KEY;
+use vesta_engine::store::Change;
 use vesta_modules::xep0045_muc::MucService;
 use vesta_modules::xep0313_archive;
 use vesta_wire::SessionId;
@@ -15,7 +17,7 @@ use vesta_xmpp::{BareJid, Envelope, FullJid, MessageType, StanzaType};
 use super::manager::{FakeManager, SECRET_DIGEST, is_unavailable, to_xml};
 use super::module::rooms_module;
 use super::test_cluster::{
-    QUEUE_LIMITS, ROUTER_NAMES, TINY_QUEUES, TestCluster, await_with_timeout, poll_while, shard_of_account,
+    QUEUE_LIMITS, ROUTER_NAMES, TEST_FENCE, TINY_QUEUES, TestCluster, await_with_timeout, poll_while, shard_of_account,
 };
 use crate::QueueLimits;
 use crate::cluster::shards::{set_leader_active, transfer_all_leaderships};
@@ -407,6 +409,32 @@ async fn temporary_room_is_destroyed_after_a_full_cluster_restart() {
     })
     .await;
     assert_eq!(cluster.store.account_exists(&heath).await, Ok(true));
+}
+
+#[tokio::test(start_paused = true)]
+async fn one_sweep_removes_many_pages_of_empty_temporary_rooms() {
+    let cluster = TestCluster::single_router_with(vec![rooms_module()]).await;
+    let mut manager = FakeManager::attach(&cluster, "cm-1").await;
+    let session = manager.bind_available(&cluster.account_led_by(ROUTER_NAMES[0]).await, "phone").await;
+    let coven = room_jid("coven");
+    join_room(&mut manager, session, &coven).await;
+    configure_room(
+        &mut manager,
+        session,
+        &coven,
+        "<field var='muc#roomconfig_persistentroom'><value>0</value></field>",
+    )
+    .await;
+    cluster.kill(ROUTER_NAMES[0]);
+    for copy in (0..500).map(|number| room_jid(&format!("coven{number}"))) {
+        let values = cluster.store.all_data(&coven).await.expect("the store works").into_iter();
+        let changes = values.map(|(key, value)| Change::DataPut { key, value }).collect();
+        cluster.create_account(&copy).await;
+        cluster.store.write(TEST_FENCE, &copy, changes).await.expect("the store works");
+    }
+    cluster.start(ROUTER_NAMES[0]).await.expect("the router restarts");
+    tokio::time::sleep(Duration::from_secs(25)).await;
+    assert_eq!(cluster.store.data_by_account(coven.domain(), REMOVE_WHEN_EMPTY_KEY, None, 1).await, Ok(Vec::new()));
 }
 
 /// P5: the next leader knows the occupants and treats none of them as gone.
