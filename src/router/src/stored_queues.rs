@@ -1,5 +1,5 @@
-//! Starts the queues for other servers and components that earlier leaders have left in the database. The database cannot select one
-//! shard's queues, so the leaderships that begin together share one read.
+//! Starts the queues for other servers and components that earlier leaders have left in the database. The leaderships that begin together
+//! share one read, because it returns every queue in a single process and after resharding.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,16 +13,11 @@ use crate::router::Router;
 
 /// How often to check for new leaderships.
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
-/// A read delays the next one by this much for each queue, so that more leaderships share it when shards move one after another.
-const PAUSE_PER_QUEUE: Duration = Duration::from_millis(2);
-const PAUSE_MAX: Duration = Duration::from_secs(10);
 
 /// Runs until the router stops.
 pub async fn run(router: Arc<Router>) {
-    let mut pause = CHECK_INTERVAL;
     loop {
-        tokio::time::sleep(pause).await;
-        pause = CHECK_INTERVAL;
+        tokio::time::sleep(CHECK_INTERVAL).await;
         // Chosen before the read, so that it sees all writes of their predecessors.
         let waiting: BTreeMap<_, _> = router
             .all_shard_leaders()
@@ -33,11 +28,11 @@ pub async fn run(router: Arc<Router>) {
         if waiting.is_empty() {
             continue;
         }
+        let (shards, shard_count) = (Vec::from_iter(waiting.keys().copied()), router.shard_count());
         // The store logs its own outages.
-        let Ok(queues) = stored_queues(&*router.store).await else { continue };
-        pause = (PAUSE_PER_QUEUE * queues.len() as u32).clamp(CHECK_INTERVAL, PAUSE_MAX);
+        let Ok(queues) = stored_queues(&*router.store, &shards, shard_count).await else { continue };
         for queue in queues {
-            if let Some(leader) = waiting.get(&shard_of(queue.as_str(), router.shard_count())) {
+            if let Some(leader) = waiting.get(&shard_of(queue.as_str(), shard_count)) {
                 leader.as_federation_leadership().wake(&queue);
             }
         }

@@ -43,6 +43,8 @@ pub const BROADCAST_PARTS: u32 = 10;
 pub const ACCOUNT_IDS: u32 = 10;
 /// Routers report the number of occupants of all their rooms.
 pub const RECORD_COUNTS: u32 = 10;
+/// Routers find stored queues for other servers under their shard's key.
+pub const QUEUES_BY_SHARD: u32 = 10;
 /// Routers read encrypted secrets.
 pub const ENCRYPTION: u32 = 10;
 /// Routers maintain the index tables that backfills fill.

@@ -5,23 +5,21 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tokio::sync::mpsc;
+use vesta_engine::StoreError;
 use vesta_engine::message_store::{DedupHash, MessageEntry, StoredId, StoredMessage, StoredQuery, View};
 use vesta_engine::store::{Change, Credentials};
-use vesta_engine::{Store, StoreError};
+use vesta_wire::levels;
 use vesta_wire::peers::QueuedStanza;
 use vesta_xmpp::hash::digest128;
 use vesta_xmpp::{BareJid, Envelope};
 
 use super::PeerQueueLeader;
+use super::index::{PLACEHOLDER_DOMAIN, key_changes};
 use super::usage::QueueUsage;
 use super::window::{SendWindow, State, WindowEntry};
 use crate::clock;
 use crate::routing::RoutedStanza;
 
-/// The domain of the placeholder accounts, whose offline messages are the peers' outbound queues. Each account stores its queue's address
-/// under the key `QUEUE_JID_KEY`.
-const PLACEHOLDER_DOMAIN: &str = "peer-queue.invalid";
-const QUEUE_JID_KEY: &str = "address";
 /// How many of a queue's newest message ids a new leader reads, to recognise retransmissions.
 const RECENT_IDS_TO_LOAD: u32 = 8_192;
 const PAGE_SIZE: u32 = 256;
@@ -48,17 +46,6 @@ pub(super) struct Journal {
     pub(super) pending_writes: usize,
     pub(super) message_count: u64,
     pub(super) usage: QueueUsage,
-}
-
-/// The addresses of all stored queues.
-pub async fn stored_queues(store: &dyn Store) -> Result<Vec<BareJid>, StoreError> {
-    let (mut queues, mut after) = (Vec::new(), None);
-    loop {
-        let page = store.data_by_account(PLACEHOLDER_DOMAIN, QUEUE_JID_KEY, after.as_ref(), 1_000).await?;
-        let Some((last, _)) = page.last() else { return Ok(queues) };
-        after = Some(last.clone());
-        queues.extend(page.iter().filter_map(|(_, address)| BareJid::parse(&String::from_utf8_lossy(address)).ok()));
-    }
 }
 
 fn parse_stored_message(entry: &StoredMessage) -> Option<(u128, Envelope)> {
@@ -165,16 +152,23 @@ impl Journal {
                     clock::now(),
                 )
                 .await?;
-            store
-                .write(
-                    fence,
-                    &self.placeholder_account,
-                    vec![Change::DataPut { key: QUEUE_JID_KEY.into(), value: self.queue_jid.to_string().into() }],
-                )
-                .await?;
+            self.write_key(Vec::new()).await?;
             self.is_account_created = true;
         }
         Ok(())
+    }
+
+    /// Moves the address of a queue that an earlier leader has stored to the current key.
+    pub(super) async fn update_key(&self) -> Result<(), StoreError> {
+        let keys = self.leader.peer_queues().router.store.data_keys(&self.placeholder_account).await?;
+        if keys.is_empty() { Ok(()) } else { self.write_key(keys).await }
+    }
+
+    async fn write_key(&self, stored_keys: Vec<String>) -> Result<(), StoreError> {
+        let (router, fence) = (&self.leader.peer_queues().router, self.leader.peer_queues().fence);
+        let is_sharded = !router.config.is_single_node() && router.feature_level() >= levels::QUEUES_BY_SHARD;
+        let changes = key_changes(&self.queue_jid, is_sharded.then(|| router.shard_count()), stored_keys);
+        if changes.is_empty() { Ok(()) } else { router.store.write(fence, &self.placeholder_account, changes).await }
     }
 
     /// Stores a message unless it is a duplicate. In both cases, the result is sent to `completions`.

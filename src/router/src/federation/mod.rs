@@ -5,10 +5,12 @@
 //! |---|---|
 //! | `window` | the stanzas in memory, and the stream that each was sent on |
 //! | `journal` | the messages in the database (P1) |
+//! | `index` | the keys by which a new leader finds its stored queues |
 //! | `usage` | each sender's share of a queue |
 //! | `task` | a queue's task: connecting, batches, timeouts and bounces |
 //! | `keys` | dialback keys and component handshakes |
 
+mod index;
 mod journal;
 mod keys;
 mod task;
@@ -36,7 +38,7 @@ use vesta_wire::{ShardId, levels};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Envelope};
 
-pub use self::journal::stored_queues;
+pub use self::index::stored_queues;
 use self::task::Event;
 use crate::routing::managers::ManagerHandle;
 use crate::routing::{RoutedStanza, RouterCore, account_overloaded_error};

@@ -203,7 +203,12 @@ impl QueueTask {
             }
             Event::StanzasReceived(authentication) => self.incoming_auth_method = Some(authentication),
             Event::Dial => (self.wants_dial, self.retry_at) = (self.streams.is_empty(), now),
-            Event::DialFailed { .. } | Event::Wake => {}
+            Event::Wake => {
+                if let Err(error) = Box::pin(self.journal.update_key()).await {
+                    tracing::debug!(queue = %self.queue_jid, %error, "cannot index a peer's queue; the next leader will");
+                }
+            }
+            Event::DialFailed { .. } => {}
         }
     }
 

@@ -1,0 +1,87 @@
+//! Finds a shard's stored queues. Each placeholder account stores its queue's address under a key that names the shard and the number of
+//! shards. Every new leader also reads the queues under outdated keys, and moves its own to the current key.
+
+use vesta_engine::store::Change;
+use vesta_engine::{Store, StoreError};
+use vesta_wire::ShardId;
+use vesta_wire::ids::shard_of;
+use vesta_xmpp::BareJid;
+
+/// The domain of the placeholder accounts, whose offline messages are the peers' outbound queues.
+pub(super) const PLACEHOLDER_DOMAIN: &str = "peer-queue.invalid";
+/// The key in a single process, which leads all shards, and beside routers that know no other key.
+const UNSHARDED_KEY: &str = "address";
+const KEY_PREFIX: &str = "peer-queue";
+const PAGE_SIZE: u32 = 1_000;
+
+fn shard_key(shard: ShardId, shard_count: u32) -> String {
+    format!("{KEY_PREFIX}:{shard_count}:{}", shard.0)
+}
+
+/// The changes that leave a placeholder account with only the current key. Without `shard_count`, that is the unsharded key.
+pub(super) fn key_changes(queue_jid: &BareJid, shard_count: Option<u32>, stored_keys: Vec<String>) -> Vec<Change> {
+    let key = shard_count.map_or(UNSHARDED_KEY.into(), |count| shard_key(shard_of(queue_jid.as_str(), count), count));
+    let is_missing = !stored_keys.contains(&key);
+    let outdated =
+        stored_keys.into_iter().filter(|it| *it != key && (it == UNSHARDED_KEY || it.starts_with(KEY_PREFIX)));
+    let mut changes = Vec::from_iter(outdated.map(|key| Change::DataRemove { key }));
+    changes.extend(is_missing.then(|| Change::DataPut { key, value: queue_jid.to_string().into() }));
+    changes
+}
+
+/// The addresses of these shards' stored queues, and of all queues whose key does not tell their current shard.
+pub async fn stored_queues(
+    store: &dyn Store,
+    shards: &[ShardId],
+    shard_count: u32,
+) -> Result<Vec<BareJid>, StoreError> {
+    let mut keys = vec![UNSHARDED_KEY.to_owned()];
+    // The keys for other numbers of shards lie on both sides of the current ones. `;` follows `:` in ASCII.
+    for (mut after, before) in [
+        (format!("{KEY_PREFIX}:"), format!("{KEY_PREFIX}:{shard_count}:")),
+        (format!("{KEY_PREFIX}:{shard_count};"), format!("{KEY_PREFIX};")),
+    ] {
+        while let Some(key) = store.keys_between(&after, &before, 1).await?.pop() {
+            keys.push(key.clone());
+            after = key;
+        }
+    }
+    keys.extend(shards.iter().map(|shard| shard_key(*shard, shard_count)));
+    let mut queues = Vec::new();
+    for key in keys {
+        let mut after = None;
+        loop {
+            let page = store.data_by_account(PLACEHOLDER_DOMAIN, &key, after.as_ref(), PAGE_SIZE).await?;
+            queues.extend(page.iter().filter_map(|(_, jid)| BareJid::parse(&String::from_utf8_lossy(jid)).ok()));
+            let Some((last, _)) = page.get(PAGE_SIZE as usize - 1) else { break };
+            after = Some(last.clone());
+        }
+    }
+    Ok(queues)
+}
+
+#[cfg(test)]
+mod tests {
+    use vesta_engine::store::Credentials;
+    use vesta_engine::testing::MemoryStore;
+    use vesta_engine::{Fence, Timestamp};
+
+    use super::*;
+
+    #[tokio::test]
+    async fn other_shards_read_a_queue_only_while_its_key_is_outdated() {
+        let (store, fence) = (MemoryStore::default(), Fence { shard: 0, generation: 1, term: 1 });
+        let [queue, account] = ["a.example@b.example", "1@peer-queue.invalid"].map(|it| BareJid::parse(it).unwrap());
+        store.create_account(fence, &account, &Credentials { verifiers: [].into() }, Timestamp(1)).await.unwrap();
+        for stored_count in [None, Some(16), Some(1), Some(160), Some(12), Some(8), Some(16), None] {
+            let changes = async || key_changes(&queue, stored_count, store.data_keys(&account).await.unwrap());
+            store.write(fence, &account, changes().await).await.unwrap();
+            assert!(changes().await.is_empty());
+            for shard in (0..16).map(ShardId) {
+                let is_read = stored_count != Some(16) || shard == shard_of(queue.as_str(), 16);
+                let found = stored_queues(&store, &[shard], 16).await.unwrap();
+                assert_eq!(found, Vec::from_iter(is_read.then(|| queue.clone())), "{stored_count:?}");
+            }
+        }
+    }
+}
