@@ -12,8 +12,9 @@ use vesta_engine::hooks::{
 };
 use vesta_engine::login::identity_key;
 use vesta_engine::module::{Module, Spec, Status};
-use vesta_engine::{DomainKind, RouteTable, StoreError, admin_requests};
-use vesta_management::coded::none_if_not_found;
+use vesta_engine::store::AccountRecord;
+use vesta_engine::{DomainKind, RouteTable, Store, StoreError, admin_requests};
+use vesta_management::coded::{self, none_if_not_found};
 use vesta_management::{CommandContext, Declarations};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Envelope, Jid, StanzaError};
@@ -33,8 +34,7 @@ pub const SPEC: Spec = Spec {
 };
 
 const SWEEP_INTERVAL: Duration = Duration::from_secs(600);
-/// The number of guests that one request to the routers asks about.
-const SWEEP_BATCH_SIZE: usize = 2_000;
+const SWEEP_PAGE_SIZE: u32 = 200;
 
 /// The module for anonymous guest logins.
 pub struct Guests;
@@ -60,23 +60,43 @@ pub(crate) fn declare(declarations: &mut Declarations) {
 }
 
 /// Removes guest accounts that were left behind because the guest never bound a resource, or because the server was killed.
-async fn remove_abandoned_guests(call: CommandContext, host: BareJid) -> vesta_management::coded::Result<()> {
+///
+/// Only the routers know who is online, so a run checks one page, and continues while it removes guests. It starts at a random name of the
+/// form that guests have. That gives each guest the same chance, and needs no cursor that a restart could lose.
+async fn remove_abandoned_guests(call: CommandContext, host: BareJid) -> coded::Result<()> {
     let created_before = call.now().0.saturating_sub(SWEEP_INTERVAL.as_millis() as u64);
-    let guests =
-        call.database().accounts_created_before(host.as_str(), &identity_key("anonymous"), created_before).await?;
-    let mut candidates = Vec::new();
-    for batch in guests.chunks(SWEEP_BATCH_SIZE) {
-        let online = call.online_among(batch).await?;
-        candidates.extend(batch.iter().filter(|it| !online.contains(it.as_str())).cloned());
-    }
-    for account in candidates {
-        // The session count comes from the leader of the account's shard, so an unreachable router cannot make a guest look offline.
-        let devices = none_if_not_found(call.request(&account, admin_requests::ListDevices {}).await)?;
-        if devices.is_some_and(|it| it.sessions == Some(0)) {
-            none_if_not_found(call.remove_account(&account).await.map_err(Into::into))?;
+    let mut cursor = BareJid::parse(&format!("{}@{host}", call.random_id()?)).ok();
+    while let Some(after) = cursor.take() {
+        let page = wrapping_page(call.database(), &after, SWEEP_PAGE_SIZE).await?;
+        let old =
+            Vec::from_iter(page.iter().filter(|it| it.created_at.0 < created_before).map(|it| it.account.clone()));
+        let online = call.online_among(&old).await?;
+        for account in old {
+            if !online.contains(account.as_str()) && remove_if_abandoned(&call, &account).await? {
+                cursor = page.last().map(|it| it.account.clone());
+            }
         }
     }
     Ok(())
+}
+
+/// The accounts that follow `after` in its domain, where the first follows the last.
+async fn wrapping_page(store: &dyn Store, after: &BareJid, size: u32) -> Result<Vec<AccountRecord>, StoreError> {
+    let mut page = store.accounts(after.domain(), Some(after), size).await?;
+    let first = store.accounts(after.domain(), None, size - page.len() as u32).await?;
+    page.extend(first.into_iter().filter(|it| it.account.as_str() <= after.as_str()));
+    Ok(page)
+}
+
+/// Returns whether it has removed the account.
+async fn remove_if_abandoned(call: &CommandContext, account: &BareJid) -> coded::Result<bool> {
+    if call.database().data(account, &identity_key("anonymous")).await?.is_none() {
+        return Ok(false);
+    }
+    // The session count comes from the leader of the account's shard, so an unreachable router cannot make a guest look offline.
+    let devices = none_if_not_found(call.request(account, admin_requests::ListDevices {}).await)?;
+    Ok(devices.is_some_and(|it| it.sessions == Some(0))
+        && none_if_not_found(call.remove_account(account).await.map_err(Into::into))?.is_some())
 }
 
 /// Removes a guest's account if it has no session. Accounts created before the host became anonymous are kept.
@@ -136,5 +156,29 @@ impl Rules for LocalOnlyRules {
             .error(&federation_error())
             .filter(|_| direction == Direction::Outbound)
             .map_or(FilterDecision::Drop, |error| FilterDecision::Refuse(Box::new(error)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures_util::FutureExt;
+    use vesta_engine::store::Credentials;
+    use vesta_engine::testing::MemoryStore;
+    use vesta_engine::{Fence, Timestamp};
+
+    use super::*;
+
+    #[test]
+    fn sweep_page_wraps_around_without_repeating_a_guest() {
+        let (store, fence) = (MemoryStore::default(), Fence { shard: 0, generation: 1, term: 1 });
+        let guest = |name| BareJid::parse(&format!("{name}@guests.example")).unwrap();
+        let credentials = Credentials { verifiers: [].into() };
+        for account in [2, 4, 6].map(guest) {
+            store.create_account(fence, &account, &credentials, Timestamp(1)).now_or_never().unwrap().unwrap();
+        }
+        for (after, size, expected) in [(1, 2, "24"), (5, 2, "62"), (7, 2, "24"), (4, 9, "624")] {
+            let page = wrapping_page(&store, &guest(after), size).now_or_never().unwrap().unwrap();
+            assert_eq!(String::from_iter(page.iter().filter_map(|it| it.account.local())), expected);
+        }
     }
 }

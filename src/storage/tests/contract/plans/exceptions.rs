@@ -80,7 +80,7 @@ pub const ACCEPTED_SCANS: &[AcceptedScan] = &[
     scan("account_data", "WHERE key = $1 AND value = $2", "an import removes the markers that it has written"),
     scan("account_data", "d WHERE key = $2 AND substr(account", "the key names one user, group or device"),
     scan("account_data", "SELECT key AS term", "each key names one member"),
-    scan("account_data", "SELECT domain = $1 AND created_at < $2", "only guests have this key"),
+    scan("account_data", "SELECT domain = $1 AND created_at < $2", "a released method that only extensions call"),
     scan("account_data", "WHERE d.key = $1 ORDER BY d.account", "returns all groups or rooms that have the key"),
     scan("accounts", "AS found FROM accounts a WHERE", "returns a row for each entity of a service"),
     scan("accounts", "SELECT p.account, p.properties", "returns a row for each entity of a service"),
