@@ -16,7 +16,7 @@ from urllib.parse import quote, urlencode
 from urllib.request import HTTPCookieProcessor, ProxyHandler, Request, build_opener
 
 from programs import ENVIRONMENT, VESTA, vesta
-from rows import HOST, PASSWORD, user
+from rows import GUEST_HOST, HOST, PASSWORD, user
 
 HTTP = build_opener(ProxyHandler({}))
 # Below the ephemeral range, from which the kernel could give a port away before the server binds it.
@@ -88,6 +88,8 @@ class Deployment:
         settings += SETTINGS.replace("CLIENTS", self.clients)
         settings += f'storage.url = "{url or "sqlite"}"\nfiles.directory = "{data}/files"\n'
         settings += f'web = {{ http = ["{web}"], public_url = "http://{web}" }}\n'
+        guests = f'{{ domain = "{GUEST_HOST}", authentication.providers = ["anonymous"] }}'
+        settings += f'hosts = [{{ domain = "{HOST}" }}, {guests}]\n'
         if shards:
             if not (data / "secrets.key").exists():
                 (data / "secrets.key").write_text(token_hex())

@@ -24,6 +24,7 @@ GROUP_SIZE = 10
 SUPPORT = f"support@{HOST}"
 LARGE_GROUP = "staff"
 INVITATIONS = f"invitations.{HOST}"
+GUEST_HOST = f"visitors.{HOST}"
 FILE_CONTENT = b"generated\n"
 
 
@@ -55,9 +56,13 @@ def peer_hash(text: str) -> int:
     return value - (value >> 31 << 32)
 
 
-def occupant_id(secret: str, account: str) -> str:
-    parts = (len(it).to_bytes(8, "big") + it.encode() for it in (secret, digest(account)))
+def digest128(*texts: str) -> str:
+    parts = (len(it).to_bytes(8, "big") + it.encode() for it in texts)
     return hashlib.sha256(b"".join(parts)).hexdigest()[:32]
+
+
+def occupant_id(secret: str, account: str) -> str:
+    return digest128(secret, digest(account))
 
 
 def account_line(number: int) -> str:
@@ -112,6 +117,7 @@ class Site:
         for values in (self.user_values(), self.room_values(), self.service_values(), self.moderation_values()):
             yield "account_data (account, key, value)", ((owner, key, value.encode()) for owner, key, value in values)
         yield "collection_items (account, collection, key, place, value)", self.items()
+        yield from self.transient_tables(len(owners) + 1)
         yield from self.administration_tables(users)
         yield "log_entries (owner, id, peer_hash, peer, archived, waiting, stanza)", self.archive()
         if has_search_index:
@@ -122,6 +128,17 @@ class Site:
                 for owner, at, _, _, body in self.traffic()
             )
             yield "search_entries (owner, id, words, domain_key)", entries
+
+    def transient_tables(self, first_log: int) -> Iterator[tuple[str, Rows]]:
+        """Guests, and empty queues for other servers. They date from tomorrow, so that no guest counts as abandoned."""
+        guests = (f"{digest(f'guest{it}')}@{GUEST_HOST}" for it in range(self.accounts // 10))
+        queues = (f"{HOST}@server{it}.invalid" for it in range(self.accounts // 100))
+        values = [(it, "identity:anonymous", b"") for it in guests]
+        values += [(f"{digest128(it)}@peer-queue.invalid", "address", it.encode()) for it in queues]
+        owners = [owner for owner, _, _ in values]
+        yield "accounts (account, domain, created_at)", ((it, it.split("@")[1], self.now + DAY_MS) for it in owners)
+        yield "logs (number, account)", enumerate(owners, first_log)
+        yield "account_data (account, key, value)", iter(values)
 
     def administration_tables(self, users: list[str]) -> Iterator[tuple[str, Rows]]:
         some = list(enumerate(users[7::10]))
@@ -207,15 +224,19 @@ class Site:
     def room_values(self) -> Iterator[tuple[str, str, str]]:
         for number in range(self.rooms):
             address, title, is_public = room(number), f"Room {number}", number % 4 == 0
+            # Its subscribers keep a temporary room alive.
+            is_temporary = number % 5 == 3
             settings = {
                 "roomname": title,
-                "persistentroom": 1,
+                "persistentroom": int(not is_temporary),
                 "publicroom": int(is_public),
                 "membersonly": int(not is_public),
             }
             fields = {f"muc#roomconfig_{name}": value for name, value in settings.items()} | {"allow_subscription": 1}
             configuration = form({"FORM_TYPE": "http://jabber.org/protocol/muc#roomconfig", **fields})
             yield address, "room", f"<room secret='{address}' name='{title}'>{configuration}</room>"
+            if is_temporary:
+                yield address, "until-empty", "true"
             if is_public:
                 yield address, "directory", f"<room name='{title}'/>"
             members = self.members(number, self.rooms, ROOM_SIZE)
