@@ -39,6 +39,7 @@ pub use fault::OpenError;
 pub use store::accounts::{roles, tokens};
 pub use store::erasure::mentions as traces;
 pub use store::erasure::relayed;
+pub use store::message_holders::cleanup::MarkedHolders;
 pub use store::partitions::{ArchiveSample, MaintenanceReport};
 pub use store::{SqlStore, administration, audit, rollback, search, secrets};
 pub use tools::copy::{CopyError, SqliteCopy, snapshot};

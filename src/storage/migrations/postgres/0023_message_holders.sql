@@ -5,6 +5,8 @@ CREATE TABLE message_holders (
     first_id BIGINT  NOT NULL,
     last_id  BIGINT  NOT NULL,
     owner    INTEGER NOT NULL REFERENCES logs (number) ON DELETE CASCADE,
+    -- Identifies the erasure or rename that may delete the row. A new message clears it.
+    mark     INTEGER,
     PRIMARY KEY (digest, owner)
 );
 

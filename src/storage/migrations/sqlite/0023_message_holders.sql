@@ -5,6 +5,8 @@ CREATE TABLE message_holders (
     owner    INTEGER NOT NULL REFERENCES logs (number) ON DELETE CASCADE,
     first_id INTEGER NOT NULL,
     last_id  INTEGER NOT NULL,
+    -- Identifies the erasure or rename that may delete the row. A new message clears it.
+    mark     INTEGER,
     PRIMARY KEY (digest, owner)
 ) STRICT, WITHOUT ROWID;
 
@@ -18,6 +20,6 @@ CREATE TRIGGER entry_and_holder_added INSTEAD OF INSERT ON entries_and_holders B
     VALUES (new.owner, new.id, new.peer_hash, new.peer, new.ingress, new.origin, new.archived, new.waiting, new.stanza);
     INSERT INTO message_holders (digest, first_id, last_id, owner)
     SELECT new.digest, new.first_id, new.last_id, number FROM logs WHERE account = new.holder
-    ON CONFLICT DO UPDATE SET first_id = min(first_id, excluded.first_id), last_id = max(last_id, excluded.last_id)
-    WHERE excluded.first_id < first_id OR excluded.last_id > last_id;
+    ON CONFLICT DO UPDATE SET first_id = min(first_id, excluded.first_id), last_id = max(last_id, excluded.last_id), mark = NULL
+    WHERE excluded.first_id < first_id OR excluded.last_id > last_id OR mark IS NOT NULL;
 END;

@@ -26,7 +26,7 @@ use crate::fault::DatabaseFault;
 use crate::metrics::METRICS;
 use crate::statements::fence;
 use crate::statements::message_store::fenced_append::{self, FencedEntry};
-use crate::statements::message_store::holders::HolderCache;
+use crate::statements::message_store::holders::{HolderCache, Holders};
 
 /// Owns one connection and runs the writes from its queue, in order for each account.
 pub(crate) struct Writer {
@@ -172,8 +172,8 @@ impl Writer {
             None => self.database.connect().await.map_err(BatchFailure::before_commit)?,
         };
         let outcomes = match self.entries_for_one_statement(sub_batch) {
-            Some(entries) => {
-                self.run_statement(connection, &entries).await?;
+            Some((entries, holders)) => {
+                self.run_statement(connection, &entries, holders).await?;
                 vec![ACCEPTED; sub_batch.len()]
             }
             None => self.run_transaction(connection, sub_batch).await?,
@@ -187,8 +187,11 @@ impl Writer {
         Ok(outcomes)
     }
 
-    /// The batch's messages, if [`fenced_append`] can write the whole batch.
-    fn entries_for_one_statement<'a>(&self, sub_batch: &'a [QueuedWrite]) -> Option<Vec<FencedEntry<'a>>> {
+    /// The batch's messages and their holders, if [`fenced_append`] can write the whole batch.
+    fn entries_for_one_statement<'a>(
+        &self,
+        sub_batch: &'a [QueuedWrite],
+    ) -> Option<(Vec<FencedEntry<'a>>, Holders<'a>)> {
         if self.is_retry
             || self.has_search_index.load(Ordering::Relaxed)
             || sub_batch.len() > fenced_append::ENTRIES_PER_STATEMENT_MAX
@@ -207,17 +210,20 @@ impl Writer {
                 _ => return None,
             }
         }
-        Some(entries)
+        let holders = Holders::of(entries.iter().map(|&(_, account, entry)| (account, entry)));
+        holders.fit_into(entries.len()).then_some((entries, holders))
     }
 
     async fn run_statement(
         &mut self,
         mut connection: Connection,
         entries: &[FencedEntry<'_>],
+        holders: Holders<'_>,
     ) -> Result<(), BatchFailure> {
-        let outcome = timeout(OPERATION_TIMEOUT, fenced_append::commit(&mut connection, entries, &mut self.holders))
-            .await
-            .unwrap_or_else(|_| Err(DatabaseFault::timed_out("a commit")));
+        let outcome =
+            timeout(OPERATION_TIMEOUT, fenced_append::commit(&mut connection, entries, holders, &mut self.holders))
+                .await
+                .unwrap_or_else(|_| Err(DatabaseFault::timed_out("a commit")));
         if matches!(outcome, Ok(()) | Err(DatabaseFault::Broken(_))) {
             self.connection = Some(connection);
         }

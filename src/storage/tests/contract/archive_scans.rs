@@ -1,17 +1,20 @@
 //! Contract tests for the administrative statements that span many accounts' messages.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
+use sqlx::{Connection, Executor, PgConnection};
 use vesta_engine::message_store::{MessageEntry, StoredId};
 use vesta_engine::rename::Rename;
 use vesta_engine::store::Change;
 use vesta_engine::{Fence, Store};
 use vesta_management::Database;
 use vesta_storage::relayed::Mentions;
-use vesta_storage::{SqlStore, import};
+use vesta_storage::{MarkedHolders, SqlStore, import};
 use vesta_xmpp::BareJid;
 
 use crate::message_store::{append, archived_offline_entry, entry, id};
+use crate::pooler::wait_for_row;
 use crate::support::{LEADER_FENCE, NOW, TestDatabase, create_account, jid};
 
 const HOST: &str = "verona.example";
@@ -58,6 +61,10 @@ async fn count_holders(store: &SqlStore, account: &str) -> Option<usize> {
     store.message_holders(&jid(account), &[]).await.expect("reads").map(|it| it.len())
 }
 
+async fn mark(store: &SqlStore) -> MarkedHolders {
+    store.mark_mentions(&jid(TYBALT), &[]).await.expect("marks")
+}
+
 fn notice_about(number: u64, account: &str) -> MessageEntry {
     let stanza = format!("<message xmlns='jabber:client' from='{HOST}'><body>Beware of {account}.</body></message>");
     MessageEntry { stanza: stanza.into(), ..entry(number, HOST) }
@@ -74,7 +81,7 @@ pub async fn index_follows_new_messages_and_renames(database: &TestDatabase) {
     }
     assert_eq!(mentions_of(&store, TYBALT).await.len(), 2);
     for (erased_from, remaining) in [(&romeo, 1), (&juliet, 0)] {
-        store.forget_mentions(&jid(TYBALT), &[], |it| it == erased_from).await.expect("deletes");
+        store.forget_holders(mark(&store).await, |it| it == erased_from).await.expect("deletes");
         assert_eq!(count_holders(&store, TYBALT).await, Some(remaining));
     }
 
@@ -106,7 +113,7 @@ pub async fn next_message_restores_a_lost_row_of_the_index(database: &TestDataba
 
     // Two messages need a transaction.
     for count in [1, 2] {
-        other.forget_mentions(&jid(TYBALT), &[], |_| true).await.expect("deletes");
+        other.forget_holders(mark(&other).await, |_| true).await.expect("deletes");
         assert_indexed(LEADER_FENCE, count).await;
     }
 
@@ -118,6 +125,51 @@ pub async fn next_message_restores_a_lost_row_of_the_index(database: &TestDataba
     assert_eq!(other.remove_account(LEADER_FENCE, &nurse).await, Ok(true));
     create_account(&other, NURSE).await;
     assert_indexed(Fence { term: LEADER_FENCE.term + 1, ..LEADER_FENCE }, 1).await;
+}
+
+pub async fn message_that_arrives_during_an_erasure_stays_in_the_index(store: &SqlStore) {
+    backfill(store).await;
+    let (nurse, mut numbers) = (create_account(store, NURSE).await, 1..);
+    let mut notify =
+        async |count| append(store, &nurse, numbers.by_ref().take(count).map(|it| notice_about(it, TYBALT))).await;
+    notify(1).await;
+    // Two messages need a transaction.
+    for (count, has_second_erasure_begun) in [(1, false), (2, false), (1, true)] {
+        let marked = mark(store).await;
+        let before = mentions_of(store, TYBALT).await.len();
+        notify(count).await;
+        if has_second_erasure_begun {
+            mark(store).await;
+        }
+        store.forget_holders(marked, |_| true).await.expect("deletes");
+        assert_eq!(mentions_of(store, TYBALT).await.len(), before + count);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs PostgreSQL: tests/run"]
+async fn message_that_commits_during_an_erasure_is_found_by_it_or_the_next() {
+    let database = TestDatabase::postgres().await;
+    let (store, tybalt) = (database.open().await, jid(TYBALT));
+    backfill(&store).await;
+    let nurse = create_account(&store, NURSE).await;
+    append(&store, &nurse, [message_from(1, TYBALT)]).await;
+    // Stops the next insert after it has taken its snapshot.
+    let mut blocker = PgConnection::connect(&database.url()).await.expect("connects");
+    blocker.execute("BEGIN; SELECT FROM fences FOR UPDATE").await.expect("locks");
+    let erase = async {
+        wait_for_row(&mut blocker, "SELECT FROM pg_locks WHERE pg_backend_pid() = ANY (pg_blocking_pids(pid))").await;
+        let release = async {
+            tokio::time::sleep(Duration::from_millis(500)).await;
+            blocker.execute("ROLLBACK").await.expect("unlocks");
+        };
+        tokio::join!(store.erase_conversations(&tybalt), release).0.expect("erases");
+    };
+    tokio::join!(append(&store, &nurse, [message_from(2, TYBALT)]), erase);
+    store.erase_conversations(&tybalt).await.expect("erases");
+    assert_eq!(count_containing(&store, &nurse, TYBALT).await, 0);
+    store.close().await;
+    database.remove().await;
 }
 
 pub async fn index_is_rebuilt_after_an_earlier_release_has_run(database: &TestDatabase) {

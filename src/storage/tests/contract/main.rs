@@ -71,6 +71,7 @@ contract_tests! {
     persistence::module_data_is_listed_by_account_and_by_host,
     access::verifier_is_read_with_its_generation_unless_another_provider_owns_the_account,
     access::grants_are_found_by_their_grantee_page_by_page,
+    archive_scans::message_that_arrives_during_an_erasure_stays_in_the_index,
     archive_scans::statistics_count_only_their_accounts,
     collections::items_are_ordered_replaced_by_key_and_removed_by_position,
     collections::replaced_entity_has_only_its_new_data,

@@ -29,7 +29,7 @@ async fn open_with_one_reader(database: &TestDatabase) -> SqlStore {
     SqlStore::open_postgres(&database.store_url(), options).await.expect("the store opens")
 }
 
-async fn wait_for_row(connection: &mut PgConnection, sql: &'static str) {
+pub async fn wait_for_row(connection: &mut PgConnection, sql: &'static str) {
     while connection.fetch_optional(sql).await.expect("the statement succeeds").is_none() {
         tokio::time::sleep(Duration::from_millis(10)).await;
     }

@@ -6,6 +6,7 @@ use vesta_management::CommandContext;
 use vesta_management::personal_data::Erasure;
 use vesta_modules::xep0045_muc::administration::authors::indexed_authors;
 use vesta_modules::xep0430_inbox::forget_conversation;
+use vesta_storage::MarkedHolders;
 use vesta_storage::relayed::Mentions;
 use vesta_xmpp::{BareJid, Element, Jid, ns};
 
@@ -14,19 +15,29 @@ use crate::error::Result;
 use crate::state::Admin;
 use crate::support::mentions;
 
+/// Marks the account's rows in the index of message holders, before any module reads its messages.
+pub(super) async fn mark_holders(admin: &Admin, account: &BareJid) -> Result<MarkedHolders> {
+    let ids = admin.store.ids_of_name(account, true).await?;
+    let authors = indexed_authors(&*admin.store, &ids).await?;
+    let authors = authors.unwrap_or_else(|| ids.iter().map(|it| it.as_str().to_owned()).collect());
+    Ok(admin.store.mark_mentions(account, &authors).await?)
+}
+
 /// Deletes the account's messages from other accounts.
-pub(super) async fn erase(admin: &Admin, call: &CommandContext, erasure: &mut Erasure) -> Result<()> {
+pub(super) async fn erase(
+    admin: &Admin,
+    call: &CommandContext,
+    erasure: &mut Erasure,
+    marked: MarkedHolders,
+) -> Result<()> {
     let account = &erasure.account.clone();
     let predecessors = admin.store.end_of_predecessors(account, account).await?;
     let ids = admin.store.ids_of_name(account, true).await?;
     super::unarchived::erase(admin, call, account, &ids).await?;
     let (mut count, mut changed_owners) = admin.store.erase_conversations(account).await?;
-    let (authors, holders) = match indexed_authors(call.database(), &ids).await? {
-        Some(authors) => {
-            let holders = call.database().message_holders(account, &authors).await?;
-            (authors, holders)
-        }
-        None => (ids.iter().map(|it| it.as_str().to_owned()).collect(), None),
+    let holders = match indexed_authors(call.database(), &ids).await? {
+        Some(authors) => call.database().message_holders(account, &authors).await?,
+        None => None,
     };
     let (hosts, mut undecided_owners) = (admin.hosts(), BTreeSet::new());
     let is_served = |domain: &str| call.engine().host_of(domain).is_some();
@@ -55,7 +66,7 @@ pub(super) async fn erase(admin: &Admin, call: &CommandContext, erasure: &mut Er
     // A later erasure needs the index for the name's earlier owners, and for the messages in or from domains that are not served now.
     if predecessors.0 == 0 {
         let is_erased_from = |holder: &BareJid| is_served(holder.domain()) && !undecided_owners.contains(holder);
-        admin.store.forget_mentions(account, &authors, is_erased_from).await?;
+        admin.store.forget_holders(marked, is_erased_from).await?;
     }
     erasure.deleted_message_count += count;
     Ok(())

@@ -68,12 +68,13 @@ pub(crate) async fn erase(admin: &Call, account: &BareJid, options: Options<'_>)
     // With a cutoff of zero, this deletes only the stored messages of removed accounts.
     while admin.store.log_prune("", StoredId(0), PRUNE_BATCH_SIZE).await? > 0 {}
     let roster_entry_count = rosters::erase(admin, account).await?;
+    let marked = if options.keep_conversations { None } else { Some(messages::mark_holders(admin, account).await?) };
     for module in modules {
         module.erase(&call, &mut erasure).await?;
     }
-    if !options.keep_conversations {
+    if let Some(marked) = marked {
         admin.query_all_routers::<()>(Request::EraseQueued(crate::types::Account(account.clone()))).await?;
-        messages::erase(admin, &call, &mut erasure).await?;
+        messages::erase(admin, &call, &mut erasure, marked).await?;
     }
     records::erase(admin, account).await?;
     admin.store.delete_erased_ids(account).await?;

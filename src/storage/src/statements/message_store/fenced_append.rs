@@ -40,6 +40,7 @@ pub(crate) type FencedEntry<'a> = (Fence, &'a BareJid, &'a MessageEntry);
 pub(crate) async fn commit(
     connection: &mut Connection,
     entries: &[FencedEntry<'_>],
+    holders: Holders<'_>,
     cache: &mut HolderCache,
 ) -> Result<(), DatabaseFault> {
     let dedup_keys: Vec<_> = entries.iter().map(|(.., entry)| encode_dedup_keys(entry)).collect();
@@ -48,7 +49,6 @@ pub(crate) async fn commit(
         values.extend(entry_values(account, entry, keys));
         values.extend(fence_values(fence));
     }
-    let holders = Holders::of(entries.iter().map(|&(_, account, entry)| (account, entry)));
     FENCED_APPEND_STATEMENT.execute(connection, &values, holders, cache).await?;
     crate::metrics::METRICS.record_messages(entries.len(), entries.iter().filter(|(.., entry)| entry.waiting).count());
     Ok(())

@@ -39,30 +39,25 @@ impl SqlStore {
             let stores = self.stores_with_peer(account, first).await?;
             let Some(last) = stores.last() else { return Ok((count, owners)) };
             first = last.number + 1;
-            let (numbers, mut counts) = (Vec::from_iter(stores.iter().map(|it| it.number)), BTreeMap::new());
-            self.erase_conversations_in(&numbers, account, after, &mut counts).await?;
+            let numbers = Vec::from_iter(stores.iter().map(|it| it.number));
             // The name's earlier owners keep their conversations.
-            if after.0 == 0 {
-                let forgotten = self.forget_peer(account, &numbers).await?;
-                self.erase_conversations_in(&forgotten, account, after, &mut counts).await?;
-            }
+            let marked = self.mark_peer(account, if after.0 == 0 { &numbers } else { &[] }).await?;
+            let counts = self.erase_conversations_in(&numbers, account, after).await?;
+            self.forget_holders(marked, |_| true).await?;
             count += counts.values().sum::<u64>();
             let changed = stores.iter().filter(|it| counts.contains_key(&it.number));
             owners.extend(changed.filter_map(|it| BareJid::from_prepared(it.account.as_deref()?).ok()));
         }
     }
 
-    /// Adds each store's number of deleted messages to `counts`.
+    /// Returns each store's number of deleted messages.
     async fn erase_conversations_in(
         &self,
         stores: &[u64],
         account: &BareJid,
         after: StoredId,
-        counts: &mut BTreeMap<u64, u64>,
-    ) -> Result<(), StoreError> {
-        if stores.is_empty() {
-            return Ok(());
-        }
+    ) -> Result<BTreeMap<u64, u64>, StoreError> {
+        let mut counts = BTreeMap::new();
         let sql = self.for_dialect(
             "SELECT CAST(owner AS BIGINT) AS number, id FROM log_entries WHERE owner = ANY (translate($1, '[]', '{}')::int[]) \
              AND peer_hash = $2 AND (peer = $3 OR (peer >= $3 || '/' AND peer < $3 || '0')) AND id > $5 LIMIT $4",
@@ -85,7 +80,7 @@ impl SqlStore {
             self.delete_entries(&entries).await?;
             entries.iter().for_each(|(store, _)| *counts.entry(*store).or_default() += 1);
             if (rows.len() as u64) < BATCH_SIZE {
-                return Ok(());
+                return Ok(counts);
             }
         }
     }

@@ -1,4 +1,4 @@
-//! Finds the holders of an account's messages, and deletes the rows that its erasure or rename has made obsolete.
+//! Finds the holders of an account's messages.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -13,7 +13,6 @@ use super::stores::{MessageStore, STORES_PER_STATEMENT};
 use crate::database::{BulkStatement, ColumnType, Row, Value, read_account_jid};
 use crate::statements::message_store::holders::{Ids, Key};
 use crate::store::SqlStore;
-use crate::store::query::number_list;
 
 const KEYS_PER_STATEMENT: usize = 1_000;
 
@@ -35,7 +34,7 @@ impl SqlStore {
         self.reader.fetch_rows(sql, &[Value::Integer(digest), first.into(), STORES_PER_STATEMENT.into()]).await
     }
 
-    async fn all_holders(&self, digest: i64) -> Result<Vec<Row>, StoreError> {
+    pub(super) async fn all_holders(&self, digest: i64) -> Result<Vec<Row>, StoreError> {
         let (mut rows, mut next) = (Vec::new(), Some(0));
         while let Some(first) = next {
             let page = self.holders_page(digest, first).await?;
@@ -49,7 +48,7 @@ impl SqlStore {
     }
 
     /// The digests of the address and of those authors that have rows.
-    async fn used_keys(&self, address: &BareJid, authors: &[String]) -> Result<Vec<i64>, StoreError> {
+    pub(super) async fn used_keys(&self, address: &BareJid, authors: &[String]) -> Result<Vec<i64>, StoreError> {
         let mut used = vec![Key::Address(address.as_str()).digest()];
         for authors in authors.chunks(KEYS_PER_STATEMENT) {
             let values = Vec::from_iter(authors.iter().map(|it| Value::Integer(Key::Author(it).digest())));
@@ -112,49 +111,5 @@ impl SqlStore {
         let copy = |row: &Row| Ok((row.number("number")?, new, read_ids(row)?));
         let rows = self.all_holders(old).await?.iter().map(copy).collect::<Result<Vec<_>, StoreError>>()?;
         self.add_holders(&rows).await
-    }
-
-    /// Deletes the rows of these stores' conversations with `peer`, unless that name has an owner. Returns the stores that had one. The
-    /// caller must read those again, because a message that has arrived meanwhile has relied on its row.
-    pub(crate) async fn forget_peer(&self, peer: &BareJid, stores: &[u64]) -> Result<Vec<u64>, StoreError> {
-        self.forget(Key::Peer(peer.as_str()).digest(), peer, stores).await
-    }
-
-    /// Deletes these stores' rows of a key, unless `name` has an owner, and invalidates the writers' caches. Returns the stores that had one.
-    async fn forget(&self, digest: i64, name: &BareJid, stores: &[u64]) -> Result<Vec<u64>, StoreError> {
-        let Some((&first, &last)) = stores.iter().min().zip(stores.iter().max()) else { return Ok(Vec::new()) };
-        let sql = self.for_dialect(
-            "WITH deleted AS (DELETE FROM message_holders WHERE digest = $1 AND owner BETWEEN $4 AND $5 \
-             AND owner = ANY (translate($2, '[]', '{}')::int[]) AND NOT EXISTS (SELECT 1 FROM accounts WHERE account = $3) RETURNING owner), \
-             counted AS (INSERT INTO deployment_counters AS c (name, value) SELECT 'holder-deletions', 1 FROM deleted LIMIT 1 \
-             ON CONFLICT (name) DO UPDATE SET value = c.value + 1) SELECT CAST(owner AS BIGINT) AS number FROM deleted",
-            "DELETE FROM message_holders WHERE digest = $1 AND owner BETWEEN $4 AND $5 AND owner IN (SELECT value FROM json_each($2)) \
-             AND NOT EXISTS (SELECT 1 FROM accounts WHERE account = $3) RETURNING owner AS number",
-        );
-        let owners = number_list(stores.iter().copied());
-        let values = [Value::Integer(digest), Value::Text(&owners), Value::Jid(name), first.into(), last.into()];
-        self.reader.fetch_rows(sql, &values).await?.iter().map(|row| row.number("number")).collect()
-    }
-
-    /// Takes an erased account's address and its ids as an author out of the index, unless the name has a new owner. Only the holders that
-    /// `is_erased_from` accepts lose their rows, so that a later erasure finds the others.
-    pub async fn forget_mentions(
-        &self,
-        address: &BareJid,
-        authors: &[String],
-        is_erased_from: impl Fn(&BareJid) -> bool,
-    ) -> Result<(), StoreError> {
-        for digest in self.used_keys(address, authors).await? {
-            let mut stores = Vec::new();
-            for row in self.all_holders(digest).await? {
-                if row.optional_text("account")?.is_none() || is_erased_from(&read_account_jid(&row)?) {
-                    stores.push(row.number("number")?);
-                }
-            }
-            for stores in stores.chunks(STORES_PER_STATEMENT as usize) {
-                self.forget(digest, address, stores).await?;
-            }
-        }
-        Ok(())
     }
 }

@@ -1,7 +1,9 @@
 //! Reads and cleans the index of who holds messages about an account, which `statements/message_store/holders` maintains.
 //!
-//! `stores` lists all message stores, `backfill` indexes their messages and knows whether the index is complete, and `lookup` uses it.
+//! `stores` lists all message stores, `backfill` indexes their messages and knows whether the index is complete, `lookup` uses it, and
+//! `cleanup` deletes obsolete rows.
 
 pub(crate) mod backfill;
+pub(crate) mod cleanup;
 mod lookup;
 pub(crate) mod stores;

@@ -58,12 +58,10 @@ impl SqlStore {
             first = last.number + 1;
             let local = stores.iter().filter(|store| store.account_at(hosts).is_some());
             let local = Vec::from_iter(local.map(|store| store.number));
-            self.readdress_peers(rename, &local, after).await?;
             // The old name's earlier owners keep their conversations.
-            if after == 0 {
-                let forgotten = self.forget_peer(&rename.old, &local).await?;
-                self.readdress_peers(rename, &forgotten, after).await?;
-            }
+            let marked = self.mark_peer(&rename.old, if after == 0 { &local } else { &[] }).await?;
+            self.readdress_peers(rename, &local, after).await?;
+            self.forget_holders(marked, |_| true).await?;
         }
     }
 

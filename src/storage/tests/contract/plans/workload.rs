@@ -212,7 +212,7 @@ async fn rename_and_erase(store: &SqlStore, account: &BareJid) -> Outcome {
     store.messages_containing(account, "text", StoredId(0)).await?;
     Mentions::new(store, &hosts, account, None).next_batch().await?;
     backfill(store).await;
-    store.forget_mentions(&rename.old, &["author".into()], |_| true).await?;
+    store.forget_holders(store.mark_mentions(&rename.old, &["author".into()]).await?, |_| true).await?;
     store.delete_messages(account, &[id(0)]).await?;
     store.erase_conversations(&rename.new).await.map(drop)
 }

@@ -20,13 +20,13 @@ pub(crate) fn row_values(holder: Value<'_>, digest: i64, ids: Ids) -> [Value<'_>
     [holder, Value::Integer(digest), Value::from_u64(ids.first), Value::from_u64(ids.last)]
 }
 
-/// Inserts rows or widens their ranges. `column` is the column of `logs` that names the holder.
+/// Inserts rows, or widens their ranges and clears their marks. `column` is the column of `logs` that names the holder.
 fn upsert(column: &str, holder: ColumnType) -> BulkStatement {
     let sqlite = format!(
         "INSERT OR FAIL INTO message_holders (digest, first_id, last_id, owner) \
          SELECT digest, first_id, r.last_id, number FROM rows r CROSS JOIN logs WHERE {column} = holder \
-         ON CONFLICT DO UPDATE SET first_id = min(first_id, excluded.first_id), last_id = max(last_id, excluded.last_id) \
-         WHERE excluded.first_id < first_id OR excluded.last_id > last_id"
+         ON CONFLICT DO UPDATE SET first_id = min(first_id, excluded.first_id), last_id = max(last_id, excluded.last_id), mark = NULL \
+         WHERE excluded.first_id < first_id OR excluded.last_id > last_id OR mark IS NOT NULL"
     );
     BulkStatement::per_dialect(&columns(holder), &postgres_upsert("rows r", column), &sqlite)
 }
@@ -38,14 +38,19 @@ fn postgres_upsert(input: &str, column: &str) -> String {
         "INSERT INTO message_holders AS m (digest, first_id, last_id, owner) SELECT digest, first_id, last_id, number \
          FROM {input}, LATERAL (SELECT number FROM logs WHERE {column} = holder OFFSET 0) l \
          WHERE NOT EXISTS (SELECT FROM message_holders h WHERE h.digest = r.digest AND h.owner = number \
-         AND h.first_id <= r.first_id AND h.last_id >= r.last_id OFFSET 0) ON CONFLICT (digest, owner) \
-         DO UPDATE SET first_id = LEAST(m.first_id, excluded.first_id), last_id = GREATEST(m.last_id, excluded.last_id)"
+         AND h.first_id <= r.first_id AND h.last_id >= r.last_id AND h.mark IS NULL OFFSET 0) ON CONFLICT (digest, owner) \
+         DO UPDATE SET first_id = LEAST(m.first_id, excluded.first_id), last_id = GREATEST(m.last_id, excluded.last_id), mark = NULL"
     )
 }
 
 impl<'a> Holders<'a> {
     fn into_values(self) -> impl Iterator<Item = [Value<'a>; 4]> {
         self.0.into_iter().map(|((holder, digest), ids)| row_values(Value::OptionalText(Some(holder)), digest, ids))
+    }
+
+    /// Whether an [`IndexedInsert`] of this many messages can carry all rows. Otherwise it needs a transaction.
+    pub(crate) fn fit_into(&self, entry_count: usize) -> bool {
+        self.0.len() <= entry_count
     }
 
     /// Writes the rows with a statement of their own.

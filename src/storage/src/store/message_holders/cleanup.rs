@@ -1,0 +1,130 @@
+//! Deletes the rows that an erasure or a rename makes obsolete, without losing a message that arrives meanwhile.
+//!
+//! 1. Mark the rows, and invalidate the writers' caches. From now on, a message that needs a row clears its mark.
+//! 2. Wait for the running transactions, which may have relied on a row before it was marked.
+//! 3. The caller erases or readdresses the messages.
+//! 4. Delete the rows that still have this mark.
+//!
+//! Lookups ignore marks, so an interruption loses nothing. Steps 1 and 4 skip locked rows, so they cannot deadlock with a writer.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep};
+use tracing::warn;
+use vesta_engine::StoreError;
+use vesta_xmpp::BareJid;
+
+use super::stores::{MessageStore, STORES_PER_STATEMENT};
+use crate::database::{Database, OPERATION_TIMEOUT, Value};
+use crate::statements::message_store::holders::Key;
+use crate::statements::random_step::random_step;
+use crate::store::SqlStore;
+use crate::store::query::number_list;
+
+const WRITER_POLL_PAUSE: Duration = Duration::from_millis(20);
+
+/// The rows of the index that [`SqlStore::forget_holders`] may delete.
+#[derive(Default)]
+pub struct MarkedHolders(Vec<MarkedPage>);
+
+struct MarkedPage {
+    digest: i64,
+    mark: Value<'static>,
+    stores: Vec<MessageStore>,
+}
+
+impl SqlStore {
+    /// Marks the rows of these stores' conversations with `peer`.
+    pub(crate) async fn mark_peer(&self, peer: &BareJid, stores: &[u64]) -> Result<MarkedHolders, StoreError> {
+        let page = self.mark_page(Key::Peer(peer.as_str()).digest(), peer, stores).await?;
+        self.wait_for_writers(Vec::from_iter(page)).await
+    }
+
+    /// Marks the rows of a removed account's address and of its ids as an author. Call it before reading the messages to erase.
+    pub async fn mark_mentions(&self, address: &BareJid, authors: &[String]) -> Result<MarkedHolders, StoreError> {
+        let mut pages = Vec::new();
+        for digest in self.used_keys(address, authors).await? {
+            for rows in self.all_holders(digest).await?.chunks(STORES_PER_STATEMENT as usize) {
+                let stores = rows.iter().map(|row| row.number("number")).collect::<Result<Vec<_>, _>>()?;
+                pages.extend(self.mark_page(digest, address, &stores).await?);
+            }
+        }
+        self.wait_for_writers(pages).await
+    }
+
+    /// Marks these stores' rows of a key, unless `name` has an owner. The stores must be in order.
+    async fn mark_page(&self, digest: i64, name: &BareJid, stores: &[u64]) -> Result<Option<MarkedPage>, StoreError> {
+        let Some((&first, &last)) = stores.first().zip(stores.last()) else { return Ok(None) };
+        let sql = self.for_dialect(
+            "WITH marked AS (UPDATE message_holders SET mark = $2 WHERE digest = $1 AND owner BETWEEN $4 AND $5 AND owner = ANY (ARRAY(\
+             SELECT owner FROM message_holders WHERE digest = $1 AND owner BETWEEN $4 AND $5 AND owner = ANY (translate($3, '[]', '{}')::int[]) \
+             FOR UPDATE SKIP LOCKED)) AND NOT EXISTS (SELECT 1 FROM accounts WHERE account = $6) RETURNING owner), \
+             counted AS (INSERT INTO deployment_counters AS c (name, value) SELECT 'holder-deletions', 1 FROM marked LIMIT 1 \
+             ON CONFLICT (name) DO UPDATE SET value = c.value + 1) \
+             SELECT CAST(owner AS BIGINT) AS number, (SELECT account FROM logs WHERE number = owner) AS account FROM marked",
+            "UPDATE message_holders SET mark = $2 WHERE digest = $1 AND owner BETWEEN $4 AND $5 AND owner IN (SELECT value FROM json_each($3)) \
+             AND NOT EXISTS (SELECT 1 FROM accounts WHERE account = $6) \
+             RETURNING owner AS number, (SELECT account FROM logs WHERE number = owner) AS account",
+        );
+        let (mark, owners) = (random_step(i32::MAX.unsigned_abs())?, number_list(stores.iter().copied()));
+        let values = [Value::Integer(digest), mark, Value::Text(&owners), first.into(), last.into(), Value::Jid(name)];
+        let rows = self.reader.fetch_rows(sql, &values).await?;
+        let stores = rows.iter().map(MessageStore::read).collect::<Result<_, _>>()?;
+        Ok((!rows.is_empty()).then_some(MarkedPage { digest, mark, stores }))
+    }
+
+    /// Returns the pages once the transactions that are writing messages have ended, and none after a timeout. On SQLite, marking has
+    /// already waited for the only writer.
+    async fn wait_for_writers(&self, pages: Vec<MarkedPage>) -> Result<MarkedHolders, StoreError> {
+        if !pages.is_empty() && matches!(*self.database, Database::Postgres(_)) {
+            let (mut running, started) = (self.writing_transactions().await?, Instant::now());
+            while !running.is_empty() {
+                if started.elapsed() > OPERATION_TIMEOUT {
+                    warn!(
+                        "archives keep the hash of an erased or renamed address, because a long transaction is writing messages"
+                    );
+                    return Ok(MarkedHolders::default());
+                }
+                sleep(WRITER_POLL_PAUSE).await;
+                running = &running & &self.writing_transactions().await?;
+            }
+        }
+        Ok(MarkedHolders(pages))
+    }
+
+    /// A statement locks its tables before it takes its snapshot, but may get a transaction id only later.
+    async fn writing_transactions(&self) -> Result<BTreeSet<String>, StoreError> {
+        let sql = "SELECT virtualtransaction FROM pg_locks WHERE mode = 'RowExclusiveLock' \
+                   AND relation IN ('log_entries'::regclass, 'message_holders'::regclass) \
+                   AND database = (SELECT oid FROM pg_database WHERE datname = current_database())";
+        self.reader.fetch_rows(sql, &[]).await?.iter().map(|row| row.text("virtualtransaction")).collect()
+    }
+
+    /// Deletes the marked rows that no message has needed since. Only the holders that `is_erased_from` accepts lose their rows, so that a
+    /// later erasure finds the others.
+    pub async fn forget_holders(
+        &self,
+        marked: MarkedHolders,
+        is_erased_from: impl Fn(&BareJid) -> bool,
+    ) -> Result<(), StoreError> {
+        let sql = self.for_dialect(
+            "DELETE FROM message_holders WHERE digest = $1 AND owner BETWEEN $4 AND $5 AND owner = ANY (ARRAY(\
+             SELECT owner FROM message_holders WHERE digest = $1 AND owner BETWEEN $4 AND $5 AND owner = ANY (translate($3, '[]', '{}')::int[]) \
+             AND mark = $2 FOR UPDATE SKIP LOCKED))",
+            "DELETE FROM message_holders WHERE digest = $1 AND owner BETWEEN $4 AND $5 AND owner IN (SELECT value FROM json_each($3)) \
+             AND mark = $2",
+        );
+        for MarkedPage { digest, mark, mut stores } in marked.0 {
+            stores.retain(|store| {
+                store.account.iter().all(|it| BareJid::from_prepared(it).is_ok_and(|it| is_erased_from(&it)))
+            });
+            let numbers = BTreeSet::from_iter(stores.iter().map(|it| it.number));
+            let Some((&first, &last)) = numbers.first().zip(numbers.last()) else { continue };
+            let owners = number_list(numbers.iter().copied());
+            let values = [Value::Integer(digest), mark, Value::Text(&owners), first.into(), last.into()];
+            self.reader.fetch_rows(sql, &values).await?;
+        }
+        Ok(())
+    }
+}
