@@ -15,7 +15,7 @@ from generate import generate
 from meter import Meter, growing
 from pages import console_pages
 from programs import ROOT, postgres, sql
-from rows import DAY_MS, Site, user
+from rows import DAY_MS, HOST, PASSWORD, Site, user
 
 # Enough to fill the first page of every list.
 ACCOUNTS = 2_000
@@ -110,6 +110,18 @@ def measure_restart(meter, n):
         clients.log_in(deployment, user(n + 203)).client.abort()
 
 
+def measure_beside_old_rooms(meter):
+    """Lists every room as having anonymous messages of an earlier release, which only older accounts may pay for."""
+    sql(meter.url, "INSERT INTO message_holders SELECT number, 0, 0, number FROM logs WHERE account LIKE '%@rooms.%'")
+    for n in ROUNDS:
+        meter.deployment.call("user.add", account=f"late{n}@{HOST}", password=PASSWORD)
+        meter.take()
+        with meter("user.rename beside old rooms"):
+            meter.deployment.call("user.rename", account=f"late{n}@{HOST}", new_name=f"later{n}")
+        with meter("user.erase beside old rooms"):
+            meter.deployment.call("user.erase", account=f"later{n}@{HOST}")
+
+
 def measure_expiry(meter):
     """On SQLite, expiry deletes row by row, and ten times as many rows are due."""
     postpone_jobs(meter.deployment)
@@ -135,6 +147,7 @@ def test_cost_follows_the_operation(tmp_path, kind):
                 break
         for meter in (it for it in meters if it.url):
             measure_expiry(meter)
+            measure_beside_old_rooms(meter)
     faults = [f"{name}: {cost}" for name, cost in growing(*meters).items() if name not in MAY_GROW]
     assert not faults, "\n".join(faults)
 

@@ -21,6 +21,9 @@ pub struct AccountValue {
     pub value: Vec<u8>,
 }
 
+/// Extracts a text from a stored value.
+pub type ReadValue = fn(&[u8]) -> Option<String>;
+
 /// An item of a collection.
 #[derive(Clone, Debug, Default)]
 pub struct Item {
@@ -125,13 +128,14 @@ pub trait Database: Store {
         Ok(None)
     }
 
-    /// The next page of the rooms that have messages which [`Database::message_holders`] finds only by an occupant id. Each is a cursor
-    /// above `after` and the room's value under `key`. `None` while the index is incomplete.
+    /// Reads the value under `key` of each room with messages that [`Database::message_holders`] finds only by an occupant id, unless all of
+    /// those are older than `accounts`. `None` while the index is incomplete.
     async fn rooms_with_occupant_ids(
         &self,
+        _accounts: &[AccountId],
         _key: &str,
-        _after: u64,
-    ) -> Result<Option<Vec<(u64, Vec<u8>)>>, StoreError> {
+        _read: ReadValue,
+    ) -> Result<Option<Vec<String>>, StoreError> {
         Ok(None)
     }
 

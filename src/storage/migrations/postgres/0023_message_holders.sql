@@ -12,3 +12,6 @@ CREATE TABLE message_holders (
 
 -- With `digest`, a lookup of one row is cheap whichever index the planner takes.
 CREATE INDEX message_holders_by_owner ON message_holders (owner, digest);
+
+-- In these rows, `digest` is the number of a room's store, and the messages have only an occupant id of that room.
+CREATE INDEX message_holders_of_rooms ON message_holders (last_id) WHERE digest >> 31 = 0;

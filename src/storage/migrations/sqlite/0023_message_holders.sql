@@ -12,6 +12,9 @@ CREATE TABLE message_holders (
 
 CREATE INDEX message_holders_by_owner ON message_holders (owner);
 
+-- In these rows, `digest` is the number of a room's store, and the messages have only an occupant id of that room.
+CREATE INDEX message_holders_of_rooms ON message_holders (last_id) WHERE digest >> 31 = 0;
+
 -- Lets one statement insert into both tables.
 CREATE VIEW entries_and_holders AS SELECT NULL AS holder, 0 AS digest, 0 AS first_id, 0 AS last_id, * FROM log_entries WHERE FALSE;
 

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use sqlx::{Connection, Executor, PgConnection};
+use vesta_engine::account_id::AccountId;
 use vesta_engine::message_store::{MessageEntry, StoredId};
 use vesta_engine::rename::Rename;
 use vesta_engine::store::Change;
@@ -15,7 +16,7 @@ use vesta_xmpp::BareJid;
 
 use crate::message_store::{append, archived_offline_entry, entry, id};
 use crate::pooler::wait_for_row;
-use crate::support::{LEADER_FENCE, NOW, TestDatabase, create_account, jid};
+use crate::support::{LEADER_FENCE, NOW, TestDatabase, create_account, credentials, jid};
 
 const HOST: &str = "verona.example";
 const TYBALT: &str = "tybalt@verona.example";
@@ -170,6 +171,46 @@ async fn message_that_commits_during_an_erasure_is_found_by_it_or_the_next() {
     assert_eq!(count_containing(&store, &nurse, TYBALT).await, 0);
     store.close().await;
     database.remove().await;
+}
+
+pub fn anonymous_message(number: u64, room: &str) -> MessageEntry {
+    let stanza = "<message xmlns='jabber:client'><occupant-id xmlns='urn:xmpp:occupant-id:0' id='o'/></message>";
+    MessageEntry { stanza: stanza.into(), ..entry(number, room) }
+}
+
+pub async fn rooms_with_occupant_ids_are_read_only_for_older_accounts(database: &TestDatabase) {
+    const DAY: u64 = 86_400_000;
+    let store = database.open().await;
+    backfill(&store).await;
+    let (nurse, tybalt) = (create_account(&store, NURSE).await, jid(TYBALT));
+    for (name, number) in [("old", 1), ("new", 2 * DAY)] {
+        let room = create_account(&store, &format!("{name}@rooms.{HOST}")).await;
+        let record = Change::DataPut { key: "room".into(), value: name.into() };
+        store.write(LEADER_FENCE, &room, vec![record]).await.expect("writes");
+        append(&store, &nurse, [anonymous_message(number, room.as_str())]).await;
+    }
+    let (account, created) = (AccountId::from_number(1), id(DAY).arrival_time());
+    store
+        .create_account_with_id(LEADER_FENCE, &tybalt, account.clone(), &credentials(&[], 1), created)
+        .await
+        .expect("creates");
+    let rooms = async |id: &str| {
+        let read = |value: &[u8]| String::from_utf8(value.to_vec()).ok();
+        store.rooms_with_occupant_ids(&[AccountId::new(id)], "room", read).await.expect("reads").expect("an index")
+    };
+    assert_eq!(rooms(account.as_str()).await, ["new"]);
+    assert_eq!(rooms(TYBALT).await, ["old", "new"]);
+
+    database.execute("DELETE FROM message_holders; DELETE FROM backfills").await;
+    backfill(&store).await;
+    store.mark_ids_for_erasure(&tybalt).await.expect("marks");
+    assert_eq!(store.remove_account(LEADER_FENCE, &tybalt).await, Ok(true));
+    assert_eq!(rooms(TYBALT).await, ["new"]);
+
+    // Without a current owner, an erasure covers all earlier ones.
+    database.execute("UPDATE account_ids SET is_being_erased = FALSE").await;
+    store.mark_ids_for_erasure(&tybalt).await.expect("marks");
+    assert_eq!(rooms(TYBALT).await, ["old", "new"]);
 }
 
 pub async fn index_is_rebuilt_after_an_earlier_release_has_run(database: &TestDatabase) {

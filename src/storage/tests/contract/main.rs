@@ -128,6 +128,7 @@ contract_tests! {
     persistence::durability_is_reported,
     archive_scans::index_follows_new_messages_and_renames,
     archive_scans::next_message_restores_a_lost_row_of_the_index,
+    archive_scans::rooms_with_occupant_ids_are_read_only_for_older_accounts,
     archive_scans::index_is_rebuilt_after_an_earlier_release_has_run,
     archive_scans::scan_finds_each_mention_once_across_batches,
     archive_scans::erasure_deletes_only_the_conversations_with_the_account,

@@ -24,20 +24,14 @@ const NO_IDS: Ids = StoredId(1)..=StoredId(0);
 /// The authors under which [`Database::message_holders`] lists these accounts' messages. `None` while the index is incomplete.
 ///
 /// A message from before release 0.1.3 may have only an occupant id, from which nobody can compute the account. So this adds the accounts'
-/// occupant ids in each room that has such messages.
+/// occupant ids in each room that has such messages from their lifetime.
 pub async fn indexed_authors(
     database: &dyn Database,
     accounts: &[AccountId],
 ) -> Result<Option<Vec<String>>, StoreError> {
-    let (mut authors, mut after) = (Vec::from_iter(accounts.iter().map(|it| it.as_str().to_owned())), 0);
-    while let Some(rooms) = database.rooms_with_occupant_ids(ROOM_KEY, after).await? {
-        let Some((last, _)) = rooms.last() else { return Ok(Some(authors)) };
-        after = *last;
-        for secret in rooms.iter().filter_map(|(_, record)| secret_of(record)) {
-            authors.extend(accounts.iter().map(|it| occupant_id_of(&secret, it)));
-        }
-    }
-    Ok(None)
+    let Some(secrets) = database.rooms_with_occupant_ids(accounts, ROOM_KEY, secret_of).await? else { return Ok(None) };
+    let occupant_ids = secrets.iter().flat_map(|secret| accounts.iter().map(move |it| occupant_id_of(secret, it)));
+    Ok(Some(accounts.iter().map(|it| it.as_str().to_owned()).chain(occupant_ids).collect()))
 }
 
 /// Drops an erased account's messages from a room's memory, and its subject. `subject` is its last one in the archive.

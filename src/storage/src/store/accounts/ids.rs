@@ -45,6 +45,19 @@ impl SqlStore {
         Ok(StoredId(StoredId::first_at_or_after(since).0.saturating_sub(1)))
     }
 
+    /// A lower bound for the ids of these accounts' messages. A name that is no stored id stands for its owners that are being erased, or
+    /// else for an account of any age.
+    pub(crate) async fn earliest_message_id(&self, accounts: &[AccountId]) -> Result<StoredId, StoreError> {
+        let sql = "SELECT COALESCE((SELECT COALESCE(since, 0) FROM account_ids WHERE id = $1), \
+                   (SELECT MIN(COALESCE(since, 0)) FROM account_ids WHERE name = $1 AND is_being_erased), 0) AS since";
+        let mut since = u64::MAX;
+        for account in accounts {
+            let row = self.reader.fetch_optional_row(sql, &[Value::Text(account.as_str())]).await?;
+            since = since.min(row.map_or(Ok(0), |row| row.get_u64("since"))?);
+        }
+        Ok(StoredId::first_at_or_after(Timestamp(since)))
+    }
+
     /// The next page of the existing accounts that have a stored id.
     pub async fn account_ids_after(&self, after: &str) -> Result<Vec<(BareJid, AccountId)>, StoreError> {
         let sql = "SELECT account, id FROM account_ids WHERE account > $1 ORDER BY account LIMIT 1000";
@@ -60,9 +73,10 @@ impl SqlStore {
     }
 
     /// Marks the id of the name's current owner for erasure. Without one, and unless an erasure was interrupted, it marks all its removed
-    /// owners.
+    /// owners. That erasure also covers owners without a stored id, so it has no lower bound in time.
     pub async fn mark_ids_for_erasure(&self, name: &BareJid) -> Result<(), StoreError> {
-        let sql = "UPDATE account_ids SET is_being_erased = TRUE WHERE name = $1 AND (account IS NOT NULL \
+        let sql = "UPDATE account_ids SET is_being_erased = TRUE, since = CASE WHEN account IS NULL THEN 0 ELSE since END \
+                   WHERE name = $1 AND (account IS NOT NULL \
                    OR NOT EXISTS (SELECT 1 FROM account_ids o WHERE o.name = $1 AND (o.account IS NOT NULL OR o.is_being_erased)))";
         self.reader.fetch_rows(sql, &[Value::Jid(name)]).await.map(drop)
     }

@@ -7,7 +7,7 @@ use vesta_engine::StoreError;
 use vesta_engine::account_id::AccountId;
 use vesta_engine::message_store::{StoredId, StoredMessage};
 use vesta_engine::rename::Rename;
-use vesta_management::database::{AccountValue, Database, Item, KeyedRequest, MessageBatch, MessageHolders};
+use vesta_management::database::{AccountValue, Database, Item, KeyedRequest, MessageBatch, MessageHolders, ReadValue};
 use vesta_xmpp::BareJid;
 
 use super::idempotency_keys;
@@ -84,8 +84,13 @@ impl Database for SqlStore {
         self.find_holders(address, authors).await
     }
 
-    async fn rooms_with_occupant_ids(&self, key: &str, after: u64) -> Result<Option<Vec<(u64, Vec<u8>)>>, StoreError> {
-        self.find_rooms_with_occupant_ids(key, after).await
+    async fn rooms_with_occupant_ids(
+        &self,
+        accounts: &[AccountId],
+        key: &str,
+        read: ReadValue,
+    ) -> Result<Option<Vec<String>>, StoreError> {
+        self.find_rooms_with_occupant_ids(accounts, key, read).await
     }
 
     async fn delete_messages(&self, owner: &BareJid, ids: &[StoredId]) -> Result<u64, StoreError> {

@@ -5,8 +5,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use vesta_engine::StoreError;
 use vesta_engine::message_store::StoredId;
+use vesta_engine::{StoreError, Timestamp};
+use vesta_xmpp::payload::date_time::DateTime;
 use vesta_xmpp::{Element, ns};
 
 use super::stores::{MessageCursor, MessageStore};
@@ -95,20 +96,28 @@ impl SqlStore {
             }
             tokio::task::consume_budget().await;
         }
-        for (number, author) in &rooms.unknown_subject_authors {
+        for (number, author, ids) in &rooms.unknown_subject_authors {
             if let Some(room) = names.get(number) {
-                holders.add_occupant(room, room, author, Ids::NONE);
+                holders.add_occupant(room, room, author, *ids);
             }
         }
         // By number, because an account may have been renamed since it was read.
         let (numbers, mut rows) =
             (BTreeMap::from_iter(names.iter().map(|(number, name)| (*name, *number))), Vec::new());
-        for ((holder, digest), ids) in holders.0 {
-            let number = match numbers.get(holder) {
+        for ((holder, digest), ids) in holders.rows {
+            rows.extend(numbers.get(holder).map(|&number| (number, digest, ids)));
+        }
+        // One row in the room's own store stands for all holders.
+        let mut ids_by_room = BTreeMap::new();
+        for ((_, room), ids) in holders.rooms {
+            ids_by_room.entry(room).or_insert(ids).extend(ids);
+        }
+        for (room, ids) in ids_by_room {
+            let number = match numbers.get(room) {
                 Some(number) => Some(*number),
-                None => self.message_store_number(holder).await?,
+                None => self.message_store_number(room).await?,
             };
-            rows.extend(number.map(|number| (number, digest, ids)));
+            rows.extend(number.map(|number| (number, number.cast_signed(), ids)));
         }
         self.add_holders(&rows).await
     }
@@ -139,12 +148,18 @@ impl SqlStore {
                 let value = row.bytes("value")?;
                 if row.text("key")? != "subject" {
                     known.insert(String::from_utf8_lossy(&value).into_owned());
-                } else if let Some(author) = Element::parse(&value).ok().as_ref().and_then(occupant_id) {
-                    rooms.unknown_subject_authors.push((row.number("number")?, author.to_owned()));
+                } else if let Ok(subject) = Element::parse(&value)
+                    && let Some(author) = occupant_id(&subject)
+                {
+                    rooms.unknown_subject_authors.push((
+                        row.number("number")?,
+                        author.to_owned(),
+                        subject_ids(&subject).unwrap_or(Ids::ALL),
+                    ));
                 }
             }
         }
-        rooms.unknown_subject_authors.retain(|(_, author)| !known_subject_authors.contains(author));
+        rooms.unknown_subject_authors.retain(|(_, author, _)| !known_subject_authors.contains(author));
         Ok(rooms)
     }
 }
@@ -153,9 +168,16 @@ impl SqlStore {
 /// `moderated-by:…`, so that only older ones need the index.
 #[derive(Default)]
 struct RoomValues {
-    /// Each occupant id with the number of its room's store.
-    unknown_subject_authors: Vec<(u64, String)>,
+    /// Each occupant id with the number of its room's store, and the subject's time.
+    unknown_subject_authors: Vec<(u64, String, Ids)>,
     known_moderators: BTreeSet<String>,
+}
+
+/// The range for the time at which a subject was set. The room's own stamp is the last one.
+fn subject_ids(subject: &Element) -> Option<Ids> {
+    let stamp = subject.children().filter(|it| it.is(ns::DELAY, "delay")).last()?.attribute("stamp")?;
+    let time = Timestamp(DateTime::parse(stamp)?.0.try_into().ok()?);
+    Some(Ids::starting_at(StoredId::first_at_or_after(time)))
 }
 
 /// The moderator's occupant id in the tombstone or the announcement of a moderation (XEP-0425).

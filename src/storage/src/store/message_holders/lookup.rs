@@ -1,12 +1,13 @@
 //! Finds the holders of an account's messages.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
 
 use vesta_engine::StoreError;
+use vesta_engine::account_id::AccountId;
 use vesta_engine::message_store::StoredId;
 use vesta_engine::rename::Rename;
-use vesta_management::database::MessageHolders;
+use vesta_management::database::{MessageHolders, ReadValue};
 use vesta_xmpp::BareJid;
 
 use super::stores::{MessageStore, STORES_PER_STATEMENT};
@@ -20,6 +21,11 @@ static SELECT_USED_KEYS: LazyLock<BulkStatement> = LazyLock::new(|| {
     let sql = "SELECT wanted FROM rows \
                WHERE (SELECT owner FROM message_holders WHERE digest = wanted ORDER BY owner LIMIT 1) IS NOT NULL";
     BulkStatement::new(&[("wanted", ColumnType::Integer)], sql)
+});
+static SELECT_ROOM_VALUES: LazyLock<BulkStatement> = LazyLock::new(|| {
+    let sql = "SELECT (SELECT value FROM account_data WHERE account = (SELECT account FROM logs WHERE number = room) AND key = wanted) \
+               AS value FROM rows WHERE room IS NOT NULL";
+    BulkStatement::new(&[("room", ColumnType::Integer), ("wanted", ColumnType::Text)], sql)
 });
 
 fn read_ids(row: &Row) -> Result<Ids, StoreError> {
@@ -90,18 +96,24 @@ impl SqlStore {
     /// Implements [`Database::rooms_with_occupant_ids`](vesta_management::Database::rooms_with_occupant_ids).
     pub(crate) async fn find_rooms_with_occupant_ids(
         &self,
+        accounts: &[AccountId],
         key: &str,
-        after: u64,
-    ) -> Result<Option<Vec<(u64, Vec<u8>)>>, StoreError> {
+        read: ReadValue,
+    ) -> Result<Option<Vec<String>>, StoreError> {
         if !self.has_message_holders().await? {
             return Ok(None);
         }
-        let sql = "SELECT CAST(h.owner AS BIGINT) AS number, (SELECT value FROM account_data \
-                   WHERE account = (SELECT account FROM logs WHERE number = h.owner) AND key = $4) AS value \
-                   FROM message_holders h WHERE digest = $1 AND h.owner > $2 ORDER BY h.owner LIMIT $3";
-        let values = [Value::Integer(Key::OccupantIds.digest()), after.into(), STORES_PER_STATEMENT.into(), key.into()];
-        let read = |row: &Row| Ok((row.number("number")?, row.get::<Option<Vec<u8>>>("value")?.unwrap_or_default()));
-        self.reader.fetch_rows(sql, &values).await?.iter().map(read).collect::<Result<_, _>>().map(Some)
+        let sql = "SELECT digest FROM message_holders WHERE digest >> 31 = 0 AND last_id >= $1";
+        let rows = self.reader.fetch_rows(sql, &[self.earliest_message_id(accounts).await?.0.into()]).await?;
+        let rooms = rows.iter().map(|row| row.number("digest")).collect::<Result<BTreeSet<_>, _>>()?;
+        let (rooms, mut found) = (Vec::from_iter(rooms), Vec::new());
+        for rooms in rooms.chunks(KEYS_PER_STATEMENT) {
+            let values = Vec::from_iter(rooms.iter().flat_map(|&room| [room.into(), Value::Text(key)]));
+            for row in self.reader.fetch_bulk_rows(&SELECT_ROOM_VALUES, &values).await? {
+                found.extend(row.get::<Option<Vec<u8>>>("value")?.as_deref().and_then(read));
+            }
+        }
+        Ok(Some(found))
     }
 
     /// Lists the holders of a renamed account's old address under its new one too. A retraction removes the address from a room's message,

@@ -47,6 +47,7 @@ pub const TAIL_INDEXES: &[(&str, &str)] = &[
     ("admin_tokens_by_parent", "parent IS NOT NULL"),
     ("admin_tokens_for_api", "kind = 'api'"),
     ("group_changes_in_order", "change_id >= $2"),
+    ("message_holders_of_rooms", "last_id >= $1"),
     ("catalog_stale", "change_id <> 0"),
     ("login_history_by_hour", "hour <= $1"),
 ];

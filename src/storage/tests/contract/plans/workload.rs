@@ -19,7 +19,7 @@ use vesta_xmpp::BareJid;
 use vesta_xmpp::sasl::Hash;
 
 use crate::account_lists::SORT_FIELDS;
-use crate::archive_scans::backfill;
+use crate::archive_scans::{anonymous_message, backfill};
 use crate::message_store::{ARCHIVE_QUERY, append, entry, id};
 use crate::support::{LEADER_FENCE, NOW, create_account, credentials, jid};
 
@@ -212,6 +212,8 @@ async fn rename_and_erase(store: &SqlStore, account: &BareJid) -> Outcome {
     store.messages_containing(account, "text", StoredId(0)).await?;
     Mentions::new(store, &hosts, account, None).next_batch().await?;
     backfill(store).await;
+    append(store, account, [anonymous_message(1_000_000, rename.new.as_str())]).await;
+    vesta_management::Database::rooms_with_occupant_ids(store, &[AccountId::new("author")], "room", |_| None).await?;
     store.forget_holders(store.mark_mentions(&rename.old, &["author".into()]).await?, |_| true).await?;
     store.delete_messages(account, &[id(0)]).await?;
     store.erase_conversations(&rename.new).await.map(drop)

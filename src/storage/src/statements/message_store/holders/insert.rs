@@ -1,5 +1,6 @@
 //! Writes rows of the index, alone or in the statement that inserts their messages.
 
+use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
 use super::cache::{HolderCache, SELECT_DELETIONS};
@@ -10,6 +11,10 @@ use crate::fault::DatabaseFault;
 static ADD_BY_NAME: LazyLock<BulkStatement> = LazyLock::new(|| upsert("account", ColumnType::OptionalText));
 /// Adds rows whose holder is the number of a message store.
 pub(crate) static ADD_BY_NUMBER: LazyLock<BulkStatement> = LazyLock::new(|| upsert("number", ColumnType::Integer));
+static SELECT_STORES: LazyLock<BulkStatement> = LazyLock::new(|| {
+    let sql = "SELECT room, (SELECT CAST(number AS BIGINT) FROM logs WHERE account = room) AS number FROM rows WHERE room IS NOT NULL";
+    BulkStatement::new(&[("room", ColumnType::Text)], sql)
+});
 
 fn columns(holder: ColumnType) -> [(&'static str, ColumnType); 4] {
     use ColumnType::Integer;
@@ -45,16 +50,35 @@ fn postgres_upsert(input: &str, column: &str) -> String {
 
 impl<'a> Holders<'a> {
     fn into_values(self) -> impl Iterator<Item = [Value<'a>; 4]> {
-        self.0.into_iter().map(|((holder, digest), ids)| row_values(Value::OptionalText(Some(holder)), digest, ids))
+        self.rows.into_iter().map(|((holder, digest), ids)| row_values(Value::OptionalText(Some(holder)), digest, ids))
     }
 
     /// Whether an [`IndexedInsert`] of this many messages can carry all rows. Otherwise it needs a transaction.
     pub(crate) fn fit_into(&self, entry_count: usize) -> bool {
-        self.0.len() <= entry_count
+        self.rows.len() + self.rooms.len() <= entry_count
+    }
+
+    /// Turns `rooms` into rows. Another server's room has no store, and needs no row.
+    async fn resolve_rooms(&mut self, connection: &mut Connection) -> Result<(), DatabaseFault> {
+        if self.rooms.is_empty() {
+            return Ok(());
+        }
+        let names = Vec::from_iter(self.rooms.keys().map(|&(_, room)| Value::Text(room)));
+        let mut numbers = BTreeMap::<String, Option<i64>>::new();
+        for row in connection.query_bulk(&SELECT_STORES, &names).await? {
+            numbers.insert(row.get("room")?, row.get("number")?);
+        }
+        while let Some(((holder, room), ids)) = self.rooms.pop_first() {
+            if let Some(&Some(number)) = numbers.get(room) {
+                self.rows.insert((holder, number), ids);
+            }
+        }
+        Ok(())
     }
 
     /// Writes the rows with a statement of their own.
-    pub(crate) async fn write(self, connection: &mut Connection) -> Result<(), DatabaseFault> {
+    pub(crate) async fn write(mut self, connection: &mut Connection) -> Result<(), DatabaseFault> {
+        self.resolve_rooms(connection).await?;
         connection.execute_bulk(&ADD_BY_NAME, Vec::from_iter(self.into_values()).as_flattened()).await
     }
 }
@@ -101,12 +125,13 @@ impl IndexedInsert {
         &'static self,
         connection: &mut Connection,
         entry_values: &[Value<'_>],
-        holders: Holders<'_>,
+        mut holders: Holders<'_>,
         cache: &mut HolderCache,
     ) -> Result<(), DatabaseFault> {
+        holders.resolve_rooms(connection).await?;
         if matches!(connection, Connection::Postgres(_)) {
             let missing = cache.add(&holders);
-            if missing.0.len() < holders.0.len() {
+            if missing.rows.len() < holders.rows.len() {
                 let inserted = self.insert(connection, entry_values, missing, cache.deletions).await?;
                 // Duplicates do not count as inserted either.
                 if inserted > 0 || !cache.clear_if_stale(connection).await? {

@@ -25,8 +25,6 @@ pub(crate) enum Key<'a> {
     AnyAddress,
     /// A room's message has this account id as its author, or has only this occupant id.
     Author(&'a str),
-    /// It belongs to a room whose messages, in any store, include some that are listed only by an occupant id.
-    OccupantIds,
 }
 
 impl Key<'_> {
@@ -37,7 +35,6 @@ impl Key<'_> {
             Key::Address(jid) => (1, jid),
             Key::AnyAddress => (2, ""),
             Key::Author(id) => (3, id),
-            Key::OccupantIds => (4, ""),
         };
         digest128(&[&[kind], text.as_bytes()]) as i64
     }
@@ -63,9 +60,15 @@ impl Ids {
     }
 }
 
-/// Rows of the index, by the holder's bare JID and the key's digest.
+/// Rows of the index. Each belongs to the store that has the message, so two writers never wait for the same row.
 #[derive(Default)]
-pub(crate) struct Holders<'a>(pub(crate) BTreeMap<(&'a str, i64), Ids>);
+pub(crate) struct Holders<'a> {
+    /// By the holder's bare JID and the key's digest.
+    pub(crate) rows: BTreeMap<(&'a str, i64), Ids>,
+    /// The messages that are listed only by an occupant id, by their holder and room. Their row has the number of the room's store in place
+    /// of a digest, so that a lookup can list the rooms.
+    pub(crate) rooms: BTreeMap<(&'a str, &'a str), Ids>,
+}
 
 impl<'a> Holders<'a> {
     pub(crate) fn of(entries: impl IntoIterator<Item = (&'a BareJid, &'a MessageEntry)>) -> Self {
@@ -77,12 +80,12 @@ impl<'a> Holders<'a> {
     }
 
     fn add(&mut self, holder: &'a str, key: Key<'_>, ids: Ids) {
-        self.0.entry((holder, key.digest())).or_insert(ids).extend(ids);
+        self.rows.entry((holder, key.digest())).or_insert(ids).extend(ids);
     }
 
     pub(crate) fn add_occupant(&mut self, holder: &'a str, room: &'a str, occupant_id: &str, ids: Ids) {
         self.add(holder, Key::Author(occupant_id), ids);
-        self.add(room, Key::OccupantIds, Ids::NONE);
+        self.rooms.entry((holder, room)).or_insert(ids).extend(ids);
     }
 
     /// Adds the rows of one message. `peer` is a bare JID, which in a room's archive is the room's own.
@@ -159,7 +162,7 @@ mod tests {
     use vesta_engine::account_id::AccountId;
     use vesta_xmpp::Envelope;
 
-    use super::Key::{Address, AnyAddress, Author, OccupantIds, Peer};
+    use super::Key::{Address, AnyAddress, Author, Peer};
     use super::*;
 
     const ANN: &str = "ann@a.example";
@@ -174,7 +177,7 @@ mod tests {
         let mut holders = Holders::default();
         holders.add_message(owner, from, StoredId(1), stanza.as_bytes());
         let expected = BTreeSet::from_iter(expected.iter().map(|(holder, key)| (*holder, key.digest())));
-        assert_eq!(BTreeSet::from_iter(holders.0.into_keys()), expected);
+        assert_eq!(BTreeSet::from_iter(holders.rows.into_keys()), expected);
     }
 
     #[test]
@@ -193,7 +196,7 @@ mod tests {
         assert_rows(ANN, ROOM, &authored, &[(ANN, Peer(ROOM)), (ANN, Author("7"))]);
         let item = format!("{OCCUPANT}<x xmlns='{}'><item jid='{BOB}'/></x>", ns::MUC_USER);
         assert_rows(ROOM, ROOM, &item, &[(ROOM, Address(BOB))]);
-        assert_rows(ANN, ROOM, OCCUPANT, &[(ANN, Peer(ROOM)), (ANN, Author("o")), (ROOM, OccupantIds)]);
+        assert_rows(ANN, ROOM, OCCUPANT, &[(ANN, Peer(ROOM)), (ANN, Author("o"))]);
     }
 
     #[test]
