@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
-use tokio::sync::{Notify, watch};
+use tokio::sync::{Notify, Semaphore, watch};
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -45,6 +45,8 @@ pub struct SqlStore {
     pub(crate) verifiers: BatchedRead,
     pub(super) account_reads: AccountReads,
     pub(super) pruner: Pruner,
+    /// Admits one rewrite of SQLite's full-text index at a time.
+    pub(super) index_rewrites: Semaphore,
     /// The file with the key of the stored secrets.
     pub(super) key_file: PathBuf,
     pub(super) cutoffs: Cutoffs,
@@ -175,6 +177,7 @@ impl SqlStore {
             verifiers,
             account_reads,
             pruner: Pruner::default(),
+            index_rewrites: Semaphore::new(1),
             key_file: PathBuf::new(),
             cutoffs: Cutoffs::default(),
             has_search_index,

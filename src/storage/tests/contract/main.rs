@@ -141,6 +141,7 @@ contract_tests! {
     message_store::legacy_account_gets_a_message_store_when_its_state_is_read,
     search::search_finds_rare_and_common_words_in_order,
     search::search_finds_entries_of_earlier_releases_only_in_their_domain,
+    search::concurrent_purges_share_a_rewrite,
     search::search_skips_retracted_messages_and_removed_accounts,
     account_lists::filtered_accounts_keep_each_order_across_pages,
     account_lists::counts_follow_locks_activity_and_removals,

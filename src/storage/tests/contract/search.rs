@@ -58,6 +58,16 @@ async fn store_with(database: &TestDatabase, messages: &[Message]) -> SqlStore {
     store
 }
 
+pub async fn concurrent_purges_share_a_rewrite(database: &TestDatabase) {
+    let TestDatabase::Sqlite(_) = database else { return };
+    let store = store_with(database, &messages()).await;
+    let sql = "CREATE TRIGGER rewritten_once BEFORE UPDATE OF purged ON search_words_deletions WHEN old.purged > 0 \
+               BEGIN SELECT RAISE(FAIL, 'a second rewrite'); END";
+    database.execute(sql).await;
+    assert_eq!(store.delete_messages(&jid(OWNERS[0]), &[id(1)]).await, Ok(1));
+    assert_eq!(tokio::join!(store.purge_deleted(), store.purge_deleted()), (Ok(true), Ok(true)));
+}
+
 async fn search_domains(
     store: &SqlStore,
     domains: &[&str],

@@ -1,14 +1,19 @@
 //! Removes deleted text from SQLite's files: from the full-text index, and from the write-ahead log.
 //!
 //! FTS5 records a deletion as a marker that repeats the deleted words. It drops the marker and the original entry only when it merges them
-//! into the index's last level. So a purge rewrites the whole index, unless nothing was deleted from it since the last one.
+//! into the index's last level. So a purge rewrites the whole index, unless nothing was deleted from it since the last one. The purges
+//! that begin during a rewrite share the next.
 //!
-//! FTS5's option `secure-delete` is no alternative. A deleted word that began a page stays in `search_words_idx` as that page's key. The
-//! option also makes every deletion dozens of times slower, and the index unreadable for SQLite before 3.42.
+//! FTS5's option `secure-delete` is no alternative, as of SQLite 3.51:
+//!
+//! - A deleted word that began a page stays in `search_words_idx` as that page's key, and only a rewrite replaces keys.
+//! - It would have to stay on, because an erasure also covers messages that have expired or were retracted before. It makes each deletion
+//!   dozens of times slower, while the writer waits.
+//! - With `detail = none`, it corrupts the index when one statement updates several rows.
 
 use std::time::Duration;
 
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 use vesta_engine::StoreError;
 
 use crate::database::{Connection, Database, Value};
@@ -29,17 +34,25 @@ impl SqlStore {
     pub async fn purge_deleted(&self) -> Result<bool, StoreError> {
         let database @ Database::Sqlite { .. } = self.reader.ready_database()? else { return Ok(true) };
         let mut connection = database.connect().await?;
-        let sql = "SELECT deleted FROM search_words_deletions WHERE deleted > purged";
-        if let Some(row) = connection.fetch_rows(sql, &[]).await?.pop() {
-            purge_index(&mut connection).await?;
-            connection
-                .execute("UPDATE search_words_deletions SET purged = $1", &[row.number("deleted")?.into()])
-                .await?;
+        let (needed, purged) = count_deletions(&mut connection).await?;
+        if needed > purged {
+            let _permit = self.index_rewrites.acquire().await.expect("the semaphore is never closed");
+            let (deleted, purged) = count_deletions(&mut connection).await?;
+            if needed > purged {
+                purge_index(&mut connection).await?;
+                connection.execute("UPDATE search_words_deletions SET purged = $1", &[deleted.into()]).await?;
+            }
         }
         let is_empty = truncate_wal(&mut connection).await?;
         connection.close().await;
         Ok(is_empty)
     }
+}
+
+/// The number of all deletions from the index, and of those that a rewrite has covered.
+async fn count_deletions(connection: &mut Connection) -> Result<(u64, u64), DatabaseFault> {
+    let row = connection.fetch_rows("SELECT deleted, purged FROM search_words_deletions", &[]).await?.pop();
+    row.map_or(Ok((0, 0)), |row| Ok((row.get_u64("deleted")?, row.get_u64("purged")?)))
 }
 
 async fn purge_index(connection: &mut Connection) -> Result<(), DatabaseFault> {
@@ -63,7 +76,7 @@ async fn purge_index(connection: &mut Connection) -> Result<(), DatabaseFault> {
 async fn merge_index_segments(connection: &mut Connection) -> Result<(), DatabaseFault> {
     let mut pages = -PAGES_PER_MERGE_STEP;
     loop {
-        let before = total_changes(connection).await?;
+        let (before, started) = (total_changes(connection).await?, Instant::now());
         let sql = "INSERT INTO search_words (search_words, rank) VALUES ('merge', $1)";
         connection.execute(sql, &[Value::Integer(pages)]).await?;
         // Each written page counts as one changed row, so fewer changes than `PAGES_PER_MERGE_STEP` mean that the merge is complete.
@@ -71,7 +84,8 @@ async fn merge_index_segments(connection: &mut Connection) -> Result<(), Databas
             return Ok(());
         }
         pages = PAGES_PER_MERGE_STEP;
-        sleep(STATEMENT_PAUSE).await;
+        // After a slow step, a waiting writer polls less often and could miss a short pause.
+        sleep(STATEMENT_PAUSE.max(started.elapsed() / 2)).await;
     }
 }
 
