@@ -60,6 +60,38 @@ pub struct KeyedRequest {
     pub is_complete: bool,
 }
 
+/// Selects consecutive members of a group.
+#[derive(Clone, Copy, Debug)]
+pub struct MemberQuery<'a> {
+    /// The group's address.
+    pub group: &'a BareJid,
+    /// The group's virtual host.
+    pub host: &'a str,
+    /// The result of [`Store::group_size`]. It affects only the cost.
+    pub group_size: u64,
+    /// The host's members are matched as in the list of users, and others by address and name in rosters.
+    pub search: &'a str,
+    /// Sorts by the name in the member's profile instead of by address. Members without one, and those on other domains, come last.
+    pub is_by_name: bool,
+    /// Reverses the order.
+    pub is_descending: bool,
+    /// The [`FoundMember::sort_key`] and the address to start at.
+    pub start: Option<(&'a str, &'a str)>,
+    /// The most members to return.
+    pub limit: u64,
+}
+
+/// A row of [`Database::find_members`]. Rows compare as in an ascending list.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct FoundMember {
+    /// Empty in a list by address.
+    pub sort_key: String,
+    /// The member's bare JID.
+    pub account: String,
+    /// The member's name in rosters.
+    pub name: String,
+}
+
 /// Queries for administration. Use the inherited [`Store`] only to read: a shard's leader is the only writer of its accounts.
 #[async_trait]
 pub trait Database: Store {
@@ -169,6 +201,11 @@ pub trait Database: Store {
 
     /// The number of keys with this prefix that each of a domain's service entities has, by address.
     async fn key_counts_in_domain(&self, domain: &str, prefix: &str) -> Result<Vec<(String, u64)>, StoreError>;
+
+    /// Searches and sorts a group's members through the index of users.
+    async fn find_members(&self, _query: MemberQuery<'_>) -> Result<Vec<FoundMember>, StoreError> {
+        Err(StoreError::Broken("this store has no index of users".into()))
+    }
 
     /// Sets the address for the account's password reset links, unless one was chosen explicitly. A text that is no address removes it.
     async fn set_default_recovery_email(&self, account: &BareJid, email: &str) -> Result<(), StoreError>;

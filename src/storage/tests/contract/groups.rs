@@ -2,7 +2,9 @@
 
 use vesta_engine::Store;
 use vesta_engine::store::{Change, GroupChanges};
+use vesta_management::database::{Database, MemberQuery};
 use vesta_storage::SqlStore;
+use vesta_storage::administration::user_index::IndexedProfile;
 use vesta_xmpp::BareJid;
 
 use crate::support::{LEADER_FENCE, create_account};
@@ -57,6 +59,51 @@ pub async fn indexes_follow_members_and_sharing(store: &SqlStore) {
     let removal = keys.map(|key| Change::DataRemove { key });
     store.write(LEADER_FENCE, &group, removal.into()).await.expect("the store works");
     assert_eq!(store.group_size(&group).await, Ok(0));
+}
+
+/// The even ones of 60 users are members, and so is one user of another domain. Their names have the opposite order of their addresses.
+async fn create_half_of_domain(store: &SqlStore) -> BareJid {
+    let group = create_account(store, &format!("{:032}@{SERVICE}", 0)).await;
+    let mut members = vec!["z@other.example".to_owned()];
+    for number in 10..70 {
+        let user = create_account(store, &format!("u{number}@m.example")).await;
+        members.extend((number % 2 == 0).then(|| user.to_string()));
+    }
+    let changes = members.iter().map(|it| Change::DataPut { key: format!("group:member:{it}"), value: "".into() });
+    store.write(LEADER_FENCE, &group, changes.collect()).await.expect("the store works");
+    let profiles = (100..160).rev().map(|it| IndexedProfile { name: format!("Émile {it}"), ..Default::default() });
+    let stale = store.stale_user_entries("m.example", "").await.expect("the store works");
+    store.update_user_entries(&Vec::from_iter(stale.into_iter().zip(profiles))).await.expect("the store works");
+    group
+}
+
+pub async fn members_are_searched_and_sorted(store: &SqlStore) {
+    let (group, host) = (&create_half_of_domain(store).await, "m.example");
+    for (search, is_by_name, is_descending, start, expected) in [
+        ("", false, true, None, "z"),
+        ("", false, true, Some(("", "u21")), "u20"),
+        ("", true, false, None, "u68"),
+        ("", true, false, Some(("0f", "zz")), "z"),
+        ("", true, true, None, "z"),
+        ("", true, true, Some(("0emile 158", "zz")), "u12"),
+        ("EMILE 103", false, false, None, "u66"),
+        ("u12", false, true, None, "u12"),
+        ("u12", true, false, None, "u12"),
+        ("u6", true, true, None, "u60"),
+        ("other", true, false, None, "z"),
+        ("u67", false, false, None, ""),
+    ] {
+        // The size decides whether the group or the substring index is read.
+        for group_size in [0, 31] {
+            let query = MemberQuery { group, host, group_size, search, is_by_name, is_descending, start, limit: 1 };
+            let found = store.find_members(query).await.expect("the store works");
+            assert_eq!(
+                String::from_iter(found.iter().filter_map(|it| it.account.split('@').next())),
+                expected,
+                "{query:?}"
+            );
+        }
+    }
 }
 
 pub async fn values_of_several_groups_are_read_by_range(store: &SqlStore) {

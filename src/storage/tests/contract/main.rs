@@ -80,6 +80,7 @@ contract_tests! {
     collections::values_are_found_by_prefix_and_counted_by_host,
     groups::log_lists_only_changed_groups,
     groups::indexes_follow_members_and_sharing,
+    groups::members_are_searched_and_sorted,
     groups::values_of_several_groups_are_read_by_range,
     idempotency_keys::idempotency_key_is_free_once_all_attempts_have_failed,
     idempotency_keys::idempotency_keys_expire_and_are_bounded,

@@ -5,6 +5,7 @@
 //! |---|---|
 //! | [`users`], [`values`] | single accounts and their counts; queries of modules' values across accounts |
 //! | [`user_index`], [`user_search`], `user_statements` | the index of names and email addresses; the account lists, and their SQL |
+//! | `member_search`, `member_statements` | the lists of a large group's members, and their SQL |
 //! | [`logins`] | the login history |
 //! | [`recovery_emails`] | the addresses for password reset links |
 //! | `idempotency_keys` | the keys of requests that must take effect once |
@@ -16,6 +17,8 @@
 mod counters;
 mod idempotency_keys;
 pub mod logins;
+mod member_search;
+mod member_statements;
 mod port;
 pub mod recovery_emails;
 mod reports;

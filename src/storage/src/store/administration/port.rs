@@ -7,11 +7,13 @@ use vesta_engine::StoreError;
 use vesta_engine::account_id::AccountId;
 use vesta_engine::message_store::{StoredId, StoredMessage};
 use vesta_engine::rename::Rename;
-use vesta_management::database::{AccountValue, Database, Item, KeyedRequest, MessageBatch, MessageHolders, ReadValue};
+use vesta_management::database::{
+    AccountValue, Database, FoundMember, Item, KeyedRequest, MemberQuery, MessageBatch, MessageHolders, ReadValue,
+};
 use vesta_xmpp::BareJid;
 
-use super::idempotency_keys;
 use super::values::read_account_value;
+use super::{idempotency_keys, member_search};
 use crate::store::{SqlStore, values_by_key};
 
 #[async_trait]
@@ -132,6 +134,10 @@ impl Database for SqlStore {
         let end = format!("{prefix}{}", char::MAX);
         let rows = self.query(sql, &[domain.into(), prefix.into(), end.as_str().into()]).await?;
         rows.iter().map(|row| Ok((row.text("account")?, row.number("found")?))).collect()
+    }
+
+    async fn find_members(&self, query: MemberQuery<'_>) -> Result<Vec<FoundMember>, StoreError> {
+        member_search::find(self, query).await
     }
 
     async fn set_default_recovery_email(&self, account: &BareJid, email: &str) -> Result<(), StoreError> {

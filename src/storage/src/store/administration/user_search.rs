@@ -17,9 +17,9 @@ use crate::store::SqlStore;
 use crate::store::query::{SUBSTRING_SEARCH, escape_like};
 
 /// The number of accounts in the first window.
-const WINDOW_ACCOUNTS: u64 = 800;
+pub(super) const WINDOW_ACCOUNTS: u64 = 800;
 /// With this many matches in the first window, a second one is sized to fill the page twice.
-const COMMON_MATCHES: u64 = 16;
+pub(super) const COMMON_MATCHES: u64 = 16;
 /// The number of words that have a pattern of their own, and that are looked up in the substring index.
 const WORDS_MAX: usize = 3;
 /// The substring index is asked only for this much of a word.
@@ -60,7 +60,7 @@ pub struct FoundUser {
 
 impl UserQuery<'_> {
     /// The `LIKE` patterns for the first word, the second word, and the remaining words in their order.
-    fn patterns(&self) -> [String; WORDS_MAX] {
+    pub(super) fn patterns(&self) -> [String; WORDS_MAX] {
         let text = escape_like(&fold(self.search));
         let text = Vec::from_iter(search_words(&text)).join(" ");
         let mut parts = text.splitn(WORDS_MAX, ' ');
@@ -72,7 +72,7 @@ impl UserQuery<'_> {
     }
 
     /// The words to look up in the substring index, which lacks the domain of an account's own address.
-    fn indexed_words(&self) -> Vec<String> {
+    pub(super) fn indexed_words(&self) -> Vec<String> {
         let domain = fold(self.domain);
         let mut words = longest_words(self.search);
         for word in &mut words {

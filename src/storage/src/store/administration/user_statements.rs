@@ -51,7 +51,7 @@ impl Order {
     }
 
     /// The table with the index, and the indexed expression that precedes the account.
-    fn key(self, is_postgres: bool) -> (&'static str, Option<&'static str>) {
+    pub(super) fn key(self, is_postgres: bool) -> (&'static str, Option<&'static str>) {
         let (table, postgres, sqlite) = match self {
             Self::Account => return (PROFILES, None),
             Self::LockedAccount => return (STATES, None),

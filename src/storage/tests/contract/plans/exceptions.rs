@@ -60,6 +60,7 @@ pub const PARAMETER_TYPES: &[(&str, &str)] = &[
     ("WITH figures", "(text, bigint)"),
     ("SELECT $1, 'client', $2", "(text, bigint)"),
     ("AS cursor_key", "(text, text, text, text, text, text, bigint, text, bigint, text, text, bigint)"),
+    ("LIMIT $10 + 0", "(text, text, text, text, text, text, text, text, bigint, bigint)"),
     ("UPDATE collection_items SET value = $5", "(text, text, text, bytea, bytea)"),
     ("INSERT INTO audit_log", "(bigint)"),
 ];

@@ -41,6 +41,7 @@ pub async fn run(store: &SqlStore) -> Outcome {
     crate::round_trips::serve_accounts(store, 3).await?;
     list_rooms(store).await?;
     list_users(store, &account).await?;
+    crate::groups::members_are_searched_and_sorted(store).await;
     use_audit_log(store).await?;
     let delivery = NewDelivery { id: "1".into(), event: "login", body: "{}".into(), created_at: NOW.0 };
     store.queue_deliveries("hook", &[delivery], NOW.0).await?;
