@@ -19,15 +19,15 @@ use vesta_management::{CommandContext, Database, Declarations, Result as PlainRe
 use vesta_xmpp::{BareJid, Jid};
 
 use super::list::{self, GROUPS, GroupRow, GroupSummary};
+use super::members::{self, Member};
 use super::sharing_fields::SharingFields;
-use super::window::Window;
 use super::{bookmarks, description, rights};
 use crate::entity::stored_values;
 use crate::groups::cache::GroupCache;
 use crate::groups::change::PENDING_CHANGE_KEY;
 use crate::groups::requests::Request;
 use crate::groups::stored::{
-    GROUP_KEY, Header, Sharing, check_name, group_address, member_key, no_group, read_member_page, service_domain,
+    GROUP_KEY, Header, Sharing, check_name, group_address, member_key, no_group, service_domain,
 };
 
 /// The maximum number of members in one add or remove request.
@@ -413,28 +413,9 @@ struct MemberSearch {
     listing: Listing,
 }
 
-#[derive(Serialize, JsonSchema)]
-struct Member {
-    #[schemars(extend("format" = "account"))]
-    account: String,
-    /// The member's name in rosters.
-    #[schemars(extend("x-column" = false))]
-    name: String,
-}
-
 async fn list_members(call: CommandContext, MemberSearch { group, listing }: MemberSearch) -> Result<Page<Member>> {
-    let (address, window) = (group.address(&call)?, Window::of(&listing));
-    if window.is_whole_list() {
-        let group = group.current(&call).await?;
-        let member =
-            |it: &Jid| Member { account: it.to_string(), name: group.names.get(it).cloned().unwrap_or_default() };
-        let matches = |it: &Member| listing.matches_search(&it.account) || listing.matches_search(&it.name);
-        return listing.sorted_page(group.members.iter().map(member).filter(matches), |it| it.account.clone());
-    }
     group.header(&call).await?;
-    let total = call.database().group_size(&address).await? as usize;
-    let members = read_member_page(call.database(), &address, window.start, window.length).await?.into_iter();
-    window.page(members.map(|(it, name)| Member { account: it.to_string(), name }), total, |it| it.account.clone())
+    members::page(call.database(), group.domain.as_str(), &group.address(&call)?, &listing).await
 }
 
 #[derive(Deserialize, JsonSchema)]

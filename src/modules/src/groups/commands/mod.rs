@@ -4,6 +4,7 @@ mod bookmarks;
 mod description;
 mod groups;
 mod list;
+mod members;
 mod rights;
 mod sharing_fields;
 mod window;
