@@ -105,6 +105,20 @@ impl GroupCache {
         Ok(self.current(context).await?.query(context, |it| it.group(name)).await?.map(|group| group.roster))
     }
 
+    /// Whether a user is in one of these groups of the context's host. Reads no other member.
+    pub(crate) async fn is_in_any(
+        &self,
+        context: &Context<'_>,
+        user: &BareJid,
+        names: &[String],
+    ) -> Result<bool, StoreError> {
+        if names.is_empty() {
+            return Ok(false);
+        }
+        let groups = self.current(context).await?.query(context, |it| it.headers_of(user)).await?;
+        Ok(groups.iter().any(|it| names.contains(&it.name)))
+    }
+
     /// A local account's current view.
     pub(super) async fn view(&self, context: &Context<'_>, account: &BareJid) -> Result<Arc<View>, StoreError> {
         self.current_of(context, account.domain()).await?.query(context, |it| it.view_of(account)).await

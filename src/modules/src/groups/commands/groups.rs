@@ -27,7 +27,7 @@ use crate::groups::cache::GroupCache;
 use crate::groups::change::PENDING_CHANGE_KEY;
 use crate::groups::requests::Request;
 use crate::groups::stored::{
-    GROUP_KEY, Header, Sharing, check_name, group_address, member_key, no_group, service_domain,
+    GROUP_KEY, Header, Sharing, check_name, group_address, member_key, no_group, read_members, service_domain,
 };
 
 /// The maximum number of members in one add or remove request.
@@ -177,6 +177,12 @@ impl Group {
     /// Copies the group's members.
     pub async fn members(&self, call: &CommandContext) -> Result<BTreeSet<Jid>> {
         Ok(self.current(call).await?.members.clone())
+    }
+
+    /// Those of the users who are members.
+    pub(crate) async fn members_among(&self, call: &CommandContext, users: &BTreeSet<Jid>) -> Result<Vec<Jid>> {
+        let found = read_members(call.database(), &self.address(call)?, users).await?;
+        Ok(found.into_iter().filter_map(|(user, name)| name.and(Some(user))).collect())
     }
 
     /// Fetches the group's name in rosters, if that differs, and its sharing.

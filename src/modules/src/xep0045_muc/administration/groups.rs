@@ -81,17 +81,16 @@ async fn set_affiliation(
     let is_referenced = groups_of(&call, &room).await?.iter().any(|it| it.group == group);
     let host = call.engine().host_of(room.domain()).and_then(|host| BareJid::parse(host).ok());
     let group = Group { domain: Domain(host.ok_or_else(|| no_room(&room))?), name: group };
-    let members = if is_referenced && affiliation == Affiliation::None {
+    if is_referenced && affiliation == Affiliation::None {
         call.require_unsynchronized(group.domain.as_str(), &group.name, Some(&room)).await?;
-        Default::default()
     } else {
-        group.members(&call).await?
-    };
+        group.sharing(&call).await?;
+    }
     let mut exempt = Vec::new();
     if affiliation == Affiliation::Outcast {
         let personal = affiliations_of(&call, &room).await?.into_iter();
-        let others = personal.filter(|(user, own)| *own != affiliation && members.contains(user.as_str()));
-        exempt.extend(others.map(|(user, _)| user.to_string()));
+        let others = personal.filter(|(_, own)| *own != affiliation).map(|(user, _)| user.into()).collect();
+        exempt.extend(group.members_among(&call, &others).await?.iter().map(ToString::to_string));
     }
     set_group_affiliation(&call, &room, GroupAffiliation { group: group.name.clone(), affiliation }).await?;
     let (group, count, affiliation) = (group.name, exempt.len(), name);

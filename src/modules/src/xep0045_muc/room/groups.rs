@@ -7,6 +7,7 @@ use vesta_engine::roster::Group;
 use vesta_engine::shard_request::Encoded;
 use vesta_engine::store::Change;
 use vesta_xmpp::payload::muc::Affiliation;
+use vesta_xmpp::payload::muc::status::Status;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Jid};
 
@@ -126,19 +127,22 @@ impl Room {
             let users = changed
                 .flat_map(|(_, group)| &group.members)
                 .filter(|it| affiliation_in(&before, it) != affiliation_in(&groups, it));
-            self.announce_absent_users(users.collect(), &mut effects);
+            self.announce_absent_users(users, &mut effects);
         }
         self.update_occupants(&mut effects);
         effects
     }
 
-    fn announce_absent_users(&self, mut users: BTreeSet<&Jid>, effects: &mut Effects) {
+    fn announce_absent_users<'a>(&self, changed: impl Iterator<Item = &'a Jid>, effects: &mut Effects) {
         let present = BTreeSet::from_iter(self.occupants().map(|it| it.jid.as_str()));
-        users
-            .retain(|it| !present.contains(it.as_str()) && self.personal_affiliation(it.as_str()) == Affiliation::None);
-        if users.len() > ANNOUNCEMENTS_MAX {
-            return self
-                .broadcast_statuses(vec![vesta_xmpp::payload::muc::status::Status::ConfigurationChanged], effects);
+        let mut users = BTreeSet::new();
+        for user in changed {
+            if !present.contains(user.as_str()) && self.personal_affiliation(user.as_str()) == Affiliation::None {
+                users.insert(user);
+            }
+            if users.len() > ANNOUNCEMENTS_MAX {
+                return self.broadcast_statuses(vec![Status::ConfigurationChanged], effects);
+            }
         }
         for user in users {
             let to = self.groups.affiliation(user);

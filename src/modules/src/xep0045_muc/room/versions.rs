@@ -70,6 +70,11 @@ fn format_version(version: u128) -> String {
 impl Room {
     /// Computes the version of a newly loaded affiliation list.
     pub(super) fn compute_affiliations_version(&mut self) {
+        // The list has no version until its groups shrink, which calls this again.
+        if self.groups.membership_count() > SENT_AFFILIATIONS_MAX {
+            self.affiliations_version = AffiliationsVersion::default();
+            return;
+        }
         let hashes = self.listed_affiliations().into_iter().map(|(person, it)| affiliation_hash(&person, it));
         self.affiliations_version =
             AffiliationsVersion { current: hashes.fold(0, u128::wrapping_add), changes: VecDeque::new() };

@@ -103,13 +103,10 @@ impl MucService {
     async fn is_listed_creator(&self, context: &Context<'_>, user: &Jid) -> Result<bool, StanzaError> {
         let account = user.to_bare();
         // While the groups module is disabled, nobody keeps the groups current.
-        if context.hooks.has_module("groups") {
-            for name in &self.config.creator_groups {
-                if self.groups.group(context, name).await?.is_some_and(|group| group.members.contains(user.bare_str()))
-                {
-                    return Ok(true);
-                }
-            }
+        if context.hooks.has_module("groups")
+            && self.groups.is_in_any(context, &account, &self.config.creator_groups).await?
+        {
+            return Ok(true);
         }
         Ok(self.config.creators.iter().any(|creator| creator.0 == account))
     }
