@@ -11,8 +11,9 @@ use vesta_management::types::Domain;
 use vesta_management::{CommandContext, Declarations, Role};
 use vesta_xmpp::{BareJid, Element};
 
+use super::REPORTS_KEY;
 use super::requests::{self, Erase, List};
-use super::{REPORTS_KEY, newest};
+use super::sorted::{REPORTERS, ReportField};
 use crate::catalog::UPDATE_INTERVAL;
 use crate::erasure::{erase_from_values, refers_to};
 
@@ -23,7 +24,7 @@ pub(crate) fn declare_commands(it: &mut Declarations) {
 }
 
 async fn update_catalog(call: CommandContext, host: BareJid) -> Result<()> {
-    Ok(newest::REPORTERS.update(call.database(), &host).await?)
+    Ok(REPORTERS.update(call.database(), &host).await?)
 }
 
 struct ReportsAboutAccount;
@@ -35,7 +36,7 @@ impl PersonalData for ReportsAboutAccount {
         // A stale entry still has the erased reports' text.
         let engine = call.engine();
         for host in Vec::from_iter(engine.routes().domains(DomainKind::Host).filter_map(|it| BareJid::parse(it).ok())) {
-            newest::REPORTERS.update(call.database(), &host).await?;
+            REPORTERS.update(call.database(), &host).await?;
         }
         Ok(())
     }
@@ -53,10 +54,12 @@ struct ListReports {
     domain: Domain,
     /// The `next` value of the previous page.
     cursor: Option<String>,
-    /// Sorts by time instead of by reporter.
+    /// The field to sort by. Default: the reporter.
+    sort: Option<ReportField>,
+    /// Reverses the order.
     #[serde(default)]
-    newest_first: bool,
-    /// Words to look for in the first 200 characters of a report's addresses, reason and text. The latest reporters come first.
+    descending: bool,
+    /// Words to look for in the first 200 characters of a report's addresses, reason and text.
     search: Option<String>,
 }
 
@@ -76,24 +79,20 @@ struct Report {
 
 async fn list_reports(
     call: CommandContext,
-    ListReports { domain, cursor, newest_first, search }: ListReports,
+    ListReports { domain, cursor, sort, descending, search }: ListReports,
 ) -> Result<Page<Report>> {
     call.require_host(domain.as_str())?;
     let row = |it| {
         let requests::Report { time, reported, reason, by, text, messages } = it;
         Report { time, reported: reported.to_string(), reason, by, text, messages }
     };
-    if newest_first || search.is_some() {
+    if sort.is_some() || descending || search.is_some() {
         let mut paging = Paging::default();
         paging.cursor = cursor;
         let skipped = paging.position()? as usize;
-        let reports = newest::read(
-            call.database(),
-            &domain,
-            &search.unwrap_or_default(),
-            skipped + paging.fetch_limit() as usize,
-        )
-        .await?;
+        let limit = skipped + paging.fetch_limit() as usize;
+        let query = sort.unwrap_or(ReportField::By).query(descending, &search.unwrap_or_default(), limit);
+        let reports = query.read(call.database(), &domain).await?;
         let page = paging.page_at_position(reports.into_iter().skip(skipped).map(row).collect(), 0)?;
         return Ok(Page { total: None, ..page });
     }

@@ -3,8 +3,8 @@
 //! Reports are stored with the reporter's account, for `vesta ctl report list`, and can be sent to administrators as messages.
 
 pub(crate) mod commands;
-mod newest;
 mod requests;
+mod sorted;
 
 use std::sync::Arc;
 
@@ -186,27 +186,35 @@ impl IqHandler for SpamReports {
 mod tests {
     use futures_util::FutureExt;
 
+    use super::sorted::ReportField::{By, Reported, Time};
     use super::*;
     use crate::transcript::{assert_iq_response, assert_receives, online_users, world};
 
     #[test]
-    fn newest_reports_interleave_their_reporters() {
+    fn sorted_reports_interleave_their_reporters() {
         let world = world("");
         let [juliet, romeo] = online_users(&world, ["juliet", "romeo"]);
-        for (user, name) in [(&romeo, "a"), (&juliet, "b"), (&romeo, "c"), (&juliet, "d")] {
+        for (user, name) in [(&romeo, "d"), (&juliet, "bx"), (&romeo, "ax"), (&juliet, "c")] {
             let item = format!("<item jid='{name}.test'><report xmlns='{NAMESPACE}'/></item>");
             assert_iq_response(user, "set", "", &format!("<block xmlns='urn:xmpp:blocking'>{item}</block>"), "result");
             world.advance(1_000);
         }
         let host = BareJid::parse("example.com").unwrap();
-        let found = newest::read(world.store(), &host, "Romeo a.te", 1).now_or_never().unwrap().unwrap();
-        assert_eq!(Vec::from_iter(found.iter().map(|it| it.reported.as_str())), ["a.test"]);
-        for limit in 1..=4 {
-            let found = newest::read(world.store(), &host, "", limit).now_or_never().unwrap().unwrap();
-            assert_eq!(
-                Vec::from_iter(found.iter().map(|it| it.reported.as_str())),
-                ["d.test", "c.test", "b.test", "a.test"][..limit]
-            );
+        for (field, descending, search, expected) in [
+            (Time, true, "", "c ax bx d"),
+            (Time, false, "", "d bx ax c"),
+            (Reported, false, "", "ax bx c d"),
+            (By, true, "", "ax d c bx"),
+            (Time, true, "Romeo d.te", "d"),
+            // The first reporter's match is not the first one.
+            (Reported, true, "x.test", "bx ax"),
+        ] {
+            for limit in 1..=4 {
+                let found =
+                    field.query(descending, search, limit).read(world.store(), &host).now_or_never().unwrap().unwrap();
+                let names = Vec::from_iter(found.iter().map(|it| it.reported.as_str().trim_end_matches(".test")));
+                assert_eq!(names, Vec::from_iter(expected.split(' ').take(limit)));
+            }
         }
     }
 

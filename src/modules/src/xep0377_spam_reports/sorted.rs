@@ -1,0 +1,108 @@
+//! Sorts and searches a host's reports, through a catalog of the reporters.
+//!
+//! Each field has two orders: by a reporter's highest value, and by the lowest. So the first reports in either direction are among those of
+//! equally many first reporters.
+
+use schemars::JsonSchema;
+use serde::Deserialize;
+use vesta_engine::catalog::{CatalogEntry, CatalogQuery, ORDERS_MAX, StaleValue};
+use vesta_engine::{Store, StoreError};
+use vesta_management::list::{fold, search_words};
+use vesta_xmpp::BareJid;
+
+use super::REPORTS_KEY;
+use super::requests::{Report, ReportList};
+use crate::catalog::{Catalog, SEPARATOR, successor, text_key};
+use crate::entity::decode_stored;
+
+pub(super) const REPORTERS: Catalog = Catalog { key: REPORTS_KEY, describe };
+
+/// Each searchable character of a report gets an index entry.
+const SEARCHED_CHARS_MAX: usize = 200;
+
+#[derive(Clone, Copy, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+pub(super) enum ReportField {
+    Time,
+    Reported,
+    Reason,
+    By,
+    Text,
+}
+
+impl ReportField {
+    const ALL: [Self; ORDERS_MAX / 2] = [Self::Time, Self::Reported, Self::Reason, Self::By, Self::Text];
+
+    fn sort_key(self, report: &Report) -> String {
+        text_key(match self {
+            Self::Time => &report.time,
+            Self::Reported => report.reported.as_str(),
+            Self::Reason => &report.reason,
+            Self::By => &report.by,
+            Self::Text => &report.text,
+        })
+    }
+
+    pub(super) fn query(self, descending: bool, search: &str, limit: usize) -> ReportQuery {
+        let order = 2 * self as usize + usize::from(!descending);
+        let words = search_words(&fold(search)).map(str::to_owned).collect();
+        ReportQuery {
+            field: self,
+            reporters: CatalogQuery { order, descending, limit, words, ..CatalogQuery::default() },
+        }
+    }
+}
+
+fn searched_text(Report { by, reported, reason, text, .. }: &Report) -> String {
+    fold(&format!("{reported} {by} {reason} {text}")).chars().take(SEARCHED_CHARS_MAX).collect()
+}
+
+fn describe(stored: &StaleValue) -> CatalogEntry {
+    let reports = decode_stored::<ReportList>(&stored.value).map(|it| it.reports).unwrap_or_else(|error| {
+        tracing::warn!(account = %stored.owner, %error, "stored reports are corrupt; sorted lists omit them");
+        Vec::new()
+    });
+    let summary = Vec::from_iter(reports.iter().map(searched_text)).join(SEPARATOR);
+    let keys = |field: ReportField| reports.iter().map(move |it| field.sort_key(it));
+    let sort_keys = ReportField::ALL.into_iter().flat_map(|it| [keys(it).max(), keys(it).min()]).collect();
+    CatalogEntry { name: stored.owner.to_string(), sort_keys, search_text: summary.clone(), summary }
+}
+
+/// Selects the first matching reports in an order.
+pub(super) struct ReportQuery {
+    field: ReportField,
+    reporters: CatalogQuery,
+}
+
+impl ReportQuery {
+    /// A reporter's first report may not match the search, so this reads further reporters until the result is certain.
+    pub(super) async fn read(mut self, store: &dyn Store, host: &BareJid) -> Result<Vec<Report>, StoreError> {
+        let CatalogQuery { descending, limit, words, .. } = self.reporters.clone();
+        let matches = |text: &str| words.iter().all(|word| text.contains(word));
+        loop {
+            let rows =
+                REPORTERS.read(store, host, &self.reporters, &|row| row.summary.split(SEPARATOR).any(matches)).await?;
+            let reporters = Vec::from_iter(rows.iter().filter_map(|row| BareJid::from_prepared(&row.name).ok()));
+            let mut found = Vec::new();
+            for (reporter, values) in store.data_in_range(&reporters, REPORTS_KEY..&successor(REPORTS_KEY)).await? {
+                let Some(value) = values.get(REPORTS_KEY) else { continue };
+                let reports =
+                    decode_stored::<ReportList>(value)?.reports.into_iter().filter(|it| matches(&searched_text(it)));
+                found.extend(reports.map(|it| (self.field.sort_key(&it) + reporter.as_str(), it)));
+            }
+            found.sort_by(|one, other| one.0.cmp(&other.0));
+            if descending {
+                found.reverse();
+            }
+            // The reports of unread reporters lie beyond this position.
+            let end = rows.get(self.reporters.limit - 1).map(|row| &row.position);
+            found.retain(|(position, _)| {
+                end.is_none_or(|end| if descending { position >= end } else { position <= end })
+            });
+            if end.is_none() || found.len() >= limit {
+                return Ok(found.into_iter().take(limit).map(|(_, report)| report).collect());
+            }
+            self.reporters.limit *= 2;
+        }
+    }
+}
