@@ -199,7 +199,7 @@ impl Catalog {
     }
 }
 
-fn cursor_bound(listing: &Listing) -> coded::Result<Option<String>> {
+pub(crate) fn cursor_bound(listing: &Listing) -> coded::Result<Option<String>> {
     let Some(cursor) = listing.paging.cursor.as_ref().filter(|it| !it.is_empty()) else { return Ok(None) };
     let position = match listing.sort {
         Some(_) => hex::decode(cursor).ok().and_then(|bytes| String::from_utf8(bytes).ok()),

@@ -8,15 +8,16 @@ use serde::{Deserialize, Serialize};
 use vesta_engine::catalog::CatalogQuery;
 use vesta_management::Role::UserManager;
 use vesta_management::coded::{ErrorKind, Result, none_if_not_found};
-use vesta_management::list::Page;
+use vesta_management::list::{Listing, Page};
 use vesta_management::personal_data::{Erasure, PersonalData};
 use vesta_management::types::{Address, Domain, Done};
 use vesta_management::{CommandContext, Declarations};
 use vesta_xmpp::payload::date_time::DateTime;
 use vesta_xmpp::{BareJid, Jid};
 
-use super::requests::{self, Create, Issued, List, Revoke, Terms};
-use super::tokens::{CATALOG_KEY, KEY_PREFIX, is_unexpired, partition_usable, token_store_address};
+use super::list::{self, Invitation};
+use super::requests::{self, Create, Issued, Revoke, Terms};
+use super::tokens::{CATALOG_KEY, KEY_PREFIX, is_unexpired, token_store_address};
 use crate::entity::decode_stored;
 
 const PAGE_SIZE: usize = 50;
@@ -72,57 +73,19 @@ fn service(call: &CommandContext, host: &str) -> Result<BareJid> {
         .ok_or_else(|| invalid!("invitation-domain-too-long", "the domain is too long to have invitations"))
 }
 
-#[derive(Serialize, JsonSchema)]
-struct Invitation {
-    id: String,
-    user_name: String,
-    creator: String,
-    #[schemars(extend("format" = "date-time"))]
-    expires: String,
-}
-
 #[derive(Deserialize, JsonSchema)]
 struct ListInvitations {
     /// The domain.
     domain: Domain,
-    /// Returns pages instead of the whole list, beginning with the invitation that expires last.
-    #[serde(default)]
-    newest_first: bool,
-    /// The `next` value of the previous page.
-    cursor: Option<String>,
+    #[serde(flatten)]
+    listing: Listing,
 }
 
 async fn list_invitations(
     call: CommandContext,
-    ListInvitations { domain, newest_first, cursor }: ListInvitations,
+    ListInvitations { domain, listing }: ListInvitations,
 ) -> Result<Page<Invitation>> {
-    let service = service(&call, domain.as_str())?;
-    let row = |requests::Invitation { id, expires, terms, .. }| {
-        let creator = terms.issuer.or(terms.creator).map(|it| it.to_string()).unwrap_or_default();
-        Invitation { id, user_name: terms.username.unwrap_or_default(), creator, expires }
-    };
-    if !newest_first {
-        return Ok(call.request(&service, List {}).await?.invitations.into_iter().map(row).collect());
-    }
-    if cursor.as_ref().is_some_and(|it| it.contains('\0')) {
-        return Err(invalid!("cursor-invalid", "invalid cursor").at("cursor"));
-    }
-    let mut page = Page { items: Vec::new(), next: cursor, total: None };
-    loop {
-        let query =
-            CatalogQuery { descending: true, bound: page.next, limit: PAGE_SIZE + 1, ..CatalogQuery::default() };
-        let rows = call.database().catalog_rows(service.as_str(), CATALOG_KEY, &query).await?;
-        let found = rows.iter().map(|it| Ok(decode_stored(it.summary.as_bytes())?));
-        let mut found: Vec<requests::Invitation> = found.collect::<Result<_>>()?;
-        let has_more = found.get(PAGE_SIZE).is_some_and(|it| is_unexpired(call.now(), it));
-        page.next = has_more.then(|| rows[PAGE_SIZE - 1].position.clone());
-        found.truncate(PAGE_SIZE);
-        let (usable, _) = partition_usable(call.database(), call.now(), found).await?;
-        page.items.extend(usable.into_iter().map(row));
-        if !has_more || !page.items.is_empty() {
-            return Ok(page);
-        }
-    }
+    list::page(&call, &service(&call, domain.as_str())?, &listing).await
 }
 
 #[derive(Deserialize, JsonSchema)]

@@ -6,6 +6,7 @@
 
 pub(crate) mod commands;
 pub mod landing;
+mod list;
 mod requests;
 mod tokens;
 

@@ -24,7 +24,8 @@ use crate::entity::{decode_stored, hash_name, payload_of, service_address};
 use crate::refusal::respond;
 
 pub(super) const KEY_PREFIX: &str = "invitation:";
-/// The key of the catalog that the database's triggers fill. It is sorted by expiry, and has each stored key as a name and each value as a summary.
+/// The key of the catalog that the database's triggers fill. Its first order is by expiry.
+/// It has each stored key as a name and each value as a summary.
 pub(super) const CATALOG_KEY: &str = "invitation";
 const OPEN_INVITATIONS_MAX: usize = 10_000;
 /// The characters that are percent-encoded in an XMPP URI (RFC 5122 §2.2).

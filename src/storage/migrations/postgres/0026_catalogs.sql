@@ -117,7 +117,8 @@ WITH batch AS (
 SELECT max(account) FROM batch;
 
 -- step
--- Each invitation has an entry that is never stale, in the order of expiry. Its summary is the stored value. Only an update counts an entry.
+-- Each invitation has an entry that is never stale, in the orders of `xep0401_invitations/list.rs`. Its summary is the stored value.
+-- Only an update counts an entry.
 CREATE OR REPLACE FUNCTION catalog_invitation() RETURNS trigger LANGUAGE plpgsql SET enable_seqscan = off AS $$ BEGIN
     IF TG_OP <> 'INSERT' THEN
         DELETE FROM catalog_entries WHERE account = old.key || '@' || old.account;
@@ -125,7 +126,10 @@ CREATE OR REPLACE FUNCTION catalog_invitation() RETURNS trigger LANGUAGE plpgsql
     IF TG_OP <> 'DELETE' THEN
         INSERT INTO catalog_entries (account, key, domain, change_id, summary)
         VALUES (new.key || '@' || new.account, 'invitation', new.account, 0, convert_from(new.value, 'UTF8'));
-        UPDATE catalog_entries SET name = new.key, sort_0 = substr(summary, strpos(summary, ' expires=') + 10, 23)
+        UPDATE catalog_entries SET name = new.key, sort_0 = substr(summary, strpos(summary, ' expires=') + 10, 23),
+            sort_1 = left(COALESCE(substring(summary, ' username=''([^'']*)'), ''), 128) || chr(1),
+            sort_2 = left(COALESCE(substring(summary, ' issuer=''([^'']*)'), substring(summary, ' creator=''([^'']*)'), ''), 128) || chr(1),
+            sort_3 = ''
         WHERE account = new.key || '@' || new.account;
     END IF;
     RETURN NULL;

@@ -76,11 +76,23 @@ END;
 INSERT INTO catalog_entries (account, key, domain) SELECT account, key, substr(account, instr(account, '@') + 1) FROM account_data
 WHERE key IN ('room', 'group', 'reports', 'ended-subscriptions') OR (key = 'pubsub' AND instr(account, '@') = 33);
 
--- Each invitation has an entry that is never stale, in the order of expiry. Its summary is the stored value. Only an update counts an entry.
+-- An attribute's value ends at the next apostrophe. A missing attribute is found past the summary's end, and so is empty.
+CREATE VIEW invitation_keys (account, expires, username, creator) AS
+SELECT account, expires, substr(username, 1, instr(username, '''') - 1) || char(1), substr(creator, 1, instr(creator, '''') - 1) || char(1)
+FROM (
+    SELECT account, substr(summary, instr(summary, ' expires=') + 10, 23) AS expires,
+        substr(summary, instr(summary || ' username=', ' username=') + 11) AS username,
+        substr(summary, COALESCE(NULLIF(instr(summary, ' issuer='), 0) + 9, instr(summary || ' creator=', ' creator=') + 10)) AS creator
+    FROM catalog_entries
+);
+
+-- Each invitation has an entry that is never stale, in the orders of `xep0401_invitations/list.rs`. Its summary is the stored value.
+-- Only an update counts an entry.
 CREATE TRIGGER catalog_invitation_added AFTER INSERT ON account_data WHEN new.key LIKE 'invitation:%' AND new.account NOT LIKE '%@%' BEGIN
     INSERT INTO catalog_entries (account, key, domain, change_id, summary)
     VALUES (new.key || '@' || new.account, 'invitation', new.account, 0, CAST(new.value AS TEXT));
-    UPDATE catalog_entries SET name = new.key, sort_0 = substr(summary, instr(summary, ' expires=') + 10, 23)
+    UPDATE catalog_entries SET name = new.key,
+        (sort_0, sort_1, sort_2, sort_3) = (SELECT expires, username, creator, '' FROM invitation_keys WHERE account = new.key || '@' || new.account)
     WHERE account = new.key || '@' || new.account;
 END;
 
@@ -88,7 +100,8 @@ CREATE TRIGGER catalog_invitation_changed AFTER UPDATE ON account_data WHEN new.
     DELETE FROM catalog_entries WHERE account = old.key || '@' || old.account;
     INSERT INTO catalog_entries (account, key, domain, change_id, summary)
     VALUES (new.key || '@' || new.account, 'invitation', new.account, 0, CAST(new.value AS TEXT));
-    UPDATE catalog_entries SET name = new.key, sort_0 = substr(summary, instr(summary, ' expires=') + 10, 23)
+    UPDATE catalog_entries SET name = new.key,
+        (sort_0, sort_1, sort_2, sort_3) = (SELECT expires, username, creator, '' FROM invitation_keys WHERE account = new.key || '@' || new.account)
     WHERE account = new.key || '@' || new.account;
 END;
 
