@@ -1,7 +1,7 @@
 """The console's pages on a generated site."""
 
 from programs import ROOT
-from rows import HOST, LARGE_GROUP, digest, room, user
+from rows import HOST, LARGE_GROUP, LARGEST_GROUP, digest, room, user
 
 # These show one object that a generated site lacks, or that does not depend on the site.
 SKIPPED = {"bookmark", "cluster-node", "session", "webhook"}
@@ -10,14 +10,16 @@ SKIPPED = {"bookmark", "cluster-node", "session", "webhook"}
 def console_pages() -> list[str]:
     """Every page, with its searches."""
     rare = digest(user(60))[:8]
+    members = ["sort=name", "search=user", f"search={digest(user(61))[:8]}"]
     queries = {
-        "abuse": ["", "search=spam1995@"],
+        "abuse": ["", "search=spam1995@", "sort=reported"],
         "archive": ["", "reason=test", "reason=test&text=rare60", f"reason=test&account={user(60)}"],
         "audit": ["", "search=nothing"],
         "cluster": ["", "tab=shards"],
         "conversation": [f"reason=test&account={user(60)}&with={user(61)}"],
         "domain": [f"domain={HOST}"],
-        "group": ["name=group1", f"name={LARGE_GROUP}&tab=members"],
+        "group": ["name=group1", f"name={LARGE_GROUP}&tab=members", *(f"name={LARGEST_GROUP}&{it}" for it in members)],
+        "invitations": ["", "sort=creator"],
         "node": ["node=node1"],
         "room": [f"room={room(1)}"],
         "rooms": ["", "search=nothing"],

@@ -20,9 +20,11 @@ DAY_MS = 86_400_000
 ARCHIVE_DAYS = 120
 ROOM_SIZE = 5
 GROUP_SIZE = 10
-# The one account and the one group that grow with the site.
+# The one account and the two groups that grow with the site.
 SUPPORT = f"support@{HOST}"
 LARGE_GROUP = "staff"
+# Too large to be searched in memory, even with 2,000 accounts.
+LARGEST_GROUP = "customers"
 INVITATIONS = f"invitations.{HOST}"
 GUEST_HOST = f"visitors.{HOST}"
 FILE_CONTENT = b"generated\n"
@@ -183,7 +185,7 @@ class Site:
         yield from (entity(f"group{it}", "roster-groups") for it in range(self.groups))
         yield from (entity(f"node{it}", "pubsub") for it in range(self.nodes))
         yield from dict.fromkeys(f"{folder}@upload.{HOST}" for folder, _ in self.uploads())
-        yield from (SUPPORT, entity(LARGE_GROUP, "roster-groups"), INVITATIONS)
+        yield from (SUPPORT, entity(LARGE_GROUP, "roster-groups"), entity(LARGEST_GROUP, "roster-groups"), INVITATIONS)
 
     def uploads(self) -> Iterator[tuple[str, str]]:
         """Each file's folder and id."""
@@ -215,6 +217,7 @@ class Site:
             yield user(number), "reports", f"<list xmlns='urn:vesta:reports'>{report}</list>"
             if number < 50_000:
                 terms = f"id='{name}' expires='{date_time(self.now + 7 * DAY_MS - number * 1000)}' account='true'"
+                terms += f" username='invited{number}'"
                 yield INVITATIONS, f"invitation:{name}", f"<invitation xmlns='urn:vesta:invitations' {terms}/>"
 
     def support_messages(self) -> list[tuple[int, int]]:
@@ -261,7 +264,9 @@ class Site:
     def service_values(self) -> Iterator[tuple[str, str, str]]:
         groups = {f"group{it}": self.members(it, self.groups, GROUP_SIZE) for it in range(self.groups)}
         groups[LARGE_GROUP] = [user(it) for it in range(3, min(self.accounts, 200_000), 4)]
-        sharing = {LARGE_GROUP: "hidden='true'", f"group{self.groups - 1}": "everybody='true'"}
+        groups[LARGEST_GROUP] = [user(it) for it in range(self.accounts) if it % 4]
+        sharing = dict.fromkeys((LARGE_GROUP, LARGEST_GROUP), "hidden='true'")
+        sharing[f"group{self.groups - 1}"] = "everybody='true'"
         for number, (name, members) in enumerate(groups.items()):
             address = entity(name, "roster-groups")
             viewers = f"<viewers group='group{number - 1}'/>" if number % 2 and name not in sharing else ""

@@ -2,7 +2,7 @@
 
 from base64 import b64encode
 
-from rows import HOST, LARGE_GROUP, PASSWORD, SUPPORT, digest, room, user
+from rows import HOST, LARGE_GROUP, LARGEST_GROUP, PASSWORD, SUPPORT, digest, room, user
 
 LISTS = """
 analytics.clients analytics.daily analytics.rooms audit.list ban.list bookmark.list bridge.drops bridge.links bridge.list
@@ -25,8 +25,10 @@ room.affiliations room.get room.groups room.history room.join-history room.occup
 def lists(call, n):
     for name in LISTS.split():
         call(name)
-    for variant, text in {"rare": digest(user(n))[:8], "common": "user", "absent": "nobody"}.items():
+    for variant, text in {"rare": digest(user(n + 1))[:8], "common": "user", "absent": "nobody"}.items():
         call(f"user.list search {variant}", search=text)
+        for column in ("account", "name"):
+            call(f"group.show search {variant} by {column}", name=LARGEST_GROUP, search=text, sort=column)
     for column in ("name", "created"):
         call(f"user.list sort {column}", sort=column, descending=True)
     call("user.list locked", locked=True)
@@ -34,8 +36,13 @@ def lists(call, n):
     for name in ("audit.list", "group.list", "pubsub.list", "report.list", "room.list"):
         call(f"{name} search", search="nothing")
     call("group.list sort", sort="member_count")
-    for name in ("invite.list", "report.list"):
-        call(f"{name} newest", newest_first=True)
+    for descending in (False, True):
+        for column in ("account", "name"):
+            call(f"group.show sort {column} {descending=}", name=LARGEST_GROUP, sort=column, descending=descending)
+        for column in ("expires", "user_name", "creator"):
+            call(f"invite.list sort {column} {descending=}", sort=column, descending=descending)
+        for column in ("time", "reported", "reason", "by", "text"):
+            call(f"report.list sort {column} {descending=}", sort=column, descending=descending)
     call("audit.list total", with_total=True)
     call("audit.list command", command="room.close")
     call("archive.search rare", reason="test", text=f"rare{n}")
@@ -140,7 +147,7 @@ def settings(call, n):
     name, closed_port = f"new{n}", "http://127.0.0.1:1"
     call("token.revoke", id=call("token.create", name=name, role="viewer")["id"])
     call("invite.create", invited=HOST)
-    call("invite.revoke", id=call("invite.list newest", newest_first=True)["items"][0]["id"])
+    call("invite.revoke", id=call("invite.list newest", sort="expires", descending=True)["items"][0]["id"])
     for command in ("message.broadcast", "message.motd", "message.welcome"):
         call(command, body="hello")
     for command in ("ban.add", "ban.lift"):

@@ -42,7 +42,7 @@ MAY_GROW = {
     "audit.list search": "looks for a substring until its page is full; the console stops after half a second",
     "page /audit?search=nothing": "scans entries for at most half a second, and offers to continue",
     "audit.list total": "counts every entry on request",
-    "invite.list": "returns every open invitation, at most 10,000, unless `newest_first` asks for pages",
+    "invite.list": "returns every open invitation, at most 10,000, unless `sort` asks for pages",
     "job storage-measurement": "sums the size of all stored data, once a day",
     "job file-scan": "compares all stored files with their records, once a week",
 }
