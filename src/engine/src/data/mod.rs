@@ -3,6 +3,8 @@
 //! | file | subject |
 //! |---|---|
 //! | `ports`, `store`, `extension`, `provider`, `push` | the ports: to the cluster, the database, plug-ins, identity providers and push services |
+//! | `store_change`, `store_records`, `store_error`, `fence` | the store's writes, results, errors and fencing token |
+//! | `credentials`, `retention` | an account's stored verifiers; an entity's own retention period |
 //! | `settings`, `host`, `delivery_class` | the operator's settings; the route table; the guarantees that a sender can choose from |
 //! | `session`, `entity` | a bound session; an entity's record changes and outgoing stanzas |
 //! | `roster`, `subscription_state`, `audience` | a roster; the tables of RFC 6121 appendix A; sets of recipients |
@@ -22,12 +24,14 @@ pub mod archive_ids;
 pub(crate) mod audience;
 pub mod audit;
 pub mod catalog;
+mod credentials;
 pub mod dedup;
 pub(crate) mod delivery_class;
 pub(crate) mod entity;
 pub(crate) mod errors;
 pub mod extension;
 pub(crate) mod feed;
+mod fence;
 pub mod host;
 pub(crate) mod identity;
 pub mod inbox_index;
@@ -38,12 +42,16 @@ pub mod ports;
 pub(crate) mod provider;
 pub mod push;
 pub mod rename;
+mod retention;
 pub mod retraction;
 pub(crate) mod roster;
 pub(crate) mod secrets;
 pub mod session;
 pub(crate) mod settings;
 pub mod store;
+mod store_change;
+mod store_error;
+mod store_records;
 pub mod submission;
 pub(crate) mod subscription_state;
 pub(crate) mod time;

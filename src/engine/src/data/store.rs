@@ -1,236 +1,28 @@
 //! The trait through which the engine accesses durable data. The crate `storage` implements it on SQL, and tests use an in-memory version.
 
-use std::collections::BTreeMap;
 use std::ops::{Range, RangeInclusive};
 
 use async_trait::async_trait;
 use bytes::Bytes;
 use vesta_xmpp::sasl::Hash;
-use vesta_xmpp::sasl::scram::Keys;
-use vesta_xmpp::{BareJid, Jid, Secret};
+use vesta_xmpp::{BareJid, Secret};
 
 use super::access::{AccountAccess, CredentialGeneration};
 use super::account_id::{AccountId, IdOwner, NameOwner};
 use super::catalog::{CatalogEntry, CatalogQuery, CatalogRow, StaleValue};
 use super::inbox_index::{End, IndexedChat, Selection, Totals};
-use super::message_store::{DedupHash, MessageEntry, MessageStoreState, StoredId, StoredMessage, StoredQuery};
+use super::message_store::{DedupHash, MessageStoreState, StoredId, StoredMessage, StoredQuery};
 use super::rename::{PendingRename, Rename};
-use super::roster::RosterItem;
 use super::time::Timestamp;
 
-/// The data key of a service entity, such as a room, whose messages expire sooner than its domain's. The value is a number of days.
-pub const RETENTION_DAYS_KEY: &str = "retention-days";
-
-/// Parses a value of [`RETENTION_DAYS_KEY`].
-pub fn parse_retention_days(value: &[u8]) -> Option<u32> {
-    str::from_utf8(value).ok()?.parse().ok()
-}
-
-/// The time before which messages with a retention of `days` have expired. With 0 days, none expires.
-pub fn retention_cutoff(days: u32, now: Timestamp) -> Timestamp {
-    Timestamp(if days == 0 { 0 } else { now.0.saturating_sub(u64::from(days) * 86_400_000) })
-}
-
-/// The fencing token that accompanies every write of a shard's leader. A write fails if a newer generation or term has written for the
-/// shard, so a paused leader can do no harm when it resumes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Fence {
-    /// The shard.
-    pub shard: u32,
-    /// The incarnation of the shard's Raft group. Terms restart in each generation.
-    pub generation: u64,
-    /// The Raft term of the leader.
-    pub term: u64,
-}
-
-/// Why a store operation failed.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum StoreError {
-    /// The database is unavailable or too slow. No write is known to have happened, and a retry may succeed: `wait / resource-constraint`.
-    #[error("the database does not answer: {0}")]
-    Unavailable(String),
-    /// A newer leader has written for the shard. This leader must stop writing and step down.
-    #[error("a newer leader owns the shard")]
-    Fenced,
-    /// A bug, or unexpected database contents: `internal-server-error`.
-    #[error("the database rejected the request: {0}")]
-    Broken(String),
-}
-
-/// The SCRAM verifiers of an account. Passwords are stored in no other form.
-#[derive(Clone, Debug)]
-pub struct Credentials {
-    /// One verifier per hash function.
-    pub verifiers: BTreeMap<Hash, Verifier>,
-}
-
-/// A SCRAM verifier (RFC 5802 §3).
-#[derive(Clone, Debug)]
-pub struct Verifier {
-    /// The salt.
-    pub salt: Vec<u8>,
-    /// The iteration count.
-    pub iterations: u32,
-    /// The SCRAM `StoredKey`, which verifies the client's proof.
-    pub stored_key: Secret,
-    /// The SCRAM `ServerKey`, which signs the server's final message.
-    pub server_key: Secret,
-    /// Keys for the password as other clients prepare it, with the same salt and iteration count. Empty for an ASCII password.
-    pub alternatives: Vec<Keys>,
-}
-
-impl Verifier {
-    /// The keys of every accepted form of the password.
-    pub(crate) fn into_keys(self) -> Vec<Keys> {
-        let primary = Keys { stored_key: self.stored_key, server_key: self.server_key };
-        std::iter::once(primary).chain(self.alternatives).collect()
-    }
-}
-
-/// The changes that are stored atomically with an account's next [`CredentialGeneration`].
-#[derive(Clone, Debug, Default)]
-pub struct AccessChange {
-    /// Replaces the verifiers.
-    pub credentials: Option<Credentials>,
-    /// Changes to the stored values that link the account to identity providers.
-    pub value_changes: Vec<Change>,
-    /// The provider's name and the time, if a provider takes the account over without an administrator's command. The store records the
-    /// takeover in the audit log.
-    pub takeover_audit_entry: Option<(String, Timestamp)>,
-}
-
-/// A row of [`Store::grants_to`].
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Grant {
-    /// The account or service entity (such as a room) whose data contains the grant.
-    pub grantor: BareJid,
-    /// The key and value of the grant, or `None` if the grant is a roster item.
-    pub value: Option<(String, Bytes)>,
-}
-
-/// A row of [`Store::accounts`].
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct AccountRecord {
-    /// The account.
-    pub account: BareJid,
-    /// When the account was created.
-    pub created_at: Timestamp,
-}
-
-/// A reader's position in the log of [`Store::group_changes`]. Changes may commit out of order.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct GroupLogPosition {
-    /// The changes from this number on are unread.
-    pub next: u64,
-    /// The lower numbers that were not committed yet.
-    pub uncommitted: Vec<u64>,
-}
-
-/// The result of [`Store::group_changes`].
-#[derive(Clone, Debug, Default)]
-pub struct GroupChanges {
-    /// The position for the next call.
-    pub position: GroupLogPosition,
-    /// The groups that may have been changed or deleted. `None` stands for all.
-    pub groups: Option<Vec<BareJid>>,
-}
-
-/// The result of [`Store::data_in_range`]: values by account and key.
-pub type ValuesByAccount = BTreeMap<BareJid, BTreeMap<String, Bytes>>;
-
-/// A roster as stored.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct StoredRoster {
-    /// The roster version. Increases by one with each change that is visible to clients (RFC 6121 §2.6).
-    pub version: u64,
-    /// The items, unordered.
-    pub items: Vec<RosterItem>,
-}
-
-/// One change to an account's durable data.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Change {
-    /// Adds or replaces a roster item and sets the roster version.
-    RosterPut {
-        /// The new roster version.
-        version: u64,
-        /// The item.
-        item: RosterItem,
-    },
-    /// Removes a roster item and sets the roster version.
-    RosterRemove {
-        /// The new roster version.
-        version: u64,
-        /// The contact.
-        contact: Jid,
-    },
-    /// Appends to the account's message store. The id must be greater than all earlier ids of the account, unless the entry is
-    /// unarchived or has no deduplication keys. An existing entry stays unchanged.
-    Log(MessageEntry),
-    /// Replaces the entry's stanza. Does nothing if the entry does not exist.
-    LogReplace {
-        /// The entry.
-        id: StoredId,
-        /// As [`MessageEntry::stanza`].
-        stanza: Bytes,
-    },
-    /// Marks the entry as an offline message.
-    LogWait(StoredId),
-    /// Clears the offline flag of the entries from `from` to `up_to` inclusive, and deletes those that are not archived.
-    LogSettle {
-        /// The first id of the range.
-        from: StoredId,
-        /// The last id of the range. It must already be assigned, so that a retry cannot affect later entries.
-        up_to: StoredId,
-    },
-    /// Stores a module's value for the account, such as private XML, a vCard or the last activity.
-    DataPut {
-        /// The module and the item within it, such as `vcard` or `private:{namespace}#{name}`.
-        key: String,
-        /// The value, opaque to the store.
-        value: Bytes,
-    },
-    /// Removes a module's value.
-    DataRemove {
-        /// As in [`Change::DataPut`].
-        key: String,
-    },
-    /// Adds an item to an ordered collection, or replaces the one with the same key.
-    ItemPut {
-        /// The collection's name within the account.
-        collection: String,
-        /// The item's key within the collection.
-        key: String,
-        /// The item's sort position, which must be unique within the collection.
-        position: u64,
-        /// The value, opaque to the store.
-        value: Bytes,
-    },
-    /// Removes the items of a collection whose positions are in a range.
-    ItemsRemove {
-        /// As in [`Change::ItemPut`].
-        collection: String,
-        /// The range of positions to remove.
-        positions: RangeInclusive<u64>,
-    },
-}
-
-/// An item of an ordered collection, without its value.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ItemEntry {
-    /// The item's key within the collection.
-    pub key: String,
-    /// The item's sort position.
-    pub position: u64,
-    /// The size of the item's value.
-    pub bytes: u64,
-}
-
-/// The key of the value that marks an account's import as unfinished. The value is the import's name.
-pub const UNFINISHED_IMPORT_KEY: &str = "import";
-
-/// Every position of a collection.
-pub const ALL_POSITIONS: RangeInclusive<u64> = 0..=i64::MAX as u64;
+pub use super::credentials::{AccessChange, Credentials, Verifier};
+pub use super::fence::Fence;
+pub use super::retention::{RETENTION_DAYS_KEY, parse_retention_days, retention_cutoff};
+pub use super::store_change::{ALL_POSITIONS, Change, UNFINISHED_IMPORT_KEY};
+pub use super::store_error::StoreError;
+pub use super::store_records::{
+    AccountRecord, Grant, GroupChanges, GroupLogPosition, ItemEntry, StoredRoster, ValuesByAccount,
+};
 
 /// The durable data store. Reads may run at any time. The leader of an account's shard is the only writer, so it caches the data that it
 /// reads.
