@@ -1,0 +1,108 @@
+//! One account's data, with its changes and queries.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+
+use crate::Timestamp;
+use crate::data::account_id::AccountId;
+use crate::login::{AccountAccess, CredentialGeneration};
+use crate::message_store::{MessageEntry, StoredId, StoredQuery, View};
+use crate::store::{Change, Credentials, StoreError, StoredRoster};
+
+#[derive(Default)]
+pub(super) struct AccountRow {
+    pub(super) id: Option<AccountId>,
+    pub(super) credentials: Option<Credentials>,
+    pub(super) created_at: Timestamp,
+    pub(super) generation: CredentialGeneration,
+    pub(super) roster: StoredRoster,
+    pub(super) messages: BTreeMap<StoredId, MessageEntry>,
+    pub(super) last_message_id: StoredId,
+    pub(super) values: BTreeMap<String, Bytes>,
+    /// Keys and values by collection and position.
+    pub(super) items: BTreeMap<(String, u64), (String, Bytes)>,
+}
+
+impl AccountRow {
+    pub(super) fn apply(&mut self, change: Change) -> Result<(), StoreError> {
+        match change {
+            Change::RosterPut { version, item } => {
+                self.roster.version = version;
+                self.roster.items.retain(|it| it.contact != item.contact);
+                self.roster.items.push(item);
+                self.roster.items.sort_by(|left, right| left.contact.cmp(&right.contact));
+            }
+            Change::RosterRemove { version, contact } => {
+                self.roster.version = version;
+                self.roster.items.retain(|it| it.contact != contact);
+            }
+            Change::Log(entry)
+                if entry.archived && entry.ingress.or(entry.origin).is_some() && entry.id <= self.last_message_id =>
+            {
+                return Err(StoreError::Broken(format!("{} does not come after {}", entry.id, self.last_message_id)));
+            }
+            Change::Log(entry) => {
+                self.last_message_id = self.last_message_id.max(entry.id);
+                self.messages.entry(entry.id).or_insert(entry);
+            }
+            Change::LogReplace { id, stanza } => {
+                if let Some(entry) = self.messages.get_mut(&id) {
+                    entry.stanza = stanza;
+                }
+            }
+            Change::LogWait(id) => {
+                if let Some(entry) = self.messages.get_mut(&id) {
+                    entry.waiting = true;
+                }
+            }
+            Change::LogSettle { from, up_to } => {
+                self.messages.range_mut(from..=up_to).for_each(|(_, entry)| entry.waiting = false);
+                self.messages.retain(|_, entry| entry.archived || entry.waiting);
+            }
+            Change::DataPut { key, value } => {
+                self.values.insert(key, value);
+            }
+            Change::DataRemove { key } => {
+                self.values.remove(&key);
+            }
+            Change::ItemPut { collection, key, position, value } => {
+                self.items.retain(|(item_collection, _), (other, _)| *item_collection != collection || *other != key);
+                self.items.insert((collection, position), (key, value));
+            }
+            Change::ItemsRemove { collection, positions } => {
+                self.items.retain(|(item_collection, position), _| {
+                    *item_collection != collection || !positions.contains(position)
+                });
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn query_messages(&self, query: &StoredQuery) -> Vec<&MessageEntry> {
+        let matches = |entry: &&MessageEntry| {
+            let matches_view = match query.view {
+                View::Archived => entry.archived,
+                View::Waiting => entry.waiting,
+            };
+            let matches_peer = query.peer.as_ref().is_none_or(|peer| match peer.is_full() {
+                true => entry.peer == *peer,
+                false => entry.peer.bare_str() == peer.as_str(),
+            });
+            let in_range =
+                query.after.is_none_or(|after| entry.id > after) && query.before.is_none_or(|before| entry.id < before);
+            matches_view && matches_peer && in_range && query.ids.as_ref().is_none_or(|ids| ids.contains(&entry.id))
+        };
+        self.messages.values().filter(matches).collect()
+    }
+
+    pub(super) fn access(&self) -> AccountAccess {
+        let links = self.values.iter().filter(|(key, _)| key.starts_with("identity:"));
+        AccountAccess {
+            generation: self.generation,
+            has_password: self.credentials.as_ref().is_some_and(|it| !it.verifiers.is_empty()),
+            provider_links: links.map(|(key, value)| (key.clone(), value.clone())).collect(),
+            ..AccountAccess::default()
+        }
+    }
+}
