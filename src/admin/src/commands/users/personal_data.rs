@@ -102,7 +102,18 @@ async fn erase(call: Call, EraseAccount { account, keep_conversations }: EraseAc
         return Err(invalid!("own-account-erasure", "you cannot erase your own account; ask another administrator"));
     }
     let options = Options { keep_conversations, audit_scope: ErasureScope::for_caller(&call.caller) };
-    Ok(describe_erasure(&account, &erasure::erase(&call, &account, options).await?).into())
+    match erasure::erase(&call, &account, options).await {
+        Ok(report) => Ok(describe_erasure(&account, &report).into()),
+        Err(error)
+            if error.kind == vesta_management::ErrorKind::Unavailable && error.code() != "erasure-interrupted" =>
+        {
+            let remedy = notice!("erasure-unfinished", "The erasure is incomplete: run the command again.");
+            Err(error
+                .kind
+                .because(error.notice.reworded(|it| format!("{}.", it.trim_end_matches('.'))).followed_by(remedy)))
+        }
+        Err(error) => Err(error),
+    }
 }
 
 fn describe_erasure(account: &BareJid, report: &Report) -> Notice {

@@ -82,6 +82,7 @@ domain-not-served = { $domain } ist keine Domain dieses Servers. Geben Sie den N
 erasure-audit-entries-left = Audit-Einträge, die den Namen bis zu `vesta ctl user erase` behalten: { $count }. Sie betreffen eigene Aktionen des Benutzers oder andere Domains.
 erasure-files-left = Dateien, die die nächste Bereinigung löscht: { $count }.
 erasure-interrupted = Die Daten von { $key } haben sich während des Löschens geändert. Löschen Sie erneut.
+erasure-unfinished = Die Löschung ist unvollständig. Löschen Sie erneut.
 erasure-log-in-use = Das Write-Ahead-Log von SQLite ist in Gebrauch und enthält die Daten noch. Löschen Sie erneut.
 erasure-partly-refused = Abgelehnte Löschungen: { $count }. Schalten Sie die Module ein oder beenden Sie das Upgrade, und löschen Sie erneut.
 erasure-router-silent = Ein Router hat nicht geantwortet. Löschen Sie erneut.

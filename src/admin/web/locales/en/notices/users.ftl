@@ -82,6 +82,7 @@ domain-not-served = { $domain } is not a domain of this server. Enter the name w
 erasure-audit-entries-left = Audit entries that keep the name until `vesta ctl user erase` runs: { $count }. They record the user's own actions, or are outside your domain.
 erasure-files-left = Files that the next cleanup deletes: { $count }.
 erasure-interrupted = The data of { $key } has changed during the erasure; run the command again.
+erasure-unfinished = The erasure is incomplete. Erase again.
 erasure-log-in-use = SQLite's write-ahead log is in use and still has the data. Erase again.
 erasure-partly-refused = Refused deletions: { $count }. Enable the modules or finish the upgrade, and erase again.
 erasure-router-silent = A router did not answer; run the command again.

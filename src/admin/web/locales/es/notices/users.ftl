@@ -82,6 +82,7 @@ domain-not-served = { $domain } no es un dominio de este servidor. Introduzca el
 erasure-audit-entries-left = Entradas de auditoría que conservan el nombre hasta ejecutar `vesta ctl user erase`: { $count }. Son acciones del propio usuario o de otros dominios.
 erasure-files-left = Archivos que eliminará la próxima limpieza: { $count }.
 erasure-interrupted = Los datos de { $key } han cambiado durante el borrado. Borre de nuevo.
+erasure-unfinished = El borrado está incompleto. Borre de nuevo.
 erasure-log-in-use = El registro de escritura de SQLite está en uso y aún contiene los datos. Borre de nuevo.
 erasure-partly-refused = Borrados rechazados: { $count }. Active los módulos o termine la actualización, y borre de nuevo.
 erasure-router-silent = Un router no ha respondido. Borre de nuevo.
