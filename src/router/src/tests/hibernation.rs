@@ -206,3 +206,32 @@ async fn unresponsive_client_gets_pushes_until_it_answers() {
         assert_eq!(received.iter().filter(|it| it.kind == StanzaType::Iq(IqType::Set)).count(), push_count);
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn messages_that_a_rooms_new_leader_repeats_cause_no_push() {
+    let mut it = PushFixture::new().await;
+    let name = ["busy", "quiet"].into_iter().find(|name| shard_of_account(&room_jid(name)) != it.phone.shard).unwrap();
+    it.phone_manager.lose_connection(it.phone);
+    it.run_for(PAST_RESUMPTION_TIMEOUT).await;
+    it.send_groupchat(name, "old").await;
+    let shard = shard_of_account(&room_jid(name));
+    it.manager.hand_over(&it.cluster.shard_leader(it.cluster.leader(shard).unwrap(), shard)).await;
+    it.run_for(PAST_RESUMPTION_TIMEOUT).await;
+    it.manager.take_inbox(it.romeo);
+    it.send_groupchat(name, "new").await;
+    it.run_for(PAST_RESUMPTION_TIMEOUT).await;
+    assert_eq!(it.manager.take_inbox(it.romeo).iter().filter(|it| it.kind == StanzaType::Iq(IqType::Set)).count(), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn hibernating_session_gets_no_status_of_a_sender_who_has_left() {
+    let mut it = PushFixture::new().await;
+    it.phone_manager.lose_connection(it.phone);
+    it.run_for(PAST_RESUMPTION_TIMEOUT).await;
+    it.manager.send_xml(it.romeo, &format!("<presence to='{}'><status>secret</status></presence>", it.juliet));
+    it.manager.send_xml(it.romeo, &format!("<presence to='{}' type='unavailable'/>", it.juliet));
+    it.run_for(PAST_RESUMPTION_TIMEOUT).await;
+    let phone = it.manager.expect_resumed(&it.juliet, it.phone, 0).await;
+    let first = it.manager.receive_until(phone, |_| true).await;
+    assert_eq!(first.kind, StanzaType::Presence(PresenceType::Unavailable));
+}

@@ -41,6 +41,16 @@ impl ShardDelivery {
         sessions.iter().filter_map(gap).collect()
     }
 
+    /// Whether a stanza is a room's retransmission of a message that the session has.
+    pub fn is_known_duplicate(&self, key: SessionKey, stanza: &Envelope) -> bool {
+        stanza.flags.has(Flags::MAYBE_DELIVERED)
+            && !stanza.flags.has(Flags::JOIN_RESPONSE)
+            && self.read_mailbox(key, |mailbox| {
+                let (entry, _) = BroadcastEntry::from_envelope(stanza).zip(mailbox.inbox.as_ref())?;
+                Some(mailbox.high_water_marks.as_ref()?.newest_id(entry.sender_hash)? >= entry.stored_id)
+            }) == Some(true)
+    }
+
     /// Whether the session's manager has told this leader its high-water marks.
     pub fn is_announced(&self, key: SessionKey) -> bool {
         self.read_mailbox(key, |mailbox| mailbox.inbox.is_some())

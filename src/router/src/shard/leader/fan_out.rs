@@ -176,6 +176,10 @@ impl ShardLeader {
     /// Whether a stanza may skip the account's queue and go straight to its sessions: no earlier stanza is queued, and no module has to see
     /// it.
     fn may_bypass_queue(&self, recipient: &Jid, sessions: &[SessionKey], stanza: &Envelope) -> bool {
+        // The outbox skips a duplicate, whereas a watcher would send a push notification for it.
+        if matches!(sessions, [key] if self.delivery.is_known_duplicate(*key, stanza)) {
+            return true;
+        }
         // A notification for a slow client goes through the queue, where its sender's share of the outbox is checked.
         let is_notification = stanza.kind == StanzaType::Message(MessageType::Headline);
         if is_notification && sessions.iter().any(|key| self.delivery.is_slow_reader(*key)) {

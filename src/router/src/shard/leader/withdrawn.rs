@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use vesta_engine::{Account, SessionKey};
-use vesta_xmpp::Envelope;
+use vesta_xmpp::{Envelope, Flags, PresenceType, StanzaType};
 
 use super::{ShardLeader, ShardPorts};
 
@@ -29,7 +29,23 @@ impl ShardLeader {
     /// Drops the withdrawn messages of a session that is about to be resumed.
     pub(super) async fn drop_withdrawn(self: &Arc<Self>, account: &mut Account, key: SessionKey) {
         let stanzas = self.delivery.unacked_stanzas(key);
-        let withdrawn = self.find_withdrawn(account, &stanzas).await;
+        let mut withdrawn = self.find_withdrawn(account, &stanzas).await;
+        if self.delivery.is_hibernating(key) {
+            withdrawn.extend(presence_of_departed(&stanzas));
+        }
         self.delivery.withdraw(key, withdrawn.into_iter().map(|index| &stanzas[index]));
     }
+}
+
+/// The indexes of available presence whose sender has gone offline since, as an erased account has.
+fn presence_of_departed(stanzas: &[Arc<Envelope>]) -> Vec<usize> {
+    let (mut departed, mut indexes) = (BTreeSet::new(), Vec::new());
+    for (index, stanza) in stanzas.iter().enumerate().rev().filter(|(_, it)| !it.flags.has(Flags::JOIN_RESPONSE)) {
+        match stanza.kind {
+            StanzaType::Presence(PresenceType::Unavailable) => _ = departed.insert(&stanza.from),
+            StanzaType::Presence(PresenceType::Available) if departed.contains(&stanza.from) => indexes.push(index),
+            _ => {}
+        }
+    }
+    indexes
 }
