@@ -27,7 +27,7 @@ use crate::router::Router;
 use crate::routing::RouterCore;
 use crate::shard::failover::quorum_recovery;
 use crate::shard::leader::ShardLeader;
-use crate::shard::state::{ShardMachine, ShardState, term_in_generation};
+use crate::shard::state::{ReplicatedState, ShardMachine, ShardState, term_in_generation};
 
 /// Key under which a removed router records its removal on disk.
 pub(super) const NODE_REMOVED_KEY: &str = "let-go";
@@ -299,6 +299,7 @@ async fn try_change_shard(router: &Router, change: ShardChange) -> Result<Comman
     let stays_leader = change.voters.iter().any(|voter| voter.node == router.node_id())
         && change.leader.is_none_or(|leader| leader == router.node_id());
     if !stays_leader {
+        flush_commands(&shard_leader.state).await;
         shard_leader.failover.save_all_checkpoints().await;
     }
     group.set_members(&change.voters, &[], suspend_and_await_acks(&shard_leader)).await.map_err(failed)?;
@@ -353,6 +354,7 @@ async fn transfer_in_turn(router: &Router, leader: &ShardLeader, permits: &Semap
 
 /// Transfers one shard's leadership, and waits until its queued work has been forwarded to the next leader.
 pub(crate) async fn transfer_shard_leadership(own_node: NodeId, shard_leader: &Arc<ShardLeader>) {
+    flush_commands(&shard_leader.state).await;
     shard_leader.failover.save_all_checkpoints().await;
     let mut successors: Vec<_> =
         shard_leader.state.group.status().voters.into_iter().filter(|voter| *voter != own_node).collect();
@@ -383,10 +385,18 @@ pub(crate) async fn transfer_shard_leadership(own_node: NodeId, shard_leader: &A
 async fn suspend_and_await_acks(shard_leader: &Arc<ShardLeader>) {
     shard_leader.set_transferring();
     set_leader_active(&shard_leader.router, shard_leader, false);
+    flush_commands(&shard_leader.state).await;
     let links = shard_leader.router.managers.links();
     let receipts = join_all(links.iter().map(|link| link.wait_for_receipts()));
     if tokio::time::timeout(DELIVERY_ACK_TIMEOUT, receipts).await.is_err() {
         tracing::warn!(shard = %shard_leader.shard, "a connection manager has not confirmed all deliveries; transferring the shard's leadership anyway");
+    }
+}
+
+/// Commits the deferred commands, so that the next leader need not repeat their frames.
+async fn flush_commands(state: &ReplicatedState) {
+    if tokio::time::timeout(DELIVERY_ACK_TIMEOUT, state.group.flush()).await != Ok(Ok(())) {
+        tracing::debug!(shard = %state.shard, "cannot commit deferred commands before a transfer");
     }
 }
 

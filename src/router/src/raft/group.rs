@@ -5,10 +5,12 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
+use futures_util::future::Either;
 use openraft::Raft;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::raft::TransferLeaderRequest;
 use tokio::sync::{mpsc, oneshot, watch};
+use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tracing::warn;
@@ -186,13 +188,32 @@ impl<M: Machine> Group<M> {
         if self.inner.settings.is_standalone && self.is_leader_now() {
             return Ok(self.inner.replica.apply_standalone(&command));
         }
-        self.enqueue(command, false).await.await
+        self.enqueue(Some(command), Instant::now(), false).await.await
     }
 
-    /// Queues a command that may wait for the group's next entry, for a quarter of a second at most. It is applied before any
-    /// command that is proposed after this call has returned. The returned future gives the reply.
-    pub async fn propose_deferred(&self, command: Bytes) -> impl Future<Output = Result<Bytes, ProposeError>> + use<M> {
-        self.enqueue(command, true).await
+    /// Queues an idempotent command that may wait for the group's next entry, for `delay` at most. It is applied before any command that is
+    /// proposed after this call has returned. The returned future gives the reply, and the command is retried until that future is dropped.
+    pub async fn propose_within(
+        &self,
+        delay: Duration,
+        command: Bytes,
+    ) -> impl Future<Output = Result<Bytes, ProposeError>> + use<M> {
+        if self.inner.settings.is_standalone && self.is_leader_now() {
+            return Either::Left(std::future::ready(Ok(self.inner.replica.apply_standalone(&command))));
+        }
+        Either::Right(self.enqueue(Some(command), super::pacer::common_deadline(delay), true).await)
+    }
+
+    /// Proposes the deferred commands now.
+    pub fn hasten(&self) {
+        let marker = Proposal { command: None, due_at: Instant::now(), is_retried: false, reply: oneshot::channel().0 };
+        // A full queue fills its entries without waiting.
+        let _ = self.inner.proposals.try_send(marker);
+    }
+
+    /// Like [`Group::hasten`], and waits until all queued commands are applied.
+    pub async fn flush(&self) -> Result<(), ProposeError> {
+        self.enqueue(None, Instant::now(), false).await.await.map(drop)
     }
 
     /// Whether this node's commit rate is high enough to make deferring a command worthwhile.
@@ -202,11 +223,12 @@ impl<M: Machine> Group<M> {
 
     async fn enqueue(
         &self,
-        command: Bytes,
-        is_deferred: bool,
+        command: Option<Bytes>,
+        due_at: Instant,
+        is_retried: bool,
     ) -> impl Future<Output = Result<Bytes, ProposeError>> + use<M> {
         let (reply, answer) = oneshot::channel();
-        let queued = self.inner.proposals.send(Proposal { command, is_deferred, reply }).await;
+        let queued = self.inner.proposals.send(Proposal { command, due_at, is_retried, reply }).await;
         let queued = queued.map_err(|_| ProposeError::NotLeader(None));
         async move {
             queued?;

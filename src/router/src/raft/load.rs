@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// The load is measured in windows of this length.
-const MEASUREMENT_WINDOW: Duration = Duration::from_millis(50);
+const MEASUREMENT_WINDOW: Duration = Duration::from_millis(100);
 
 /// Counts events, such as proposed Raft entries, in fixed windows, to tell whether they arrive at or above a given rate.
 #[derive(Debug)]
@@ -57,11 +57,11 @@ mod tests {
     fn load_is_busy_after_a_full_window_and_until_it_drops() {
         let start = Instant::now();
         let mut load = LoadDetector::new(1000, start);
-        load.add(50, start);
-        assert!(!load.is_busy(start + ms(49)));
-        assert!(load.is_busy(start + ms(50)));
-        load.add(49, start + ms(60));
-        assert!(!load.is_busy(start + ms(100)));
+        load.add(100, start);
+        assert!(!load.is_busy(start + ms(99)));
+        assert!(load.is_busy(start + ms(100)));
+        load.add(99, start + ms(110));
+        assert!(!load.is_busy(start + ms(200)));
     }
 
     #[test]
@@ -69,6 +69,6 @@ mod tests {
         let start = Instant::now();
         let mut load = LoadDetector::new(1000, start);
         load.add(5000, start);
-        assert!(!load.is_busy(start + ms(100)));
+        assert!(!load.is_busy(start + ms(200)));
     }
 }

@@ -13,8 +13,21 @@ use super::load::LoadDetector;
 
 /// The interval between ticks, and so the longest time that an entry waits on a busy node.
 const TICK_INTERVAL: Duration = Duration::from_millis(20);
-/// A node counts as busy if this many log entries per second (two per tick) are proposed while another entry is in flight.
-const BUSY_ENTRIES_PER_SECOND: usize = 100;
+/// A node counts as busy if this many log entries per second are proposed while another entry is in flight.
+const BUSY_ENTRIES_PER_SECOND: usize = 20;
+/// Deferred commands of all groups become due at multiples of this interval.
+const DEADLINE_INTERVAL: Duration = Duration::from_millis(100);
+
+/// The last common deadline within `delay`.
+pub(crate) fn common_deadline(delay: Duration) -> Instant {
+    Instant::now() + delay.saturating_sub(phase_after(delay, DEADLINE_INTERVAL))
+}
+
+/// The wall clock's position within `interval` after `delay`. Routers with synchronized clocks tick together, so a follower syncs several
+/// leaders' entries at once.
+fn phase_after(delay: Duration, interval: Duration) -> Duration {
+    Duration::from_millis((crate::clock::now().0 + delay.as_millis() as u64) % interval.as_millis() as u64)
+}
 
 /// Measures the node's proposal load, and aligns proposals to common ticks while it is busy. Clones share the state.
 #[derive(Clone)]
@@ -23,7 +36,6 @@ pub(crate) struct Pacer {
 }
 
 struct State {
-    first_tick: Instant,
     entries_in_flight: usize,
     /// Counts only log entries that are proposed while another is in flight, so that a single Raft group never makes the node busy.
     load: LoadDetector,
@@ -34,7 +46,6 @@ impl Pacer {
         let now = Instant::now();
         Self {
             state: Arc::new(Mutex::new(State {
-                first_tick: now,
                 entries_in_flight: 0,
                 load: LoadDetector::new(BUSY_ENTRIES_PER_SECOND, now),
             })),
@@ -57,8 +68,7 @@ impl Pacer {
     /// Waits for the next tick if the node is busy.
     pub(crate) async fn wait_for_tick(&self) {
         if self.is_busy() {
-            let since_tick = self.state.lock().first_tick.elapsed().as_nanos() % TICK_INTERVAL.as_nanos();
-            sleep(TICK_INTERVAL - Duration::from_nanos(since_tick as u64)).await;
+            sleep(TICK_INTERVAL - phase_after(Duration::ZERO, TICK_INTERVAL)).await;
         }
     }
 }
@@ -91,6 +101,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn only_concurrent_entries_wait_for_a_tick() {
         assert_eq!(wait_after_load(1).await, Duration::ZERO);
-        assert_eq!(wait_after_load(2).await, Duration::from_millis(10));
+        assert!(wait_after_load(2).await > Duration::ZERO);
+        assert_eq!(phase_after(Duration::ZERO, TICK_INTERVAL), Duration::ZERO);
     }
 }

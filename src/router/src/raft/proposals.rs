@@ -1,7 +1,6 @@
 //! Batches proposals: those that arrive while an entry is being replicated go into the next one. On an idle node, a proposal does
 //! not wait unless it was deferred.
 
-use std::collections::VecDeque;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -32,9 +31,12 @@ pub enum ProposeError {
 
 /// A queued command and the channel for its reply.
 pub(crate) struct Proposal {
-    pub(crate) command: Bytes,
-    /// Whether the command may wait for another command to share an entry with.
-    pub(crate) is_deferred: bool,
+    /// Without a command, the proposal only makes the earlier ones due, and is answered after them.
+    pub(crate) command: Option<Bytes>,
+    /// Until this time, the command may wait for another command to share an entry with.
+    pub(crate) due_at: Instant,
+    /// Whether a failed command is proposed again, ahead of later ones, for as long as its proposer waits.
+    pub(crate) is_retried: bool,
     pub(crate) reply: oneshot::Sender<Result<Bytes, ProposeError>>,
 }
 
@@ -45,71 +47,71 @@ pub(crate) async fn run<M: Machine>(
     pacer: Pacer,
     timeout: Duration,
 ) {
-    let mut follow_up_until = None;
     while let Some(first) = queue.recv().await {
         let mut entry = ProposalBatch::new(first, M::COMMANDS_PER_ENTRY);
-        entry.wait_for_urgent(&mut queue).await;
-        let _in_flight = pacer.start_entry();
-        if follow_up_until.is_none_or(|until| Instant::now() > until) {
-            pacer.wait_for_tick().await;
+        entry.wait_until_due(&mut queue).await;
+        while entry.has_commands() {
+            let _in_flight = pacer.start_entry();
+            if entry.has_capacity() {
+                pacer.wait_for_tick().await;
+            }
+            entry.fill_from_queue(&mut queue);
+            let commands = Vec::from_iter(entry.proposals.iter().filter_map(|it| it.command.clone()));
+            let started = Instant::now();
+            let outcome = tokio::time::timeout(timeout, raft.client_write(codec::encode_batch(&commands))).await;
+            match outcome.map_or(Err(ProposeError::OutcomeUnknown), |it| it.map_err(to_propose_error)) {
+                Ok(response) => {
+                    RAFT_METRICS.commit_duration.observe(started.elapsed());
+                    entry.succeed(response.data);
+                }
+                Err(error) => {
+                    RAFT_METRICS.proposals_failed.inc();
+                    entry.fail(error);
+                    if entry.has_commands() {
+                        tokio::time::sleep(RETRY_DELAY).await;
+                    }
+                }
+            }
         }
-        entry.fill_from_queue(&mut queue);
-        let batch = codec::encode_batch(&entry.commands);
-        let started = Instant::now();
-        let outcome = match tokio::time::timeout(timeout, raft.client_write(batch)).await {
-            Ok(Ok(response)) => Ok(response.data),
-            Ok(Err(error)) => Err(to_propose_error(error)),
-            Err(_) => Err(ProposeError::OutcomeUnknown),
-        };
-        match outcome {
-            Ok(_) => RAFT_METRICS.commit_duration.observe(started.elapsed()),
-            Err(_) => _ = RAFT_METRICS.proposals_failed.inc(),
-        }
-        follow_up_until = (entry.commands.len() == 1).then(|| Instant::now() + FOLLOW_UP_PROPOSAL_WINDOW);
-        send_replies(entry.proposers, outcome);
+        entry.succeed(Vec::new());
     }
 }
 
-/// The proposals of one log entry.
+/// The proposals of one log entry. A reply is dropped if its proposer is gone.
 struct ProposalBatch {
-    commands: Vec<Bytes>,
-    proposers: Vec<oneshot::Sender<Result<Bytes, ProposeError>>>,
+    proposals: Vec<Proposal>,
     size_bytes: usize,
     commands_max: usize,
-    /// Whether the entry has a command that was not deferred.
-    is_urgent: bool,
+    due_at: Instant,
 }
 
 impl ProposalBatch {
     fn new(first: Proposal, commands_max: usize) -> Self {
-        let mut entry = ProposalBatch {
-            commands: Vec::new(),
-            proposers: Vec::new(),
-            size_bytes: 0,
-            commands_max,
-            is_urgent: false,
-        };
+        let mut entry = ProposalBatch { proposals: Vec::new(), size_bytes: 0, commands_max, due_at: first.due_at };
         entry.add(first);
         entry
     }
 
-    fn add(&mut self, Proposal { command, is_deferred, reply }: Proposal) {
-        self.size_bytes += command.len();
-        self.is_urgent |= !is_deferred;
-        self.commands.push(command);
-        self.proposers.push(reply);
+    fn add(&mut self, proposal: Proposal) {
+        self.size_bytes += proposal.command.as_ref().map_or(0, Bytes::len);
+        self.due_at = self.due_at.min(proposal.due_at);
+        self.proposals.push(proposal);
     }
 
     fn has_capacity(&self) -> bool {
-        self.commands.len() < self.commands_max && self.size_bytes < ENTRY_BYTES_MAX
+        self.proposals.len() < self.commands_max && self.size_bytes < ENTRY_BYTES_MAX
     }
 
-    /// Waits for a command that was not deferred, for [`PROPOSAL_DEFERRAL_MAX`] at most.
-    async fn wait_for_urgent(&mut self, queue: &mut mpsc::Receiver<Proposal>) {
-        let deadline = Instant::now() + PROPOSAL_DEFERRAL_MAX;
-        while !self.is_urgent
+    /// Drops the retried commands that nobody waits for, and returns whether any command remains.
+    fn has_commands(&mut self) -> bool {
+        self.proposals.retain(|it| !(it.is_retried && it.reply.is_closed()));
+        self.proposals.iter().any(|it| it.command.is_some())
+    }
+
+    async fn wait_until_due(&mut self, queue: &mut mpsc::Receiver<Proposal>) {
+        while self.due_at > Instant::now()
             && self.has_capacity()
-            && let Ok(Some(next)) = tokio::time::timeout_at(deadline, queue.recv()).await
+            && let Ok(Some(next)) = tokio::time::timeout_at(self.due_at, queue.recv()).await
         {
             self.add(next);
         }
@@ -120,23 +122,24 @@ impl ProposalBatch {
         while self.has_capacity()
             && let Ok(next) = queue.try_recv()
         {
-            self.add(next);
+            if !(next.is_retried && next.reply.is_closed()) {
+                self.add(next);
+            }
         }
     }
-}
 
-fn send_replies(
-    proposers: Vec<oneshot::Sender<Result<Bytes, ProposeError>>>,
-    outcome: Result<Vec<Bytes>, ProposeError>,
-) {
-    let mut replies = outcome.map(VecDeque::from);
-    for proposer in proposers {
-        let reply = match &mut replies {
-            Ok(replies) => Ok(replies.pop_front().unwrap_or_default()),
-            Err(error) => Err(*error),
-        };
-        // If the proposer is gone, the reply is dropped. The command is still applied.
-        let _ = proposer.send(reply);
+    fn succeed(&mut self, replies: Vec<Bytes>) {
+        let mut replies = replies.into_iter();
+        for Proposal { command, reply, .. } in self.proposals.drain(..) {
+            let _ = reply.send(Ok(command.and_then(|_| replies.next()).unwrap_or_default()));
+        }
+    }
+
+    fn fail(&mut self, error: ProposeError) {
+        self.size_bytes = 0;
+        for proposal in std::mem::take(&mut self.proposals) {
+            if proposal.is_retried { self.add(proposal) } else { drop(proposal.reply.send(Err(error))) }
+        }
     }
 }
 
@@ -162,9 +165,4 @@ pub(crate) const QUEUE_CAPACITY: usize = 4096;
 /// An entry accepts no more commands once it holds this many bytes.
 const ENTRY_BYTES_MAX: usize = 256 * 1024;
 
-/// How long a deferred command waits for another one.
-const PROPOSAL_DEFERRAL_MAX: Duration = Duration::from_millis(250);
-
-/// A command that arrives this soon after a single-command entry probably has the same proposer, such as a room that many users are
-/// joining. The command does not wait for the node's next batching tick, which would limit that proposer to one command per tick.
-const FOLLOW_UP_PROPOSAL_WINDOW: Duration = Duration::from_millis(2);
+const RETRY_DELAY: Duration = Duration::from_millis(100);

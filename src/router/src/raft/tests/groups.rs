@@ -319,13 +319,13 @@ async fn a_deferred_command_shares_the_next_entry_or_is_committed_alone() {
     let group = cluster.group(cluster.leader().await);
     let before = group.watch_applied_index().borrow().unwrap();
 
-    let deferred = group.propose_deferred("deferred".into()).await;
+    let deferred = group.propose_within(Duration::from_millis(250), "deferred".into()).await;
     tokio::time::sleep(Duration::from_millis(100)).await;
     assert_eq!(group.read(|machine| machine.commands.len()), 1);
     assert_eq!(group.propose("urgent".into()).await, Ok("3".into()));
     assert_eq!(deferred.await, Ok("2".into()));
     assert_eq!(*group.watch_applied_index().borrow(), Some(before + 1));
 
-    let alone = group.propose_deferred("alone".into()).await;
+    let alone = group.propose_within(Duration::from_millis(250), "alone".into()).await;
     assert_eq!(tokio::time::timeout(Duration::from_millis(300), alone).await, Ok(Ok("4".into())));
 }

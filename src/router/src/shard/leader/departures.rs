@@ -16,6 +16,9 @@ use super::{AccountEvent, ShardLeader};
 use crate::shard::delivery::{EndedSession, is_rerouted_on_session_end};
 use crate::shard::state::{Command, DepartedSession};
 
+/// How long the removal of a departed session waits for another command to share an entry with.
+const FORGET_DELAY: Duration = Duration::from_secs(2);
+
 /// The departed sessions being processed, and whether their contacts have been notified. Bounded by the replicated state.
 #[derive(Debug, Default)]
 pub(super) struct DepartedSessionTracker(Mutex<HashMap<SessionKey, bool>>);
@@ -108,7 +111,8 @@ impl ShardLeader {
             .read(|state| state.all_departed_sessions().map(|departed| departed.record.session.key).collect());
         let mut notified = Vec::new();
         for key in departed {
-            let is_notified = self.departures.0.lock().get(&key).copied();
+            // Clearing the flag keeps the next sweep from proposing the session again.
+            let is_notified = self.departures.0.lock().get_mut(&key).map(std::mem::take);
             match is_notified {
                 Some(true) => notified.push(key),
                 Some(false) => {}
@@ -120,7 +124,8 @@ impl ShardLeader {
         }
         let leader = self.clone();
         self.spawn(async move {
-            if leader.state.propose(Command::ForgetDeparted { keys: notified.clone() }).await.is_ok() {
+            let command = Command::ForgetDeparted { keys: notified.clone() };
+            if leader.state.propose_within(FORGET_DELAY, command).await.await.is_ok() {
                 for key in notified {
                     leader.delivery.discard_late_stanzas(key);
                     leader.departures.0.lock().remove(&key);

@@ -25,7 +25,7 @@ use crate::routing::managers::ManagerHandle;
 use crate::routing::{AckGuard, RoutedStanza, to_administration_error, with_duplicate_flag};
 use crate::shard::delivery::UnconfirmedStanza;
 use crate::shard::failover::{ExpiryAction, FailoverEvent, make_resumable_command};
-use crate::shard::state::{Command, Outcome};
+use crate::shard::state::{COMMIT_DELAY, Command, Outcome};
 
 pub async fn process_event(leader: &Arc<ShardLeader>, account: &mut Account, work: AccountEvent) {
     match work {
@@ -376,16 +376,9 @@ async fn process_stream_ended(
         let outcome = leader.state.propose(command).await;
         return finish_stream(leader, account, key, reason, reported_by, outcome);
     }
-    match leader.state.propose_deferred(command).await {
-        Ok(reply) => {
-            let (owner, account) = (leader.clone(), account.clone());
-            leader.spawn(async move {
-                let outcome = owner.state.decode_outcome(reply.await);
-                finish_stream(&owner, &account, key, reason, reported_by, outcome);
-            });
-        }
-        Err(unknown) => finish_stream(leader, account, key, reason, reported_by, Err(unknown)),
-    }
+    let outcome = leader.state.propose_within(COMMIT_DELAY, command).await;
+    let (owner, account) = (leader.clone(), account.clone());
+    leader.spawn(async move { finish_stream(&owner, &account, key, reason, reported_by, outcome.await) });
 }
 
 /// Acts on the outcome of a session's end, and confirms the end to the manager that reported it.

@@ -30,7 +30,9 @@ use vesta_xmpp::{BareJid, FullJid, Jid};
 pub use command::{Checkpoint, Command, Outcome, Redelivery, UnackedMessages};
 pub use entities::{EntityRecords, split_into_chunks};
 use jid_index::JidIndex;
-pub use replicated::{ReplicatedState, ShardMachine, max_session_before, session_number_offset, term_in_generation};
+pub use replicated::{
+    COMMIT_DELAY, ReplicatedState, ShardMachine, max_session_before, session_number_offset, term_in_generation,
+};
 pub use window::DedupWindowStart;
 
 /// The only item of per-session module state (slot) that version 5 of the inter-node protocol knows. It has no value, and is still encoded

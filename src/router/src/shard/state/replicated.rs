@@ -1,6 +1,7 @@
 //! The shard's Raft state machine, and a leader's handle for reading it and proposing commands.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use tokio_util::sync::CancellationToken;
@@ -17,6 +18,9 @@ use crate::raft::{Group, Machine, ProposeError, RestoreError};
 /// How many session numbers are reserved for each generation of a shard (quorum recovery starts a new one). Far more than a shard ever
 /// binds.
 const SESSIONS_PER_GENERATION: u64 = 1 << 32;
+
+/// How long a command that no client waits for may be deferred.
+pub const COMMIT_DELAY: Duration = Duration::from_millis(250);
 
 #[derive(Debug, Default)]
 pub struct ShardMachine(pub ShardState);
@@ -91,25 +95,21 @@ impl ReplicatedState {
         self.decode_outcome(self.group.propose(command.encode()).await)
     }
 
-    /// Proposes a command that may share a later log entry ([`Group::propose_deferred`]). Pass the reply to [`Self::decode_outcome`].
-    ///
-    /// # Errors
-    /// [`OutcomeUnknown`]: the leadership has ended.
-    pub async fn propose_deferred(
-        &self,
+    /// See [`Group::propose_within`]. The returned future fails only when the leadership ends.
+    pub async fn propose_within(
+        self: &Arc<Self>,
+        delay: Duration,
         command: Command,
-    ) -> Result<impl Future<Output = Result<Bytes, ProposeError>> + use<>, OutcomeUnknown> {
-        if self.leadership_ended.is_cancelled() {
-            return Err(OutcomeUnknown);
+    ) -> impl Future<Output = Result<Outcome, OutcomeUnknown>> + use<> {
+        let reply = self.leadership_ended.run_until_cancelled(self.group.propose_within(delay, command.encode())).await;
+        let this = self.clone();
+        async move {
+            let reply = this.leadership_ended.run_until_cancelled(reply.ok_or(OutcomeUnknown)?).await;
+            this.decode_outcome(reply.ok_or(OutcomeUnknown)?)
         }
-        Ok(self.group.propose_deferred(command.encode()).await)
     }
 
-    /// Decodes the reply to a proposal.
-    ///
-    /// # Errors
-    /// [`OutcomeUnknown`]: the command may still be applied.
-    pub fn decode_outcome(&self, reply: Result<Bytes, ProposeError>) -> Result<Outcome, OutcomeUnknown> {
+    fn decode_outcome(&self, reply: Result<Bytes, ProposeError>) -> Result<Outcome, OutcomeUnknown> {
         let reply = reply.map_err(|error| {
             tracing::warn!(shard = %self.shard, %error, "cannot commit a shard command; if this persists, check `vesta ctl cluster status`");
             OutcomeUnknown
