@@ -245,6 +245,8 @@ pub enum ToRouter {
         /// The requested operation.
         call: Box<crate::peers::PeerCall>,
     },
+    /// Asks a shard to commit now, because a client waits for the uncommitted frames of a [`ToManager::Accepted`].
+    Commit(ShardId),
     /// A keepalive for an idle link. Answered by [`ToManager::Pong`].
     Ping,
 }
@@ -463,6 +465,8 @@ pub enum ToManager {
         epoch: Epoch,
         /// The last processed frame.
         sequence: Sequence,
+        /// The number of further frames that are processed, but wait for a Raft commit. The manager keeps them for the next leader.
+        uncommitted_count: u32,
     },
     /// Closes the session's stream with an error. The session has already ended at the router.
     Close {

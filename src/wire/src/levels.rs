@@ -51,3 +51,5 @@ pub const ENCRYPTION: u32 = 10;
 pub const INDEX_TABLES: u32 = 10;
 /// Routers list, start and postpone their jobs on request.
 pub const JOBS: u32 = 10;
+/// Managers ask for the commit of frames that a router has only processed.
+pub const DEFERRED_COMMITS: u32 = 10;

@@ -215,20 +215,20 @@ impl ThrottledRequests {
     fn release_finished(&mut self, cx: &mut Context<'_>, session: &Session, shared: &ManagerState) {
         while let Some(oldest) = self.in_flight.front() {
             let progress = session.watch_progress();
-            let is_accepted = oldest.sequence <= progress.last_accepted_sequence;
-            if !is_accepted && self.stall_check_timer.as_mut().poll(cx).is_pending() {
+            let is_processed = oldest.sequence <= progress.last_processed_sequence;
+            if !is_processed && self.stall_check_timer.as_mut().poll(cx).is_pending() {
                 return;
             }
             self.stall_check_count += 1;
             let is_stalled = progress.last_received_sequence == self.sequence_at_last_stall_check
                 || self.stall_check_count >= STALL_CHECKS_MAX;
-            if is_accepted || is_stalled {
+            if is_processed || is_stalled {
                 // The router acknowledges requests in order. So if the oldest is stalled, release the permits of all later ones too.
-                for request in self.in_flight.drain(..if is_accepted { 1 } else { self.in_flight.len() }) {
+                for request in self.in_flight.drain(..if is_processed { 1 } else { self.in_flight.len() }) {
                     let stanzas = progress.last_received_sequence.0.saturating_sub(self.cost_counted_up_to.0);
                     match request.kind {
                         StartRequest::Queries => shared.login_budget.record_query_count(request.stanza_count),
-                        StartRequest::Presence => shared.login_budget.record_cost(stanzas, is_accepted),
+                        StartRequest::Presence => shared.login_budget.record_cost(stanzas, is_processed),
                     }
                     (self.cost_counted_up_to, self.stall_check_count) = (progress.last_received_sequence, 0);
                 }

@@ -158,7 +158,8 @@ impl Router {
 
     pub(super) async fn send_accepted(&self, number: u64, sequence: u64) {
         let sequence = Sequence(sequence);
-        self.send(ToManager::Accepted { session: session_id(number), epoch: Epoch(1), sequence }).await;
+        self.send(ToManager::Accepted { session: session_id(number), epoch: Epoch(1), sequence, uncommitted_count: 0 })
+            .await;
     }
 
     /// Expects an inbound event of session `number`, and returns its sequence number and the event.

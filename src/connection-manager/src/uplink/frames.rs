@@ -64,9 +64,9 @@ impl Uplink {
                 let is_accepted = self.deliver(link, shard, term, &targets, &stanza, trace);
                 link.record_receipt(receipt_number, is_accepted);
             }
-            ToManager::Accepted { session, epoch, sequence } => {
+            ToManager::Accepted { session, epoch, sequence, uncommitted_count } => {
                 if let Some(session) = self.sessions.find(session)
-                    && session.mark_accepted_up_to(epoch, sequence, link, &self.metrics.ack_duration)
+                    && session.mark_accepted_up_to(epoch, sequence, uncommitted_count, link, &self.metrics.ack_duration)
                 {
                     self.sessions.remove(&session);
                 }

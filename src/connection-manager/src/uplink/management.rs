@@ -34,7 +34,7 @@ pub(super) struct StreamManagement {
     counters: Counters,
     /// Whether the client requested an ack before the router had accepted all its stanzas. The client gets another ack when the count grows
     /// (XEP-0198 §4).
-    owes_ack: bool,
+    pub(super) owes_ack: bool,
     /// Whether an ack request to the client is unanswered.
     awaits_ack: bool,
     /// When a periodic check first found that request unanswered, in seconds of the manager's clock.

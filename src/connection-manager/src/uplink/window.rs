@@ -34,6 +34,9 @@ pub(super) struct Window {
     sent_to_current_leader: u16,
     /// How many of the queued client events were sent to the shard's current leader or an earlier one.
     sent_to_any_leader: u16,
+    /// How many of the queued client events the current leader has processed, but not committed.
+    uncommitted_count: u16,
+    is_commit_requested: bool,
     buffered_bytes: u32,
 }
 
@@ -62,6 +65,35 @@ impl Window {
     /// The sequence number of the last client event that a router has accepted.
     pub(super) fn last_accepted_sequence(&self) -> Sequence {
         self.last_accepted_sequence
+    }
+
+    /// The sequence number of the last client event that causes no more work at the routers.
+    pub(super) fn last_processed_sequence(&self) -> Sequence {
+        Sequence(self.last_accepted_sequence.0 + u64::from(self.uncommitted_count))
+    }
+
+    pub(super) fn unprocessed_count(&self) -> usize {
+        self.events.len() - usize::from(self.uncommitted_count)
+    }
+
+    pub(super) fn set_uncommitted_count(&mut self, count: u32) {
+        self.uncommitted_count = count.min(self.sent_to_current_leader.into()) as u16;
+    }
+
+    /// Whether to ask for a commit, because uncommitted events delay an ack or further input. A message counts as awaited, because its
+    /// sender may close the stream and rely on the final ack.
+    pub(super) fn needs_commit(&self, is_ack_owed: bool) -> bool {
+        let is_message = |event: &InboundEvent| matches!(event, InboundEvent::Stanza(it, _) if matches!(it.kind, StanzaType::Message(_)));
+        self.uncommitted_count > 0
+            && !self.is_commit_requested
+            && (is_ack_owed
+                || self.events.len() >= WINDOW_STANZAS_MAX / 2
+                || !self.has_capacity()
+                || self.events.iter().any(is_message))
+    }
+
+    pub(super) fn mark_commit_requested(&mut self) {
+        self.is_commit_requested = true;
     }
 
     /// The sequence number of the newest client event.
@@ -107,7 +139,11 @@ impl Window {
             && ((self.buffered_bytes as usize) < WINDOW_BYTES_MAX
                 || (in_flight().map(size_bytes).sum::<u32>() as usize) < WINDOW_BYTES_MAX)
             && (!may_have_large_response(next)
-                || in_flight().filter(|event| may_have_large_response(event)).count() < REQUESTS_IN_FLIGHT_MAX)
+                || in_flight()
+                    .skip(self.uncommitted_count.into())
+                    .filter(|event| may_have_large_response(event))
+                    .count()
+                    < REQUESTS_IN_FLIGHT_MAX)
     }
 
     /// Records the latency, and ends the traces, of the messages that [`Window::mark_accepted_up_to`] is about to remove.
@@ -142,6 +178,8 @@ impl Window {
         }
         self.last_accepted_sequence.0 += done as u64;
         let done = u16::try_from(done).unwrap_or(u16::MAX);
+        self.uncommitted_count = self.uncommitted_count.saturating_sub(done);
+        self.is_commit_requested &= done == 0;
         (self.sent_to_current_leader, self.sent_to_any_leader) =
             (self.sent_to_current_leader.saturating_sub(done), self.sent_to_any_leader.saturating_sub(done));
         if self.events.is_empty() && self.events.capacity() > IDLE_CAPACITY {
@@ -151,7 +189,7 @@ impl Window {
 
     /// Marks all queued client events for retransmission to the router.
     pub(super) fn rewind(&mut self) {
-        self.sent_to_current_leader = 0;
+        (self.sent_to_current_leader, self.uncommitted_count, self.is_commit_requested) = (0, 0, false);
     }
 
     /// Drops all queued client events, once they are no longer needed.

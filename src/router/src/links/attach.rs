@@ -103,6 +103,7 @@ impl Drop for AttachedLink<'_> {
         self.router.managers.detach(&self.handle, clock::monotonic_now());
         let mut leaders = self.router.all_shard_leaders();
         leaders.retain(|leader| leader.delivery.on_link_lost(&self.handle, &in_flight));
+        leaders.iter().for_each(|leader| leader.state.group.hasten());
         for lost in in_flight {
             match leaders.iter().any(|leader| leader.delivery.was_sent_in_this_term(&lost)) {
                 true => lost.guard.mark_done(),
@@ -294,6 +295,9 @@ fn handle_frame(router: &Arc<Router>, handle: &Arc<ManagerHandle>, frame: ToRout
                 None => router.redirect_to_leader(shard, handle, request),
             }
         }
+        ToRouter::Commit(shard) => {
+            router.shard_leader_in_any_phase(shard).iter().for_each(|it| it.state.group.hasten())
+        }
         ToRouter::Ping => handle.send(ToManager::Pong),
         ToRouter::Hello { .. } => {
             tracing::warn!(manager = %handle.name, "ignoring a second hello frame from a connection manager")
@@ -346,7 +350,7 @@ fn handle_inbound(
     let key = SessionKey { number: session.number, epoch: epoch.0 };
     let Some(sender) = leader.state.session(key) else {
         if let InboundEvent::Ended(_) = event {
-            handle.queue_accepted_ack(session, epoch, sequence);
+            handle.queue_accepted_ack(session, epoch, sequence, 0);
         }
         return;
     };

@@ -70,7 +70,7 @@ pub struct InFlightStanza {
 #[derive(Debug, Default)]
 struct SendQueue {
     control_frames: VecDeque<ToManager>,
-    pending_acks: HashMap<SessionId, (Epoch, Sequence)>,
+    pending_acks: HashMap<SessionId, (Epoch, Sequence, u32)>,
     lagging_sessions: VecDeque<SessionId>,
 }
 
@@ -272,8 +272,8 @@ impl ManagerHandle {
     }
 
     /// Queues an `Accepted` frame, which acks a session's inbound frames up to `sequence`.
-    pub fn queue_accepted_ack(&self, session: SessionId, epoch: Epoch, sequence: Sequence) {
-        self.send_queue.lock().pending_acks.insert(session, (epoch, sequence));
+    pub fn queue_accepted_ack(&self, session: SessionId, epoch: Epoch, sequence: Sequence, uncommitted_count: u32) {
+        self.send_queue.lock().pending_acks.insert(session, (epoch, sequence, uncommitted_count));
         // `end_batch` clears `in_batch` before it flushes. So either that flush sees the ack just queued, or this check sees the flag
         // cleared and wakes the writer.
         if !self.in_batch.load(Ordering::SeqCst) {
@@ -294,8 +294,9 @@ impl ManagerHandle {
         }
         let SendQueue { pending_acks, .. } = &mut *send_queue;
         let mut full = false;
-        pending_acks.retain(|&session, &mut (epoch, sequence)| {
-            full = full || self.sender.try_send(ToManager::Accepted { session, epoch, sequence }).is_err();
+        pending_acks.retain(|&session, &mut (epoch, sequence, uncommitted_count)| {
+            full = full
+                || self.sender.try_send(ToManager::Accepted { session, epoch, sequence, uncommitted_count }).is_err();
             full
         });
         if full {
@@ -342,9 +343,9 @@ impl ManagerHandle {
             return Some(NextToSend::Frame(frame));
         }
         if let Some(&session) = send_queue.pending_acks.keys().next()
-            && let Some((epoch, sequence)) = send_queue.pending_acks.remove(&session)
+            && let Some((epoch, sequence, uncommitted_count)) = send_queue.pending_acks.remove(&session)
         {
-            return Some(NextToSend::Frame(ToManager::Accepted { session, epoch, sequence }));
+            return Some(NextToSend::Frame(ToManager::Accepted { session, epoch, sequence, uncommitted_count }));
         }
         send_queue.lagging_sessions.pop_front().map(NextToSend::Session)
     }
@@ -511,8 +512,8 @@ mod tests {
         let (link, mut receiver) = new_manager_handle(8);
         let session = SessionId { shard: ShardId(0), number: 1 };
         link.begin_batch();
-        link.queue_accepted_ack(session, Epoch(1), Sequence(1));
-        link.queue_accepted_ack(session, Epoch(1), Sequence(2));
+        link.queue_accepted_ack(session, Epoch(1), Sequence(1), 0);
+        link.queue_accepted_ack(session, Epoch(1), Sequence(2), 0);
         link.end_batch();
         assert!(matches!(receiver.try_recv(), Ok(ToManager::Accepted { sequence: Sequence(2), .. })));
         assert!(receiver.try_recv().is_err());

@@ -146,6 +146,7 @@ impl From<ToRouter> for proto::ToRouter {
                 Frame::PeerCall(Box::new(super::peers::call_to_proto(request, &queue_jid, *call)))
             }
             ToRouter::Relay(relay) => Frame::Relay(relay.into()),
+            ToRouter::Commit(shard) => Frame::Commit(shard.0),
             ToRouter::Ping => Frame::Ping(to_router::Ping {}),
         };
         Self { frame: Some(frame) }
@@ -248,6 +249,7 @@ impl TryFrom<proto::ToRouter> for ToRouter {
             Frame::Taken(taken) => ToRouter::Taken { last_receipt: taken.receipt, refused_receipts: taken.refused },
             Frame::PeerCall(call) => super::peers::call_from_proto(*call)?,
             Frame::Relay(relay) => ToRouter::Relay(relay.try_into()?),
+            Frame::Commit(shard) => ToRouter::Commit(ShardId(shard)),
             Frame::Ping(_) => ToRouter::Ping,
         })
     }
@@ -428,11 +430,14 @@ impl From<ToManager> for proto::ToManager {
                     stanza: Some(stanza.into()),
                 })
             }
-            ToManager::Accepted { session, epoch, sequence } => Frame::Accepted(to_manager::Accepted {
-                session: Some(session.into()),
-                epoch: epoch.0,
-                sequence: sequence.0,
-            }),
+            ToManager::Accepted { session, epoch, sequence, uncommitted_count } => {
+                Frame::Accepted(to_manager::Accepted {
+                    uncommitted: uncommitted_count,
+                    session: Some(session.into()),
+                    epoch: epoch.0,
+                    sequence: sequence.0,
+                })
+            }
             ToManager::Close { session, epoch, error } => Frame::Close(to_manager::Close {
                 session: Some(session.into()),
                 epoch: epoch.0,
@@ -510,6 +515,7 @@ impl TryFrom<proto::ToManager> for ToManager {
                 session: required_field(accepted.session, "accepted.session")?,
                 epoch: Epoch(accepted.epoch),
                 sequence: Sequence(accepted.sequence),
+                uncommitted_count: accepted.uncommitted,
             },
             Frame::Close(close) => ToManager::Close {
                 session: required_field(close.session, "close.session")?,

@@ -230,7 +230,7 @@ fn router_to_manager_wire_format_stays_compatible() {
             receipt_number: 12,
             trace: Trace::NONE,
         },
-        ToManager::Accepted { session: SESSION, epoch, sequence: Sequence(8) },
+        ToManager::Accepted { session: SESSION, epoch, sequence: Sequence(8), uncommitted_count: 2 },
         ToManager::Close {
             session: SESSION,
             epoch,

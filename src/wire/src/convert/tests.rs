@@ -367,7 +367,12 @@ fn to_manager_frame() -> impl Strategy<Value = ToManager> {
                 }
             }
         ),
-        session().prop_map(|(session, epoch, sequence)| ToManager::Accepted { session, epoch, sequence }),
+        session().prop_map(|(session, epoch, sequence)| ToManager::Accepted {
+            session,
+            epoch,
+            sequence,
+            uncommitted_count: !epoch.0
+        }),
         (session(), stream_error()).prop_map(|((session, epoch, _), error)| ToManager::Close { session, epoch, error }),
         relay().prop_map(ToManager::Relay),
         (bare_jid(), any::<u32>())

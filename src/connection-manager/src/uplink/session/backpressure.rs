@@ -35,7 +35,7 @@ impl State {
 
     fn is_throttled(&self) -> bool {
         let has_unwritten = self.outgoing.byte_count() >= BACKLOG_THRESHOLD_BYTES;
-        self.inbound_window.len() > BURST_THRESHOLD_EVENTS
+        self.inbound_window.unprocessed_count() > BURST_THRESHOLD_EVENTS
             && match &self.stream_management {
                 Some(management) => !management.is_enabling() && (management.has_backlog() || has_unwritten),
                 None => has_unwritten,

@@ -59,6 +59,7 @@ impl Session {
             (Command::Request, Some(management)) => {
                 let handled = management.handle_ack_request(accepted, has_unaccepted);
                 state.outgoing.push(|out| management::write_answer(out, handled));
+                state.send_pending(self);
             }
             (Command::Answer { handled }, Some(management)) => {
                 management.handle_ack(*handled, state.last_received_sequence)?;
@@ -209,6 +210,10 @@ impl State {
         let management = self.stream_management.as_ref();
         matches!(reason, EndReason::Lost | EndReason::Draining)
             && management.is_some_and(|management| management.resumption_timeout_s().is_some())
+    }
+
+    pub(super) fn needs_commit(&self) -> bool {
+        self.inbound_window.needs_commit(self.stream_management.as_ref().is_some_and(|it| it.owes_ack))
     }
 
     /// Whether unacked stanzas remain to be sent to a new leader, which restores its outbox from them.

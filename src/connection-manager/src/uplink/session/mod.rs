@@ -304,6 +304,7 @@ impl Session {
         self: &Arc<Self>,
         epoch: Epoch,
         sequence: Sequence,
+        uncommitted_count: u32,
         link: &Arc<RouterLink>,
         latency: &Histogram,
     ) -> bool {
@@ -314,10 +315,11 @@ impl Session {
         let was_full = !state.inbound_window.has_capacity();
         state.inbound_window.end_traces(sequence, latency);
         state.mark_accepted_up_to(sequence);
-        if was_full && state.inbound_window.has_capacity() {
+        state.inbound_window.set_uncommitted_count(uncommitted_count);
+        if std::mem::take(&mut state.wakes_on_router_ack) || (was_full && state.inbound_window.has_capacity()) {
             state.wake();
         }
-        if state.inbound_window.has_unsent() {
+        if state.inbound_window.has_unsent() || uncommitted_count > 0 {
             state.send_pending(self);
         }
         state.phase == Phase::Ended && state.inbound_window.len() == 0
@@ -552,9 +554,6 @@ impl State {
         self.inbound_window.mark_accepted_up_to(sequence);
         if self.inbound_window.last_accepted_sequence() > before {
             self.notify_accepted();
-            if std::mem::take(&mut self.wakes_on_router_ack) {
-                self.wake();
-            }
         }
     }
 
@@ -608,6 +607,7 @@ impl State {
             Attachment::Attached(_) => {
                 self.last_delivered_sequence > self.last_reported_delivery
                     || self.may_send_event()
+                    || self.needs_commit()
                     || self.is_restoring()
                     || self.has_activity_change()
                     || self.may_report_detach()
@@ -649,6 +649,10 @@ impl State {
             && let Some((sequence, event)) = self.inbound_window.next_unsent()
         {
             return ToRouter::Inbound { session: session.id, epoch: session.epoch, sequence, event };
+        }
+        if self.needs_commit() {
+            self.inbound_window.mark_commit_requested();
+            return ToRouter::Commit(session.id.shard);
         }
         if let Some((state, is_repeated)) = self.take_activity_change() {
             return ToRouter::State {

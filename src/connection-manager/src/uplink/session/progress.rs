@@ -6,8 +6,8 @@ use super::Session;
 
 /// A session's latest sequence numbers, to and from the router.
 pub(crate) struct Progress {
-    /// The sequence number of the last client input that the router has accepted.
-    pub(crate) last_accepted_sequence: Sequence,
+    /// The sequence number of the last client input that the router has processed.
+    pub(crate) last_processed_sequence: Sequence,
     /// The last frame received from a router.
     pub(crate) last_received_sequence: Sequence,
 }
@@ -18,7 +18,7 @@ impl Session {
         let mut state = self.state.lock();
         state.wakes_on_router_ack = true;
         Progress {
-            last_accepted_sequence: state.inbound_window.last_accepted_sequence(),
+            last_processed_sequence: state.inbound_window.last_processed_sequence(),
             last_received_sequence: state.last_received_sequence,
         }
     }

@@ -393,7 +393,7 @@ impl ShardDelivery {
         self.update_mailbox_in_epoch(number, epoch, |mailbox| {
             let Some(accepted) = mailbox.inbox.as_mut().and_then(|inbox| inbox.finish(sequence)) else { return };
             if let Some(link) = &mailbox.link {
-                link.queue_accepted_ack(self.id(number), epoch, accepted);
+                link.queue_accepted_ack(self.id(number), epoch, accepted, 0);
             }
             mailbox.notify_progress();
         });

@@ -406,7 +406,7 @@ fn finish_stream(
     }
     if let Some((manager, sequence)) = reported_by {
         let session = SessionId { shard: leader.shard, number: key.number };
-        manager.queue_accepted_ack(session, Epoch(key.epoch), sequence);
+        manager.queue_accepted_ack(session, Epoch(key.epoch), sequence, 0);
     }
 }
 
