@@ -242,6 +242,11 @@ impl<M: Machine> Group<M> {
         self.inner.replica.read(reader)
     }
 
+    /// Changes this replica alone. The change must affect neither the outcome of commands nor snapshots.
+    pub fn update_locally<R>(&self, update: impl FnOnce(&mut M) -> R) -> R {
+        self.inner.replica.update_locally(update)
+    }
+
     /// On a leader, the term of the previous leader. Terms in which nothing was committed do not count.
     pub fn previous_term(&self) -> Option<u64> {
         self.inner.replica.previous_term()

@@ -75,6 +75,10 @@ impl<M: Machine> Replica<M> {
         reader(&self.state.read().machine)
     }
 
+    pub(crate) fn update_locally<R>(&self, update: impl FnOnce(&mut M) -> R) -> R {
+        update(&mut self.state.write().machine)
+    }
+
     /// Watches the index of the last applied entry.
     pub(crate) fn watch_applied_index(&self) -> watch::Receiver<Option<u64>> {
         self.applied_index.subscribe()

@@ -24,12 +24,14 @@ pub enum FrameArrival {
 pub struct Inbox {
     received_up_to: u64,
     /// The highest sequence number up to which all frames are finished.
-    accepted_up_to: u64,
+    finished_up_to: u64,
     /// The last frame that may have been sent to an earlier leader.
     last_inherited_sequence: u64,
-    /// Finished frames after `accepted_up_to`, sorted. Bounded by the connection manager's limit on unacked frames.
+    /// Finished frames after `finished_up_to`, sorted. Bounded by the connection manager's limit on unacked frames.
     finished_out_of_order: Vec<u64>,
-    /// Copies of all frames after `accepted_up_to`, for the next leader in a leadership transfer. Empty in a single process.
+    /// The frame of each uncommitted change to the session. The manager is told the finished prefix only up to the first of them.
+    uncommitted: Vec<u64>,
+    /// Copies of all unaccepted frames, for the next leader in a leadership transfer. Empty in a single process.
     frames: VecDeque<InboundEvent>,
 }
 
@@ -38,7 +40,7 @@ impl Inbox {
     pub fn for_inherited_session(accepted: Sequence, sent: Sequence) -> Self {
         Self {
             received_up_to: accepted.0,
-            accepted_up_to: accepted.0,
+            finished_up_to: accepted.0,
             last_inherited_sequence: sent.0,
             ..Self::default()
         }
@@ -66,24 +68,47 @@ impl Inbox {
 
     /// Marks a frame as done. Returns the highest sequence number up to which all frames are done, if that number has risen.
     pub fn finish(&mut self, sequence: Sequence) -> Option<Sequence> {
-        let accepted = self.advance_accepted_prefix(sequence)?;
-        if self.are_all_frames_finished() {
-            self.frames = VecDeque::new();
-        } else {
-            self.frames.drain(
-                ..self.frames.len().saturating_sub(self.received_up_to.saturating_sub(self.accepted_up_to) as usize),
-            );
-        }
-        Some(accepted)
+        self.advance_finished_prefix(sequence).inspect(|_| self.drop_accepted_frames())
     }
 
-    fn advance_accepted_prefix(&mut self, sequence: Sequence) -> Option<Sequence> {
-        if sequence.0 <= self.accepted_up_to {
+    /// Keeps a frame unaccepted until [`Inbox::mark_committed`].
+    pub fn await_commit(&mut self, sequence: Sequence) {
+        self.uncommitted.push(sequence.0);
+    }
+
+    /// Returns the last accepted frame if it has changed.
+    pub fn mark_committed(&mut self, sequence: Sequence) -> Option<Sequence> {
+        let before = self.accepted_up_to();
+        let index = self.uncommitted.iter().position(|it| *it == sequence.0)?;
+        self.uncommitted.swap_remove(index);
+        self.drop_accepted_frames();
+        Some(self.accepted_up_to()).filter(|it| *it > before)
+    }
+
+    /// The number of frames in the finished prefix that are not accepted.
+    pub fn uncommitted_count(&self) -> u32 {
+        (self.finished_up_to - self.accepted_up_to().0) as u32
+    }
+
+    /// Whether every frame that an earlier leader may have processed has arrived again.
+    pub fn has_all_retransmissions(&self) -> bool {
+        self.received_up_to >= self.last_inherited_sequence
+    }
+
+    fn drop_accepted_frames(&mut self) {
+        match self.received_up_to.saturating_sub(self.accepted_up_to().0) as usize {
+            0 => (self.frames, self.uncommitted) = Default::default(),
+            unaccepted => drop(self.frames.drain(..self.frames.len().saturating_sub(unaccepted))),
+        }
+    }
+
+    fn advance_finished_prefix(&mut self, sequence: Sequence) -> Option<Sequence> {
+        if sequence.0 <= self.finished_up_to {
             return None;
         }
         // Fast path: the frames finish in order.
-        if sequence.0 == self.accepted_up_to + 1 && self.finished_out_of_order.is_empty() {
-            self.accepted_up_to = sequence.0;
+        if sequence.0 == self.finished_up_to + 1 && self.finished_out_of_order.is_empty() {
+            self.finished_up_to = sequence.0;
             return Some(sequence);
         }
         if let Err(at) = self.finished_out_of_order.binary_search(&sequence.0) {
@@ -92,27 +117,27 @@ impl Inbox {
         let prefix_length = self
             .finished_out_of_order
             .iter()
-            .zip(self.accepted_up_to + 1..)
+            .zip(self.finished_up_to + 1..)
             .take_while(|(done, next)| **done == *next)
             .count();
         if prefix_length == 0 {
             return None;
         }
         self.finished_out_of_order.drain(..prefix_length);
-        self.accepted_up_to += prefix_length as u64;
+        self.finished_up_to += prefix_length as u64;
         if self.finished_out_of_order.is_empty() {
             self.finished_out_of_order = Vec::new();
         }
-        Some(Sequence(self.accepted_up_to))
+        Some(Sequence(self.finished_up_to))
     }
 
     /// Whether every received frame is done.
     pub fn are_all_frames_finished(&self) -> bool {
-        self.accepted_up_to == self.received_up_to
+        self.accepted_up_to().0 == self.received_up_to
     }
 
     pub fn accepted_up_to(&self) -> Sequence {
-        Sequence(self.accepted_up_to)
+        Sequence(self.uncommitted.iter().fold(self.finished_up_to, |last, it| last.min(it - 1)))
     }
 
     pub fn received_up_to(&self) -> Sequence {

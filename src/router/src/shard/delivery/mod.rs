@@ -3,11 +3,13 @@
 //! | file | subject |
 //! |---|---|
 //! | `inbox`, `outbox`, `csi` | one session's queues; `mailbox` combines them |
+//! | `acceptance` | frames from managers, and their acknowledgement |
 //! | `limits` | limits on one sender's share of an outbox, and on one account's share of memory |
 //! | `feed` | a session's position in the feeds that its account subscribes to |
 //! | `sending`, `receipts` | frames to managers, and their confirmation |
 //! | `resumption`, `hand_over`, `hibernation` | mailbox handling for stream resumption, leadership transfer and hibernation |
 
+mod acceptance;
 mod csi;
 mod feed;
 mod hand_over;
@@ -29,7 +31,7 @@ use smallvec::SmallVec;
 use vesta_engine::SessionKey;
 use vesta_engine::dedup::DedupTable;
 use vesta_telemetry::QueueLevel;
-use vesta_wire::attach::{DeliveryTarget, InboundEvent};
+use vesta_wire::attach::DeliveryTarget;
 use vesta_wire::high_water::{HighWaterMarks, ReceivedMessages};
 use vesta_wire::{Epoch, Sequence, SessionId, ShardId, Term};
 use vesta_xmpp::Envelope;
@@ -368,35 +370,6 @@ impl ShardDelivery {
     /// Drops the stanzas that were delivered to a session after its mailbox had been removed, and completes their guards.
     pub fn discard_late_stanzas(&self, key: SessionKey) {
         self.remove_session(key, &[]).undelivered.into_iter().for_each(|it| it.guard.mark_done());
-    }
-
-    /// Registers an inbound frame, and keeps `frame` for a hand-over. Returns `None` if the session is unknown in this epoch, is not yet
-    /// announced, is being resumed or hibernates.
-    pub fn register_frame(
-        &self,
-        number: u64,
-        epoch: Epoch,
-        sequence: Sequence,
-        frame: Option<&InboundEvent>,
-    ) -> Option<FrameArrival> {
-        self.update_mailbox_in_epoch(number, epoch, |it| {
-            let inbox = it.inbox.as_mut().filter(|_| it.resumption_fence.is_none() && it.hibernation.is_none())?;
-            Some(match frame {
-                Some(frame) => inbox.register_and_keep(sequence, frame),
-                None => inbox.register(sequence),
-            })
-        })?
-    }
-
-    /// Marks an inbound frame as done, and acks to the manager the frames that are now finished without a gap.
-    pub fn finish_frame(&self, number: u64, epoch: Epoch, sequence: Sequence) {
-        self.update_mailbox_in_epoch(number, epoch, |mailbox| {
-            let Some(accepted) = mailbox.inbox.as_mut().and_then(|inbox| inbox.finish(sequence)) else { return };
-            if let Some(link) = &mailbox.link {
-                link.queue_accepted_ack(self.id(number), epoch, accepted, 0);
-            }
-            mailbox.notify_progress();
-        });
     }
 
     /// Handles the manager's confirmation of the stanzas up to `sequence`.

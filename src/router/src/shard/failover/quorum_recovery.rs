@@ -132,11 +132,19 @@ impl Failover {
         {
             return None;
         }
-        let (now, stanza) = (clock::now(), Envelope::new(StanzaType::Presence(PresenceType::Available)));
-        let available =
-            Some(AvailablePresence { priority: 0, stanza: Arc::new(stanza.with_from(jid.clone())), since: now });
-        Some(Arc::new(Session { available, ..Session::new(key, jid.clone(), now) }))
+        Some(as_available(Session::new(key, jid.clone(), clock::now())))
     }
+}
+
+/// Gives a session whose presence may be lost a plain one, so that its contacts are told of its end.
+pub fn as_available(mut session: Session) -> Arc<Session> {
+    let stanza = Envelope::new(StanzaType::Presence(PresenceType::Available)).with_from(session.jid.clone());
+    session.available.get_or_insert(AvailablePresence {
+        priority: 0,
+        stanza: Arc::new(stanza),
+        since: session.bound_at,
+    });
+    Arc::new(session)
 }
 
 #[cfg(test)]

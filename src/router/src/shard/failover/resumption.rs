@@ -247,6 +247,7 @@ impl Failover {
             if self.delivery.sequences_if_drained(key).is_some() {
                 return true;
             }
+            self.state.group.hasten();
             // Releases senders now, or two sessions that are being resumed could wait for each other.
             self.replicate_and_release_senders(&[key]).await;
             if !self.delivery.has_complete_state(key) {

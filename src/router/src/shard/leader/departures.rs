@@ -14,6 +14,7 @@ use vesta_xmpp::{BareJid, StreamError};
 
 use super::{AccountEvent, ShardLeader};
 use crate::shard::delivery::{EndedSession, is_rerouted_on_session_end};
+use crate::shard::failover::quorum_recovery::as_available;
 use crate::shard::state::{Command, DepartedSession};
 
 /// How long the removal of a departed session waits for another command to share an entry with.
@@ -37,7 +38,7 @@ impl ShardLeader {
     /// Idempotent.
     pub fn handle_departed_session(self: &Arc<Self>, key: SessionKey, error: Option<StreamError>) {
         let departed = self.state.read(|state| state.departed_session(key).cloned());
-        let Some(DepartedSession { record, was_replaced }) = departed else { return };
+        let Some(DepartedSession { mut record, was_replaced }) = departed else { return };
         if self.departures.0.lock().insert(key, false).is_some() {
             return;
         }
@@ -48,6 +49,10 @@ impl ShardLeader {
         let conflict =
             || StreamError::new(StreamCondition::Conflict).with_text("Another stream has bound this resource.");
         let error = if was_replaced { Some(conflict()) } else { error };
+        // Its manager has died with the previous leader, which may have broadcast a presence without committing it.
+        if accepted_up_to.is_none() && error.is_some() && link.is_none() {
+            record.session = as_available(Arc::unwrap_or_clone(record.session));
+        }
         if let (Some(link), Some(error)) = (link, error) {
             link.close_session(self.shard, key, error);
         }

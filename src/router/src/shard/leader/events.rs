@@ -166,9 +166,10 @@ async fn run_account_events(leader: Arc<ShardLeader>, account: Box<Account>, mut
         match step {
             NextStep::Forward(work) => leader.forward_to_next_leader(work),
             NextStep::Process(mut work) => {
-                if !leader.try_take_credit(&jid, &mut work) {
+                let is_early = leader.awaits_retransmissions(&jid, &work);
+                if is_early || !leader.try_take_credit(&jid, &mut work) {
                     leader.queues.put_back(&jid, work);
-                    leader.router.metrics.backpressure_waits.inc();
+                    leader.router.metrics.backpressure_waits.inc_by((!is_early).into());
                     tokio::time::sleep(CREDIT_POLL_INTERVAL).await;
                     continue;
                 }

@@ -9,6 +9,7 @@
 //! | `work`, `queues`, `events` | an account's events, their queue, and the loop that runs them |
 //! | `offline_cache` | the cached data of accounts without sessions |
 //! | `process`, `ports` | event handlers, and the engine's view of the cluster |
+//! | `session_changes` | changes that take effect before their commit |
 //! | `writes`, `offline` | completed database writes; flushes of offline messages |
 //! | `fan_out`, `feed`, `departures` | broadcasts; messages to subscribers; ended sessions |
 //! | `outbox_limits` | refusals for senders who flood a session; the limit on an account's outboxes |
@@ -34,6 +35,7 @@ mod peer_calls;
 mod ports;
 mod process;
 mod queues;
+mod session_changes;
 mod submissions;
 mod withdrawn;
 mod work;
@@ -99,6 +101,8 @@ struct Lifecycle {
     has_quorum_since: Mutex<Instant>,
     /// Whether the leadership is suspended because it is being transferred.
     is_transferring: AtomicBool,
+    /// Whether managers may still be retransmitting the frames that they had sent to the previous leader.
+    is_new: AtomicBool,
     tasks: TaskTracker,
     /// Ends the tasks when the router stops.
     cancel: CancellationToken,
@@ -137,6 +141,7 @@ impl ShardLeader {
                 leader.clone(),
             )),
             lifecycle: Lifecycle {
+                is_new: true.into(),
                 has_quorum_since,
                 is_transferring,
                 tasks,

@@ -139,6 +139,10 @@ impl<'a> ShardPorts<'a> {
         }
     }
 
+    fn check_leadership<T>(&self, commit: Result<T, OutcomeUnknown>) -> Result<T, OutcomeUnknown> {
+        commit.inspect_err(|_| self.has_lost_leadership.store(true, Ordering::Relaxed))
+    }
+
     fn receiving_sessions(&self, account: &BareJid) -> Vec<SessionKey> {
         let sessions = self.sessions(account);
         sessions.iter().filter(|session| session.accepts_messages()).map(|session| session.key).collect()
@@ -202,15 +206,13 @@ impl SessionPorts for ShardPorts<'_> {
             return Ok(self.leader.state.session(key));
         }
         let is_presence = matches!(change, SessionChange::Presence(_));
-        match self.propose_with_retry(Command::Change { key, change }).await? {
-            Outcome::Changed => {
-                if is_presence {
-                    self.leader.resume_offline_flush(account);
-                }
-                Ok(self.leader.state.session(key))
-            }
-            _ => Ok(None),
+        let frame = self.ingress.and(self.client_frame_id).filter(|it| it.session.number == key.number);
+        let session =
+            self.check_leadership(self.leader.change_session(key, change, frame.map(|it| it.sequence)).await)?;
+        if is_presence && session.is_some() {
+            self.leader.resume_offline_flush(account);
         }
+        Ok(session)
     }
 
     fn deliver(&self, _account: &BareJid, targets: &[SessionKey], stanza: Arc<Envelope>) {

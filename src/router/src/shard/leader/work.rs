@@ -9,7 +9,7 @@ use vesta_telemetry::Trace;
 use vesta_wire::attach::{EndReason, RequestId, ResumptionParameters};
 use vesta_wire::forward::IngressId;
 use vesta_wire::{Epoch, Sequence, StreamId};
-use vesta_xmpp::{Envelope, MessageType, PresenceType, StanzaType, StreamError};
+use vesta_xmpp::{Envelope, Flags, MessageType, PresenceType, StanzaType, StreamError};
 
 use super::writes::CompletedWrite;
 use crate::routing::managers::ManagerHandle;
@@ -148,7 +148,11 @@ impl AccountEvent {
 
     /// Whether this event is queued ahead of ordinary events.
     pub fn has_high_priority(&self) -> bool {
-        matches!(self, AccountEvent::WriteCompleted(_))
+        match self {
+            // Inbound stanzas wait for a retransmitted frame.
+            AccountEvent::Outbound { stanza, .. } => stanza.flags.has(Flags::MAYBE_APPLIED),
+            other => matches!(other, AccountEvent::WriteCompleted(_)),
+        }
     }
 
     /// Whether this event is queued ahead of all others, because a session's undelivered stanzas are older than the queue (P3).

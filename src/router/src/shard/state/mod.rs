@@ -13,6 +13,7 @@ mod jid_index;
 mod replicated;
 #[cfg(test)]
 mod tests;
+mod uncommitted;
 mod window;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -98,6 +99,8 @@ pub struct ShardState {
     last_session_number: u64,
     /// Sessions by number.
     sessions: BTreeMap<u64, ReplicatedSession>,
+    /// The committed versions of the sessions that have [`uncommitted`] changes. Empty on a follower.
+    committed_sessions: BTreeMap<u64, Arc<Session>>,
     departed_sessions: BTreeMap<u64, DepartedSession>,
     departed_by_account: BTreeSet<(BareJid, u64)>,
     /// Each account's session numbers, in bind order.
@@ -176,9 +179,7 @@ impl ShardState {
                 }
                 Outcome::Changed
             }
-            Command::Change { key, change } => {
-                self.update_record(key, |record| Arc::make_mut(&mut record.session).apply(change))
-            }
+            Command::Change { key, change } => self.apply_committed(key, change),
             Command::ChangeRecords { entity, changes } => {
                 self.entities.apply(entity, changes);
                 Outcome::Changed
@@ -265,6 +266,9 @@ impl ShardState {
         resumption.pending_redelivery_ids = pending_entries;
         resumption.last_resume_checkpoint = checkpoint;
         resumption.checkpoint = Vec::new();
+        if let Some(committed) = self.committed_sessions.remove(&key.number) {
+            record.session = committed;
+        }
         let session = Arc::make_mut(&mut record.session);
         session.key.epoch += 1;
         set_login_slot(session, login);
@@ -340,6 +344,7 @@ impl ShardState {
     }
 
     fn remove(&mut self, number: u64) -> Option<ReplicatedSession> {
+        self.discard_uncommitted(number);
         let record = self.sessions.remove(&number)?;
         let account = record.session.jid.bare_str();
         if let Some(numbers) = self.session_numbers_by_account.get_mut(account) {

@@ -277,7 +277,10 @@ impl Outcome {
 
 impl ShardState {
     pub fn encode(&self) -> Bytes {
-        let records = self.all_records().map(SessionRecordMessage::from).collect();
+        let records = self
+            .all_records()
+            .map(|it| SessionRecordMessage::from(self.committed_record(it).as_ref().unwrap_or(it)))
+            .collect();
         let departed_sessions = self.all_departed_sessions().map(DepartedSessionMessage::from).collect();
         let entities = self
             .entities()

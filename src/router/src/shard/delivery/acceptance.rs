@@ -1,0 +1,64 @@
+//! Registers a session's inbound frames, and tells its manager which are processed and which are accepted.
+
+use vesta_engine::SessionKey;
+use vesta_wire::attach::InboundEvent;
+use vesta_wire::{Epoch, Sequence, levels};
+
+use super::ShardDelivery;
+use super::inbox::{FrameArrival, Inbox};
+
+impl ShardDelivery {
+    /// Registers an inbound frame, and keeps `frame` for a hand-over. Returns `None` if the session is unknown in this epoch, is not yet
+    /// announced, is being resumed or hibernates.
+    pub fn register_frame(
+        &self,
+        number: u64,
+        epoch: Epoch,
+        sequence: Sequence,
+        frame: Option<&InboundEvent>,
+    ) -> Option<FrameArrival> {
+        self.update_mailbox_in_epoch(number, epoch, |it| {
+            let inbox = it.inbox.as_mut().filter(|_| it.resumption_fence.is_none() && it.hibernation.is_none())?;
+            Some(match frame {
+                Some(frame) => inbox.register_and_keep(sequence, frame),
+                None => inbox.register(sequence),
+            })
+        })?
+    }
+
+    /// Marks an inbound frame as done, and acks to the manager the frames that are now finished without a gap.
+    pub fn finish_frame(&self, number: u64, epoch: Epoch, sequence: Sequence) {
+        self.advance_inbox(number, epoch, |inbox| inbox.finish(sequence));
+    }
+
+    /// Keeps a frame unaccepted until [`ShardDelivery::mark_committed`]. Returns `false`, and does nothing, unless the session has a manager
+    /// that can hasten the commit.
+    pub fn await_commit(&self, key: SessionKey, sequence: Sequence) -> bool {
+        let outcome = self.update_mailbox_in_epoch(key.number, Epoch(key.epoch), |mailbox| {
+            mailbox.link.as_ref().filter(|it| it.protocol_version >= levels::DEFERRED_COMMITS)?;
+            mailbox.inbox.as_mut().filter(|_| mailbox.resumption_fence.is_none()).map(|it| it.await_commit(sequence))
+        });
+        outcome.flatten().is_some()
+    }
+
+    pub fn mark_committed(&self, key: SessionKey, sequence: Sequence) {
+        self.advance_inbox(key.number, Epoch(key.epoch), |inbox| inbox.mark_committed(sequence));
+    }
+
+    /// Whether the session's manager has announced it, and has sent all frames that an earlier leader may have processed.
+    pub fn has_all_retransmissions(&self, key: SessionKey) -> bool {
+        self.read_mailbox(key, |mailbox| mailbox.inbox.as_ref().is_some_and(Inbox::has_all_retransmissions))
+    }
+
+    fn advance_inbox(&self, number: u64, epoch: Epoch, advance: impl FnOnce(&mut Inbox) -> Option<Sequence>) {
+        self.update_mailbox_in_epoch(number, epoch, |mailbox| {
+            let inbox = mailbox.inbox.as_mut()?;
+            advance(inbox)?;
+            if let Some(link) = &mailbox.link {
+                link.queue_accepted_ack(self.id(number), epoch, inbox.accepted_up_to(), inbox.uncommitted_count());
+            }
+            mailbox.notify_progress();
+            Some(())
+        });
+    }
+}

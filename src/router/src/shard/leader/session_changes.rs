@@ -1,0 +1,70 @@
+//! Applies a client's changes to its session at once, and commits them with the shard's next entry.
+//!
+//! The client gets its answers without waiting for Raft. Its frames stay unaccepted until the commit, so the manager retransmits them to a
+//! new leader. That leader holds the account's inbound stanzas for them, or it would route by an outdated presence or carbons setting.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use vesta_engine::ports::OutcomeUnknown;
+use vesta_engine::{Session, SessionChange, SessionKey};
+use vesta_wire::Sequence;
+use vesta_xmpp::BareJid;
+
+use super::{AccountEvent, ShardLeader};
+use crate::clock;
+use crate::shard::state::{COMMIT_DELAY, Command};
+
+/// How long a new leader holds an account's inbound stanzas for a manager that may have died too.
+const RETRANSMISSION_TIMEOUT: Duration = Duration::from_millis(500);
+
+impl ShardLeader {
+    /// Returns the changed session, if it exists. Waits for the commit, unless the session's own `frame` would repeat the change.
+    pub(super) async fn change_session(
+        self: &Arc<Self>,
+        key: SessionKey,
+        change: SessionChange,
+        frame: Option<Sequence>,
+    ) -> Result<Option<Arc<Session>>, OutcomeUnknown> {
+        let frame = frame.filter(|it| !self.router.config.is_single_node() && self.delivery.await_commit(key, *it));
+        let delay = frame.map_or(Duration::ZERO, |_| COMMIT_DELAY);
+        let committed = self.state.propose_within(delay, Command::Change { key, change: change.clone() }).await;
+        let Some(sequence) = frame.filter(|_| !self.state.leadership_ended.is_cancelled()) else {
+            committed.await?;
+            // The account's earlier changes are committed too, but their tasks may not have run yet.
+            if let Some(session) = self.state.session(key) {
+                self.state.group.update_locally(|machine| machine.0.settle(&session));
+            }
+            return Ok(self.state.session(key));
+        };
+        let changed = self.state.group.update_locally(|machine| machine.0.apply_uncommitted(key, change));
+        let (leader, session) = (self.clone(), changed.clone());
+        self.spawn(async move {
+            let outcome = committed.await;
+            if let Some(session) = session {
+                leader.state.group.update_locally(|machine| machine.0.settle(&session));
+            }
+            if outcome.is_ok() {
+                leader.delivery.mark_committed(key, sequence);
+            }
+        });
+        Ok(changed)
+    }
+
+    /// Whether an event must wait, because its account may have changes that the previous leader has not committed.
+    pub(super) fn awaits_retransmissions(&self, account: &BareJid, work: &AccountEvent) -> bool {
+        if !matches!(work, AccountEvent::Inbound(_)) || !self.lifecycle.is_new.load(Ordering::Relaxed) {
+            return false;
+        }
+        if clock::monotonic_now() > *self.lifecycle.has_quorum_since.lock() + RETRANSMISSION_TIMEOUT {
+            self.lifecycle.is_new.store(false, Ordering::Relaxed);
+            return false;
+        }
+        let attached: Vec<_> = self.state.read(|state| {
+            let records = state.records_of_account(account).filter(|it| it.resumption_if_detached_or_lost().is_none());
+            records.map(|it| it.session.key).collect()
+        });
+        !attached.into_iter().all(|key| self.delivery.has_all_retransmissions(key))
+    }
+}

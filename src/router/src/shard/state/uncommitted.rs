@@ -1,0 +1,45 @@
+//! Shows a leader its own changes to a session before they are committed. Commands and snapshots use the committed version meanwhile, so
+//! the replicas stay equal.
+
+use std::sync::Arc;
+
+use vesta_engine::{Session, SessionChange, SessionKey};
+
+use super::{Outcome, ReplicatedSession, ShardState};
+
+impl ShardState {
+    /// Returns the changed session. Pass it to [`ShardState::settle`] once the change is committed or the leadership has ended.
+    pub fn apply_uncommitted(&mut self, key: SessionKey, change: SessionChange) -> Option<Arc<Session>> {
+        let session = &mut self.sessions.get_mut(&key.number).filter(|it| it.session.key == key)?.session;
+        self.committed_sessions.entry(key.number).or_insert_with(|| session.clone());
+        Arc::make_mut(session).apply(change);
+        Some(session.clone())
+    }
+
+    /// Returns to the committed version, unless the session has a later uncommitted change.
+    pub fn settle(&mut self, changed: &Arc<Session>) {
+        if self.record(changed.key).is_some_and(|it| Arc::ptr_eq(&it.session, changed)) {
+            self.discard_uncommitted(changed.key.number);
+        }
+    }
+
+    pub(super) fn discard_uncommitted(&mut self, number: u64) {
+        if let Some((committed, record)) = self.committed_sessions.remove(&number).zip(self.sessions.get_mut(&number)) {
+            record.session = committed;
+        }
+    }
+
+    pub(super) fn apply_committed(&mut self, key: SessionKey, change: SessionChange) -> Outcome {
+        let Some(record) = self.sessions.get_mut(&key.number).filter(|it| it.session.key == key) else {
+            return Outcome::Unknown;
+        };
+        Arc::make_mut(self.committed_sessions.get_mut(&key.number).unwrap_or(&mut record.session)).apply(change);
+        Outcome::Changed
+    }
+
+    /// The committed version of a record, if that differs.
+    pub(super) fn committed_record(&self, record: &ReplicatedSession) -> Option<ReplicatedSession> {
+        let session = self.committed_sessions.get(&record.session.key.number)?.clone();
+        Some(ReplicatedSession { session, ..record.clone() })
+    }
+}
