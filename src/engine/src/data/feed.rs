@@ -96,7 +96,7 @@ impl Publication<'_> {
 }
 
 /// A feed message with its recipients.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct FeedBroadcast {
     /// The message, without `to`.

@@ -9,7 +9,7 @@
 //! | `work`, `queues`, `events` | an account's events, their queue, and the loop that runs them |
 //! | `offline_cache` | the cached data of accounts without sessions |
 //! | `process`, `ports` | event handlers, and the engine's view of the cluster |
-//! | `session_changes` | changes that take effect before their commit |
+//! | `session_changes`, `record_changes` | changes that take effect before their commit |
 //! | `writes`, `offline` | completed database writes; flushes of offline messages |
 //! | `fan_out`, `feed`, `departures` | broadcasts; messages to subscribers; ended sessions |
 //! | `outbox_limits` | refusals for senders who flood a session; the limit on an account's outboxes |
@@ -35,6 +35,7 @@ mod peer_calls;
 mod ports;
 mod process;
 mod queues;
+mod record_changes;
 mod session_changes;
 mod submissions;
 mod withdrawn;
@@ -86,6 +87,7 @@ pub struct ShardLeader {
     lifecycle: Lifecycle,
     queues: AccountQueues,
     credits: Credits,
+    pipelines: record_changes::Pipelines,
     departures: departures::DepartedSessionTracker,
     drain: drain::Drain,
     inspections: inspections::PendingInspections,
@@ -151,6 +153,7 @@ impl ShardLeader {
             },
             queues: AccountQueues::default(),
             credits: Credits::default(),
+            pipelines: Default::default(),
             departures: Default::default(),
             drain: Default::default(),
             inspections: Default::default(),

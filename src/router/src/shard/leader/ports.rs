@@ -22,11 +22,10 @@ use vesta_wire::ids::shard_of;
 use vesta_wire::{Epoch, Sequence, SessionId, ShardId, levels};
 use vesta_xmpp::{BareJid, DedupKey, Element, Envelope, Flags, Jid, StreamError};
 
-use super::events::RETRY_DELAY;
 use super::{AccountEvent, ShardLeader};
 use crate::clock;
-use crate::routing::{AckGuard, MessageId, RoutedStanza};
-use crate::shard::state::{Command, LEGACY_FLAG_SLOT, Outcome, ReplicatedSession, split_into_chunks};
+use crate::routing::{AckGuard, MessageId, RoutedStanza, RouterCore};
+use crate::shard::state::{LEGACY_FLAG_SLOT, ReplicatedSession, split_into_chunks};
 
 impl ShardLeader {
     pub(super) fn ingress_dedup_key(&self, ingress: IngressId) -> DedupHash {
@@ -123,20 +122,6 @@ impl<'a> ShardPorts<'a> {
     pub fn finish(self) -> bool {
         self.guard.mark_done();
         !self.has_lost_leadership.into_inner()
-    }
-
-    /// Proposes an idempotent command until it commits or the leadership ends.
-    async fn propose_with_retry(&self, command: Command) -> Result<Outcome, OutcomeUnknown> {
-        loop {
-            if let Ok(outcome) = self.leader.state.propose(command.clone()).await {
-                return Ok(outcome);
-            }
-            let pause = tokio::time::sleep(RETRY_DELAY);
-            if self.leader.state.leadership_ended.run_until_cancelled(pause).await.is_none() {
-                self.has_lost_leadership.store(true, Ordering::Relaxed);
-                return Err(OutcomeUnknown);
-            }
-        }
     }
 
     fn check_leadership<T>(&self, commit: Result<T, OutcomeUnknown>) -> Result<T, OutcomeUnknown> {
@@ -248,13 +233,12 @@ impl SessionPorts for ShardPorts<'_> {
     }
 
     fn records(&self, entity: &BareJid) -> Vec<(String, Bytes)> {
-        self.leader.state.read(|state| state.entities().records(entity))
+        self.leader.records(entity)
     }
 
     async fn change_records(&self, entity: &BareJid, changes: Vec<RecordChange>) -> Result<(), OutcomeUnknown> {
         for changes in split_into_chunks(changes) {
-            // Retried, because the leader's cache must match the replicas.
-            self.propose_with_retry(Command::ChangeRecords { entity: entity.clone(), changes }).await?;
+            self.check_leadership(self.leader.change_records(entity, changes, &self.guard).await)?;
         }
         Ok(())
     }
@@ -275,11 +259,13 @@ impl RoutingPorts for ShardPorts<'_> {
             // The sender retransmits until the guard is done. The recipient's shard derives the delivery class from the stanza.
             DeliveryClass::Durable | DeliveryClass::StateUpdate | DeliveryClass::OrderedBroadcast => {
                 self.guard.record_if_error(&stanza);
-                router.route(RoutedStanza {
-                    stanza,
-                    ingress: self.next_ingress_id(),
-                    guard: self.guard.clone_for_routing(),
-                });
+                let (sender, ingress) = (self.leader.sender_awaiting_commit(&stanza), self.next_ingress_id());
+                let route =
+                    move |router: &Arc<RouterCore>, guard| router.route(RoutedStanza { stanza, ingress, guard });
+                match sender {
+                    None => route(router, self.guard.clone_for_routing()),
+                    Some(entity) => self.leader.send_after_commit(entity, &self.guard, route),
+                }
             }
         }
     }
@@ -289,14 +275,21 @@ impl RoutingPorts for ShardPorts<'_> {
             return;
         }
         if class == DeliveryClass::OrderedBroadcast && !self.has_newer_leader.load(Ordering::Relaxed) {
-            return self.leader.router.broadcast(stanza, to, self.leader.state.term(), self.guard.clone_for_routing());
+            return self.fan_out(stanza.clone(), to);
         }
         to.iter().for_each(|to| self.route(class, Arc::new(Envelope::clone(stanza).with_to(to.clone()))));
     }
 
     fn fan_out(&self, stanza: Arc<Envelope>, to: &[Jid]) {
         if !self.has_newer_leader.load(Ordering::Relaxed) {
-            self.leader.router.broadcast(&stanza, to, self.leader.state.term(), self.guard.clone_for_routing());
+            let term = self.leader.state.term();
+            let Some(entity) = self.leader.sender_awaiting_commit(&stanza) else {
+                return self.leader.router.broadcast(&stanza, to, term, self.guard.clone_for_routing());
+            };
+            let to = to.to_vec();
+            self.leader.send_after_commit(entity, &self.guard, move |router, guard| {
+                router.broadcast(&stanza, &to, term, guard)
+            });
         }
     }
 
@@ -327,7 +320,12 @@ impl RoutingPorts for ShardPorts<'_> {
 
     fn publish(&self, broadcast: &FeedBroadcast) {
         if !self.has_newer_leader.load(Ordering::Relaxed) {
-            self.leader.router.publish(broadcast, self.leader.state.term(), self.guard.clone_for_routing());
+            let term = self.leader.state.term();
+            let Some(entity) = self.leader.sender_awaiting_commit(&broadcast.stanza) else {
+                return self.leader.router.publish(broadcast, term, self.guard.clone_for_routing());
+            };
+            let feed = FeedBroadcast::clone(broadcast);
+            self.leader.send_after_commit(entity, &self.guard, move |router, guard| router.publish(&feed, term, guard));
         }
     }
 

@@ -58,6 +58,10 @@ impl EntityRecords {
         self.0.iter().map(|(entity, records)| (entity, records.len()))
     }
 
+    pub fn record_count(&self, entity: &BareJid) -> usize {
+        self.0.get(entity).map_or(0, BTreeMap::len)
+    }
+
     pub fn contains(&self, entity: &BareJid) -> bool {
         self.0.contains_key(entity)
     }
