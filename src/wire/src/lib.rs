@@ -15,6 +15,7 @@
 //! | [`dedup_keys`] | deduplication keys of the unstored messages that a session has received |
 //! | [`levels`] | the protocol version of each feature |
 //! | [`link`] | bounded, ordered, two-way links of frames |
+//! | [`pacing`] | how long a frame may wait to share a batch |
 //! | [`grpc`] | all of these over HTTP/2 |
 //! | [`tls`] | node identity and authentication |
 //! | [`metrics`] | counters of traffic sent to other nodes |
@@ -34,6 +35,7 @@ pub mod ids;
 pub mod levels;
 pub mod link;
 pub mod metrics;
+pub mod pacing;
 pub mod pages;
 pub mod peers;
 pub mod raft;

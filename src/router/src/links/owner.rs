@@ -7,6 +7,7 @@ use vesta_wire::attach::{Leader, OLDEST_SUPPORTED_VERSION};
 use vesta_wire::forward::{BroadcastPart, FromOwner, ToOwner};
 use vesta_wire::ids::shard_of;
 use vesta_wire::link::OwnerLink;
+use vesta_wire::pacing::Pacing;
 use vesta_wire::{NodeId, Term};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Envelope, StanzaError, StanzaType};
@@ -36,8 +37,9 @@ pub async fn serve(router: Arc<Router>, mut link: OwnerLink, peer: Option<String
     let core = router.core.clone();
     let replies = ForwardReplies::new(move |shard| core.leader(shard));
     let writer = async {
+        let mut pacing = Pacing::default();
         loop {
-            for answer in replies.next_batch().await {
+            for answer in replies.next_batch(&mut pacing).await {
                 if link.sender.send(answer).await.is_err() {
                     return;
                 }

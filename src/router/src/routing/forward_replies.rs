@@ -4,9 +4,11 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use tokio::sync::Notify;
+use tokio::time::Instant;
 use vesta_wire::ShardId;
 use vesta_wire::attach::Leader;
 use vesta_wire::forward::{FromOwner, REQUESTS_PER_DONE_FRAME_MAX};
+use vesta_wire::pacing::{Pacing, Urgency, WAITING_FRAMES_MAX};
 use vesta_xmpp::hash::HashSet;
 
 use crate::config::QueueLimits;
@@ -19,32 +21,27 @@ pub struct ForwardReplies {
     leader_of: Box<dyn Fn(ShardId) -> Leader + Send + Sync>,
     state: Mutex<ReplyQueue>,
     wake: Notify,
+    /// Notified when the queued replies should wait no longer.
+    flush: Notify,
 }
 
 #[derive(Default)]
 struct ReplyQueue {
+    /// The replies other than `Done`.
     queue: Vec<FromOwner>,
+    done_numbers: Vec<u64>,
     /// Shards with a refused frame. Their later frames are refused too, until the sending router starts to retransmit.
     refused_shards: HashSet<ShardId>,
 }
 
-impl ReplyQueue {
-    fn add(&mut self, reply: FromOwner) {
-        match (self.queue.last_mut(), &reply) {
-            (Some(FromOwner::Done { request_numbers }), FromOwner::Done { request_numbers: next })
-                if request_numbers.end().checked_add(1) == Some(*next.start())
-                    && next.end() - request_numbers.start() < REQUESTS_PER_DONE_FRAME_MAX.into() =>
-            {
-                *request_numbers = *request_numbers.start()..=*next.end();
-            }
-            _ => self.queue.push(reply),
-        }
-    }
-}
-
 impl ForwardReplies {
     pub fn new(leader_of: impl Fn(ShardId) -> Leader + Send + Sync + 'static) -> Arc<Self> {
-        Arc::new(Self { leader_of: Box::new(leader_of), state: Mutex::default(), wake: Notify::new() })
+        Arc::new(Self {
+            leader_of: Box::new(leader_of),
+            state: Mutex::default(),
+            wake: Notify::new(),
+            flush: Notify::new(),
+        })
     }
 
     /// Whether too many frames are unanswered. Each one's guard holds a reference to `self`, so the reference count gives their number.
@@ -53,7 +50,13 @@ impl ForwardReplies {
     }
 
     pub fn send_done(&self, number: u64) {
-        self.send(FromOwner::Done { request_numbers: number..=number });
+        let mut state = self.state.lock();
+        state.done_numbers.push(number);
+        match state.done_numbers.len() {
+            1 => self.wake.notify_one(),
+            WAITING_FRAMES_MAX => self.flush.notify_one(),
+            _ => {}
+        }
     }
 
     /// Refuses a frame, and all later frames for its shard until the sending router starts to retransmit.
@@ -64,7 +67,8 @@ impl ForwardReplies {
     }
 
     pub fn send(&self, reply: FromOwner) {
-        self.state.lock().add(reply);
+        self.state.lock().queue.push(reply);
+        self.flush.notify_one();
         self.wake.notify_one();
     }
 
@@ -76,9 +80,21 @@ impl ForwardReplies {
         !state.refused_shards.contains(&shard)
     }
 
-    pub async fn next_batch(&self) -> Vec<FromOwner> {
+    /// Waits for replies. Requests finish in any order, so `Done` waits here and not on the link, to cover long ranges.
+    pub async fn next_batch(&self, pacing: &mut Pacing) -> Vec<FromOwner> {
         self.wake.notified().await;
-        std::mem::take(&mut self.state.lock().queue)
+        if let Some(deadline) = pacing.deadline(Urgency::Ack, Instant::now()) {
+            let _ = tokio::time::timeout_at(deadline, self.flush.notified()).await;
+        }
+        pacing.record_batch(Instant::now());
+        let mut state = self.state.lock();
+        let (mut replies, mut done) = (std::mem::take(&mut state.queue), std::mem::take(&mut state.done_numbers));
+        drop(state);
+        done.sort_unstable();
+        let ranges =
+            done.chunk_by(|one, next| next - one == 1).flat_map(|it| it.chunks(REQUESTS_PER_DONE_FRAME_MAX as usize));
+        replies.extend(ranges.map(|it| FromOwner::Done { request_numbers: it[0]..=it[it.len() - 1] }));
+        replies
     }
 }
 

@@ -11,7 +11,7 @@ use bytes::{Buf, BufMut, Bytes};
 use prost::encoding::{self, DecodeContext, WireType, encode_key, encode_varint, encoded_len_varint, key_len};
 use prost::{DecodeError, Message};
 use vesta_xmpp::envelope::Name;
-use vesta_xmpp::{DedupKey, Envelope, Jid, MessageType, StanzaType};
+use vesta_xmpp::{DedupKey, Envelope, Flags, Jid, MessageType, StanzaType};
 
 use super::MalformedMessage;
 use super::common::{stanza_type_from_proto, stanza_type_to_proto};
@@ -74,6 +74,10 @@ impl WireEnvelope {
     /// Whether this is a fan-out stanza: it has no `to`, and its frame lists the recipients.
     pub(crate) fn is_fan_out(&self) -> bool {
         self.envelope.to.is_none()
+    }
+
+    pub(crate) fn has_body(&self) -> bool {
+        self.envelope.flags.has(Flags::BODY)
     }
 
     /// Whether both point to the same envelope.

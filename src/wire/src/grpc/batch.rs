@@ -8,7 +8,8 @@ use std::collections::VecDeque;
 use prost::Message;
 
 use crate::convert::WireEnvelope;
-use crate::proto::{self, from_owner, to_manager, to_router};
+use crate::pacing::Urgency;
+use crate::proto::{self, to_manager, to_owner, to_router};
 
 /// How many frames one batch carries at most.
 pub(super) const BATCH_FRAMES_MAX: usize = 256;
@@ -28,14 +29,13 @@ pub(super) trait Batch: Send + 'static {
     fn stanza(_: &mut Self::Frame) -> Option<&mut Option<WireEnvelope>> {
         None
     }
-    /// Whether a frame only acknowledges other frames. Such a frame may wait briefly to share a batch.
-    fn is_ack(_: &Self::Frame) -> bool {
-        false
+    fn urgency(_: &Self::Frame) -> Urgency {
+        Urgency::Immediate
     }
 }
 
 macro_rules! batches {
-    ($($batch:ident of $frame:ident $(with $module:ident::$variant:ident)? $(acknowledging by $answer:pat)?,)*) => {
+    ($($batch:ident of $frame:ident $(with $module:ident::$variant:ident)? $(paced by $urgency:ident)?,)*) => {
         $(impl Batch for proto::$batch {
             type Frame = proto::$frame;
 
@@ -54,20 +54,53 @@ macro_rules! batches {
                 }
             })?
 
-            $(fn is_ack(frame: &Self::Frame) -> bool {
-                matches!(&frame.frame, Some($answer))
+            $(fn urgency(frame: &Self::Frame) -> Urgency {
+                frame.frame.as_ref().map_or(Urgency::Immediate, $urgency)
             })?
         })*
     };
 }
 
 batches! {
-    ToRouterBatch of ToRouter acknowledging by to_router::Frame::Delivered(_) | to_router::Frame::Taken(_),
-    ToManagerBatch of ToManager with to_manager::Deliver acknowledging by to_manager::Frame::Accepted(_),
-    ToOwnerBatch of ToOwner with to_owner::Stanza,
-    FromOwnerBatch of FromOwner acknowledging by from_owner::Frame::Done(_),
+    ToRouterBatch of ToRouter paced by to_router_urgency,
+    ToManagerBatch of ToManager with to_manager::Deliver paced by to_manager_urgency,
+    ToOwnerBatch of ToOwner with to_owner::Stanza paced by to_owner_urgency,
+    FromOwnerBatch of FromOwner,
     AppendBatch of NumberedAppend,
     AppendOutcomeBatch of AppendOutcome,
+}
+
+fn to_router_urgency(frame: &to_router::Frame) -> Urgency {
+    use to_router::{Frame, inbound::Event};
+    match frame {
+        Frame::Delivered(_) | Frame::Taken(_) => Urgency::Ack,
+        Frame::Inbound(to_router::Inbound { event: Some(Event::Stanza(stanza)), .. }) if stanza.has_body() => {
+            Urgency::Immediate
+        }
+        Frame::Inbound(_) | Frame::Ask(_) | Frame::Login(_) | Frame::Bind(_) | Frame::Commit(_) | Frame::State(_) => {
+            Urgency::Routine
+        }
+        _ => Urgency::Immediate,
+    }
+}
+
+fn to_manager_urgency(frame: &to_manager::Frame) -> Urgency {
+    use to_manager::Frame;
+    match frame {
+        Frame::Accepted(_) => Urgency::Ack,
+        Frame::Deliver(to_manager::Deliver { stanza: Some(stanza), .. }) if stanza.has_body() => Urgency::Immediate,
+        Frame::Deliver(_) | Frame::Answered(_) | Frame::Verdict(_) | Frame::Bound(_) => Urgency::Routine,
+        _ => Urgency::Immediate,
+    }
+}
+
+fn to_owner_urgency(frame: &to_owner::Frame) -> Urgency {
+    match frame {
+        to_owner::Frame::Stanza(to_owner::Stanza { stanza: Some(stanza), .. }) if !stanza.has_body() => {
+            Urgency::Routine
+        }
+        _ => Urgency::Immediate,
+    }
 }
 
 /// Takes frames from the front of `outbox` until their size reaches [`BATCH_BYTES_TARGET`].

@@ -10,8 +10,7 @@
 //! owner ← Link channel (FRAMES_MAX) ← … one batch ← HTTP/2                                  as many as were granted
 //! ```
 //!
-//! More than half of all frames are only acks ([`Batch::is_ack`]), and a batch of acks costs both nodes as much as a batch with a
-//! stanza. Acks therefore wait up to [`ACK_DELAY`] for another frame to share a batch with. Frames are never reordered.
+//! A frame may [wait](crate::pacing) for others to share a batch with. Frames are never reordered.
 //!
 //! The link ends when either side drops its half, the gRPC stream ends or breaks, or the peer sends a malformed frame or exceeds its
 //! credits. Both halves then close, and each side notices. Frames that a side sent before dropping its half are still delivered if the peer
@@ -36,9 +35,6 @@ use crate::link::{Link, QUEUED_FRAMES_MAX};
 
 /// How many flow-control credits are granted to the peer at once. Each credit allows one frame.
 const CREDITS_PER_GRANT: usize = QUEUED_FRAMES_MAX / 4;
-/// How long an ack waits for another frame to share a batch with. Timers are coarse, so the wait may be twice as long. A client's `<a/>`
-/// depends on three consecutive acks (`Taken`, `Done`, `Accepted`), and on a fourth for a message to a room.
-const ACK_DELAY: Duration = Duration::from_millis(1);
 
 /// Why a link ended without either side closing it.
 #[derive(Debug, thiserror::Error)]
@@ -76,7 +72,7 @@ where
     let mut credits = 0;
     let mut owner_frames = Vec::new();
     let mut outbox = Outbox::<Out>::default();
-    let mut ack_timer = pin!(sleep(ACK_DELAY));
+    let (mut pacing, mut flush_timer) = (Pacing::default(), pin!(sleep(Duration::ZERO)));
     let mut is_owner_closed = false;
     let mut close_timer = pin!(sleep(CALL_TIMEOUT));
     loop {
@@ -111,7 +107,14 @@ where
                     continue;
                 }
                 credits -= count;
+                let urgency_before = outbox.urgency;
                 owner_frames.drain(..).for_each(|frame| outbox.add(Out::Frame::from(frame)));
+                if let Some(urgency) = outbox.urgency.filter(|it| Some(*it) > urgency_before) {
+                    match pacing.deadline(urgency, Instant::now()) {
+                        Some(deadline) => flush_timer.as_mut().reset(deadline),
+                        None => outbox.is_flush_due = true,
+                    }
+                }
                 if outbox.is_flush_due {
                     // Let runnable tasks add to the batch first. Under load, larger batches are the main way to save CPU.
                     yield_now().await;
@@ -122,14 +125,13 @@ where
                         credits -= 1;
                         outbox.add(Out::Frame::from(frame));
                     }
-                } else if was_empty {
-                    ack_timer.as_mut().reset(Instant::now() + ACK_DELAY);
                 }
             }
-            () = &mut ack_timer, if outbox.has_delayed_acks() => outbox.is_flush_due = true,
+            () = &mut flush_timer, if outbox.is_waiting() => outbox.is_flush_due = true,
             () = &mut close_timer, if is_owner_closed => break,
             slot = outgoing.reserve(), if outbox.is_flush_due || slots.ungranted_credits > 0 => {
                 let Ok(slot) = slot else { return Ok(()) };
+                pacing.record_batch(Instant::now());
                 slot.send(outbox.take_batch(std::mem::take(&mut slots.ungranted_credits)));
             }
         }
@@ -152,13 +154,14 @@ async fn await_peer_close<In>(mut incoming: impl Stream<Item = Result<In, Status
 /// The frames waiting to be sent, at most [`BATCH_FRAMES_MAX`].
 struct Outbox<B: Batch> {
     frames: VecDeque<B::Frame>,
-    /// Whether the frames must be sent now. Acks alone may wait.
+    /// The highest urgency among the frames.
+    urgency: Option<Urgency>,
     is_flush_due: bool,
 }
 
 impl<B: Batch> Default for Outbox<B> {
     fn default() -> Self {
-        Self { frames: VecDeque::new(), is_flush_due: false }
+        Self { frames: VecDeque::new(), urgency: None, is_flush_due: false }
     }
 }
 
@@ -169,20 +172,19 @@ impl<B: Batch> Outbox<B> {
     }
 
     fn add(&mut self, frame: B::Frame) {
-        self.is_flush_due |= !B::is_ack(&frame);
+        self.urgency = self.urgency.max(Some(B::urgency(&frame)));
         self.frames.push_back(frame);
-        self.is_flush_due |= self.frames.len() == BATCH_FRAMES_MAX;
+        self.is_flush_due |= self.frames.len() >= WAITING_FRAMES_MAX;
     }
 
-    /// Whether acks are waiting for another frame to share a batch with.
-    fn has_delayed_acks(&self) -> bool {
+    fn is_waiting(&self) -> bool {
         !self.is_flush_due && !self.frames.is_empty()
     }
 
     /// Removes one batch of frames from the outbox. Frames that do not fit must be sent without delay in the next batch.
     fn take_batch(&mut self, credits: u32) -> B {
         let batch = next_batch(&mut self.frames, credits);
-        self.is_flush_due = !self.frames.is_empty();
+        (self.is_flush_due, self.urgency) = (!self.frames.is_empty(), None);
         batch
     }
 }
@@ -231,6 +233,7 @@ mod tests {
     use super::*;
     use crate::attach::{ToManager, ToRouter};
     use crate::link::{self, ManagerLink};
+    use crate::pacing::{ACK_DELAY, Pacing, Urgency, WAITING_FRAMES_MAX};
     use crate::proto::{self, to_manager};
     use crate::{Epoch, Sequence, SessionId, ShardId};
 

@@ -1,0 +1,79 @@
+//! Decides how long a frame may wait to share a batch. A batch costs both nodes far more than a frame: a system call, a TLS record and
+//! several wake-ups. A quiet link delays only acks. A busy link spaces its batches, unless one carries a frame that a person waits for.
+
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+/// A link is busy while it exceeds a rate of one batch per interval by this burst.
+const QUIET_INTERVAL: Duration = Duration::from_millis(25);
+const QUIET_BURST: u32 = 12;
+/// The least time between a busy link's batches.
+const ROUTINE_INTERVAL: Duration = Duration::from_millis(4);
+/// A client's `<a/>` depends on three consecutive acks (`Taken`, `Done`, `Accepted`), and on a fourth for a message to a room.
+const ACK_INTERVAL: Duration = Duration::from_millis(10);
+/// How long an ack waits on any link. Timers are coarse, so the wait may be twice as long.
+pub(crate) const ACK_DELAY: Duration = Duration::from_millis(1);
+/// This many frames are worth a batch at once, so that pacing does not limit throughput.
+pub const WAITING_FRAMES_MAX: usize = 128;
+
+/// How soon a frame must be sent.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Urgency {
+    /// A frame that only acknowledges others.
+    Ack,
+    /// A step of a login, or a stanza without a body.
+    Routine,
+    /// A message with a body, or the cluster's own traffic.
+    Immediate,
+}
+
+/// The recent batches in one direction of a link.
+#[derive(Debug)]
+pub struct Pacing {
+    last_batch_at: Instant,
+    /// The level of a leaky bucket at that time.
+    backlog: Duration,
+}
+
+impl Default for Pacing {
+    fn default() -> Self {
+        Self { last_batch_at: Instant::now(), backlog: Duration::ZERO }
+    }
+}
+
+impl Pacing {
+    /// Records that a batch is sent.
+    pub fn record_batch(&mut self, now: Instant) {
+        let backlog = self.backlog.saturating_sub(now - self.last_batch_at) + QUIET_INTERVAL;
+        (self.last_batch_at, self.backlog) = (now, backlog.min(QUIET_INTERVAL * QUIET_BURST * 2));
+    }
+
+    /// Until when a new frame may wait. `None` if it must be sent now.
+    pub fn deadline(&self, urgency: Urgency, now: Instant) -> Option<Instant> {
+        let after = |interval| (self.backlog > QUIET_INTERVAL * QUIET_BURST).then(|| self.last_batch_at + interval);
+        match urgency {
+            Urgency::Ack => after(ACK_INTERVAL).max(Some(now + ACK_DELAY)),
+            Urgency::Routine => after(ROUTINE_INTERVAL).filter(|it| *it > now),
+            Urgency::Immediate => None,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_busy_link_spaces_its_batches() {
+        let (mut pacing, start) = (Pacing::default(), Instant::now());
+        let quiet = [Some(ACK_DELAY), None, None];
+        let busy = [Some(ACK_INTERVAL), Some(ROUTINE_INTERVAL), None];
+        for (second, batches, waits) in [(0, QUIET_BURST, quiet), (0, 1_000, busy), (1, 1, quiet)] {
+            let now = start + Duration::from_secs(second);
+            (0..batches).for_each(|_| pacing.record_batch(now));
+            let wait = |urgency| pacing.deadline(urgency, now).map(|it| it - now);
+            assert_eq!([Urgency::Ack, Urgency::Routine, Urgency::Immediate].map(wait), waits);
+        }
+    }
+}
