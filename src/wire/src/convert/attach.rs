@@ -428,6 +428,7 @@ impl From<ToManager> for proto::ToManager {
                     term: term.0,
                     targets: targets.into_iter().map(Into::into).collect(),
                     stanza: Some(stanza.into()),
+                    ..Default::default()
                 })
             }
             ToManager::Accepted { session, epoch, sequence, uncommitted_count } => {

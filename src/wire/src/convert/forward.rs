@@ -76,6 +76,7 @@ impl From<ToOwner> for proto::ToOwner {
                 term: term.0,
                 trace: trace::encode(trace),
                 further_parts: further_parts.into_iter().map(Into::into).collect(),
+                ..Default::default()
             }),
         };
         Self { frame: Some(frame) }

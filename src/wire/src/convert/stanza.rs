@@ -80,6 +80,31 @@ impl WireEnvelope {
         self.envelope.flags.has(Flags::BODY)
     }
 
+    pub(crate) fn to(&self) -> Option<&Jid> {
+        self.envelope.to.as_ref()
+    }
+
+    /// Whether both are one stanza, at most with different values of `to`.
+    pub(crate) fn is_copy_of(&self, other: &Self) -> bool {
+        let differs_only_in_to = || {
+            let (mut own, theirs) = (self.fields(), other.fields());
+            own.text_fields[1] = theirs.text_fields[1];
+            own == theirs
+        };
+        self.is_same_allocation(other)
+            || (self.to().is_some() && self.envelope.from == other.envelope.from && differs_only_in_to())
+    }
+
+    /// Copies a decoded stanza, with `to` if that is given.
+    pub(crate) fn copy_to(&self, to: Option<String>) -> Self {
+        let mut copy = self.clone();
+        if let Some(to) = to.map(|it| Jid::from_prepared(&it).ok()) {
+            copy.has_bad_address |= to.is_none();
+            (Arc::make_mut(&mut copy.envelope).to, copy.length) = (to, None);
+        }
+        copy
+    }
+
     /// Whether both point to the same envelope.
     pub(crate) fn is_same_allocation(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.envelope, &other.envelope)

@@ -29,18 +29,33 @@ pub(super) trait Batch: Send + 'static {
     fn stanza(_: &mut Self::Frame) -> Option<&mut Option<WireEnvelope>> {
         None
     }
+    /// Whether the batch's sender understands [runs](super::runs).
+    fn takes_runs(&self) -> bool {
+        false
+    }
+
+    /// Moves `next` into the run of `frame` if it continues that, and returns the bytes that it takes there.
+    fn pack(_frame: &mut Self::Frame, _next: &mut Self::Frame) -> Option<usize> {
+        None
+    }
+
+    /// Adds a frame and those of its run to `frames`.
+    fn unpack_into(frame: Self::Frame, frames: &mut Vec<Self::Frame>) {
+        frames.push(frame)
+    }
+
     fn urgency(_: &Self::Frame) -> Urgency {
         Urgency::Immediate
     }
 }
 
 macro_rules! batches {
-    ($($batch:ident of $frame:ident $(with $module:ident::$variant:ident)? $(paced by $urgency:ident)?,)*) => {
+    ($($batch:ident of $frame:ident $(with $module:ident::$variant:ident)? $(paced by $urgency:ident)? $(setting $flag:ident)?,)*) => {
         $(impl Batch for proto::$batch {
             type Frame = proto::$frame;
 
             fn new(frames: Vec<Self::Frame>, credits: u32) -> Self {
-                Self { frames, credits }
+                Self { frames, credits $(, $flag: credits > 0)? }
             }
 
             fn into_parts(self) -> (Vec<Self::Frame>, u32) {
@@ -52,6 +67,23 @@ macro_rules! batches {
                     Some(proto::$module::Frame::$variant(frame)) => Some(&mut frame.stanza),
                     _ => None,
                 }
+            }
+
+            fn pack(frame: &mut Self::Frame, next: &mut Self::Frame) -> Option<usize> {
+                use $module::Frame::$variant;
+                let (Some($variant(frame)), Some($variant(next))) = (&mut frame.frame, &mut next.frame) else { return None };
+                frame.pack(next).map(Message::encoded_len)
+            }
+
+            fn unpack_into(mut frame: Self::Frame, frames: &mut Vec<Self::Frame>) {
+                use $module::Frame::$variant;
+                let run = if let Some($variant(first)) = &mut frame.frame { first.unpack() } else { Vec::new() };
+                frames.push(frame);
+                frames.extend(run.into_iter().map(|it| proto::$frame { frame: Some($variant(it)) }));
+            })?
+
+            $(fn takes_runs(&self) -> bool {
+                self.$flag
             })?
 
             $(fn urgency(frame: &Self::Frame) -> Urgency {
@@ -62,10 +94,10 @@ macro_rules! batches {
 }
 
 batches! {
-    ToRouterBatch of ToRouter paced by to_router_urgency,
+    ToRouterBatch of ToRouter paced by to_router_urgency setting takes_runs,
     ToManagerBatch of ToManager with to_manager::Deliver paced by to_manager_urgency,
     ToOwnerBatch of ToOwner with to_owner::Stanza paced by to_owner_urgency,
-    FromOwnerBatch of FromOwner,
+    FromOwnerBatch of FromOwner setting takes_runs,
     AppendBatch of NumberedAppend,
     AppendOutcomeBatch of AppendOutcome,
 }
@@ -104,12 +136,16 @@ fn to_owner_urgency(frame: &to_owner::Frame) -> Urgency {
 }
 
 /// Takes frames from the front of `outbox` until their size reaches [`BATCH_BYTES_TARGET`].
-pub(super) fn next_batch<B: Batch>(outbox: &mut VecDeque<B::Frame>, credits: u32) -> B {
+pub(super) fn next_batch<B: Batch>(outbox: &mut VecDeque<B::Frame>, credits: u32, packs_runs: bool) -> B {
     let mut frames = Vec::with_capacity(outbox.len());
     let mut bytes = 0;
     let mut last = None;
     while bytes < BATCH_BYTES_TARGET {
         let Some(mut frame) = outbox.pop_front() else { break };
+        if packs_runs && let Some(packed_bytes) = frames.last_mut().and_then(|last| B::pack(last, &mut frame)) {
+            bytes += packed_bytes;
+            continue;
+        }
         if let Some(field) = B::stanza(&mut frame)
             && let Some(stanza) = field.as_ref().filter(|stanza| stanza.is_fan_out())
         {
@@ -137,7 +173,9 @@ pub(super) fn unpack<B: Batch>(batch: B) -> (Vec<B::Frame>, u32) {
             Some(_) => {}
         }
     }
-    (frames, credits)
+    let mut unpacked = Vec::with_capacity(frames.len());
+    frames.into_iter().for_each(|frame| B::unpack_into(frame, &mut unpacked));
+    (unpacked, credits)
 }
 
 #[cfg(test)]
@@ -161,10 +199,69 @@ mod tests {
     #[test]
     fn batch_exceeds_its_limit_by_at_most_one_frame() {
         let mut outbox: VecDeque<_> = [100 * 1024, 100 * 1024, 200 * 1024, 10].into_iter().map(frame).collect();
-        let batch: proto::ToRouterBatch = next_batch(&mut outbox, 7);
+        let batch: proto::ToRouterBatch = next_batch(&mut outbox, 7, false);
         assert_eq!((batch.frames.len(), batch.credits), (3, 7));
-        let batch: proto::ToRouterBatch = next_batch(&mut outbox, 0);
+        let batch: proto::ToRouterBatch = next_batch(&mut outbox, 0, false);
         assert_eq!((batch.frames.len(), outbox.len()), (1, 0));
+    }
+
+    /// Returns the number of frames on the wire.
+    fn assert_round_trip<B: Batch<Frame: Clone + PartialEq> + Message + Default>(
+        frames: &[B::Frame],
+        packs_runs: bool,
+    ) -> usize {
+        let bytes = next_batch::<B>(&mut frames.to_vec().into(), 0, packs_runs).encode_to_vec();
+        assert!(unpack(B::decode(&*bytes).unwrap()).0 == frames);
+        B::decode(&*bytes).unwrap().into_parts().0.len()
+    }
+
+    /// A stanza's sender, its recipient, and whether it has `to`.
+    type Route = (usize, usize, bool);
+
+    fn wire_frames(routes: &[Route], packs_runs: bool) -> [usize; 2] {
+        let jid = |number| Jid::parse(&format!("u{number}@example.com")).unwrap();
+        let stanzas =
+            [0, 1, 2].map(|it| Arc::new(Envelope::new(StanzaType::Message(MessageType::Headline)).with_from(jid(it))));
+        let (mut sequences, mut deliveries, mut forwards) = ([0; 3], Vec::new(), Vec::new());
+        for (&(from, to, has_to), number) in routes.iter().zip(1..) {
+            let stanza =
+                if has_to { Arc::new(Envelope::clone(&stanzas[from]).with_to(jid(to))) } else { stanzas[from].clone() };
+            let (stanza, shard) = (Some(WireEnvelope::from(stanza)), to as u32 % 2 + 1);
+            sequences[to] += 1;
+            let targets = vec![to_manager::deliver::Target { session: to as u64, epoch: 1, sequence: sequences[to] }];
+            let frame = to_manager::Deliver {
+                shard,
+                term: 7,
+                targets,
+                stanza: stanza.clone(),
+                receipt: number,
+                ..Default::default()
+            };
+            deliveries.push(proto::ToManager { frame: Some(to_manager::Frame::Deliver(frame)) });
+            let recipients = Vec::from_iter((!has_to).then(|| jid(to).to_string()));
+            let frame = to_owner::Stanza { number, shard, stanza, recipients, term: from as u64, ..Default::default() };
+            forwards.push(proto::ToOwner { frame: Some(to_owner::Frame::Stanza(frame)) });
+        }
+        [
+            assert_round_trip::<proto::ToManagerBatch>(&deliveries, packs_runs),
+            assert_round_trip::<proto::ToOwnerBatch>(&forwards, packs_runs),
+        ]
+    }
+
+    #[test]
+    fn frames_with_one_stanza_or_one_recipient_form_a_run() {
+        for has_to in [false, true] {
+            for routes in [[0, 1, 2].map(|it| (it, 0, has_to)), [0, 1, 2].map(|it| (0, it, has_to))] {
+                assert_eq!([wire_frames(&routes, true), wire_frames(&routes, false)], [[1, 1], [3, 3]]);
+            }
+        }
+    }
+
+    proptest::proptest! {
+        #[test]
+        fn runs_unpack_to_the_same_frames(routes in proptest::collection::vec((0..3usize, 0..3usize, proptest::bool::ANY), 0..12)) {
+            wire_frames(&routes, true);
+        }
     }
 
     /// A room sends a message to occupants on three shards, with a stanza for a single recipient in between.
@@ -190,7 +287,7 @@ mod tests {
         let direct = Arc::new(Envelope::clone(&direct).with_to(Jid::parse("hag@example.com/pda").expect("a JID")));
         let stanzas = [&fan_out, &fan_out, &direct, &fan_out, &groupchat("Thrice")];
         let mut outbox: VecDeque<_> = stanzas.iter().zip(0..).map(|(stanza, shard)| deliver(shard, stanza)).collect();
-        let batch: proto::ToManagerBatch = next_batch(&mut outbox, 0);
+        let batch: proto::ToManagerBatch = next_batch(&mut outbox, 0, false);
         let bytes = batch.encode_to_vec();
         assert_eq!(bytes.windows(4).filter(|it| it == b"mew'").count(), 1);
         let batch = proto::ToManagerBatch::decode(&*bytes).expect("a batch");

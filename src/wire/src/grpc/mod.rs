@@ -2,7 +2,7 @@
 //!
 //! | file | subject |
 //! |---|---|
-//! | `batch` | batches of frames and their size limits |
+//! | `batch`, `runs` | batches of frames and their size limits; frames that share a stanza or a recipient |
 //! | `pump` | moves frames between a [`Link`](crate::link::Link) and a stream of batches, with credit-based flow control |
 //! | `connect` | one HTTP/2 connection to an authenticated node |
 //! | [`dialer`](GrpcDialer) | opens links and makes calls |
@@ -29,6 +29,7 @@ mod dialer;
 mod forward;
 mod pump;
 mod raft;
+mod runs;
 mod server;
 mod socket;
 #[cfg(test)]

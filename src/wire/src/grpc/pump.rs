@@ -32,6 +32,7 @@ use super::CALL_TIMEOUT;
 use super::batch::{BATCH_FRAMES_MAX, Batch, next_batch, unpack};
 use crate::convert::MalformedMessage;
 use crate::link::{Link, QUEUED_FRAMES_MAX};
+use crate::pacing::{Pacing, Urgency, WAITING_FRAMES_MAX};
 
 /// How many flow-control credits are granted to the peer at once. Each credit allows one frame.
 const CREDITS_PER_GRANT: usize = QUEUED_FRAMES_MAX / 4;
@@ -83,8 +84,9 @@ where
         tokio::select! {
             () = stop.cancelled() => return Ok(()),
             batch = incoming.next() => {
-                let Some(batch) = batch else { return Ok(()) };
-                let (frames, granted) = unpack(batch?);
+                let Some(batch) = batch.transpose()? else { return Ok(()) };
+                outbox.packs_runs |= batch.takes_runs();
+                let (frames, granted) = unpack(batch);
                 credits += granted as usize;
                 slots.deliver(frames)?;
             }
@@ -157,11 +159,12 @@ struct Outbox<B: Batch> {
     /// The highest urgency among the frames.
     urgency: Option<Urgency>,
     is_flush_due: bool,
+    packs_runs: bool,
 }
 
 impl<B: Batch> Default for Outbox<B> {
     fn default() -> Self {
-        Self { frames: VecDeque::new(), urgency: None, is_flush_due: false }
+        Self { frames: VecDeque::new(), urgency: None, packs_runs: false, is_flush_due: false }
     }
 }
 
@@ -183,7 +186,7 @@ impl<B: Batch> Outbox<B> {
 
     /// Removes one batch of frames from the outbox. Frames that do not fit must be sent without delay in the next batch.
     fn take_batch(&mut self, credits: u32) -> B {
-        let batch = next_batch(&mut self.frames, credits);
+        let batch = next_batch(&mut self.frames, credits, self.packs_runs);
         (self.is_flush_due, self.urgency) = (!self.frames.is_empty(), None);
         batch
     }
@@ -233,7 +236,7 @@ mod tests {
     use super::*;
     use crate::attach::{ToManager, ToRouter};
     use crate::link::{self, ManagerLink};
-    use crate::pacing::{ACK_DELAY, Pacing, Urgency, WAITING_FRAMES_MAX};
+    use crate::pacing::ACK_DELAY;
     use crate::proto::{self, to_manager};
     use crate::{Epoch, Sequence, SessionId, ShardId};
 
