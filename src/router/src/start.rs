@@ -12,7 +12,10 @@ impl Router {
     /// Creates a router and starts its background tasks. It is in no cluster until [`crate::cluster::join`] adds it to one.
     pub fn new(parts: RouterParts) -> Arc<Self> {
         let router = Arc::new(Self::without_tasks(parts));
-        router.spawn(forward::run(router.clone(), router.lanes.clone()));
+        router
+            .lanes
+            .pool_slots()
+            .for_each(|slot| router.spawn(forward::run(router.clone(), router.lanes.clone(), slot)));
         router.spawn(crate::sweep::run(router.clone()));
         router.spawn(crate::retention::run(router.clone()));
         router.spawn(crate::empty_entities::run(router.clone()));

@@ -16,6 +16,7 @@
 //! | [`levels`] | the protocol version of each feature |
 //! | [`link`] | bounded, ordered, two-way links of frames |
 //! | [`pacing`] | how long a frame may wait to share a batch |
+//! | [`pool`] | several links between two nodes, for many threads |
 //! | [`grpc`] | all of these over HTTP/2 |
 //! | [`tls`] | node identity and authentication |
 //! | [`metrics`] | counters of traffic sent to other nodes |
@@ -38,6 +39,7 @@ pub mod metrics;
 pub mod pacing;
 pub mod pages;
 pub mod peers;
+pub mod pool;
 pub mod raft;
 pub mod tls;
 

@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 use tokio::sync::mpsc;
 use vesta_wire::attach::PROTOCOL_VERSION;
 use vesta_wire::forward::{BroadcastPart, FromOwner, ToOwner};
+use vesta_wire::pool::PoolSlot;
 use vesta_wire::{NodeId, ShardId, Term, levels};
 use vesta_xmpp::StanzaError;
 use vesta_xmpp::hash::HashMap;
@@ -37,7 +38,9 @@ enum Event {
     Replies(NodeId, Vec<FromOwner>),
 }
 
+/// Serves the shards of one slot, with its own link to each router.
 struct Forwarder {
+    slot: PoolSlot,
     router: Arc<Router>,
     lanes: Arc<Lanes>,
     events: mpsc::Sender<Event>,
@@ -119,9 +122,10 @@ impl Peer {
     }
 }
 
-pub async fn run(router: Arc<Router>, lanes: Arc<Lanes>) {
+pub async fn run(router: Arc<Router>, lanes: Arc<Lanes>, slot: PoolSlot) {
     let (sender, mut events) = mpsc::channel(4 * BATCH_SIZE);
     let mut task = Forwarder {
+        slot,
         router,
         lanes: lanes.clone(),
         events: sender,
@@ -136,7 +140,7 @@ pub async fn run(router: Arc<Router>, lanes: Arc<Lanes>) {
             biased;
             _ = tick.tick() => task.tick(clock::monotonic_now()),
             Some(event) = events.recv() => task.handle_event(event),
-            () = lanes.wait_until_ready() => task.flush(),
+            () = lanes.wait_until_ready(slot) => task.flush(),
         }
         task.router.metrics.forward_queue_length.set(lanes.pending_count() as i64);
     }
@@ -148,9 +152,14 @@ enum SendOutcome {
 }
 
 impl Forwarder {
+    fn shards(&self) -> impl Iterator<Item = ShardId> + use<> {
+        let slot = self.slot;
+        self.lanes.shards().filter(move |shard| slot.covers(*shard))
+    }
+
     /// Sends the ready lanes' items in the order in which they were queued, so that the parts of a broadcast are consecutive.
     fn flush(&mut self) {
-        let ReadyLanes { mut shards, last_push_number } = self.lanes.take_ready();
+        let ReadyLanes { mut shards, last_push_number } = self.lanes.take_ready(self.slot);
         shards.append(&mut self.waiting_for_link);
         shards.sort_unstable();
         shards.dedup();
@@ -237,7 +246,7 @@ impl Forwarder {
                     peer.is_connecting = false;
                     peer.in_flight.clear();
                 }
-                for shard in self.lanes.shards() {
+                for shard in self.shards() {
                     self.lanes.with_lane(shard, |lane| {
                         lane.in_flight_to(node).for_each(QueuedForward::mark_link_lost);
                         lane.on_link_lost(node);
@@ -294,7 +303,7 @@ impl Forwarder {
     }
 
     fn tick(&mut self, now: Instant) {
-        for shard in self.lanes.shards() {
+        for shard in self.shards() {
             if !self.lanes.is_idle(shard) {
                 self.expire_queued_forwards(shard, now);
             }
@@ -323,7 +332,7 @@ impl Forwarder {
     }
 
     fn wake_all(&mut self) {
-        self.lanes.shards().filter(|shard| !self.lanes.is_idle(*shard)).for_each(|shard| self.lanes.wake_shard(shard));
+        self.shards().filter(|shard| !self.lanes.is_idle(*shard)).for_each(|shard| self.lanes.wake_shard(shard));
     }
 
     fn connect(&mut self, node: NodeId) {

@@ -7,9 +7,11 @@ use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Weak};
 
 use parking_lot::{Mutex, RwLock, RwLockWriteGuard};
+use smallvec::SmallVec;
 use tokio::sync::Notify;
 use vesta_telemetry::QueueLevel;
 use vesta_wire::ShardId;
+use vesta_wire::pool::{PoolSlot, pool_size};
 use vesta_xmpp::Jid;
 
 use super::lane::{Destination, Lane};
@@ -31,9 +33,15 @@ pub struct Lanes {
     pending_total: AtomicUsize,
     drained_signal: Notify,
     local_frames_sent: AtomicU64,
-    ready: Mutex<ReadyLanes>,
+    /// One for each link of a pool.
+    forwarders: Vec<ForwarderQueue>,
     /// Deferred presence probes.
     deferred_probes: Mutex<BTreeSet<(Jid, Jid)>>,
+}
+
+#[derive(Debug, Default)]
+struct ForwarderQueue {
+    ready: Mutex<ReadyLanes>,
     wake: Notify,
 }
 
@@ -54,7 +62,17 @@ struct LaneSlot {
 
 impl Lanes {
     pub fn new(capacity: usize) -> Self {
-        Self { capacity, ..Self::default() }
+        Self { capacity, forwarders: (0..pool_size()).map(|_| ForwarderQueue::default()).collect(), ..Self::default() }
+    }
+
+    /// Each slot needs a forwarding task.
+    pub fn pool_slots(&self) -> impl Iterator<Item = PoolSlot> + use<> {
+        let size = self.forwarders.len() as u32;
+        (0..size).map(move |index| PoolSlot { index, size })
+    }
+
+    fn forwarder_index(&self, shard: ShardId) -> usize {
+        PoolSlot::of(shard, self.forwarders.len() as u32).index as usize
     }
 
     /// The number of pending stanzas above which optional work is deferred or dropped.
@@ -139,17 +157,22 @@ impl Lanes {
             && self.with_lane(shard, |lane| lane.pending_count()) * shard_count as usize >= self.capacity
     }
 
-    /// Queues a stanza, or the parts of one broadcast. The forwarding task sees them all at once.
+    /// Queues a stanza, or the parts of one broadcast. Each forwarding task sees its parts all at once.
     pub fn push(&self, items: impl IntoIterator<Item = (ShardId, QueuedForward)>) {
-        let mut ready = self.ready.lock();
-        ready.last_push_number += 1;
-        for (shard, mut item) in items {
-            item.push_number = ready.last_push_number;
-            self.with_lane(shard, |lane| lane.push(item));
-            ready.shards.push(shard);
+        let mut items = SmallVec::<[_; 1]>::from_iter(items);
+        items.sort_by_key(|(shard, _)| self.forwarder_index(*shard));
+        let mut items = items.into_iter().peekable();
+        while let Some(index) = items.peek().map(|(shard, _)| self.forwarder_index(*shard)) {
+            let mut ready = self.forwarders[index].ready.lock();
+            ready.last_push_number += 1;
+            while let Some((shard, mut item)) = items.next_if(|(shard, _)| self.forwarder_index(*shard) == index) {
+                item.push_number = ready.last_push_number;
+                self.with_lane(shard, |lane| lane.push(item));
+                ready.shards.push(shard);
+            }
+            drop(ready);
+            self.forwarders[index].wake.notify_one();
         }
-        drop(ready);
-        self.wake.notify_one();
     }
 
     /// Queues a stanza that this router's leader gave back when its term ended, ahead of newer stanzas.
@@ -232,12 +255,12 @@ impl Lanes {
     }
 
     /// Waits until some forwarding queues may be able to send again.
-    pub async fn wait_until_ready(&self) {
-        self.wake.notified().await;
+    pub async fn wait_until_ready(&self, slot: PoolSlot) {
+        self.forwarders[slot.index as usize].wake.notified().await;
     }
 
-    pub fn take_ready(&self) -> ReadyLanes {
-        let mut ready = self.ready.lock();
+    pub fn take_ready(&self, slot: PoolSlot) -> ReadyLanes {
+        let mut ready = self.forwarders[slot.index as usize].ready.lock();
         ReadyLanes { shards: std::mem::take(&mut ready.shards), ..*ready }
     }
 
@@ -256,12 +279,13 @@ impl Lanes {
 
     /// Wakes the forwarding task to send a shard's queued stanzas.
     pub fn wake_shard(&self, shard: ShardId) {
-        let mut ready = self.ready.lock();
+        let forwarder = &self.forwarders[self.forwarder_index(shard)];
+        let mut ready = forwarder.ready.lock();
         if ready.shards.last() != Some(&shard) {
             ready.shards.push(shard);
         }
         drop(ready);
-        self.wake.notify_one();
+        forwarder.wake.notify_one();
     }
 }
 

@@ -1,4 +1,4 @@
-//! Multiplexes the AppendEntries of all groups that this router leads over one link to each follower's router.
+//! Multiplexes the AppendEntries of all groups that this router leads over one [pool](crate::pool) of links to each follower's router.
 //!
 //! AppendEntries is most of the traffic between routers: each login takes two entries, each entry goes to two followers, and every leader
 //! sends two heartbeats a second. As separate calls, their headers and streams would cost more than the work itself. On a link, all
@@ -22,9 +22,9 @@ use crate::raft::{AppendOutcome, AppendReply, AppendRequest, NumberedAppend, Raf
 
 type AppendResult = Result<AppendReply, RaftCallError>;
 
-/// The links, keyed by the remote router. The next request reopens a broken link.
+/// The links, keyed by the remote router and their index in its pool. The next request reopens a broken link.
 #[derive(Default)]
-pub(super) struct AppendLinks(Mutex<HashMap<RouterInfo, mpsc::Sender<QueuedAppend>>>);
+pub(super) struct AppendLinks(Mutex<HashMap<(RouterInfo, u32), mpsc::Sender<QueuedAppend>>>);
 
 /// A request and the channel for its outcome.
 struct QueuedAppend {
@@ -36,20 +36,20 @@ struct QueuedAppend {
 pub(super) async fn send(dialer: &GrpcDialer, to: &RouterInfo, request: AppendRequest) -> AppendResult {
     let broken = || LinkError::Unreachable { address: to.address.to_string(), reason: "the link is broken".into() };
     let (reply, outcome) = oneshot::channel();
-    let requests = request_sender(dialer, to);
+    let requests = request_sender(dialer, to, request.receiver.group.0 % crate::pool::pool_size());
     requests.send(QueuedAppend { request, reply }).await.map_err(|_| broken())?;
     outcome.await.unwrap_or_else(|_| Err(broken().into()))
 }
 
 /// Returns the channel to the task that owns the link to `to`, and starts that task if necessary.
-fn request_sender(dialer: &GrpcDialer, to: &RouterInfo) -> mpsc::Sender<QueuedAppend> {
+fn request_sender(dialer: &GrpcDialer, to: &RouterInfo, index: u32) -> mpsc::Sender<QueuedAppend> {
     let mut links = dialer.append_links().0.lock();
-    if let Some(requests) = links.get(to).filter(|requests| !requests.is_closed()) {
+    if let Some(requests) = links.get(&(to.clone(), index)).filter(|requests| !requests.is_closed()) {
         return requests.clone();
     }
     links.retain(|_, requests| !requests.is_closed());
     let (requests, queue) = mpsc::channel(QUEUED_FRAMES_MAX);
-    links.insert(to.clone(), requests.clone());
+    links.insert((to.clone(), index), requests.clone());
     dialer.spawn(run_append_link(dialer.clone(), to.clone(), queue));
     requests
 }
