@@ -47,7 +47,7 @@ fn sample_queues(router: &Router) {
     let (stanzas, probes) = router.lanes.queue_levels();
     queues::FORWARD_QUEUE.report_level(stanzas);
     queues::PRESENCE_PROBE_QUEUE.report_level(probes);
-    queues::MANAGER_LINK_QUEUE.report_level(router.managers.links().iter().map(|link| link.queue_level()).collect());
+    queues::MANAGER_LINK_QUEUE.report_level(router.managers.queue_level());
     queues::AUTHENTICATION_QUEUE.report_level(router.authentication_queue_level());
 }
 

@@ -1,6 +1,6 @@
-//! The protocol between a connection manager and a router, over one [`crate::link::Link`] per pair.
+//! The protocol between a connection manager and a router, over a [pool](crate::pool) of links per pair.
 //!
-//! A manager keeps one link to every router. A session's frames go to the leader of the session's shard. When the leader changes, the
+//! A manager keeps a pool to every router. A session's frames go to the leader of the session's shard. When the leader changes, the
 //! manager [`ToRouter::Announce`]s the shard's sessions to the new leader and retransmits the frames that were not yet accepted. A
 //! session's frames carry its epoch and a per-direction sequence number, so that duplicates are detected.
 //!
@@ -40,6 +40,7 @@ pub use crate::levels::{
     FEEDS as FIRST_VERSION_WITH_FEEDS, LOGIN as FIRST_VERSION_WITH_LOGIN, RELAY as FIRST_VERSION_WITH_RELAY,
     RESHARDING as FIRST_VERSION_WITH_RESHARDING,
 };
+use crate::pool::PoolSlot;
 use crate::{Epoch, ManagerName, NodeId, Sequence, SessionId, ShardId, StreamId, Term};
 
 /// The version of the protocol between nodes and of the Raft log format. A node omits whatever a peer's older version does not support.
@@ -77,6 +78,8 @@ pub enum ToRouter {
         manager: ManagerName,
         /// [`PROTOCOL_VERSION`] of the sender.
         version: u32,
+        /// The link's index, and the least number of links that the manager wants.
+        slot: PoolSlot,
     },
     /// Requests one step of a password login: a SCRAM salt, or the check of a proof or password. Answered
     /// by [`ToManager::Answered`] or [`ToManager::NotLeader`].
@@ -384,6 +387,8 @@ pub enum ToManager {
         routers: Vec<RouterInfo>,
         /// The shard leaders, as far as the sender knows.
         leaders: Vec<Leader>,
+        /// The number of links that the manager must open to this router. 0 means 1.
+        pool_size: u32,
     },
     /// An update of shard leaders.
     Leaders(Vec<Leader>),

@@ -70,7 +70,15 @@ pub(super) fn leader(term: u64, node: u64) -> Leader {
 }
 
 pub(super) fn welcome(version: u32, node: u64, routers: Vec<RouterInfo>, leaders: Vec<Leader>) -> ToManager {
-    ToManager::Welcome { version, node: NodeId(node), shard_count: SHARD_COUNT, generation: 0, routers, leaders }
+    ToManager::Welcome {
+        version,
+        node: NodeId(node),
+        shard_count: SHARD_COUNT,
+        generation: 0,
+        routers,
+        leaders,
+        pool_size: 1,
+    }
 }
 
 pub(super) fn delivery(term: u64, targets: Vec<DeliveryTarget>, stanza: Arc<Envelope>, receipt: u64) -> ToManager {

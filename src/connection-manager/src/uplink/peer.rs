@@ -1,15 +1,18 @@
-//! Maintains the link to one router: dials, sends the hello, serves the link until it is lost, and redials.
+//! Maintains the pool of links to one router: dials, sends the hello, serves the links until one is lost, and redials them all.
 
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::try_join_all;
+use tokio::task::JoinSet;
 use tokio::time::Instant;
 use tracing::field::Empty;
 use tracing::{Instrument, Span, info_span};
 use vesta_common::backoff::Backoff;
-use vesta_wire::ShardId;
 use vesta_wire::attach::{OLDEST_SUPPORTED_VERSION, PROTOCOL_VERSION, RouterInfo, ToManager, ToRouter};
 use vesta_wire::link::{LinkError, ManagerLink};
+use vesta_wire::pool::{POOL_SIZE_MAX, PoolSlot, pool_size};
+use vesta_wire::{NodeId, ShardId};
 
 use super::Uplink;
 use super::session::link::RouterLink;
@@ -56,35 +59,62 @@ impl Uplink {
     /// Dials a router and serves the link until it is lost.
     pub(super) async fn connect_and_serve(self: &Arc<Self>, info: &RouterInfo) -> Result<(), LinkError> {
         let span = info_span!("link to a router", server.address = %info.address, xmpp.sessions = Empty);
-        let (guard, mut channel) = self.establish_link(info).instrument(span).await?;
-        self.serve(&guard.link, &mut channel).await;
+        let (guard, channels) = self.establish_pool(info).instrument(span).await?;
+        let mut tasks = JoinSet::new();
+        for (link, mut channel) in guard.links.iter().cloned().zip(channels) {
+            let uplink = self.clone();
+            tasks.spawn(async move { uplink.serve(&link, &mut channel).await });
+        }
+        if let Some(Err(error)) = tasks.join_next().await {
+            tracing::error!(%error, "the task of a router's link has failed; report this bug");
+        }
+        tasks.shutdown().await;
         Ok(())
     }
 
-    /// Establishes a link, and announces the sessions of the shards that the router leads.
-    async fn establish_link(self: &Arc<Self>, info: &RouterInfo) -> Result<(LinkGuard, ManagerLink), LinkError> {
-        let refused =
-            |reason: &str| LinkError::Refused { address: info.address.to_string(), reason: reason.to_owned() };
+    /// Opens one link, and returns it with its first frame.
+    async fn dial(&self, info: &RouterInfo, slot: PoolSlot) -> Result<(ManagerLink, Option<ToManager>), LinkError> {
         let mut channel = self.dialer.attach(info).await?;
-        let hello = ToRouter::Hello { manager: self.manager_name.clone(), version: PROTOCOL_VERSION };
-        channel.sender.send(hello).await.map_err(|_| refused("it closed the link immediately"))?;
+        let hello = ToRouter::Hello { manager: self.manager_name.clone(), version: PROTOCOL_VERSION, slot };
+        channel.sender.send(hello).await.map_err(|_| refusal(info, "it closed the link immediately"))?;
         let welcome = tokio::time::timeout(WELCOME_TIMEOUT, channel.receiver.recv()).await;
-        let Ok(Some(ToManager::Welcome { version, node, shard_count, generation, routers, leaders })) = welcome else {
+        Ok((channel, welcome.ok().flatten()))
+    }
+
+    /// Establishes the links, and announces the sessions of the shards that the router leads.
+    async fn establish_pool(self: &Arc<Self>, info: &RouterInfo) -> Result<(LinkGuard, Vec<ManagerLink>), LinkError> {
+        let refused = |reason| refusal(info, reason);
+        let (first, welcome) = self.dial(info, PoolSlot { index: 0, size: pool_size() }).await?;
+        let Some(ToManager::Welcome { version, node, shard_count, generation, routers, mut leaders, pool_size }) =
+            welcome
+        else {
             return Err(refused("it sent no welcome frame"));
         };
         if version < OLDEST_SUPPORTED_VERSION {
             return Err(refused("it is too old for this connection manager: upgrade it"));
         }
-        let link = RouterLink::new(node, version, channel.sender.clone());
+        // A seed name may lead to another router each time.
+        let router = routers.iter().find(|it| it.node == node && info.name.is_empty()).unwrap_or(info);
+        let further =
+            (1..pool_size.min(POOL_SIZE_MAX)).map(|index| self.dial(router, PoolSlot { index, size: pool_size }));
+        let mut channels = vec![first];
+        for (channel, welcome) in try_join_all(further).await? {
+            match welcome {
+                Some(ToManager::Welcome { node: other, leaders: newer, .. }) if other == node => leaders.extend(newer),
+                _ => return Err(refused("a further link to it has failed")),
+            }
+            channels.push(channel);
+        }
+        let links = Vec::from_iter(channels.iter().map(|it| RouterLink::new(node, version, it.sender.clone())));
         if !self.update_shard_count(shard_count, generation) {
             return Err(refused(
                 "it has a different number of shards: it is catching up, or belongs to another cluster",
             ));
         }
-        if !self.routes.write().add_link(&link) {
+        if !self.routes.write().add_pool(node, &links) {
             return Err(refused("it is already connected at another address"));
         }
-        let guard = LinkGuard { uplink: self.clone(), link };
+        let guard = LinkGuard { uplink: self.clone(), node, links };
         // The router of a single process has no address.
         if !info.address.is_empty() {
             tracing::info!(router = %info.address, %node, "linked to a router");
@@ -95,7 +125,7 @@ impl Uplink {
         // Also announce the sessions of shards whose leader was already known before the link came up.
         Span::current().record("xmpp.sessions", guard.attach_sessions_of_led_shards());
         self.route_changes.send_modify(|count| *count += 1);
-        Ok((guard, channel))
+        Ok((guard, channels))
     }
 
     /// Handles frames until the link is lost.
@@ -143,25 +173,30 @@ impl Uplink {
     }
 }
 
-/// A guard for a link's entry in the routes. Dropping it removes the entry, however the task ends.
+fn refusal(info: &RouterInfo, reason: &str) -> LinkError {
+    LinkError::Refused { address: info.address.to_string(), reason: reason.to_owned() }
+}
+
+/// A guard for a pool's entry in the routes. Dropping it removes the entry, however the task ends.
 struct LinkGuard {
     uplink: Arc<Uplink>,
-    link: Arc<RouterLink>,
+    node: NodeId,
+    links: Vec<Arc<RouterLink>>,
 }
 
 impl LinkGuard {
     /// Announces to the router the sessions of the shards that it leads. Returns the number of sessions.
     fn attach_sessions_of_led_shards(&self) -> usize {
-        let led = self.uplink.routes.read().shards_led_by(self.link.node);
+        let led = self.uplink.routes.read().shards_led_by(self.node);
         led.into_iter().map(|shard| self.uplink.attach_shard(shard, false)).sum()
     }
 }
 
 impl Drop for LinkGuard {
     fn drop(&mut self) {
-        self.uplink.routes.write().remove_link(&self.link);
+        self.uplink.routes.write().remove_pool(self.node);
         self.uplink.metrics.router_links.dec();
-        self.link.handle_disconnect();
+        self.links.iter().for_each(|link| link.handle_disconnect());
         self.uplink.route_changes.send_modify(|count| *count += 1);
         self.uplink.for_each_session(|session| self.uplink.attach(session, false));
     }

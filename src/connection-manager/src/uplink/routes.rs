@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use vesta_wire::attach::Leader;
 use vesta_wire::ids::shard_of;
+use vesta_wire::pool::PoolSlot;
 use vesta_wire::{NodeId, ShardId, Term};
 use vesta_xmpp::hash::HashMap;
 
@@ -16,7 +17,8 @@ pub(super) struct Routes {
     /// The newest generation with which a router has reported `shard_count`.
     generation: u64,
     leaders: HashMap<ShardId, (Term, Option<NodeId>)>,
-    links: HashMap<NodeId, Arc<RouterLink>>,
+    /// Each router's pool.
+    links: HashMap<NodeId, Vec<Arc<RouterLink>>>,
 }
 
 /// How a router's number of shards relates to the manager's.
@@ -45,9 +47,9 @@ impl Routes {
         ShardCountUpdate::Changed
     }
 
-    /// The links that are up.
+    /// One link to each linked router.
     pub(super) fn links(&self) -> Vec<Arc<RouterLink>> {
-        self.links.values().cloned().collect()
+        self.links.values().filter_map(|pool| pool.first()).cloned().collect()
     }
 
     /// The shard of a bare JID. `None` until a router has reported the number of shards.
@@ -76,7 +78,8 @@ impl Routes {
 
     /// The link to a shard's leader, if it is known and up.
     pub(super) fn leader_link(&self, shard: ShardId) -> Option<&Arc<RouterLink>> {
-        self.links.get(&self.leaders.get(&shard)?.1?)
+        let pool = self.links.get(&self.leaders.get(&shard)?.1?)?;
+        pool.get(PoolSlot::of(shard, pool.len() as u32).index as usize)
     }
 
     /// Whether every shard's leader is known and linked.
@@ -97,18 +100,18 @@ impl Routes {
         shards.filter(|shard| self.leader_link(*shard).is_none()).collect()
     }
 
-    /// Adds a new link. Returns `false` if a link to that router already exists.
-    pub(super) fn add_link(&mut self, link: &Arc<RouterLink>) -> bool {
-        if self.links.contains_key(&link.node) {
+    /// Returns `false` if that router is already linked.
+    pub(super) fn add_pool(&mut self, node: NodeId, pool: &[Arc<RouterLink>]) -> bool {
+        if self.is_linked(node) {
             return false;
         }
-        self.links.insert(link.node, link.clone());
+        self.links.insert(node, pool.to_vec());
         true
     }
 
     /// The combined fill level of all links' send queues, for the metrics.
     pub(super) fn queue_level(&self) -> vesta_telemetry::QueueLevel {
-        self.links.values().map(|link| link.queue_level()).collect()
+        self.links.values().flatten().map(|link| link.queue_level()).collect()
     }
 
     /// Whether there is a link to any router.
@@ -121,11 +124,8 @@ impl Routes {
         self.links.contains_key(&node)
     }
 
-    /// Removes a lost link.
-    pub(super) fn remove_link(&mut self, link: &Arc<RouterLink>) {
-        if self.links.get(&link.node).is_some_and(|stored| Arc::ptr_eq(stored, link)) {
-            self.links.remove(&link.node);
-        }
+    pub(super) fn remove_pool(&mut self, node: NodeId) {
+        self.links.remove(&node);
     }
 
     /// The shards that a router leads.

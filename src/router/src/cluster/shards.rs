@@ -386,7 +386,7 @@ async fn suspend_and_await_acks(shard_leader: &Arc<ShardLeader>) {
     shard_leader.set_transferring();
     set_leader_active(&shard_leader.router, shard_leader, false);
     flush_commands(&shard_leader.state).await;
-    let links = shard_leader.router.managers.links();
+    let links = shard_leader.router.managers.links_for(shard_leader.shard);
     let receipts = join_all(links.iter().map(|link| link.wait_for_receipts()));
     if tokio::time::timeout(DELIVERY_ACK_TIMEOUT, receipts).await.is_err() {
         tracing::warn!(shard = %shard_leader.shard, "a connection manager has not confirmed all deliveries; transferring the shard's leadership anyway");

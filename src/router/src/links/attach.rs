@@ -14,6 +14,7 @@ use vesta_wire::attach::{
 };
 use vesta_wire::ids::shard_of;
 use vesta_wire::link::RouterLink;
+use vesta_wire::pool::{POOL_SIZE_MAX, PoolSlot, pool_size};
 use vesta_wire::{Epoch, Sequence, SessionId, Term};
 use vesta_xmpp::client_state::ClientState;
 use vesta_xmpp::{BareJid, FullJid};
@@ -30,7 +31,7 @@ use crate::time_slice::TimeSlice;
 const FRAMES_PER_READ: usize = 256;
 
 pub async fn serve(router: Arc<Router>, mut link: RouterLink, peer: Option<String>) {
-    let Some(ToRouter::Hello { manager, version }) = link.receiver.recv().await else {
+    let Some(ToRouter::Hello { manager, version, slot }) = link.receiver.recv().await else {
         tracing::warn!(?peer, "closing a connection manager's link that did not begin with a hello frame");
         return;
     };
@@ -49,13 +50,16 @@ pub async fn serve(router: Arc<Router>, mut link: RouterLink, peer: Option<Strin
         () = link.sender.closed() => return,
     }
     let attached = span.in_scope(|| {
-        if !router.config.is_single_node() {
+        if !router.config.is_single_node() && slot.index == 0 {
             tracing::info!(%manager, version, "connection manager attached");
         }
         // In a single process the manager dies with the router, so delivery receipts are not needed.
         let wants_receipts = !router.config.is_single_node();
-        let handle = ManagerHandle::new(manager, link.sender, wants_receipts)
+        let mut handle = ManagerHandle::new(manager, link.sender, wants_receipts)
             .with_version_and_counter(version, router.metrics.new_copy_counter());
+        if slot.size > 0 {
+            handle.slot = PoolSlot { size: slot.size.clamp(pool_size(), POOL_SIZE_MAX), ..slot };
+        }
         AttachedLink::new(&router, Arc::new(handle))
     });
     drop(span);
@@ -77,10 +81,10 @@ struct AttachedLink<'a> {
 impl<'a> AttachedLink<'a> {
     fn new(router: &'a Arc<Router>, handle: Arc<ManagerHandle>) -> Self {
         let layout = router.layout_generation();
-        handle.send(welcome_frame(router));
+        handle.send(welcome_frame(router, &handle));
         router.managers.attach(handle.clone(), clock::monotonic_now());
         if layout != router.layout_generation() {
-            handle.send(welcome_frame(router));
+            handle.send(welcome_frame(router, &handle));
         }
         Self { router, handle }
     }
@@ -102,13 +106,19 @@ impl Drop for AttachedLink<'_> {
         let in_flight = self.handle.mark_closed();
         self.router.managers.detach(&self.handle, clock::monotonic_now());
         let mut leaders = self.router.all_shard_leaders();
-        leaders.retain(|leader| leader.delivery.on_link_lost(&self.handle, &in_flight));
+        leaders.retain(|leader| {
+            self.handle.slot.covers(leader.shard) && leader.delivery.on_link_lost(&self.handle, &in_flight)
+        });
         leaders.iter().for_each(|leader| leader.state.group.hasten());
         for lost in in_flight {
             match leaders.iter().any(|leader| leader.delivery.was_sent_in_this_term(&lost)) {
                 true => lost.guard.mark_done(),
                 false => self.router.requeue_unconfirmed(lost.shard, lost.stanza, lost.guard),
             }
+        }
+        // A pool's links end together.
+        if self.handle.slot.index > 0 {
+            return;
         }
         let (manager, sessions) = (&self.handle.name, self.session_count());
         // A manager that shuts down cleanly has already ended its sessions.
@@ -424,13 +434,14 @@ fn handle_announce(
     }
 }
 
-fn welcome_frame(router: &Router) -> ToManager {
+fn welcome_frame(router: &Router, link: &ManagerHandle) -> ToManager {
     // Read before the number of shards, so that an old number never has the new generation.
     let generation = match router.layout_generation() {
         0 => router.meta_group().map_or(0, |meta| meta.read(|machine| machine.0.bootstrap_generation())),
         resharded => resharded,
     };
     ToManager::Welcome {
+        pool_size: link.slot.size,
         version: PROTOCOL_VERSION,
         node: router.node_id(),
         shard_count: router.shard_count(),
@@ -442,6 +453,6 @@ fn welcome_frame(router: &Router) -> ToManager {
 
 pub fn send_router_list(router: &Router) {
     for link in router.managers.links() {
-        link.send(welcome_frame(router));
+        link.send(welcome_frame(router, &link));
     }
 }

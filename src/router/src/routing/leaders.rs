@@ -147,7 +147,7 @@ impl RouterCore {
         });
         if changed {
             let known = self.leader(leader.shard);
-            self.managers.links().iter().for_each(|link| link.send(ToManager::Leaders(vec![known])));
+            self.managers.links_for(leader.shard).iter().for_each(|link| link.send(ToManager::Leaders(vec![known])));
             self.lanes.wake_shard(leader.shard);
             self.leaders.change_count.send_modify(|count| *count += 1);
         }

@@ -15,6 +15,7 @@ use tokio_util::sync::CancellationToken;
 use vesta_engine::SessionKey;
 use vesta_telemetry::QueueLevel;
 use vesta_wire::attach::{DeliveryTarget, PROTOCOL_VERSION, Relay, RelayKind, ToManager};
+use vesta_wire::pool::PoolSlot;
 use vesta_wire::{Epoch, ManagerName, Sequence, SessionId, ShardId, Term};
 use vesta_xmpp::hash::HashMap;
 use vesta_xmpp::{Envelope, StreamError};
@@ -31,6 +32,7 @@ const IN_FLIGHT_STANZAS_MAX: usize = 65_536;
 pub struct ManagerHandle {
     pub name: ManagerName,
     pub protocol_version: u32,
+    pub slot: PoolSlot,
     sender: mpsc::Sender<ToManager>,
     send_queue: Mutex<SendQueue>,
     wake: Notify,
@@ -88,6 +90,7 @@ impl ManagerHandle {
             in_flight: wants_receipts.then(Mutex::default),
             name,
             protocol_version: PROTOCOL_VERSION,
+            slot: PoolSlot::default(),
             sender,
             send_queue: Mutex::default(),
             wake: Notify::new(),
@@ -361,10 +364,16 @@ pub struct ManagerRegistry {
 struct KnownManager {
     /// Whether a process with the same name has attached since this one.
     is_superseded: bool,
-    /// The manager's links, newest last. There is usually one. A manager that reaches this router under two names drops one link.
+    /// The manager's links, newest last. There is usually one pool. A manager that reaches this router under two names drops one.
     links: SmallVec<[Arc<ManagerHandle>; 1]>,
     /// When the newest link was made, or when the last one was lost.
     links_changed_at: Instant,
+}
+
+impl KnownManager {
+    fn link_for(&self, shard: ShardId) -> Option<Arc<ManagerHandle>> {
+        self.links.iter().rfind(|link| link.slot.covers(shard)).cloned()
+    }
 }
 
 impl ManagerRegistry {
@@ -399,8 +408,8 @@ impl ManagerRegistry {
         });
     }
 
-    pub fn link(&self, name: &ManagerName) -> Option<Arc<ManagerHandle>> {
-        self.by_name.lock().get(name)?.links.last().cloned()
+    pub fn link(&self, name: &ManagerName, shard: ShardId) -> Option<Arc<ManagerHandle>> {
+        self.by_name.lock().get(name)?.link_for(shard)
     }
 
     /// Relays a message to another manager. It is dropped if that manager's link is full, and the requester then times out.
@@ -410,7 +419,7 @@ impl ManagerRegistry {
             known
                 .iter()
                 .find(|(name, _)| name.incarnation == relay.peer_incarnation)
-                .and_then(|(_, it)| it.links.last().cloned())
+                .and_then(|(_, it)| it.link_for(ShardId(0)))
         };
         let (link, relay) = match (&recipient, relay.kind) {
             (Some(recipient), RelayKind::Request | RelayKind::Response) => {
@@ -427,11 +436,21 @@ impl ManagerRegistry {
     }
 
     pub fn is_newest_link(&self, link: &Arc<ManagerHandle>) -> bool {
-        self.link(&link.name).is_some_and(|newest| Arc::ptr_eq(&newest, link))
+        self.link(&link.name, ShardId(link.slot.index)).is_some_and(|newest| Arc::ptr_eq(&newest, link))
     }
 
+    /// One link to each manager.
     pub fn links(&self) -> Vec<Arc<ManagerHandle>> {
-        self.by_name.lock().values().filter_map(|known| known.links.last().cloned()).collect()
+        self.links_for(ShardId(0))
+    }
+
+    pub fn links_for(&self, shard: ShardId) -> Vec<Arc<ManagerHandle>> {
+        self.by_name.lock().values().filter_map(|known| known.link_for(shard)).collect()
+    }
+
+    pub fn queue_level(&self) -> QueueLevel {
+        let links = Vec::from_iter(self.by_name.lock().values().flat_map(|known| known.links.clone()));
+        links.iter().map(|link| link.queue_level()).collect()
     }
 
     pub fn time_since_attach(&self, name: &ManagerName, now: Instant) -> Option<Duration> {
@@ -478,11 +497,11 @@ mod tests {
         let [(first, _a), (second, _b)] = [new_manager_handle(1), new_manager_handle(1)];
         managers.attach(first.clone(), now);
         managers.attach(second.clone(), now);
-        assert!(managers.link(&name(1)).is_some_and(|link| Arc::ptr_eq(&link, &second)));
+        assert!(managers.link(&name(1), ShardId(0)).is_some_and(|link| Arc::ptr_eq(&link, &second)));
         managers.detach(&second, now);
-        assert!(managers.link(&name(1)).is_some_and(|link| Arc::ptr_eq(&link, &first)));
+        assert!(managers.link(&name(1), ShardId(0)).is_some_and(|link| Arc::ptr_eq(&link, &first)));
         managers.detach(&first, now);
-        assert!(managers.link(&name(1)).is_none());
+        assert!(managers.link(&name(1), ShardId(0)).is_none());
     }
 
     #[tokio::test]

@@ -120,7 +120,11 @@ async fn peer_with_too_old_protocol_version_is_refused() {
     let version = OLDEST_SUPPORTED_VERSION - 1;
     let mut manager = cluster.network.open_manager_link("cm-old", ROUTER_NAMES[0]).expect("the router is reachable");
     let name = ManagerName { name: "cm-old".into(), incarnation: 1 };
-    manager.sender.send(ToRouter::Hello { manager: name, version }).await.expect("a new link has capacity");
+    manager
+        .sender
+        .send(ToRouter::Hello { slot: Default::default(), manager: name, version })
+        .await
+        .expect("a new link has capacity");
     assert!(await_with_timeout("the manager's link ends", manager.receiver.recv()).await.is_none());
     let mut router = cluster.network.open_forward_link("sr-old", ROUTER_NAMES[0]).expect("the router is reachable");
     router.sender.send(ToOwner::Hello { node: NodeId(9), version, layout: 0 }).await.expect("a new link has capacity");

@@ -168,7 +168,8 @@ impl FakeManager {
                 continue;
             }
             let Ok(mut link) = self.network.open_manager_link(&self.name.name, router) else { continue };
-            let hello = ToRouter::Hello { manager: self.name.clone(), version: PROTOCOL_VERSION };
+            let hello =
+                ToRouter::Hello { slot: Default::default(), manager: self.name.clone(), version: PROTOCOL_VERSION };
             link.sender.try_send(hello).expect("a new link has capacity");
             self.links.insert(router, link.sender);
             let frames = self.frames_sender.clone();

@@ -15,6 +15,7 @@ use crate::attach::{
     ResumptionDigest, ResumptionParameters, StreamDetails, ToManager, ToRouter,
 };
 use crate::high_water::ReceivedMessages;
+use crate::pool::PoolSlot;
 use crate::proto::{to_manager, to_router};
 use crate::{Epoch, ManagerName, NodeId, Sequence, ShardId, StreamId, Term, proto};
 
@@ -34,7 +35,9 @@ impl From<ToRouter> for proto::ToRouter {
     fn from(frame: ToRouter) -> Self {
         use to_router::Frame;
         let frame = match frame {
-            ToRouter::Hello { manager, version } => Frame::Hello(to_router::Hello {
+            ToRouter::Hello { manager, version, slot } => Frame::Hello(to_router::Hello {
+                pool_index: slot.index,
+                pool_size: slot.size,
                 manager: manager.name.to_string(),
                 incarnation: manager.incarnation,
                 version,
@@ -162,6 +165,7 @@ impl TryFrom<proto::ToRouter> for ToRouter {
             Frame::Hello(hello) => ToRouter::Hello {
                 manager: ManagerName { name: hello.manager.into(), incarnation: hello.incarnation },
                 version: hello.version,
+                slot: PoolSlot { index: hello.pool_index, size: hello.pool_size },
             },
             Frame::Ask(ask) => ToRouter::Ask {
                 request: RequestId(ask.request),
@@ -376,8 +380,9 @@ impl From<ToManager> for proto::ToManager {
     fn from(frame: ToManager) -> Self {
         use to_manager::Frame;
         let frame = match frame {
-            ToManager::Welcome { version, node, shard_count: shards, generation, routers, leaders } => {
+            ToManager::Welcome { version, node, shard_count: shards, generation, routers, leaders, pool_size } => {
                 Frame::Welcome(to_manager::Welcome {
+                    pool_size,
                     version,
                     node: node.0,
                     shards,
@@ -465,6 +470,7 @@ impl TryFrom<proto::ToManager> for ToManager {
         Ok(match frame.frame.ok_or(MalformedMessage("to_manager.frame"))? {
             Frame::Welcome(welcome) => ToManager::Welcome {
                 version: welcome.version,
+                pool_size: welcome.pool_size,
                 node: NodeId(welcome.node),
                 shard_count: Some(welcome.shards)
                     .filter(|shards| *shards > 0)

@@ -99,6 +99,7 @@ fn manager_to_router_wire_format_stays_compatible() {
     ];
     let inbound = |(number, event)| ToRouter::Inbound { session: SESSION, epoch, sequence: Sequence(number), event };
     let mut frames = vec![ToRouter::Hello {
+        slot: crate::pool::PoolSlot { index: 1, size: 4 },
         manager: ManagerName { name: "cm-1".into(), incarnation: 0x0123_4567_89ab_cdef },
         version: PROTOCOL_VERSION,
     }];
@@ -205,6 +206,7 @@ fn router_to_manager_wire_format_stays_compatible() {
     ];
     let mut frames = vec![
         ToManager::Welcome {
+            pool_size: 4,
             version: PROTOCOL_VERSION,
             node: NodeId(2),
             shard_count: 64,

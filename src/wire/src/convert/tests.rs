@@ -176,6 +176,7 @@ fn to_router_frame() -> impl Strategy<Value = ToRouter> {
     let request = || any::<u64>().prop_map(RequestId);
     prop_oneof![
         (text(), any::<u64>(), any::<u32>()).prop_map(|(name, incarnation, version)| ToRouter::Hello {
+            slot: crate::pool::PoolSlot { index: !version, size: version / 2 },
             manager: ManagerName { name: Arc::from(name), incarnation },
             version,
         }),
@@ -329,6 +330,7 @@ fn to_manager_frame() -> impl Strategy<Value = ToManager> {
     prop_oneof![
         (any::<(u32, u64)>(), 1..u32::MAX, vec(router(), 0..4), vec(leader(), 0..4)).prop_map(
             |((version, node), shards, routers, leaders)| ToManager::Welcome {
+                pool_size: !version,
                 version,
                 node: NodeId(node),
                 shard_count: shards,

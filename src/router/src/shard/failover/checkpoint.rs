@@ -46,7 +46,8 @@ impl Failover {
     pub async fn save_all_checkpoints(self: &Arc<Self>) {
         let absent: Vec<_> = self.state.read(|state| {
             let managers = state.session_counts_by_manager().map(|(name, _)| name);
-            let absent: Vec<_> = managers.filter(|name| self.router.managers.link(name).is_none()).collect();
+            let absent: Vec<_> =
+                managers.filter(|name| self.router.managers.link(name, self.state.shard).is_none()).collect();
             match absent[..] {
                 [] => Vec::new(),
                 _ => state.all_records().filter(|it| absent.contains(&&it.manager)).map(|it| it.session.key).collect(),
@@ -160,7 +161,8 @@ impl Failover {
             return false;
         };
         // No manager holds a hibernating session: even one that is still linked has dropped it.
-        let is_dropped = self.delivery.is_hibernating(key) || self.router.managers.link(&manager).is_none();
+        let is_dropped =
+            self.delivery.is_hibernating(key) || self.router.managers.link(&manager, self.state.shard).is_none();
         is_dropped && self.replay_checkpoint(key, resumption.checkpoint)
     }
 

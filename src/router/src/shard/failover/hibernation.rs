@@ -71,7 +71,7 @@ impl Failover {
             return self.enqueue_later(account, FailoverEvent::Hibernate(key));
         }
         tracing::debug!(%account, session = key.number, "session hibernates");
-        if let Some(link) = self.router.managers.link(&record.manager) {
+        if let Some(link) = self.router.managers.link(&record.manager, self.state.shard) {
             self.drop_from_manager(key, &link);
         }
     }

@@ -44,9 +44,10 @@ impl Failover {
             return;
         }
         let router = self.router.clone();
+        let shard = self.state.shard;
         self.router.spawn(async move {
             tokio::time::sleep(MANAGER_RECONNECT_TIMEOUT).await;
-            let is_manager_alive = router.managers.link(&record.manager).is_some();
+            let is_manager_alive = router.managers.link(&record.manager, shard).is_some();
             for (_, mut stanza) in to_bounce.into_iter().filter(|(was_sent, _)| !(*was_sent && is_manager_alive)) {
                 Arc::make_mut(&mut stanza).flags.set(Flags::REORDERED);
                 router.route(RoutedStanza::untracked(stanza));

@@ -374,7 +374,7 @@ impl Failover {
     }
 
     fn close_old_stream(&self, old_record: ReplicatedSession) {
-        if let Some(link) = self.router.managers.link(&old_record.manager) {
+        if let Some(link) = self.router.managers.link(&old_record.manager, self.state.shard) {
             let conflict = StreamError::new(StreamCondition::Conflict).with_text(RESUMED_ELSEWHERE_TEXT);
             link.close_session(self.state.shard, old_record.session.key, conflict);
         }

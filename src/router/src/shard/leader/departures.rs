@@ -45,7 +45,8 @@ impl ShardLeader {
         let account = record.session.jid.to_bare();
         let EndedSession { link, undelivered, accepted_up_to } = self.take_mailbox_contents(&account, key);
         self.failover.on_session_ended(&record, accepted_up_to);
-        let link = link.filter(|link| !link.is_closed()).or_else(|| self.router.managers.link(&record.manager));
+        let link =
+            link.filter(|link| !link.is_closed()).or_else(|| self.router.managers.link(&record.manager, self.shard));
         let conflict =
             || StreamError::new(StreamCondition::Conflict).with_text("Another stream has bound this resource.");
         let error = if was_replaced { Some(conflict()) } else { error };

@@ -127,7 +127,9 @@ impl ShardLeader {
 
     async fn collect_acks(&self) {
         for _ in 0..ACK_REQUESTS_MAX {
-            for link in self.router.managers.links().iter().filter(|it| it.protocol_version >= levels::RESHARDING) {
+            for link in
+                self.router.managers.links_for(self.shard).iter().filter(|it| it.protocol_version >= levels::RESHARDING)
+            {
                 link.send(ToManager::RequestAcks(self.shard));
             }
             sleep(SETTLE_TIME).await;

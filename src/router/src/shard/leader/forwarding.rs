@@ -64,7 +64,7 @@ impl ShardLeader {
             AccountEvent::Close { session_number, epoch, error } => {
                 let key = SessionKey { number: session_number, epoch: epoch.0 };
                 let manager = self.state.read(|state| state.record(key).map(|record| record.manager.clone()));
-                if let Some(link) = manager.and_then(|manager| self.router.managers.link(&manager)) {
+                if let Some(link) = manager.and_then(|manager| self.router.managers.link(&manager, self.shard)) {
                     link.close_session(self.shard, key, error);
                 }
             }
