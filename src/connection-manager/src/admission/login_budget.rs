@@ -8,9 +8,8 @@
 //! Binds queue behind the requests of sessions that are already bound. They keep their [login slots](super::login_queue) meanwhile, so
 //! further clients wait before their handshake.
 //!
-//! A connection manager does not know how many other managers share the routers. So it starts with a quarter of its budget, as in TCP's slow
-//! start, and times its binds and resumptions, which pass through the same queues as a message. The usable part grows while logins wait and
-//! the routers answer as fast as idle ones. It shrinks while they are slower.
+//! The budget's size is the [login window](super::login_window). A request takes its fraction of the window from a fixed number of permits,
+//! so resizing revokes no permit, and a queued request always fits.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -21,6 +20,10 @@ use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, timeout};
 
+use super::login_window::{LoginWindow, Probe};
+
+/// The number of permits that stands for the whole window.
+const PERMITS: u32 = 1 << 24;
 /// How many stanzas an initial presence or a room join is expected to cause before any is measured: the average of a phone with 50 contacts
 /// and three rooms.
 const INITIAL_STANZAS_PER_REQUEST: f64 = 64.0;
@@ -28,8 +31,6 @@ const INITIAL_STANZAS_PER_REQUEST: f64 = 64.0;
 const EWMA_WEIGHT: f64 = 0.1;
 /// The budget still counts as exhausted for this long after the last wait, because its queue is often empty for a moment.
 const CONGESTION_COOLDOWN: Duration = Duration::from_secs(1);
-/// After this long without any wait, the next burst of logins begins with a slow start again.
-const SLOW_START_AFTER: Duration = Duration::from_secs(10);
 /// The bounds of [`LoginBudget::stall_timeout`], and its multiple of the average duration of an authentication request.
 const STALL_TIMEOUT_MIN: Duration = Duration::from_millis(100);
 const STALL_TIMEOUT_MAX: Duration = Duration::from_secs(1);
@@ -44,18 +45,6 @@ const RESUMPTION_COST: f64 = 4.0;
 const QUERY_COST: f64 = 4.0;
 /// How many queries a session is expected to pipeline before any is measured.
 const INITIAL_QUERIES_PER_REQUEST: f64 = 8.0;
-/// A bind or resumption counts as slow if it takes this much longer than the fastest recent one. The value includes 20 ms for a
-/// busy router's commit interval.
-const QUEUEING_DELAY_MAX: Duration = Duration::from_millis(30);
-/// The baseline (the duration of the fastest resource bind) grows by this much per second, so that it adapts to a slower network or disk.
-const BASELINE_DRIFT_PER_SECOND: Duration = Duration::from_micros(100);
-/// Each slow resource bind raises the estimated cost of logins by this factor, and each fast one lowers it. The estimate is stable when
-/// about a quarter of the binds are slow.
-const SLOW_BIND_MULTIPLIER: f64 = 1.06;
-const FAST_BIND_MULTIPLIER: f64 = 0.98;
-/// The largest factor by which slow binds raise the estimated cost of logins, so that routers which are slow for reasons other than load
-/// still admit logins.
-const COST_FACTOR_MAX: f64 = 4.0;
 
 /// The step that gives a stream its session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -76,8 +65,8 @@ pub(crate) enum StartRequest {
 /// Limits the work that logins have in flight at the routers.
 #[derive(Debug)]
 pub(crate) struct LoginBudget {
-    stanza_permits: Arc<Semaphore>,
-    capacity: u32,
+    permits: Arc<Semaphore>,
+    window: Arc<Mutex<LoginWindow>>,
     /// Lets only one bind at a time queue for permits, so that sessions which are bound already go first.
     bind_gate: Semaphore,
     wait_max: Duration,
@@ -95,14 +84,8 @@ struct LoadEstimate {
     queries_per_request: f64,
     /// The moving average of the duration of an authentication request, in seconds.
     authentication_s: f64,
-    /// Multiplies the number of permits that each request needs.
-    cost_factor: f64,
-    /// The duration of the fastest recent request, and when it ended, by [`SessionRequest`].
-    fastest: [Option<(Duration, Instant)>; 2],
     /// When a [`StartRequest`] last waited for permits.
     start_waited_at: Option<Instant>,
-    /// When any step of a login last waited for permits.
-    waited_at: Option<Instant>,
 }
 
 fn is_within(period: Duration, since: Option<Instant>) -> bool {
@@ -110,14 +93,32 @@ fn is_within(period: Duration, since: Option<Instant>) -> bool {
 }
 
 /// A part of the budget, which is returned on drop.
-pub(crate) type Permit = OwnedSemaphorePermit;
+#[derive(Debug)]
+pub(crate) struct Permit {
+    permits: OwnedSemaphorePermit,
+    /// For queries: when they were admitted, and the window that learns their duration on drop.
+    timing: Option<(Instant, Arc<Mutex<LoginWindow>>)>,
+}
+
+impl Permit {
+    pub(crate) fn num_permits(&self) -> usize {
+        self.permits.num_permits()
+    }
+}
+
+impl Drop for Permit {
+    fn drop(&mut self) {
+        if let Some((admitted_at, window)) = &self.timing {
+            window.lock().record(Probe::Queries, admitted_at.elapsed(), Instant::now());
+        }
+    }
+}
 
 impl LoginBudget {
-    pub(crate) fn new(capacity: u32, wait_max: Duration) -> Self {
-        let capacity = capacity.max(1);
+    pub(crate) fn new(ceiling_per_thread: u32, threads: usize, wait_max: Duration) -> Self {
         Self {
-            stanza_permits: Arc::new(Semaphore::new(capacity as usize)),
-            capacity,
+            permits: Arc::new(Semaphore::new(PERMITS as usize)),
+            window: Arc::new(Mutex::new(LoginWindow::new(ceiling_per_thread, threads, Instant::now()))),
             bind_gate: Semaphore::new(1),
             wait_max,
             waiter_count: AtomicUsize::new(0),
@@ -126,24 +127,28 @@ impl LoginBudget {
                 stanzas_per_request: INITIAL_STANZAS_PER_REQUEST,
                 queries_per_request: INITIAL_QUERIES_PER_REQUEST,
                 authentication_s: 0.0,
-                cost_factor: COST_FACTOR_MAX,
-                fastest: [None; 2],
                 start_waited_at: None,
-                waited_at: None,
             }),
         }
     }
 
     /// Returns a permit for a new session's request, if one is available without waiting.
     pub(crate) fn try_admit_request(&self, request: StartRequest) -> Option<Permit> {
-        self.try_acquire(self.expected_cost(request))
+        let permits = self.permits.clone().try_acquire_many_owned(self.expected_cost(request)).ok()?;
+        Some(self.time_queries(request, self.grant(permits)))
     }
 
     /// Waits for a permit for a new session's request. Returns `None` after `wait_max`. The stanza is then sent anyway, because its session
     /// is already bound.
     pub(crate) async fn admit_request(self: Arc<Self>, request: StartRequest) -> Option<Permit> {
         let _waiting = WaiterGuard::new(&self);
-        timeout(self.wait_max, self.acquire(self.expected_cost(request))).await.ok().flatten()
+        let permit = timeout(self.wait_max, self.acquire(self.expected_cost(request))).await.ok()??;
+        Some(self.time_queries(request, permit))
+    }
+
+    fn time_queries(&self, request: StartRequest, mut permit: Permit) -> Permit {
+        permit.timing = (request == StartRequest::Queries).then(|| (Instant::now(), self.window.clone()));
+        permit
     }
 
     /// Runs one SASL step at a router once the budget allows it. Returns `None` if that takes longer than `wait_max`.
@@ -166,7 +171,8 @@ impl LoginBudget {
         let permit = self.wait_for_step(self.admit_session(request)).await?;
         let started = Instant::now();
         let outcome = hold_at_most(permit, self.stall_timeout(), work).await;
-        Some(outcome.inspect(|_| self.record_duration(request, started.elapsed())))
+        let probe = if request == SessionRequest::Bind { Probe::Bind } else { Probe::Resume };
+        Some(outcome.inspect(|_| self.window.lock().record(probe, started.elapsed(), Instant::now())))
     }
 
     async fn wait_for_step<T>(&self, permit: impl Future<Output = T>) -> Option<T> {
@@ -202,7 +208,7 @@ impl LoginBudget {
     /// must not lower the estimate. Otherwise an overload that stalls these requests would admit more of them.
     pub(crate) fn record_cost(&self, stanzas: u64, is_complete: bool) {
         // Capped, so that one huge roster does not slow many later logins down.
-        let (sample, mut load) = (stanzas.min(4 * u64::from(self.capacity)) as f64, self.load_estimate.lock());
+        let (sample, mut load) = ((stanzas as f64).min(4.0 * self.window_size()), self.load_estimate.lock());
         if is_complete || sample > load.stanzas_per_request {
             load.stanzas_per_request += EWMA_WEIGHT * (sample - load.stanzas_per_request);
         }
@@ -214,26 +220,14 @@ impl LoginBudget {
         *average += EWMA_WEIGHT * (f64::from(count) - *average);
     }
 
-    /// Records how long a router took for a successful bind or resumption.
-    fn record_duration(&self, request: SessionRequest, duration: Duration) {
-        let mut load = self.load_estimate.lock();
-        let fastest = &mut load.fastest[request as usize];
-        let baseline = fastest
-            .map_or(duration, |(fastest, at)| fastest + BASELINE_DRIFT_PER_SECOND.mul_f64(at.elapsed().as_secs_f64()));
-        if duration <= baseline {
-            *fastest = Some((duration, Instant::now()));
-        }
-        if duration > baseline + QUEUEING_DELAY_MAX {
-            load.cost_factor = (load.cost_factor * SLOW_BIND_MULTIPLIER).min(COST_FACTOR_MAX);
-        } else if is_within(CONGESTION_COOLDOWN, load.waited_at) {
-            // A fast answer shows spare capacity only while the budget is in full use.
-            load.cost_factor = (load.cost_factor * FAST_BIND_MULTIPLIER).max(1.0);
-        }
+    /// How many stanzas logins may have in flight now.
+    pub(crate) fn window_size(&self) -> f64 {
+        self.window.lock().size(Instant::now())
     }
 
     /// Whether a session that holds `held_permits` may take the permits for one more request. Half of the budget stays for other sessions.
     pub(crate) fn is_within_session_share(&self, held_permits: usize, request: StartRequest) -> bool {
-        held_permits == 0 || held_permits as u32 + self.expected_cost(request) <= self.capacity / 2
+        held_permits == 0 || held_permits as u32 + self.expected_cost(request) <= PERMITS / 2
     }
 
     /// The number of bound sessions that wait for a permit.
@@ -252,25 +246,21 @@ impl LoginBudget {
     /// The number of permits for a request that causes `stanzas` stanzas. It is at most half of the budget, so that one stalled request
     /// never blocks all others.
     fn scaled_cost(&self, stanzas: f64) -> u32 {
-        let mut load = self.load_estimate.lock();
-        if !is_within(SLOW_START_AFTER, load.waited_at) {
-            load.cost_factor = COST_FACTOR_MAX;
-        }
-        ((stanzas * load.cost_factor) as u32).min(self.capacity / 2).max(1)
-    }
-
-    fn try_acquire(&self, cost: u32) -> Option<Permit> {
-        self.stanza_permits.clone().try_acquire_many_owned(cost).ok()
+        let window = self.window_size();
+        (stanzas.min(window / 2.0).max(1.0) / window * f64::from(PERMITS)) as u32
     }
 
     async fn acquire(&self, cost: u32) -> Option<Permit> {
-        if let Some(permit) = self.try_acquire(cost) {
-            return Some(permit);
-        }
         // The semaphore is never closed.
-        let permit = self.stanza_permits.clone().acquire_many_owned(cost).await.ok();
-        self.load_estimate.lock().waited_at = Some(Instant::now());
-        permit
+        let permits = self.permits.clone().acquire_many_owned(cost).await.ok()?;
+        Some(self.grant(permits))
+    }
+
+    fn grant(&self, permits: OwnedSemaphorePermit) -> Permit {
+        if self.permits.available_permits() <= PERMITS as usize / 2 {
+            self.window.lock().mark_busy(Instant::now());
+        }
+        Permit { permits, timing: None }
     }
 }
 
@@ -316,23 +306,10 @@ mod tests {
         std::iter::from_fn(|| budget.try_admit_request(StartRequest::Presence)).collect()
     }
 
-    /// Makes one request wait for the budget.
-    async fn saturate(budget: &Arc<LoginBudget>) {
-        let permits = exhaust(budget);
-        let mut request = pin!(budget.clone().admit_request(StartRequest::Presence));
-        assert!(poll!(&mut request).is_pending());
-        drop(permits);
-        assert!(request.await.is_some());
-    }
-
-    fn record_binds(budget: &LoginBudget, milliseconds: u64) {
-        (0..100).for_each(|_| budget.record_duration(SessionRequest::Bind, Duration::from_millis(milliseconds)));
-    }
-
     #[tokio::test]
     async fn costlier_logins_get_less_concurrency() {
-        let budget = LoginBudget::new(4_000, WAIT_MAX);
-        for (stanzas, concurrency) in [(10, 100), (200, 5), (1_000_000, 2)] {
+        let budget = LoginBudget::new(4_000, 1, WAIT_MAX);
+        for (stanzas, concurrency) in [(12, 41), (90, 5), (1_000_000, 2)] {
             (0..100).for_each(|_| budget.record_cost(stanzas, true));
             assert_eq!(exhaust(&budget).len(), concurrency);
         }
@@ -340,54 +317,56 @@ mod tests {
 
     #[tokio::test]
     async fn single_queries_cost_less_than_pipelined_ones() {
-        let budget = LoginBudget::new(1_000, WAIT_MAX);
-        assert_eq!(budget.expected_cost(StartRequest::Queries), 128);
+        let budget = LoginBudget::new(1_000, 1, WAIT_MAX);
+        assert_eq!(PERMITS / budget.expected_cost(StartRequest::Queries), 15);
         (0..100).for_each(|_| budget.record_query_count(1));
-        assert_eq!(budget.expected_cost(StartRequest::Queries), 16);
+        assert_eq!(PERMITS / budget.expected_cost(StartRequest::Queries), 124);
     }
 
     #[tokio::test]
     async fn stalled_requests_do_not_raise_concurrency() {
-        let budget = LoginBudget::new(2_560, WAIT_MAX);
+        let budget = LoginBudget::new(2_560, 1, WAIT_MAX);
         (0..100).for_each(|_| budget.record_cost(0, false));
-        assert_eq!(exhaust(&budget).len(), 10);
+        assert_eq!(exhaust(&budget).len(), 7);
     }
 
     #[tokio::test(start_paused = true)]
-    async fn concurrency_falls_while_binds_are_slower_than_usual() {
-        let budget = Arc::new(LoginBudget::new(1_280, WAIT_MAX));
-        // The last case is a slowdown that has lasted long enough to be the new baseline.
-        for (pause_s, bind_ms, concurrency) in [(0, 80, 20), (0, 200, 5), (0, 90, 20), (0, 200, 5), (3_600, 200, 20)] {
-            advance(Duration::from_secs(pause_s)).await;
-            saturate(&budget).await;
-            record_binds(&budget, bind_ms);
-            assert_eq!(exhaust(&budget).len(), concurrency, "binds of {bind_ms} ms");
+    async fn fast_binds_raise_concurrency_only_while_the_budget_is_in_use() {
+        for (held_count, concurrency) in [(0, 7), (4, 20)] {
+            let budget = LoginBudget::new(1_280, 1, WAIT_MAX);
+            let held: Vec<_> = (0..held_count).map(|_| budget.try_admit_request(StartRequest::Presence)).collect();
+            for _ in 0..10 {
+                advance(Duration::from_millis(100)).await;
+                let bind = pin!(ready(Ok::<(), ()>(())));
+                assert_eq!(budget.run_session_request(SessionRequest::Bind, bind).await, Some(Ok(())));
+            }
+            drop(held);
+            assert_eq!(exhaust(&budget).len(), concurrency);
         }
     }
 
     #[tokio::test(start_paused = true)]
-    async fn each_burst_of_logins_starts_with_a_quarter_of_the_budget() {
-        let budget = Arc::new(LoginBudget::new(1_280, WAIT_MAX));
-        for _ in 0..2 {
-            record_binds(&budget, 5);
-            assert_eq!(exhaust(&budget).len(), 5, "fast binds without load do not count");
-            saturate(&budget).await;
-            record_binds(&budget, 5);
-            assert_eq!(exhaust(&budget).len(), 20);
-            advance(SLOW_START_AFTER).await;
+    async fn slow_queries_lower_concurrency() {
+        let budget = LoginBudget::new(1_280, 1, WAIT_MAX);
+        for (milliseconds, concurrency) in [(5, 7), (200, 2)] {
+            for _ in 0..10 {
+                let _permit = budget.try_admit_request(StartRequest::Queries);
+                advance(Duration::from_millis(milliseconds)).await;
+            }
+            assert_eq!(exhaust(&budget).len(), concurrency);
         }
     }
 
     #[tokio::test]
     async fn session_gets_at_most_half_of_the_budget() {
-        let budget = LoginBudget::new(1_024, WAIT_MAX);
+        let budget = LoginBudget::new(1_024, 1, WAIT_MAX);
         let is_allowed = |held| budget.is_within_session_share(held, StartRequest::Presence);
-        assert_eq!([0, 256, 512].map(is_allowed), [true, true, false]);
+        assert_eq!([0, PERMITS as usize / 4, PERMITS as usize / 2].map(is_allowed), [true, true, false]);
     }
 
     #[tokio::test(start_paused = true)]
     async fn every_login_step_is_refused_while_the_budget_stays_exhausted() {
-        let budget = LoginBudget::new(128, WAIT_MAX);
+        let budget = LoginBudget::new(128, 1, WAIT_MAX);
         let _permits = exhaust(&budget);
         let work = pin!(ready(()));
         let mut authentication = pin!(budget.run_authentication(work));
@@ -401,7 +380,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn unanswered_authentication_does_not_block_others() {
-        let (budget, started) = (LoginBudget::new(0, WAIT_MAX), Instant::now());
+        let (budget, started) = (LoginBudget::new(0, 1, WAIT_MAX), Instant::now());
         let (unanswered, answered) = (pin!(pending::<()>()), pin!(ready(())));
         tokio::select! {
             biased;
@@ -413,7 +392,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn only_one_bind_queues_ahead_of_a_bound_session() {
-        let budget = Arc::new(LoginBudget::new(64, WAIT_MAX));
+        let budget = Arc::new(LoginBudget::new(64, 1, WAIT_MAX));
         let permits = exhaust(&budget);
         let mut first = pin!(budget.admit_session(SessionRequest::Bind));
         let mut second = pin!(budget.admit_session(SessionRequest::Bind));

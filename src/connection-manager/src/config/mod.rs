@@ -148,7 +148,7 @@ pub struct LimitsConfig {
     pub handshake_timeout: Duration,
     /// Maximum number of concurrent login steps, such as handshakes and router requests (T8). Further steps are queued.
     pub concurrent_logins_max: usize,
-    /// The work that logins may have in flight at the routers, in stanzas per worker thread.
+    /// The most work that logins may have in flight at the routers, in stanzas per worker thread.
     pub login_stanza_budget_per_thread: u32,
     /// How long a login may be queued. A login that would wait longer is refused immediately.
     pub login_wait_max: Duration,
@@ -197,7 +197,7 @@ impl Default for LimitsConfig {
             authentication_timeout: Duration::from_secs(30),
             handshake_timeout: Duration::from_secs(10),
             concurrent_logins_max: 256,
-            login_stanza_budget_per_thread: 500,
+            login_stanza_budget_per_thread: 20_000,
             memory_bytes_max: None,
             login_wait_max: Duration::from_secs(10),
             login_rate: Rate { per_second: 2_000.0, burst: 20_000.0 },

@@ -67,7 +67,6 @@ impl ManagerState {
     ) -> Arc<Self> {
         let limits = config.limits.clone();
         let threads = tokio::runtime::Handle::try_current().map_or(1, |runtime| runtime.metrics().num_workers());
-        let login_stanzas = limits.login_stanza_budget_per_thread.saturating_mul(threads as u32);
         Arc::new(Self {
             feature_offer: ArcSwap::from_pointee(build_feature_offer(config)),
             features_by_host: ArcSwap::from_pointee(config.features_by_host.clone()),
@@ -80,7 +79,11 @@ impl ManagerState {
             uplink,
             peers: peers::Peers::new(config),
             admission: AdmissionControl::new(limits.clone(), metrics.clone(), reputation),
-            login_budget: Arc::new(LoginBudget::new(login_stanzas, limits.login_wait_max)),
+            login_budget: Arc::new(LoginBudget::new(
+                limits.login_stanza_budget_per_thread,
+                threads,
+                limits.login_wait_max,
+            )),
             login_buffer: OnceLock::new(),
             login_queue: LoginQueue::new(limits.clone(), metrics.clone()),
             metrics,

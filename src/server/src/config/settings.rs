@@ -321,8 +321,8 @@ pub struct Limits {
     pub handshake_timeout: Period,
     /// Logins that one connection manager processes at a time. Further logins queue, and resumptions go first.
     pub concurrent_logins: usize,
-    /// The work that logins may have in flight at the routers, in stanzas per thread of a connection manager. Further logins queue. A
-    /// lower value protects the latency of users who are online, and a higher one lets more clients log in per second.
+    /// The most work that logins may have in flight at the routers, in stanzas per thread of a connection manager. Below this ceiling, the
+    /// manager adapts its login window to the latency of the routers and the database. Further logins queue.
     pub login_stanzas: u32,
     /// Longest wait in the login queue. A client that would wait longer is told immediately to retry later.
     pub login_queue_timeout: Period,
@@ -368,7 +368,7 @@ impl Default for Limits {
             login_timeout: Period::from_secs(90),
             handshake_timeout: Period::from_secs(60),
             concurrent_logins: 256,
-            login_stanzas: 500,
+            login_stanzas: 20_000,
             login_queue_timeout: Period::from_secs(10),
             logins_per_second: 2_000.0,
             memory: Size(0),
