@@ -55,6 +55,7 @@ fn sweep(shared: &ManagerState, config: &LivenessConfig, now_s: u32) {
     CLIENT_OUTPUT_QUEUE.report_level(outputs);
     shared.login_queue.report_metrics(shared.login_budget.waiting_step_count());
     shared.metrics.session_starts_waiting.set(shared.login_budget.waiter_count() as i64);
+    shared.metrics.login_window.set(shared.login_budget.window_size() as i64);
     shared.uplink.report_metrics();
 }
 

@@ -97,6 +97,8 @@ pub struct Metrics {
     pub logins_waiting_peak: Gauge,
     /// The number of new sessions whose first query, initial presence or room join is delayed by login throttling.
     pub session_starts_waiting: Gauge,
+    /// The number of stanzas that logins may have in flight.
+    pub login_window: Gauge,
     /// 1 while limits are shared with the other connection managers.
     pub shared_limits_available: Gauge,
     /// Stanzas from clients that no router has accepted yet.
@@ -241,8 +243,13 @@ pub fn register(metrics: &Metrics, registry: &mut Registry) {
         ),
         (
             "xmpp_server_session_starts_waiting",
-            "New sessions whose first query, initial presence or room join waits because of limits.login_stanzas",
+            "New sessions whose first query, initial presence or room join waits because the login window is full",
             m.session_starts_waiting,
+        ),
+        (
+            "xmpp_server_login_window_stanzas",
+            "Stanzas that logins may have in flight. Grows while routers answer quickly, up to limits.login_stanzas per thread",
+            m.login_window,
         ),
         (
             "xmpp_server_limits_shared",
