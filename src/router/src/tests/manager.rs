@@ -24,8 +24,9 @@ use vesta_xmpp::management::Refusal;
 use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{BareJid, Envelope, FullJid, PresenceType, StanzaType, ns};
 
+use super::network::Network;
 use super::test_cluster::{
-    EXTRA_ROUTERS, Network, ROUTER_NAMES, SHARD_COUNT, TestCluster, await_with_timeout, shard_of_account,
+    EXTRA_ROUTERS, ROUTER_NAMES, SHARD_COUNT, TestCluster, await_with_timeout, shard_of_account,
 };
 use crate::cluster::shards::transfer_shard_leadership;
 use crate::shard::leader::ShardLeader;

@@ -3,7 +3,8 @@
 //!
 //! | file | subject |
 //! |---|---|
-//! | [`test_cluster`] | the fixture: routers, their store, and the links between them |
+//! | [`test_cluster`] | the fixture: routers and their store |
+//! | [`network`] | the links between the nodes |
 //! | [`manager`] | fake connection managers |
 //! | [`user_pair`] | a sender and a recipient |
 //! | [`module`] | a module that records undeliverable messages and panics on request |
@@ -38,6 +39,7 @@ mod manager;
 mod message_store;
 mod module;
 mod module_api;
+mod network;
 mod regressions;
 mod resumption;
 mod rooms;

@@ -11,7 +11,8 @@ use vesta_connection_manager::{Config, ConnectionManager, DrainTiming, Handle, M
 use vesta_wire::attach::RouterInfo;
 use vesta_wire::link::{AttachDialer, LinkError, ManagerLink};
 
-use crate::tests::test_cluster::{HOST_DOMAIN, Network, ROUTER_NAMES};
+use crate::tests::network::Network;
+use crate::tests::test_cluster::{HOST_DOMAIN, ROUTER_NAMES};
 
 /// An interval that is longer than any run.
 const LONGER_THAN_ANY_RUN: Duration = Duration::from_secs(86_400);
