@@ -27,9 +27,9 @@ type AppendResult = Result<AppendReply, RaftCallError>;
 pub(super) struct AppendLinks(Mutex<HashMap<(RouterInfo, u32), mpsc::Sender<QueuedAppend>>>);
 
 /// A request and the channel for its outcome.
-struct QueuedAppend {
-    request: AppendRequest,
-    reply: oneshot::Sender<AppendResult>,
+pub(super) struct QueuedAppend {
+    pub(super) request: AppendRequest,
+    pub(super) reply: oneshot::Sender<AppendResult>,
 }
 
 /// Sends a request and waits for its outcome.
@@ -73,7 +73,10 @@ async fn run_append_link(dialer: GrpcDialer, to: RouterInfo, mut queue: mpsc::Re
 
 /// Sends AppendEntries requests over the link, and passes each reply to its caller. When the link breaks, pending callers see their reply
 /// channel dropped.
-async fn send_requests(mut link: Link<NumberedAppend, AppendOutcome>, mut queue: mpsc::Receiver<QueuedAppend>) {
+pub(super) async fn send_requests(
+    mut link: Link<NumberedAppend, AppendOutcome>,
+    mut queue: mpsc::Receiver<QueuedAppend>,
+) {
     let mut in_flight: HashMap<u64, oneshot::Sender<AppendResult>> = HashMap::new();
     let mut number = 0;
     loop {

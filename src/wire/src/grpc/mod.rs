@@ -32,6 +32,8 @@ mod raft;
 mod runs;
 mod server;
 mod socket;
+#[cfg(feature = "testing")]
+pub mod testing;
 #[cfg(test)]
 mod tests;
 
