@@ -15,6 +15,7 @@ use vesta_wire::attach::{Leader, RouterInfo};
 use vesta_wire::cluster::{
     Admission, AdmitRequest, ClusterAcceptor, ClusterDialer, RouterIdentity, SessionHandOver, ShardChange,
 };
+use vesta_wire::grpc::testing::MeteredTransport;
 use vesta_wire::link::{
     self, AttachAcceptor, ForwardAcceptor, ForwardDialer, ForwardLink, Link, LinkError, ManagerLink,
 };
@@ -56,6 +57,8 @@ pub(super) struct Network {
     slow_link: Mutex<Option<[String; 2]>>,
     /// Refuses new forwarding links, and no others, so that every shard keeps its leader.
     pub(super) refuses_forwarding: AtomicBool,
+    /// If set, carries all links and Raft appends. Faults do not affect its open links.
+    pub(super) metered: Option<MeteredTransport>,
     pub(super) tasks: TaskTracker,
 }
 
@@ -65,6 +68,11 @@ const SLOW_LINK_LATENCY: Duration = Duration::from_millis(20);
 const KEEPALIVE_TIMEOUT: Duration = Duration::from_millis(4_500);
 
 impl Network {
+    /// A network that batches frames like a real one, and counts them.
+    pub(super) fn with_meter() -> Self {
+        Self { metered: Some(MeteredTransport::default()), ..Self::default() }
+    }
+
     /// Delays all further frames between these two nodes.
     pub(super) fn set_slow_link(&self, one: &str, other: &str) {
         *self.slow_link.lock() = Some([one.to_owned(), other.to_owned()]);
@@ -169,7 +177,10 @@ impl Network {
     /// Opens a link from a connection manager to a router.
     pub(super) fn open_manager_link(self: &Arc<Self>, manager: &str, router: &str) -> Result<ManagerLink, LinkError> {
         let node = self.reachable_node(manager, router)?;
-        let (near, far) = self.new_link_pair(manager, router);
+        let (near, far) = match &self.metered {
+            Some(transport) => transport.attach(manager, router),
+            None => self.new_link_pair(manager, router),
+        };
         let far = match self.epoch_rewriter.get() {
             Some(epochs) => epochs.wrap_link(far, &self.tasks),
             None => far,
@@ -184,7 +195,10 @@ impl Network {
         if self.refuses_forwarding.load(Ordering::Relaxed) {
             return Err(LinkError::Unreachable { address: to.to_owned(), reason: "refused".into() });
         }
-        let (near, far) = self.new_link_pair(from, to);
+        let (near, far) = match &self.metered {
+            Some(transport) => transport.forward(from, to),
+            None => self.new_link_pair(from, to),
+        };
         ForwardAcceptor::accept(&LinkAcceptor(node.router), far, None);
         Ok(near)
     }
@@ -226,6 +240,10 @@ impl RouterDialer {
 #[async_trait]
 impl RaftDialer for RouterDialer {
     async fn append(&self, to: &RouterInfo, request: AppendRequest) -> Result<AppendReply, RaftCallError> {
+        if let Some(transport) = &self.network.metered {
+            let host = Arc::new(self.raft_host(to)?);
+            return transport.append(&self.from, &to.address, host, request).await;
+        }
         let check_reply = self.network.acked_entries.observe_append(&request);
         let host = self.raft_host(to)?;
         let reply = host.append(request).await;

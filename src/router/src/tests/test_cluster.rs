@@ -79,6 +79,7 @@ pub(super) struct TestCluster {
     router_names: Mutex<Vec<&'static str>>,
     /// The addresses that each router is configured to join. Empty for a single-router cluster.
     join_addresses: Vec<String>,
+    shard_count: u32,
     /// The routers' disks by name, if they have disks.
     disks: Option<HashMap<&'static str, DiskImage>>,
     /// The inconsistencies that replicas have found in their own data.
@@ -111,15 +112,37 @@ impl TestCluster {
         Self::new(names, Some(modules), true).await
     }
 
-    async fn new(names: &[&'static str], modules: Option<Vec<Arc<dyn Module>>>, have_disks: bool) -> Self {
-        let module: Arc<TestModule> = Arc::default();
+    /// A cluster of any size with disks, on a network that counts its traffic. [`shard_of_account`] does not apply to it.
+    pub(super) async fn metered(names: &[&'static str], shard_count: u32, modules: Vec<Arc<dyn Module>>) -> Self {
         let cluster = Self {
+            network: Arc::new(Network::with_meter()),
+            shard_count,
+            disks: Some(names.iter().map(|name| (*name, DiskImage::default())).collect()),
+            ..Self::unstarted(names, Some(modules), false)
+        };
+        cluster.start_all(names).await;
+        // The check is too slow to run every millisecond in a large cluster.
+        poll_while("the cluster has settled", Duration::from_millis(250), || !cluster.has_converged()).await;
+        cluster
+    }
+
+    async fn new(names: &[&'static str], modules: Option<Vec<Arc<dyn Module>>>, have_disks: bool) -> Self {
+        let cluster = Self::unstarted(names, modules, have_disks);
+        cluster.start_all(names).await;
+        await_with_timeout("the cluster has settled", cluster.wait_until_converged()).await;
+        cluster
+    }
+
+    fn unstarted(names: &[&'static str], modules: Option<Vec<Arc<dyn Module>>>, have_disks: bool) -> Self {
+        let module: Arc<TestModule> = Arc::default();
+        Self {
             network: Arc::default(),
             store: Arc::new(MemoryStore::default()),
             modules: modules.unwrap_or_else(|| vec![module.clone()]),
             module,
             router_names: Mutex::default(),
             join_addresses: names.iter().filter(|_| names.len() > 1).map(|name| (*name).to_owned()).collect(),
+            shard_count: SHARD_COUNT,
             disks: have_disks.then(|| {
                 ROUTER_NAMES
                     .into_iter()
@@ -129,18 +152,19 @@ impl TestCluster {
                     .collect()
             }),
             raft_failures: Arc::default(),
-        };
-        let joining = names.iter().map(|name| cluster.start(name));
+        }
+    }
+
+    async fn start_all(&self, names: &[&'static str]) {
+        let joining = names.iter().map(|name| self.start(name));
         let joined: Result<Vec<()>, _> = futures_util::future::join_all(joining).await.into_iter().collect();
         joined.expect("all routers join");
-        await_with_timeout("the cluster has settled", cluster.wait_until_converged()).await;
-        cluster
     }
 
     /// Whether every shard has an active leader, and the live routers have no changes pending.
     pub(super) fn has_converged(&self) -> bool {
         let is_led = |shard| self.leader(ShardId(shard)).is_some();
-        (0..SHARD_COUNT).all(is_led) && self.live_routers().iter().all(|router| self.has_router_converged(router))
+        (0..self.shard_count).all(is_led) && self.live_routers().iter().all(|router| self.has_router_converged(router))
     }
 
     /// Waits until every shard has an active leader, and the live routers have no changes pending.
@@ -208,7 +232,7 @@ impl TestCluster {
                 address: name.to_owned(),
                 join_addresses: self.join_addresses.clone(),
                 zone: String::new(),
-                shard_count: SHARD_COUNT,
+                shard_count: self.shard_count,
                 auto_reshard: false,
                 raft_log_location: LogLocation::Memory,
                 manager_grace: MANAGER_GRACE_PERIOD,
@@ -354,7 +378,7 @@ impl TestCluster {
         let mut shards = HashSet::new();
         let mut found = Vec::new();
         for account in (0..1000).map(jid) {
-            let shard = shard_of(account.as_str(), SHARD_COUNT);
+            let shard = shard_of(account.as_str(), self.shard_count);
             if self.leader(shard) == Some(router) && shards.insert(shard) {
                 self.create_account(&account).await;
                 found.push(account);

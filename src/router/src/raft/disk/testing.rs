@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
+use openraft::EntryPayload;
 use parking_lot::Mutex;
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
@@ -34,9 +35,37 @@ struct DiskContent {
     sync_latency: Option<Duration>,
     forgets_votes: bool,
     forgets_logs: bool,
+    /// `None` until [`DiskImage::take_activity`] is first called.
+    activity: Option<DiskActivity>,
+}
+
+/// The work of a disk during some period.
+#[derive(Default)]
+pub(crate) struct DiskActivity {
+    pub(crate) syncs: usize,
+    /// The commands of each synced log entry, by group and index.
+    pub(crate) entries: BTreeMap<(GroupId, u64), Vec<Bytes>>,
+}
+
+impl DiskActivity {
+    fn add_sync(&mut self, writes: &[Write]) {
+        self.syncs += 1;
+        for (group, change) in writes.iter().flat_map(|write| write.changes.iter().map(|it| (write.group, it))) {
+            if let Change { record: RecordId::Entry(index), value: Some(stored) } = change
+                && let EntryPayload::Normal(batch) = codec::decode_entry(stored).expect("an entry decodes").payload
+            {
+                self.entries.insert((group, *index), codec::decode_batch(&batch).expect("a batch decodes"));
+            }
+        }
+    }
 }
 
 impl DiskImage {
+    /// Returns the activity since the last call. The first call starts the recording.
+    pub(crate) fn take_activity(&self) -> DiskActivity {
+        self.0.lock().activity.replace(DiskActivity::default()).unwrap_or_default()
+    }
+
     /// Sets the duration of later syncs. `None` restores the default.
     pub(crate) fn set_sync_latency(&self, sync: Option<Duration>) {
         self.0.lock().sync_latency = sync;
@@ -71,6 +100,9 @@ impl DiskImage {
 
     fn write(&self, writes: &[Write]) {
         let mut content = self.0.lock();
+        if let Some(activity) = &mut content.activity {
+            activity.add_sync(writes);
+        }
         for (group, change) in writes.iter().flat_map(|write| write.changes.iter().map(|it| (write.group, it))) {
             let Change { record, value } = change;
             let key = (group, record.clone());

@@ -59,6 +59,8 @@ pub(super) struct Client {
     /// The unacked stanzas, oldest first.
     unacked: VecDeque<Envelope>,
     events: VecDeque<ClientEvent>,
+    /// Whether the client answers ack requests, and sends none itself.
+    acks_passively: bool,
 }
 
 struct Connection {
@@ -102,7 +104,13 @@ impl Client {
             acked_count: 0,
             unacked,
             events,
+            acks_passively: false,
         }
+    }
+
+    /// Creates a disconnected client that answers ack requests, and sends none itself.
+    pub(super) fn with_passive_acks(account: BareJid) -> Self {
+        Self { acks_passively: true, ..Self::new(account) }
     }
 
     /// The number of the manager that the client is connected to.
@@ -134,13 +142,15 @@ impl Client {
         self.negotiate(Event::Connected);
     }
 
-    /// Sends a stanza and requests an ack. Without a session, queues the stanza for the next one.
+    /// Sends a stanza and, unless acks are passive, requests one. Without a session, queues the stanza for the next one.
     pub(super) fn send(&mut self, stanza: Envelope) {
         if self.is_ready() {
             let mut xml = Vec::new();
             stanza.write(&mut xml, None);
             self.write(&xml);
-            self.send_command(&Command::Request);
+            if !self.acks_passively {
+                self.send_command(&Command::Request);
+            }
         }
         self.unacked.push_back(stanza);
     }
@@ -254,7 +264,8 @@ impl Client {
                 self.events.push_back(ClientEvent::SessionStarted(self.unacked.drain(..).collect()));
             }
             ServerElement::Answer { handled } if self.is_ready() => self.ack_up_to(handled),
-            // The client acks only when the test tells it to. A closing stream reports its count, even before `<enabled/>`.
+            ServerElement::Request if self.acks_passively => self.send_ack(),
+            // Other clients ack only when the test tells them to. A closing stream reports its count, even before `<enabled/>`.
             ServerElement::Request | ServerElement::Answer { .. } => {}
             notice => panic!("{} received an unexpected notice: {notice:?}", self.account),
         }

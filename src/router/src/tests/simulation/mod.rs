@@ -14,6 +14,7 @@
 //! | [`contacts`], [`roster_user`] | a scenario with subscriptions, presence and IQs, and its simulated user |
 //! | [`phones`] | a scenario with sessions that hibernate, and managers that die during hand-overs |
 //! | [`subscribers`] | a scenario with rooms' subscribers, who log in and out (`subscriber_invariants`) |
+//! | [`costs`] | commits, syncs, batches and frames per operation, without faults |
 //! | [`nemesis`] | fault injection into routers, links, the database and the clock |
 //! | [`leaders`], [`log_durability`] | checks of leadership and of followers' logs |
 //! | [`message_order`], [`occupants`], [`join_state`] | checks of rooms: message order, occupancy, and joins and leaves |
@@ -32,6 +33,7 @@ mod bugs;
 mod chat_user;
 mod client;
 mod contacts;
+mod costs;
 pub(super) mod epochs;
 mod harness;
 mod join_state;
