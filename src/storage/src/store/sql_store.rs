@@ -31,6 +31,9 @@ use crate::writes::writer::Writer;
 /// The number of writers on PostgreSQL. Two writers overlap their round trips. Four gave no more throughput under load, and used 50% more
 /// CPU at 2,000 messages per second, in smaller transactions. SQLite allows only one writer.
 const POSTGRES_WRITER_COUNT: usize = 2;
+/// On a large router, two writers' tasks would limit the other threads. So it has one writer for this many threads. The further ones take
+/// their connections from the read pool, up to a third of it, so that the total does not depend on the machine.
+const THREADS_PER_WRITER: usize = 4;
 /// How long SQLite operations are retried. It is short, because a full or failing disk seldom recovers by itself.
 const SQLITE_RETRY_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long [`SqlStore::open_postgres`] waits for the first connection before it returns a store that is not ready yet.
@@ -90,7 +93,10 @@ impl SqlStore {
     /// # Errors
     /// Failures that waiting cannot fix: a bad URL, wrong credentials or a failed migration.
     pub async fn open_postgres(url: &str, options: PostgresOptions) -> Result<Self, OpenError> {
-        let store = Self::start(Database::postgres(url, &options)?, POSTGRES_WRITER_COUNT, options.patience);
+        let wanted = tokio::runtime::Handle::current().metrics().num_workers() / THREADS_PER_WRITER;
+        let further = wanted.saturating_sub(POSTGRES_WRITER_COUNT).min(options.pool_size as usize / 3);
+        let options = PostgresOptions { pool_size: options.pool_size - further as u32, ..options };
+        let store = Self::start(Database::postgres(url, &options)?, POSTGRES_WRITER_COUNT + further, options.patience);
         store.watch_servers();
         match store.wait_for_first_migration().await {
             Readiness::Ready => Ok(store),
