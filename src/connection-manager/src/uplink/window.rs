@@ -37,6 +37,8 @@ pub(super) struct Window {
     /// How many of the queued client events the current leader has processed, but not committed.
     uncommitted_count: u16,
     is_commit_requested: bool,
+    /// Whether to wake the connection's task when the router next acknowledges input from the client.
+    pub(super) wakes_on_router_ack: bool,
     buffered_bytes: u32,
 }
 

@@ -63,7 +63,8 @@ impl Session {
             }
             (Command::Answer { handled }, Some(management)) => {
                 management.handle_ack(*handled, state.last_received_sequence)?;
-                state.last_delivered_sequence = management.last_acked_sequence();
+                let acked = management.last_acked_sequence();
+                state.mark_delivered_up_to(acked);
                 state.set_unresponsive(false);
                 state.send_pending(self);
             }

@@ -15,6 +15,7 @@ pub(crate) mod mobility;
 mod progress;
 mod received;
 pub(super) mod registry;
+mod sending;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
@@ -24,7 +25,6 @@ use parking_lot::Mutex;
 use vesta_telemetry::Histogram;
 use vesta_wire::attach::{
     AnnounceOutcome, BoundSession, DeliveryTarget, EndReason, InboundEvent, RESUMED_ELSEWHERE_TEXT, ResumedSession,
-    ToRouter,
 };
 use vesta_wire::high_water::BroadcastEntry;
 use vesta_wire::{Epoch, Sequence, SessionId, StreamId, Term};
@@ -35,7 +35,7 @@ use vesta_xmpp::{Envelope, FullJid, MessageType, StanzaType, StreamError};
 use super::management::{Resumption, StreamManagement};
 use super::outgoing::{Batch, OutgoingLimits, OutgoingQueue};
 use super::window::Window;
-use link::{ReserveError, RouterLink};
+use link::RouterLink;
 pub(crate) use managed::ResumptionConfig;
 use received::ReceivedMessageTracker;
 
@@ -65,8 +65,8 @@ struct State {
     received_messages: ReceivedMessageTracker,
     /// The last frame delivered to the client: acknowledged by it or, without XEP-0198, written to its socket.
     last_delivered_sequence: Sequence,
-    /// The last frame reported to the router as delivered.
-    last_reported_delivery: Sequence,
+    /// Whether the router has yet to learn `last_delivered_sequence`.
+    has_unreported_delivery: bool,
     /// Wakes the connection's task.
     waker: Option<Waker>,
     /// The reason and error that end the connection. Set once.
@@ -77,8 +77,7 @@ struct State {
     /// The XEP-0198 state, once the client has enabled stream management.
     stream_management: Option<Box<StreamManagement>>,
     activity: Activity,
-    /// Whether to wake the connection's task when the router next acknowledges input from the client.
-    wakes_on_router_ack: bool,
+
     /// Whether the client can authenticate again without its user, as a resumption requires.
     has_reusable_credential: bool,
 }
@@ -221,7 +220,7 @@ impl Session {
             last_received_sequence: delivered,
             received_messages: ReceivedMessageTracker::new(received_messages, high_water_marks),
             last_delivered_sequence: delivered,
-            last_reported_delivery: delivered,
+
             stream_management: Some(Box::new(management)),
             ..State::default()
         };
@@ -260,8 +259,7 @@ impl Session {
         }
         if target.sequence <= state.last_received_sequence {
             // The router missed our ack, so send it again.
-            state.last_reported_delivery =
-                Sequence(state.last_reported_delivery.0.min(target.sequence.0.saturating_sub(1)));
+            state.has_unreported_delivery |= state.last_delivered_sequence >= target.sequence;
             return DeliveryOutcome::Ignored;
         }
         if target.sequence.0 != state.last_received_sequence.0 + 1 {
@@ -316,7 +314,9 @@ impl Session {
         state.inbound_window.end_traces(sequence, latency);
         state.mark_accepted_up_to(sequence);
         state.inbound_window.set_uncommitted_count(uncommitted_count);
-        if std::mem::take(&mut state.wakes_on_router_ack) || (was_full && state.inbound_window.has_capacity()) {
+        if std::mem::take(&mut state.inbound_window.wakes_on_router_ack)
+            || (was_full && state.inbound_window.has_capacity())
+        {
             state.wake();
         }
         if state.inbound_window.has_unsent() || uncommitted_count > 0 {
@@ -343,7 +343,7 @@ impl Session {
                 state.inbound_window.end_traces(last_accepted, latency);
                 state.mark_accepted_up_to(last_accepted);
                 state.inbound_window.rewind();
-                state.last_reported_delivery = Sequence(0);
+                state.has_unreported_delivery = state.last_delivered_sequence > Sequence(0);
                 let received = state.last_received_sequence;
                 if let Some(management) = &mut state.stream_management {
                     management.schedule_restore(needs_restore.then_some(received));
@@ -482,7 +482,7 @@ impl Session {
         state.outgoing.mark_written();
         let confirmed =
             state.stream_management.as_ref().map_or(last, |management| last.min(management.last_acked_sequence()));
-        state.last_delivered_sequence = state.last_delivered_sequence.max(confirmed);
+        state.mark_delivered_up_to(confirmed);
         state.send_pending(self);
     }
 
@@ -557,6 +557,12 @@ impl State {
         }
     }
 
+    fn mark_delivered_up_to(&mut self, sequence: Sequence) {
+        if sequence > self.last_delivered_sequence {
+            (self.last_delivered_sequence, self.has_unreported_delivery) = (sequence, true);
+        }
+    }
+
     /// Whether frames for the client are written to its connection.
     fn is_writable(&self) -> bool {
         self.phase == Phase::Live && self.close_cause.is_none()
@@ -584,87 +590,6 @@ impl State {
         self.attachment = Attachment::Detached;
         self.inbound_window.clear();
         self.end_with(reason, error);
-    }
-
-    /// Sends pending frames to the router while the link has capacity. If the link is full, the session is queued to continue when there is
-    /// capacity again.
-    fn send_pending(&mut self, session: &Arc<Session>) {
-        let Some(link) = self.attachment.link().cloned() else { return };
-        while self.has_pending_frame() {
-            match link.try_reserve() {
-                Ok(permit) => permit.send(self.next_frame(session)),
-                Err(ReserveError::Full) => return link.queue_stalled_session(session),
-                // The link's task also detects the loss, and reattaches all its sessions.
-                Err(ReserveError::LinkLost) => return self.attachment = Attachment::Detached,
-            }
-        }
-    }
-
-    fn has_pending_frame(&self) -> bool {
-        match &self.attachment {
-            Attachment::Detached | Attachment::Announced(_) => false,
-            Attachment::PendingAnnouncement(_) => true,
-            Attachment::Attached(_) => {
-                self.last_delivered_sequence > self.last_reported_delivery
-                    || self.may_send_event()
-                    || self.needs_commit()
-                    || self.is_restoring()
-                    || self.has_activity_change()
-                    || self.may_report_detach()
-            }
-        }
-    }
-
-    fn next_frame(&mut self, session: &Session) -> ToRouter {
-        if let Attachment::PendingAnnouncement(to) = &self.attachment {
-            let (to, term) = (to.clone(), to.1);
-            self.attachment = Attachment::Announced(to);
-            let (received_messages, marks) = self.received_messages.snapshot();
-            return ToRouter::Announce {
-                term,
-                session: session.id,
-                epoch: session.epoch,
-                jid: session.jid.clone(),
-                stream: StreamId(session.stream_id.load(Ordering::Relaxed)),
-                last_received: self.last_received_sequence,
-                last_delivered: self.last_delivered_sequence,
-                last_accepted: self.inbound_window.last_accepted_sequence(),
-                last_sent: self.inbound_window.last_sent(),
-                received_messages,
-                high_water_marks: marks,
-            };
-        }
-        if self.last_delivered_sequence > self.last_reported_delivery {
-            self.last_reported_delivery = self.last_delivered_sequence;
-            return ToRouter::Delivered {
-                session: session.id,
-                epoch: session.epoch,
-                sequence: self.last_delivered_sequence,
-            };
-        }
-        if let Some((last_sequence, stanzas)) = self.next_restore_chunk() {
-            return ToRouter::Restore { session: session.id, epoch: session.epoch, last_sequence, stanzas };
-        }
-        if self.may_send_event()
-            && let Some((sequence, event)) = self.inbound_window.next_unsent()
-        {
-            return ToRouter::Inbound { session: session.id, epoch: session.epoch, sequence, event };
-        }
-        if self.needs_commit() {
-            self.inbound_window.mark_commit_requested();
-            return ToRouter::Commit(session.id.shard);
-        }
-        if let Some((state, is_repeated)) = self.take_activity_change() {
-            return ToRouter::State {
-                session: session.id,
-                epoch: session.epoch,
-                state,
-                is_repeated,
-                is_unresponsive: self.is_unresponsive(),
-            };
-        }
-        self.phase = Phase::Detached { is_reported: true };
-        ToRouter::Detached { session: session.id, epoch: session.epoch }
     }
 }
 

@@ -16,7 +16,7 @@ impl Session {
     /// Returns the session's latest sequence numbers. The connection's task is woken when the router next accepts input from the client.
     pub(crate) fn watch_progress(&self) -> Progress {
         let mut state = self.state.lock();
-        state.wakes_on_router_ack = true;
+        state.inbound_window.wakes_on_router_ack = true;
         Progress {
             last_processed_sequence: state.inbound_window.last_processed_sequence(),
             last_received_sequence: state.last_received_sequence,
