@@ -126,6 +126,7 @@ async fn leader_failure_causes_no_presence_flap_and_unavailable_is_sent_later() 
     let session = manager.bind_available(&juliet, "balcony").await;
     let balcony = manager.jid(session).to_string();
     manager.receive_until(contact, |stanza| is_from(stanza, &balcony)).await;
+    manager.wait_all_accepted(session).await;
     cluster.kill(ROUTER_NAMES[0]);
     manager.wait_for_new_leader(shard_of_account(&juliet), ROUTER_NAMES[0]).await;
     manager.assert_no_stanzas(contact).await;
@@ -150,6 +151,7 @@ async fn a_bind_that_finds_no_leader_succeeds_with_the_next_one() {
 #[tokio::test(start_paused = true)]
 async fn traffic_waits_without_quorum_and_continues_when_it_returns() {
     let mut it = UserPair::on_one_router(ROUTER_NAMES[0]).await;
+    it.manager.process_frames_until_idle(Duration::from_secs(1)).await;
     let verona = it.cluster.router(ROUTER_NAMES[0]);
     for name in &ROUTER_NAMES[1..] {
         it.cluster.network.partition(name);

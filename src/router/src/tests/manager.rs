@@ -254,7 +254,7 @@ impl FakeManager {
         self.links.get(self.leader(shard)?)
     }
 
-    fn send(&self, shard: ShardId, frame: ToRouter) {
+    pub(super) fn send(&self, shard: ShardId, frame: ToRouter) {
         if let Some(leader) = self.leader(shard) {
             self.send_to_router(leader, frame);
         }

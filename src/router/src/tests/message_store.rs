@@ -160,6 +160,7 @@ async fn next_leader_deduplicates_messages_stored_by_the_previous_one() {
     it.manager.send_xml(it.sender_session, &message);
     assert_eq!(it.manager.next_stanza_ids(it.recipient_session, 1).await, ["log-1"]);
     it.wait_all_accepted().await;
+    it.manager.wait_all_accepted(it.recipient_session).await;
     it.cluster.kill(ROUTER_NAMES[1]);
     it.manager.wait_for_new_leader(it.recipient_session.shard, ROUTER_NAMES[1]).await;
     it.manager.send_xml(it.sender_session, &message);

@@ -16,6 +16,7 @@
 //! | `failover` | leaders that are killed, transfer leadership, or lose their quorum |
 //! | `scaling` | routers that join, leave, lose their disks, and shards that lose their voters |
 //! | `message_store` | stored messages, which are accepted when they are durable |
+//! | `uncommitted` | changes to sessions and rooms that take effect before their commit |
 //! | `unstored` | unstored messages, which are accepted when a second node has them |
 //! | `forwarding` | the order of frames from router to router |
 //! | [`simulation`] | seeded fault injection with the real connection managers, checked against the clients' histories |
@@ -47,5 +48,6 @@ mod scaling;
 mod sessions;
 mod simulation;
 mod test_cluster;
+mod uncommitted;
 mod unstored;
 mod user_pair;

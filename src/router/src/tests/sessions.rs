@@ -11,7 +11,7 @@ use vesta_wire::forward::IngressId;
 use vesta_wire::{Epoch, Sequence, SessionId, StreamId};
 use vesta_xmpp::sasl::{CredentialAnswer, CredentialQuery, SaslCondition};
 use vesta_xmpp::stream_error::StreamCondition;
-use vesta_xmpp::{BareJid, Envelope, IqType, Jid, MessageType, Secret, StanzaType};
+use vesta_xmpp::{BareJid, Envelope, Jid, MessageType, Secret, StanzaType};
 
 use super::calls::administer;
 use super::manager::{FakeManager, cluster_and_manager, is_from, is_unavailable};
@@ -53,22 +53,6 @@ async fn cluster_with_contact() -> (TestCluster, FakeManager, SessionId) {
 /// Waits for unavailable presence from `sender`.
 async fn wait_for_unavailable(manager: &mut FakeManager, session: SessionId, sender: &str) {
     manager.receive_until(session, |stanza| is_unavailable(stanza) && is_from(stanza, sender)).await;
-}
-
-/// A shard's temporary loss of quorum, or a leadership transfer, causes no error for clients.
-#[tokio::test(start_paused = true)]
-async fn request_that_needs_a_commit_waits_for_quorum() {
-    let (cluster, mut manager) = cluster_and_manager().await;
-    let account = cluster.account_led_by(FIRST_ROUTER).await;
-    let session = manager.bind_as(&account, None).await;
-    ROUTER_NAMES[1..].iter().for_each(|name| cluster.network.partition(name));
-    manager.send_xml(session, "<iq type='get' id='roster'><query xmlns='jabber:iq:roster'/></iq>");
-    // Longer than the proposal timeout.
-    manager.process_frames_until_idle(Duration::from_secs(6)).await;
-    manager.assert_no_stanzas(session).await;
-    ROUTER_NAMES[1..].iter().for_each(|name| cluster.network.heal(name));
-    manager.connect_to_all_routers();
-    assert_eq!(manager.next_stanza(session).await.kind, StanzaType::Iq(IqType::Result));
 }
 
 /// The leader of the account's shard checks a PLAIN password (RFC 4616, T14).
@@ -301,6 +285,7 @@ async fn contacts_get_unavailable_presence_after_an_unannounced_session_end() {
     let key = SessionKey { number: session.number, epoch: 1 };
     shard_leader.state.group.propose(Command::End { key }.encode()).await.expect("applied");
     wait_for_unavailable(&mut manager, contact, "juliet@example.com/balcony").await;
+    manager.process_frames_until_idle(Duration::from_secs(3)).await;
     manager.assert_no_stanzas(contact).await;
     assert_eq!(
         shard_leader.state.read(|state| state.all_departed_sessions().count()),

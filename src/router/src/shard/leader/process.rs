@@ -233,6 +233,11 @@ async fn process_inbound(leader: &Arc<ShardLeader>, account: &mut Account, route
         leader.failover.bounce_reordered(&account.jid, &stanza);
         return guard.mark_done();
     }
+    if leader.is_early_probe(&account.jid, &stanza) {
+        let probe = Envelope { flags: stanza.flags | Flags::MAYBE_APPLIED, ..Arc::unwrap_or_clone(stanza) };
+        leader.retry(&account.jid, AccountEvent::Inbound(RoutedStanza::untracked(Arc::new(probe))));
+        return guard.mark_done();
+    }
     let dedup_id = ingress.map(|ingress| (dedup_key_of(leader, &account.jid, &stanza, ingress), ingress.sequence.0));
     let ports = ShardPorts::for_stanza(leader, &guard, ingress);
     if dedup_id.is_some_and(|(dedup_key, sequence)| {

@@ -10,7 +10,7 @@ use std::time::Duration;
 use vesta_engine::ports::OutcomeUnknown;
 use vesta_engine::{Session, SessionChange, SessionKey};
 use vesta_wire::Sequence;
-use vesta_xmpp::BareJid;
+use vesta_xmpp::{BareJid, Envelope, PresenceType, StanzaType};
 
 use super::{AccountEvent, ShardLeader};
 use crate::clock;
@@ -61,6 +61,17 @@ impl ShardLeader {
             self.lifecycle.is_new.store(false, Ordering::Relaxed);
             return false;
         }
+        self.may_lack_changes(account)
+    }
+
+    /// Whether a stanza is a probe that must be answered later. A wrong answer would stay, because contacts drop a retransmitted presence.
+    pub(super) fn is_early_probe(&self, account: &BareJid, stanza: &Envelope) -> bool {
+        stanza.kind == StanzaType::Presence(PresenceType::Probe)
+            && !self.router.config.is_single_node()
+            && self.may_lack_changes(account)
+    }
+
+    fn may_lack_changes(&self, account: &BareJid) -> bool {
         let attached: Vec<_> = self.state.read(|state| {
             let records = state.records_of_account(account).filter(|it| it.resumption_if_detached_or_lost().is_none());
             records.map(|it| it.session.key).collect()

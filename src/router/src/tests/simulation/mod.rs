@@ -105,6 +105,7 @@ fn run_scenario<P: Future<Output = RunOutcome> + 'static>(scenario: impl FnOnce(
     // Use a new thread, which has not drawn any randomness yet.
     let run = std::thread::spawn(move || {
         os_random::seed_thread(Rng::new(seed, 3));
+        vesta_wire::pool::TEST_POOL_SIZE.set(Some(1 + (seed % 3) as u32));
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().start_paused(true).build();
         runtime.expect("a runtime").block_on(scenario(seed)).print_report();
     });
