@@ -6,23 +6,23 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// A link is busy while it exceeds a rate of one batch per interval by this burst.
-const QUIET_INTERVAL: Duration = Duration::from_millis(25);
+const QUIET_INTERVAL: Duration = Duration::from_millis(50);
 const QUIET_BURST: u32 = 12;
 /// The least time between a busy link's batches.
 const ROUTINE_INTERVAL: Duration = Duration::from_millis(4);
 /// A client's `<a/>` depends on three consecutive acks (`Taken`, `Done`, `Accepted`), and on a fourth for a message to a room.
-const ACK_INTERVAL: Duration = Duration::from_millis(10);
+const ACK_INTERVAL: Duration = Duration::from_millis(15);
 /// How long an ack waits on any link. Timers are coarse, so the wait may be twice as long.
 pub(crate) const ACK_DELAY: Duration = Duration::from_millis(1);
 /// This many frames are worth a batch at once, so that pacing does not limit throughput.
-pub const WAITING_FRAMES_MAX: usize = 128;
+pub const WAITING_FRAMES_MAX: usize = 64;
 
 /// How soon a frame must be sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Urgency {
-    /// A frame that only acknowledges others.
+    /// A frame that only acknowledges others, or carries a chat state, a receipt or a read marker.
     Ack,
-    /// A step of a login, or a stanza without a body.
+    /// A step of a login, or another stanza without a body.
     Routine,
     /// A message with a body, or the cluster's own traffic.
     Immediate,
@@ -69,7 +69,7 @@ mod tests {
         let (mut pacing, start) = (Pacing::default(), Instant::now());
         let quiet = [Some(ACK_DELAY), None, None];
         let busy = [Some(ACK_INTERVAL), Some(ROUTINE_INTERVAL), None];
-        for (second, batches, waits) in [(0, QUIET_BURST, quiet), (0, 1_000, busy), (1, 1, quiet)] {
+        for (second, batches, waits) in [(0, QUIET_BURST, quiet), (0, 1_000, busy), (2, 1, quiet)] {
             let now = start + Duration::from_secs(second);
             (0..batches).for_each(|_| pacing.record_batch(now));
             let wait = |urgency| pacing.deadline(urgency, now).map(|it| it - now);

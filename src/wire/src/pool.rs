@@ -4,7 +4,7 @@
 use crate::ShardId;
 
 /// The most links of one kind between two nodes.
-pub const POOL_SIZE_MAX: u32 = 32;
+pub const POOL_SIZE_MAX: u32 = 16;
 
 #[cfg(feature = "testing")]
 thread_local! {

@@ -15,6 +15,7 @@ use vesta_xmpp::{DedupKey, Envelope, Flags, Jid, MessageType, StanzaType};
 
 use super::MalformedMessage;
 use super::common::{stanza_type_from_proto, stanza_type_to_proto};
+use crate::pacing::Urgency;
 use crate::proto;
 
 /// Encodes a stanza in its wire format, for storage.
@@ -76,8 +77,15 @@ impl WireEnvelope {
         self.envelope.to.is_none()
     }
 
-    pub(crate) fn has_body(&self) -> bool {
-        self.envelope.flags.has(Flags::BODY)
+    pub(crate) fn urgency(&self) -> Urgency {
+        let has = |flag| matches!(self.envelope.kind, StanzaType::Message(_)) && self.envelope.flags.has(flag);
+        if has(Flags::BODY) {
+            Urgency::Immediate
+        } else if !has(Flags::OTHER) && [Flags::CHAT_STATE, Flags::RECEIPT, Flags::MARKER].into_iter().any(has) {
+            Urgency::Ack
+        } else {
+            Urgency::Routine
+        }
     }
 
     pub(crate) fn to(&self) -> Option<&Jid> {

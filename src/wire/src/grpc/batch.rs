@@ -106,9 +106,7 @@ fn to_router_urgency(frame: &to_router::Frame) -> Urgency {
     use to_router::{Frame, inbound::Event};
     match frame {
         Frame::Delivered(_) | Frame::Taken(_) => Urgency::Ack,
-        Frame::Inbound(to_router::Inbound { event: Some(Event::Stanza(stanza)), .. }) if stanza.has_body() => {
-            Urgency::Immediate
-        }
+        Frame::Inbound(to_router::Inbound { event: Some(Event::Stanza(stanza)), .. }) => stanza.urgency(),
         Frame::Inbound(_) | Frame::Ask(_) | Frame::Login(_) | Frame::Bind(_) | Frame::Commit(_) | Frame::State(_) => {
             Urgency::Routine
         }
@@ -120,7 +118,7 @@ fn to_manager_urgency(frame: &to_manager::Frame) -> Urgency {
     use to_manager::Frame;
     match frame {
         Frame::Accepted(_) => Urgency::Ack,
-        Frame::Deliver(to_manager::Deliver { stanza: Some(stanza), .. }) if stanza.has_body() => Urgency::Immediate,
+        Frame::Deliver(to_manager::Deliver { stanza: Some(stanza), .. }) => stanza.urgency(),
         Frame::Deliver(_) | Frame::Answered(_) | Frame::Verdict(_) | Frame::Bound(_) => Urgency::Routine,
         _ => Urgency::Immediate,
     }
@@ -128,9 +126,7 @@ fn to_manager_urgency(frame: &to_manager::Frame) -> Urgency {
 
 fn to_owner_urgency(frame: &to_owner::Frame) -> Urgency {
     match frame {
-        to_owner::Frame::Stanza(to_owner::Stanza { stanza: Some(stanza), .. }) if !stanza.has_body() => {
-            Urgency::Routine
-        }
+        to_owner::Frame::Stanza(to_owner::Stanza { stanza: Some(stanza), .. }) => stanza.urgency(),
         _ => Urgency::Immediate,
     }
 }
