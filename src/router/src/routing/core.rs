@@ -22,7 +22,8 @@ use vesta_xmpp::sasl::login::Verdict;
 
 use super::lanes::Lanes;
 use super::leaders::LeaderTable;
-use super::managers::{ManagerHandle, ManagerRegistry};
+use super::manager_registry::ManagerRegistry;
+use super::managers::ManagerHandle;
 use crate::config::RouterConfig;
 use crate::inspection::Inspection;
 use crate::meta::MetaMachine;

@@ -9,7 +9,7 @@
 //! | `credits`, `stalled` | backpressure on rooms; the backlog for an unreachable shard |
 //! | `in_doubt` | the outcome of messages that were in flight on a lost link |
 //! | `message_id`, `broadcast` | a message's deduplication id; a stanza for many sessions |
-//! | `managers` | the frames queued for connection managers |
+//! | `managers`, `manager_registry` | the frames queued for connection managers; their links |
 
 mod ack_guard;
 mod broadcast;
@@ -22,6 +22,7 @@ mod in_doubt;
 pub mod lane;
 pub mod lanes;
 mod leaders;
+mod manager_registry;
 pub mod managers;
 mod message_id;
 pub mod queued;

@@ -4,7 +4,6 @@
 //! JIDs from a trusted peer are already normalized and are not normalized again. Byte fields share the receive buffer.
 
 mod administration;
-mod attach;
 mod cluster;
 mod common;
 #[cfg(test)]
@@ -17,6 +16,8 @@ mod relay;
 pub(crate) mod stanza;
 #[cfg(test)]
 mod tests;
+mod to_manager;
+mod to_router;
 mod trace;
 
 use tonic::Status;
