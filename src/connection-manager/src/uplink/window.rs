@@ -82,16 +82,14 @@ impl Window {
         self.uncommitted_count = count.min(self.sent_to_current_leader.into()) as u16;
     }
 
-    /// Whether to ask for a commit, because uncommitted events delay an ack or further input. A message counts as awaited, because its
-    /// sender may close the stream and rely on the final ack.
+    /// Whether to ask for a commit, because uncommitted events delay an ack or further input.
     pub(super) fn needs_commit(&self, is_ack_owed: bool) -> bool {
-        let is_message = |event: &InboundEvent| matches!(event, InboundEvent::Stanza(it, _) if matches!(it.kind, StanzaType::Message(_)));
         self.uncommitted_count > 0
             && !self.is_commit_requested
             && (is_ack_owed
                 || self.events.len() >= WINDOW_STANZAS_MAX / 2
                 || !self.has_capacity()
-                || self.events.iter().any(is_message))
+                || self.events.iter().any(|it| !may_stay_unaccepted(it)))
     }
 
     pub(super) fn mark_commit_requested(&mut self) {
@@ -214,6 +212,20 @@ fn size_bytes(event: &InboundEvent) -> u32 {
     }
 }
 
+/// Whether an event may wait behind a deferred commit, as those of a login do. A message must not, because its sender may close the stream
+/// and rely on the final ack. Nor must a write, because a new leader would repeat it over a newer one.
+fn may_stay_unaccepted(event: &InboundEvent) -> bool {
+    let InboundEvent::Stanza(stanza, _) = event else { return true };
+    match stanza.kind {
+        StanzaType::Iq(IqType::Set) => stanza
+            .payload
+            .as_ref()
+            .is_some_and(|it| matches!((&*it.namespace, &*it.name), (ns::ARCHIVE, "query") | (ns::CARBONS, _))),
+        StanzaType::Iq(_) => true,
+        StanzaType::Presence(_) | StanzaType::Message(_) => stanza.is_ephemeral(),
+    }
+}
+
 /// Whether the event is a stanza that the server itself answers, possibly with a response far larger than the request.
 fn may_have_large_response(event: &InboundEvent) -> bool {
     let InboundEvent::Stanza(stanza, _) = event else { return false };
@@ -242,6 +254,27 @@ mod tests {
 
     fn drain_unsent(window: &mut Window) -> Vec<u64> {
         std::iter::from_fn(|| window.next_unsent()).map(|(sequence, _)| sequence.0).collect()
+    }
+
+    #[test]
+    fn commit_is_requested_once_and_only_if_somebody_waits() {
+        let presence = StanzaType::Presence(PresenceType::Available);
+        for (next, is_awaited) in [
+            (StanzaType::Iq(IqType::Get), false),
+            (StanzaType::Iq(IqType::Set), true),
+            (StanzaType::Message(MessageType::Chat), true),
+        ] {
+            let mut window = Window::default();
+            for kind in [presence, next] {
+                window.push(InboundEvent::Stanza(Envelope::new(kind).into(), Trace::NONE));
+                window.next_unsent();
+            }
+            assert!(!window.needs_commit(true));
+            window.set_uncommitted_count(1);
+            assert_eq!([window.needs_commit(false), window.needs_commit(true)], [is_awaited, true]);
+            window.mark_commit_requested();
+            assert!(!window.needs_commit(true));
+        }
     }
 
     #[test]
