@@ -110,3 +110,21 @@ async fn room_announces_nobody_before_the_commit() {
     manager.connect_to_all_routers();
     manager.expect_messages(owner, &["first"]).await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn session_that_is_replaced_during_a_failover_ends_its_directed_presence() {
+    let (cluster, mut manager) = cluster_and_manager().await;
+    let (juliet, romeo) = cluster.two_accounts().await;
+    let stranger = manager.bind_available(&romeo, "pc").await;
+    let mut late = FakeManager::attach(&cluster, "cm-2").await;
+    let phone = late.bind_as(&juliet, Some("phone")).await;
+    late.send_xml(phone, &format!("<presence to='{romeo}'/>"));
+    manager.next_stanza(stranger).await;
+    cluster.kill(ROUTER_NAMES[0]);
+    manager.wait_for_new_leader(phone.shard, ROUTER_NAMES[0]).await;
+    tokio::join!(manager.bind_as(&juliet, Some("phone")), async {
+        sleep(Duration::from_millis(300)).await;
+        late.wait_closed(phone).await
+    });
+    manager.receive_until(stranger, is_unavailable).await;
+}

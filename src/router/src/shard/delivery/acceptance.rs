@@ -45,7 +45,11 @@ impl ShardDelivery {
         self.advance_inbox(key.number, Epoch(key.epoch), |inbox| inbox.mark_committed(sequence));
     }
 
-    /// Whether the session's manager has announced it, and has sent all frames that an earlier leader may have processed.
+    pub fn mark_replayed(&self, key: SessionKey, sequence: Sequence) {
+        self.update_mailbox(key.number, |mailbox| mailbox.inbox.as_mut().map(|it| it.mark_replayed(sequence)));
+    }
+
+    /// Whether the session is announced, and all frames that an earlier leader may have processed are handled.
     pub fn has_all_retransmissions(&self, key: SessionKey) -> bool {
         self.read_mailbox(key, |mailbox| mailbox.inbox.as_ref().is_some_and(Inbox::has_all_retransmissions))
     }

@@ -90,9 +90,16 @@ impl Inbox {
         (self.finished_up_to - self.accepted_up_to().0) as u32
     }
 
-    /// Whether every frame that an earlier leader may have processed has arrived again.
+    /// Whether this leader has handled every frame that an earlier one may have processed.
     pub fn has_all_retransmissions(&self) -> bool {
-        self.received_up_to >= self.last_inherited_sequence
+        self.finished_up_to >= self.last_inherited_sequence
+    }
+
+    /// Notes that a retransmitted frame is being handled. It may finish much later.
+    pub fn mark_replayed(&mut self, sequence: Sequence) {
+        if sequence.0 >= self.last_inherited_sequence {
+            self.last_inherited_sequence = 0;
+        }
     }
 
     fn drop_accepted_frames(&mut self) {

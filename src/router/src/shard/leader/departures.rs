@@ -50,8 +50,8 @@ impl ShardLeader {
         let conflict =
             || StreamError::new(StreamCondition::Conflict).with_text("Another stream has bound this resource.");
         let error = if was_replaced { Some(conflict()) } else { error };
-        // Its manager has died with the previous leader, which may have broadcast a presence without committing it.
-        if accepted_up_to.is_none() && error.is_some() && link.is_none() {
+        // No manager has announced the session, and the previous leader may have broadcast a presence without committing it.
+        if accepted_up_to.is_none() && error.is_some() {
             record.session = as_available(Arc::unwrap_or_clone(record.session));
         }
         if let (Some(link), Some(error)) = (link, error) {

@@ -119,6 +119,7 @@ impl ShardLeader {
         for (recipient, targets) in recipients.iter().zip(self.delivery_targets(stanza, recipients)) {
             match targets {
                 DeliveryTargets::None => {}
+                _ if !recipient.is_full() && self.is_catching_up(recipient) => queued.push(recipient.clone()),
                 DeliveryTargets::Sessions(keys) if self.may_bypass_queue(recipient, &keys, stanza) => {
                     direct.extend(keys)
                 }

@@ -212,6 +212,9 @@ async fn process_outbound(
     }
     // The session has ended meanwhile.
     let Some(session) = leader.state.session(key) else { return guard.mark_done() };
+    if stanza.flags.has(Flags::MAYBE_APPLIED) {
+        leader.delivery.mark_replayed(key, ingress.sequence);
+    }
     leader.router.inspection.record_client_stanza(leader.shard, &session.jid, &stanza);
     let ports = ShardPorts::for_frame(leader, &guard, ingress);
     let (kind, is_broadcast) = (stanza.kind, stanza.to.is_none() && matches!(stanza.kind, StanzaType::Presence(_)));

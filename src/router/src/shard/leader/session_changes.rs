@@ -1,7 +1,7 @@
 //! Applies a client's changes to its session at once, and commits them with the shard's next entry.
 //!
 //! The client gets its answers without waiting for Raft. Its frames stay unaccepted until the commit, so the manager retransmits them to a
-//! new leader. That leader holds the account's inbound stanzas for them, or it would route by an outdated presence or carbons setting.
+//! new leader. That leader holds the account's other events for them, or it would route by an outdated presence or carbons setting.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -10,13 +10,13 @@ use std::time::Duration;
 use vesta_engine::ports::OutcomeUnknown;
 use vesta_engine::{Session, SessionChange, SessionKey};
 use vesta_wire::Sequence;
-use vesta_xmpp::{BareJid, Envelope, PresenceType, StanzaType};
+use vesta_xmpp::{BareJid, Envelope, Jid, PresenceType, StanzaType};
 
 use super::{AccountEvent, ShardLeader};
 use crate::clock;
 use crate::shard::state::{COMMIT_DELAY, Command};
 
-/// How long a new leader holds an account's inbound stanzas for a manager that may have died too.
+/// How long a new leader holds an account's events for a manager that may have died too.
 const RETRANSMISSION_TIMEOUT: Duration = Duration::from_millis(500);
 
 impl ShardLeader {
@@ -54,14 +54,21 @@ impl ShardLeader {
 
     /// Whether an event must wait, because its account may have changes that the previous leader has not committed.
     pub(super) fn awaits_retransmissions(&self, account: &BareJid, work: &AccountEvent) -> bool {
-        if !matches!(work, AccountEvent::Inbound(_)) || !self.lifecycle.is_new.load(Ordering::Relaxed) {
+        use AccountEvent::{Administer, Bind, Inbound, Outbound};
+        matches!(work, Inbound(_) | Outbound { .. } | Bind { .. } | Administer { .. })
+            && !work.has_high_priority()
+            && self.is_catching_up(account)
+    }
+
+    pub(super) fn is_catching_up(&self, account: &Jid) -> bool {
+        if !self.lifecycle.is_new.load(Ordering::Relaxed) {
             return false;
         }
         if clock::monotonic_now() > *self.lifecycle.has_quorum_since.lock() + RETRANSMISSION_TIMEOUT {
             self.lifecycle.is_new.store(false, Ordering::Relaxed);
             return false;
         }
-        self.may_lack_changes(account)
+        self.may_lack_changes(&account.to_bare())
     }
 
     /// Whether a stanza is a probe that must be answered later. A wrong answer would stay, because contacts drop a retransmitted presence.

@@ -149,7 +149,7 @@ impl AccountEvent {
     /// Whether this event is queued ahead of ordinary events.
     pub fn has_high_priority(&self) -> bool {
         match self {
-            // Inbound stanzas wait for a retransmitted frame.
+            // Other events wait for a retransmitted frame.
             AccountEvent::Outbound { stanza, .. } => stanza.flags.has(Flags::MAYBE_APPLIED),
             other => matches!(other, AccountEvent::WriteCompleted(_)),
         }
