@@ -42,7 +42,7 @@ fn login_costs_stay_within_their_budget() {
     assert!(run.violated_rules.is_empty(), "the logins break {:?}", run.violated_rules);
 }
 
-/// The bounds hold for any number of routers. In a large cluster, no two recipients share a frame, and a delivery takes five: to the
+/// Frames approach a limit that only the recipients set: in a large cluster, no two recipients share a frame, and a delivery takes five: to the
 /// recipient's router and manager, and the acks `Taken`, `Done` and `Delivered`.
 async fn assert_bounded_and_balanced(routers: u32) {
     let mut site = Site::start(routers as usize, routers * SHARDS_PER_ROUTER, Spread::Even).await;
@@ -50,10 +50,10 @@ async fn assert_bounded_and_balanced(routers: u32) {
     site.log_in().await;
     let mut violations = Vec::new();
     for (operation, costs, frames_max, commits_max) in [
-        ("login and logout", logins, 1_800.0, 20.0),
-        ("chat message", site.measure_chat_messages().await, 10.0, 0.1),
-        ("room message", site.measure_room_messages().await, 110.0, 0.1),
-        ("presence change", site.measure_presence_changes().await, 270.0, 1.2),
+        ("login and logout", logins, 450.0, 9.0),
+        ("chat message", site.measure_chat_messages().await, 8.0, 0.1),
+        ("room message", site.measure_room_messages().await, 80.0, 0.1),
+        ("presence change", site.measure_presence_changes().await, 165.0, 0.5),
     ] {
         let operation = format!("{operation} with {routers} routers");
         violations.extend(costs.check_bounds(&operation, &[(Frames, frames_max), (Commits, commits_max)]));
