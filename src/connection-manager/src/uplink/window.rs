@@ -89,7 +89,7 @@ impl Window {
             && (is_ack_owed
                 || self.events.len() >= WINDOW_STANZAS_MAX / 2
                 || !self.has_capacity()
-                || self.events.iter().any(|it| !may_stay_unaccepted(it)))
+                || self.events.iter().any(is_message))
     }
 
     pub(super) fn mark_commit_requested(&mut self) {
@@ -212,18 +212,9 @@ fn size_bytes(event: &InboundEvent) -> u32 {
     }
 }
 
-/// Whether an event may wait behind a deferred commit, as those of a login do. A message must not, because its sender may close the stream
-/// and rely on the final ack. Nor must a write, because a new leader would repeat it over a newer one.
-fn may_stay_unaccepted(event: &InboundEvent) -> bool {
-    let InboundEvent::Stanza(stanza, _) = event else { return true };
-    match stanza.kind {
-        StanzaType::Iq(IqType::Set) => stanza
-            .payload
-            .as_ref()
-            .is_some_and(|it| matches!((&*it.namespace, &*it.name), (ns::ARCHIVE, "query") | (ns::CARBONS, _))),
-        StanzaType::Iq(_) => true,
-        StanzaType::Presence(_) | StanzaType::Message(_) => stanza.is_ephemeral(),
-    }
+/// A message must not wait for a deferred commit, because its sender may close the stream and rely on the final ack.
+fn is_message(event: &InboundEvent) -> bool {
+    matches!(event, InboundEvent::Stanza(it, _) if matches!(it.kind, StanzaType::Message(_)) && !it.is_ephemeral())
 }
 
 /// Whether the event is a stanza that the server itself answers, possibly with a response far larger than the request.
@@ -259,11 +250,8 @@ mod tests {
     #[test]
     fn commit_is_requested_once_and_only_if_somebody_waits() {
         let presence = StanzaType::Presence(PresenceType::Available);
-        for (next, is_awaited) in [
-            (StanzaType::Iq(IqType::Get), false),
-            (StanzaType::Iq(IqType::Set), true),
-            (StanzaType::Message(MessageType::Chat), true),
-        ] {
+        for (next, is_awaited) in [(StanzaType::Iq(IqType::Get), false), (StanzaType::Message(MessageType::Chat), true)]
+        {
             let mut window = Window::default();
             for kind in [presence, next] {
                 window.push(InboundEvent::Stanza(Envelope::new(kind).into(), Trace::NONE));

@@ -213,7 +213,7 @@ impl<M: Machine> Group<M> {
 
     /// Like [`Group::hasten`], and waits until all queued commands are applied.
     pub async fn flush(&self) -> Result<(), ProposeError> {
-        self.enqueue(None, Instant::now(), false).await.await.map(drop)
+        self.enqueue(None, Instant::now(), true).await.await.map(drop)
     }
 
     /// Whether this node's commit rate is high enough to make deferring a command worthwhile.

@@ -128,3 +128,24 @@ async fn session_that_is_replaced_during_a_failover_ends_its_directed_presence()
     });
     manager.receive_until(stranger, is_unavailable).await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn answered_write_and_ended_directed_presence_leave_nothing_to_retransmit() {
+    let (cluster, mut manager) = cluster_and_manager().await;
+    let (juliet, romeo) = cluster.two_accounts().await;
+    let (other, phone) = (manager.bind_available(&romeo, "pc").await, manager.bind_available(&juliet, "phone").await);
+    let write = "<iq type='set' id='w'><query xmlns='jabber:iq:roster'><item jid='nurse@example.com'/></query></iq>";
+    for (sender, xml) in
+        [(phone, write.to_owned()), (other, format!("<presence id='w' to='{juliet}/phone' type='unavailable'/>"))]
+    {
+        manager.send_xml(phone, "<presence/>");
+        manager.send_xml(phone, &format!("<presence to='{romeo}/pc'/>"));
+        manager.next_stanza(other).await;
+        manager.process_frames_until_idle(Duration::from_millis(10)).await;
+        assert!(manager.unaccepted_count(phone) > 0);
+        manager.send_xml(sender, &xml);
+        manager.receive_until(phone, |it| it.id.as_deref() == Some("w")).await;
+        manager.process_frames_until_idle(Duration::from_millis(1)).await;
+        assert_eq!(manager.unaccepted_count(phone), 0, "{xml}");
+    }
+}

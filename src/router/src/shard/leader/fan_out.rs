@@ -181,6 +181,9 @@ impl ShardLeader {
         if matches!(sessions, [key] if self.delivery.is_known_duplicate(*key, stanza)) {
             return true;
         }
+        if self.ends_uncommitted_presence(recipient, stanza) {
+            return false;
+        }
         // A notification for a slow client goes through the queue, where its sender's share of the outbox is checked.
         let is_notification = stanza.kind == StanzaType::Message(MessageType::Headline);
         if is_notification && sessions.iter().any(|key| self.delivery.is_slow_reader(*key)) {

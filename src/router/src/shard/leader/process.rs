@@ -210,6 +210,9 @@ async fn process_outbound(
     if leader.failover.is_invalidated(key) {
         return;
     }
+    if leader.is_write_behind_change(key, &stanza) && !Box::pin(leader.commit_changes()).await {
+        return;
+    }
     // The session has ended meanwhile.
     let Some(session) = leader.state.session(key) else { return guard.mark_done() };
     if stanza.flags.has(Flags::MAYBE_APPLIED) {
@@ -235,6 +238,11 @@ async fn process_inbound(leader: &Arc<ShardLeader>, account: &mut Account, route
     if stanza.flags.has(Flags::REORDERED) {
         leader.failover.bounce_reordered(&account.jid, &stanza);
         return guard.mark_done();
+    }
+    if stanza.to.as_ref().is_some_and(|to| leader.ends_uncommitted_presence(to, &stanza))
+        && !Box::pin(leader.commit_changes()).await
+    {
+        return leader.forward_to_next_leader(AccountEvent::Inbound(RoutedStanza { stanza, ingress, guard }));
     }
     if leader.is_early_probe(&account.jid, &stanza) {
         let probe = Envelope { flags: stanza.flags | Flags::MAYBE_APPLIED, ..Arc::unwrap_or_clone(stanza) };

@@ -10,7 +10,7 @@ use std::time::Duration;
 use vesta_engine::ports::OutcomeUnknown;
 use vesta_engine::{Session, SessionChange, SessionKey};
 use vesta_wire::Sequence;
-use vesta_xmpp::{BareJid, Envelope, Jid, PresenceType, StanzaType};
+use vesta_xmpp::{BareJid, Envelope, IqType, Jid, PresenceType, StanzaType, ns};
 
 use super::{AccountEvent, ShardLeader};
 use crate::clock;
@@ -50,6 +50,43 @@ impl ShardLeader {
             }
         });
         Ok(changed)
+    }
+
+    /// Whether a client's stanza must wait for the commit, because a new leader would repeat its write over a newer one. The two requests
+    /// of type `set` in every login store nothing, and messages are deduplicated.
+    pub(super) fn is_write_behind_change(&self, key: SessionKey, stanza: &Envelope) -> bool {
+        let is_write = match stanza.kind {
+            StanzaType::Iq(IqType::Set) => !stanza
+                .payload
+                .as_ref()
+                .is_some_and(|it| matches!((&*it.namespace, &*it.name), (ns::ARCHIVE, "query") | (ns::CARBONS, _))),
+            StanzaType::Presence(_) => !stanza.is_ephemeral(),
+            StanzaType::Iq(_) | StanzaType::Message(_) => false,
+        };
+        is_write && self.state.read(|state| state.has_uncommitted(key))
+    }
+
+    /// Whether a stanza for a session must wait for the commit, because it ends a directed presence that a new leader would repeat. That
+    /// would undo a kick from a room.
+    pub(super) fn ends_uncommitted_presence(&self, to: &Jid, stanza: &Envelope) -> bool {
+        let Some(from) =
+            stanza.from.as_ref().filter(|_| stanza.kind == StanzaType::Presence(PresenceType::Unavailable))
+        else {
+            return false;
+        };
+        self.state.read(|state| {
+            state
+                .record_by_jid(to)
+                .is_some_and(|it| state.has_uncommitted(it.session.key) && it.session.directed.contains(from))
+        })
+    }
+
+    /// Commits the deferred changes. Returns `false` if the leadership has ended.
+    pub(super) async fn commit_changes(&self) -> bool {
+        let outcome = self.state.leadership_ended.run_until_cancelled(self.state.group.flush()).await;
+        // Let their frames be accepted first.
+        tokio::task::yield_now().await;
+        outcome == Some(Ok(())) && !self.state.leadership_ended.is_cancelled()
     }
 
     /// Whether an event must wait, because its account may have changes that the previous leader has not committed.

@@ -23,6 +23,10 @@ impl ShardState {
         }
     }
 
+    pub fn has_uncommitted(&self, key: SessionKey) -> bool {
+        self.committed_sessions.contains_key(&key.number)
+    }
+
     pub(super) fn discard_uncommitted(&mut self, number: u64) {
         if let Some((committed, record)) = self.committed_sessions.remove(&number).zip(self.sessions.get_mut(&number)) {
             record.session = committed;
