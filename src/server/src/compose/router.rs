@@ -168,7 +168,7 @@ pub fn single_process_config(settings: &Settings) -> RouterConfig {
 
 /// The shard count of a single process, high enough that its threads seldom contend. Each shard takes about 1.5 MB.
 fn single_process_shard_count() -> u32 {
-    let threads = std::thread::available_parallelism().map_or(1, |threads| threads.get() as u32);
+    let threads = tokio::runtime::Handle::try_current().map_or(1, |runtime| runtime.metrics().num_workers() as u32);
     (2 * threads).clamp(4, 64)
 }
 
