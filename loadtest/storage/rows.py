@@ -20,11 +20,14 @@ DAY_MS = 86_400_000
 ARCHIVE_DAYS = 120
 ROOM_SIZE = 5
 GROUP_SIZE = 10
-# The one account and the two groups that grow with the site.
+# The one account and the three groups that grow with the site.
 SUPPORT = f"support@{HOST}"
 LARGE_GROUP = "staff"
 # Too large to be searched in memory, even with 2,000 accounts.
 LARGEST_GROUP = "customers"
+# As large, but most of its members are on another domain.
+MIXED_GROUP = "partners"
+GROWING_GROUPS = (LARGE_GROUP, LARGEST_GROUP, MIXED_GROUP)
 INVITATIONS = f"invitations.{HOST}"
 GUEST_HOST = f"visitors.{HOST}"
 FILE_CONTENT = b"generated\n"
@@ -185,7 +188,7 @@ class Site:
         yield from (entity(f"group{it}", "roster-groups") for it in range(self.groups))
         yield from (entity(f"node{it}", "pubsub") for it in range(self.nodes))
         yield from dict.fromkeys(f"{folder}@upload.{HOST}" for folder, _ in self.uploads())
-        yield from (SUPPORT, entity(LARGE_GROUP, "roster-groups"), entity(LARGEST_GROUP, "roster-groups"), INVITATIONS)
+        yield from (SUPPORT, *(entity(it, "roster-groups") for it in GROWING_GROUPS), INVITATIONS)
 
     def uploads(self) -> Iterator[tuple[str, str]]:
         """Each file's folder and id."""
@@ -265,7 +268,9 @@ class Site:
         groups = {f"group{it}": self.members(it, self.groups, GROUP_SIZE) for it in range(self.groups)}
         groups[LARGE_GROUP] = [user(it) for it in range(3, min(self.accounts, 200_000), 4)]
         groups[LARGEST_GROUP] = [user(it) for it in range(self.accounts) if it % 4]
-        sharing = dict.fromkeys((LARGE_GROUP, LARGEST_GROUP), "hidden='true'")
+        groups[MIXED_GROUP] = [f"{digest(user(it))[:8]}@partner.invalid" for it in range(min(self.accounts, 30_000))]
+        groups[MIXED_GROUP] += [user(it) for it in range(50, self.accounts, self.accounts // 10 + 1)]
+        sharing = dict.fromkeys(GROWING_GROUPS, "hidden='true'")
         sharing[f"group{self.groups - 1}"] = "everybody='true'"
         for number, (name, members) in enumerate(groups.items()):
             address = entity(name, "roster-groups")

@@ -2,7 +2,7 @@
 
 from base64 import b64encode
 
-from rows import HOST, LARGE_GROUP, LARGEST_GROUP, PASSWORD, SUPPORT, digest, room, user
+from rows import HOST, LARGE_GROUP, LARGEST_GROUP, MIXED_GROUP, PASSWORD, SUPPORT, digest, room, user
 
 LISTS = """
 analytics.clients analytics.daily analytics.rooms audit.list ban.list bookmark.list bridge.drops bridge.links bridge.list
@@ -29,6 +29,8 @@ def lists(call, n):
         call(f"user.list search {variant}", search=text)
         for column in ("account", "name"):
             call(f"group.show search {variant} by {column}", name=LARGEST_GROUP, search=text, sort=column)
+    for variant, text in {"all": "", "rare": digest(user(n + 1))[:8], "common": "partner", "absent": "nobody"}.items():
+        call(f"group.show mixed {variant}", name=MIXED_GROUP, search=text, sort="name")
     for column in ("name", "created"):
         call(f"user.list sort {column}", sort=column, descending=True)
     call("user.list locked", locked=True)

@@ -113,8 +113,3 @@ WITH batch AS (
     FROM batch ON CONFLICT DO NOTHING
 )
 SELECT max(account) FROM batch;
-
--- The members who are not on their group's host, which begins at character 48 of its address. `member_statements.rs` repeats the expressions.
--- step: concurrently
-CREATE INDEX IF NOT EXISTS group_members_on_other_domains ON account_data (account, substr(key, 14))
-WHERE key LIKE 'group:member:%' AND key NOT LIKE '%@' || substr(account, 48);

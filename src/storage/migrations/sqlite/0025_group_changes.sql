@@ -91,7 +91,3 @@ END;
 CREATE TRIGGER group_member_removed AFTER DELETE ON account_data WHEN old.key GLOB 'group:member:*' BEGIN
     UPDATE group_sizes SET members = members - 1 WHERE account = old.account;
 END;
-
--- The members who are not on their group's host, which begins at character 48 of its address. `member_statements.rs` repeats the expressions.
-CREATE INDEX group_members_on_other_domains ON account_data (account, substr(key, 14))
-WHERE key LIKE 'group:member:%' AND key NOT LIKE '%@' || substr(account, 48);

@@ -38,7 +38,7 @@ static SELECTS: LazyLock<[[Selects; 2]; ORDERS_MAX]> = LazyLock::new(|| {
         ["$6", "$7", "$8"].map(|it| format!("({it} = '%' OR search_text || $5 LIKE {it} ESCAPE '!')")).join(" AND ");
     let candidates = [
         "search_text <> '' AND user_trigrams(domain, search_text || '@') @@ user_trigram_query($1, $9)",
-        &suffix_lookup("catalog_suffixes", "$9"),
+        &suffix_lookup("catalog_suffixes WHERE domain = $1", "$9"),
     ];
     array::from_fn(|order| {
         [(">=", "<=", "ASC"), ("<", ">=", "DESC")].map(|(from, to, direction)| {

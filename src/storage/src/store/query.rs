@@ -11,9 +11,10 @@ pub(crate) const SUBSTRING_SEARCH: Profile = Profile {
     ..Profile::DEFAULT
 };
 
-/// SQLite's condition for the accounts of the domain `$1` that a table of suffixes lists under the rarest word of the JSON array `words`.
-pub(crate) fn suffix_lookup(table: &str, words: &str) -> String {
-    let suffixes = format!("{table} WHERE domain = $1 AND suffix >= word AND suffix < word || x'ff'");
+/// SQLite's condition for the accounts that a table of suffixes lists under the rarest word of the JSON array `words`.
+/// `scope` is the table with a `WHERE` on its first column.
+pub(crate) fn suffix_lookup(scope: &str, words: &str) -> String {
+    let suffixes = format!("{scope} AND suffix >= word AND suffix < word || x'ff'");
     format!(
         "account IN (SELECT account FROM (SELECT word FROM (SELECT word, (SELECT COUNT(*) FROM (SELECT 1 FROM {suffixes} LIMIT 500)) AS found \
          FROM (SELECT substr(value, 1, 16) AS word FROM json_each({words}))) ORDER BY found LIMIT 1) CROSS JOIN {suffixes})"

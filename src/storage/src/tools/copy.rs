@@ -56,6 +56,7 @@ pub(crate) const DERIVED_TABLES: &[&str] = &[
     "catalog_entries",
     "catalog_sizes",
     "group_changes",
+    "group_members",
     "group_sizes",
     "group_viewers",
     "inbox_chats",
@@ -256,6 +257,16 @@ mod tests {
         let sql = "SELECT name FROM sqlite_schema WHERE type = 'table' AND name NOT LIKE '%sql%' AND name NOT LIKE 'search_words%' ORDER BY name";
         let mut tables: Vec<String> = sqlx::query_scalar(sql).fetch_all(&mut copy.source).await.unwrap();
         tables.retain(|table| COPIED_TABLES.iter().chain(DERIVED_TABLES).all(|it| it != table));
-        assert_eq!(tables, ["backfills", "catalog_suffixes", "deployment_counters", "fences", "user_index_suffixes"]);
+        assert_eq!(
+            tables,
+            [
+                "backfills",
+                "catalog_suffixes",
+                "deployment_counters",
+                "fences",
+                "member_suffixes",
+                "user_index_suffixes"
+            ]
+        );
     }
 }

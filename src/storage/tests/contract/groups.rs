@@ -71,6 +71,8 @@ async fn create_half_of_domain(store: &SqlStore) -> BareJid {
     }
     let changes = members.iter().map(|it| Change::DataPut { key: format!("group:member:{it}"), value: "".into() });
     store.write(LEADER_FENCE, &group, changes.collect()).await.expect("the store works");
+    let new_name = Change::DataPut { key: "group:member:z@other.example".into(), value: "Zoë ÅBERG".into() };
+    store.write(LEADER_FENCE, &group, vec![new_name]).await.expect("the store works");
     let profiles = (100..160).rev().map(|it| IndexedProfile { name: format!("Émile {it}"), ..Default::default() });
     let stale = store.stale_user_entries("m.example", "").await.expect("the store works");
     store.update_user_entries(&Vec::from_iter(stale.into_iter().zip(profiles))).await.expect("the store works");
@@ -91,6 +93,8 @@ pub async fn members_are_searched_and_sorted(store: &SqlStore) {
         ("u12", true, false, None, "u12"),
         ("u6", true, true, None, "u60"),
         ("other", true, false, None, "z"),
+        ("aberg, ZOË", false, false, None, "z"),
+        ("z@other.ex", true, true, None, "z"),
         ("u67", false, false, None, ""),
     ] {
         // The size decides whether the group or the substring index is read.

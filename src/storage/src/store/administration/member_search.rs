@@ -1,23 +1,58 @@
-//! Searches and sorts a group's members through the index of users.
+//! Searches and sorts a group's members through the table `group_members`.
 //!
-//! A page first examines a window of the next candidates in its order. If that does not fill it, it reads the substring index's matches or
-//! the group, whichever has fewer. The members' stored names have no index, because one on `account_data.value` would keep PostgreSQL from
-//! updating any module's value within its page.
+//! A search first examines a window of the next members in its order. If that does not fill the page, it reads the substring indexes'
+//! matches or goes on through the group, whichever has fewer.
+
+use std::sync::LazyLock;
 
 use serde_json::json;
 use vesta_engine::StoreError;
 use vesta_management::database::{FoundMember, MemberQuery};
-use vesta_management::list::matches_words;
+use vesta_management::list::fold;
 
 use super::member_statements::{Source, Statements};
 use super::user_search::{COMMON_MATCHES, UserQuery, WINDOW_ACCOUNTS};
-use crate::database::{Database, Profile, Row, Value};
+use crate::database::ColumnType::Text;
+use crate::database::{BulkStatement, Database, Profile, Row, Value};
 use crate::store::SqlStore;
 use crate::store::query::SUBSTRING_SEARCH;
 
 /// A short page gets a smaller first window, of this many times its length.
 const WINDOW_PAGES: u64 = 16;
 const UNLIMITED: u64 = u32::MAX as u64;
+
+/// Skipping locked rows rules out a deadlock with the group's writer.
+static STORE_FOLDED_TEXTS: LazyLock<BulkStatement> = LazyLock::new(|| {
+    let is_unchanged = "m.entity = rows.entity AND m.account = rows.account AND m.search_text = rows.original";
+    let postgres = format!(
+        "INSERT INTO group_members SELECT entity, account, name_key, folded, TRUE \
+         FROM rows, LATERAL (SELECT name_key FROM group_members m WHERE {is_unchanged} FOR UPDATE SKIP LOCKED) entry \
+         ON CONFLICT (entity, account) DO UPDATE SET search_text = excluded.search_text, is_folded = TRUE"
+    );
+    let sqlite =
+        format!("UPDATE group_members AS m SET search_text = folded, is_folded = TRUE FROM rows WHERE {is_unchanged}");
+    BulkStatement::per_dialect(&["entity", "account", "original", "folded"].map(|it| (it, Text)), &postgres, &sqlite)
+});
+
+/// Folds the new search texts that a trigger could not.
+async fn fold_search_texts(store: &SqlStore, group: &str) -> Result<(), StoreError> {
+    let sql = "SELECT account, search_text FROM group_members WHERE entity = $1 AND is_folded = FALSE AND account > $2 \
+               ORDER BY account LIMIT 200";
+    let mut after = String::new();
+    loop {
+        let rows = store.query(sql, &[group.into(), after.as_str().into()]).await?;
+        let Some(last) = rows.last() else { return Ok(()) };
+        after = last.text("account")?;
+        let mut texts = Vec::new();
+        for row in &rows {
+            let original = row.text("search_text")?;
+            let folded = fold(&original);
+            texts.extend([group.to_owned(), row.text("account")?, original, folded]);
+        }
+        let values = Vec::from_iter(texts.iter().map(|it| Value::Text(it)));
+        store.reader.ready_database()?.fetch_bulk_rows(&STORE_FOLDED_TEXTS, &values).await?;
+    }
+}
 
 /// The request for one page.
 struct PageRead<'a> {
@@ -27,29 +62,31 @@ struct PageRead<'a> {
 }
 
 impl PageRead<'_> {
-    fn has_search(&self) -> bool {
-        !self.users.indexed_words().is_empty()
-    }
-
-    async fn indexed_members(&self) -> Result<Vec<FoundMember>, StoreError> {
-        let MemberQuery { group_size, limit, .. } = self.query;
-        let mut window = if self.has_search() { WINDOW_ACCOUNTS.min(limit * WINDOW_PAGES) } else { group_size };
+    async fn page(&self) -> Result<Vec<FoundMember>, StoreError> {
+        let MemberQuery { group, group_size, limit, .. } = self.query;
+        if self.users.indexed_words().is_empty() {
+            return self.members(Source::Window, limit, limit).await;
+        }
+        fold_search_texts(self.store, group.as_str()).await?;
+        let mut window = WINDOW_ACCOUNTS.min(limit * WINDOW_PAGES);
         let mut found = self.members(Source::Window, window, limit).await?;
-        if self.has_search() && (COMMON_MATCHES..limit).contains(&(found.len() as u64)) {
+        if (COMMON_MATCHES..limit).contains(&(found.len() as u64)) {
             window = group_size.min(limit * 2 * WINDOW_ACCOUNTS / COMMON_MATCHES);
             found = self.members(Source::Window, window, limit).await?;
         }
         if found.len() as u64 == limit || !self.exceeds(Source::Window, window).await? {
             return Ok(found);
         }
-        let is_rare = self.has_search() && !self.exceeds(Source::Words, group_size).await?;
-        self.members(if is_rare { Source::Words } else { Source::Group }, UNLIMITED, limit).await
-    }
-
-    async fn members_on_other_domains(&self) -> Result<Vec<FoundMember>, StoreError> {
-        let limit = if self.has_search() { UNLIMITED } else { self.query.limit };
-        let mut found = self.members(Source::OtherDomains, limit, limit).await?;
-        found.retain(|it| matches_words(Some(self.query.search), &format!("{} {}", it.account, it.name)));
+        if self.exceeds(Source::Words, group_size).await? {
+            return self.members(Source::Window, UNLIMITED, limit).await;
+        }
+        found = self.members(Source::Words, UNLIMITED, limit).await?;
+        found.extend(self.members(Source::OtherDomains, UNLIMITED, limit).await?);
+        found.sort();
+        if self.query.is_descending {
+            found.reverse();
+        }
+        found.truncate(limit as usize);
         Ok(found)
     }
 
@@ -78,7 +115,7 @@ impl PageRead<'_> {
         let mut values =
             Vec::from([host, &first, &second, &rest, &words, group.as_str(), key, account].map(Value::Text));
         values.extend([window, limit].map(Value::from_u64));
-        let profile = if source == Source::Words { &SUBSTRING_SEARCH } else { &Profile::DEFAULT };
+        let profile = if source == Source::Window { &Profile::DEFAULT } else { &SUBSTRING_SEARCH };
         Ok(self.store.reader.ready_database()?.fetch_rows_with(profile, sql, &values).await?)
     }
 }
@@ -86,14 +123,5 @@ impl PageRead<'_> {
 pub(super) async fn find(store: &SqlStore, query: MemberQuery<'_>) -> Result<Vec<FoundMember>, StoreError> {
     let users =
         UserQuery { domain: query.host, search: query.search, only_locked: false, online: None, online_accounts: &[] };
-    let read = PageRead { store, query: MemberQuery { limit: query.limit.min(UNLIMITED), ..query }, users };
-    let mut found = read.indexed_members().await?;
-    found.extend(read.members_on_other_domains().await?);
-    found.sort();
-    found.dedup_by(|one, other| one.account == other.account);
-    if query.is_descending {
-        found.reverse();
-    }
-    found.truncate(query.limit as usize);
-    Ok(found)
+    PageRead { store, query: MemberQuery { limit: query.limit.min(UNLIMITED), ..query }, users }.page().await
 }

@@ -4,7 +4,7 @@
 //! |---|---|
 //! | `$1` | the group's host |
 //! | `$2` to `$4` | `LIKE` patterns for the search text |
-//! | `$5` | the words for [`Source::Words`], as JSON |
+//! | `$5` | the words for the substring indexes, as JSON |
 //! | `$6` | the group's address |
 //! | `$7`, `$8` | the sort key and the member at which the page starts |
 //! | `$9` | the number of candidates to examine |
@@ -18,13 +18,11 @@ use crate::store::query::suffix_lookup;
 /// The candidates that a statement examines.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Source {
-    /// The next members by address, or the host's next accounts by name.
+    /// The next members in the order. The other sources are read whole and sorted.
     Window,
-    /// The accounts that the substring index finds. They are read whole and sorted.
+    /// The host's accounts that the substring index of users finds.
     Words,
-    /// The members on the group's host. They are read whole and sorted.
-    Group,
-    /// The next members on other domains, whether or not they match.
+    /// The members on other domains that the group's substring index finds.
     OtherDomains,
 }
 
@@ -45,49 +43,27 @@ impl Statements {
     }
 
     fn assemble(source: Source, is_by_name: bool, is_descending: bool, is_postgres: bool) -> Self {
-        let (from, direction, end) = match is_descending {
-            true => ("<=", "DESC", "key > 'group:member:'"),
-            false => (">=", "ASC", "key < 'group:member;'"),
-        };
-        let key = Order::Name.key(is_postgres).1.filter(|_| is_by_name).unwrap_or("''");
+        let (from, direction) = if is_descending { ("<=", "DESC") } else { (">=", "ASC") };
+        let name_key = Order::Name.key(is_postgres).1.filter(|_| source == Source::Words).unwrap_or("name_key");
+        let key = if is_by_name { name_key } else { "''" };
         let has_words = ["$2", "$3", "$4"].map(|it| format!("search_text LIKE {it} ESCAPE '!'")).join(" AND ");
-        let profile = format!("account AS member, {key} AS sort_key, {has_words} AS is_match");
-        let (columns, candidates, order) = match source {
+        let columns = format!(
+            "account AS member, {key} AS sort_key, $2 = '%' OR CASE search_text \
+             WHEN '' THEN (SELECT {has_words} FROM user_index WHERE account = m.account) ELSE {has_words} END AS is_match"
+        );
+        let (range, order) = match source {
             Source::Window if is_by_name => (
-                profile,
-                format!("user_index WHERE domain = $1 AND domain <> '' AND ({key}, account) {from} ($7, $8)"),
-                format!("ORDER BY {key} {direction}, account {direction}"),
+                format!("length(name_key) > 0 AND (name_key, account) {from} ($7, $8)"),
+                format!("ORDER BY name_key {direction}, account {direction}"),
             ),
-            Source::Window => (
-                format!(
-                    "substr(key, 14) AS member, '' AS sort_key, \
-                     $2 = '%' OR (SELECT domain = $1 AND {has_words} FROM user_index WHERE account = substr(d.key, 14)) AS is_match"
-                ),
-                format!("account_data d WHERE account = $6 AND key {from} 'group:member:' || $8 AND {end}"),
-                format!("ORDER BY key {direction}"),
-            ),
+            Source::Window => (format!("account {from} $8"), format!("ORDER BY account {direction}")),
             // The concatenations keep the planner from walking an index in the order.
-            Source::Words | Source::Group => (
-                profile,
-                format!(
-                    "user_index WHERE {} AND ({key} || '', account || '') {from} ($7, $8)",
-                    scope(source, is_postgres)
-                ),
+            Source::Words | Source::OtherDomains => (
+                format!("({key} || '', account || '') {from} ($7, $8)"),
                 format!("ORDER BY {key} || '' {direction}, account || '' {direction}"),
             ),
-            // These members have the sort key of an account without a name.
-            Source::OtherDomains => {
-                let key = if is_by_name { "'1'" } else { "''" };
-                (
-                    format!("substr(key, 14) AS member, {key} AS sort_key, TRUE AS is_match"),
-                    format!(
-                        "account_data WHERE account = $6 AND key LIKE 'group:member:%' AND key NOT LIKE '%@' || substr(account, 48) \
-                         AND substr(key, 14) {from} CASE WHEN $7 < {key} THEN '' ELSE $8 END"
-                    ),
-                    format!("ORDER BY substr(key, 14) {direction}"),
-                )
-            }
         };
+        let candidates = format!("{} AND {range}", scope(source, is_postgres));
         let name = "(SELECT value FROM account_data WHERE account = $6 AND key = 'group:member:' || member)";
         // Both databases keep the candidates' order, and look up no membership once the page is full.
         let page = format!(
@@ -99,15 +75,17 @@ impl Statements {
     }
 }
 
-/// The condition that selects a sorted source's entries of the user index.
+/// A source's table, and the condition that selects its rows.
 fn scope(source: Source, is_postgres: bool) -> String {
-    let members = "SELECT substr(key, 14) FROM account_data WHERE account = $6 AND key > 'group:member:' AND key < 'group:member;'";
-    match (source, is_postgres) {
-        (Source::Words, true) => {
-            "search_text <> '' AND user_trigrams(domain, search_text) @@ user_trigram_query($1, $5)".into()
-        }
-        (Source::Words, false) => suffix_lookup("user_index_suffixes", "$5"),
-        (_, true) => format!("account = ANY (ARRAY({members})) AND domain || '' = $1"),
-        (_, false) => format!("account IN ({members}) AND domain || '' = $1"),
-    }
+    let trigrams = |column, value| {
+        format!("search_text <> '' AND user_trigrams({column}, search_text) @@ user_trigram_query({value}, $5)")
+    };
+    let condition = match (source, is_postgres) {
+        (Source::Window, _) => "entity = $6".into(),
+        (Source::Words, true) => trigrams("domain", "$1"),
+        (Source::Words, false) => suffix_lookup("user_index_suffixes WHERE domain = $1", "$5"),
+        (Source::OtherDomains, true) => trigrams("entity", "$6"),
+        (Source::OtherDomains, false) => suffix_lookup("member_suffixes WHERE entity = $6", "$5") + " AND entity = $6",
+    };
+    format!("{} m WHERE {condition}", if source == Source::Words { "user_index" } else { "group_members" })
 }

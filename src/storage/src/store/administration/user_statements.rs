@@ -18,7 +18,7 @@ use crate::store::query::suffix_lookup;
 const PROFILES: &str = "user_index";
 const STATES: &str = "account_states";
 
-static SUFFIX_LOOKUP: LazyLock<String> = LazyLock::new(|| suffix_lookup("user_index_suffixes", "$8"));
+static SUFFIX_LOOKUP: LazyLock<String> = LazyLock::new(|| suffix_lookup("user_index_suffixes WHERE domain = $1", "$8"));
 
 /// An order that has an index.
 #[derive(Clone, Copy, PartialEq, Eq)]

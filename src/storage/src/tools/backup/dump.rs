@@ -13,8 +13,14 @@ use crate::tools::citus_setup::layout::{self, Layout};
 use crate::tools::copy::DERIVED_TABLES;
 
 /// SQLite has its own migrations, fences apply only to the running cluster, and triggers fill the other tables.
-const SKIPPED_TABLES: &[&str] =
-    &["_sqlx_migrations", "fences", "catalog_suffixes", "search_words_deletions", "user_index_suffixes"];
+const SKIPPED_TABLES: &[&str] = &[
+    "_sqlx_migrations",
+    "fences",
+    "catalog_suffixes",
+    "member_suffixes",
+    "search_words_deletions",
+    "user_index_suffixes",
+];
 const ROWS_PER_INSERT: usize = 64;
 const OWNERS_PER_READ: usize = 200;
 

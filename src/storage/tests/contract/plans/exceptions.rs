@@ -40,6 +40,9 @@ pub const UNSENT_STATEMENTS: &[&str] = &[
      WHERE (split_part(account, '@', -1), number) >= ($1, $2) ORDER BY 1, 2 LIMIT 1",
 ];
 
+/// The lookups of triggers that have an index of their own.
+pub const TRIGGER_LOOKUPS: &[&str] = &["SELECT entity FROM group_members WHERE account = $1 AND length(entity) > 0"];
+
 /// Indexes with a condition that has only one bound, but selects few rows: the expired ones, or those of a rare kind.
 pub const TAIL_INDEXES: &[(&str, &str)] = &[
     ("admin_counters_by_expiry", "until < $1"),

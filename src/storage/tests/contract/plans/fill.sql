@@ -18,6 +18,7 @@ SELECT account, 'user' || n + k || '@large.example', NULL, '[]', 'both', FALSE, 
 INSERT INTO account_locks SELECT account FROM users WHERE n % 3 = 0;
 INSERT INTO account_properties SELECT account, json_build_array(account) FROM users;
 INSERT INTO group_changes SELECT account, 'group', domain, n FROM users;
+INSERT INTO group_members SELECT 'group' || n % 2 * n / 10, account, n, CASE n % 3 WHEN 0 THEN account ELSE '' END, n % 300 > 0 FROM users;
 INSERT INTO group_sizes SELECT account, 0, n FROM users;
 INSERT INTO group_viewers SELECT account, n / 2, domain FROM users;
 INSERT INTO account_activity SELECT account, domain, n, 'client' || n % 20 FROM users;

@@ -14,7 +14,7 @@ mod workload;
 
 use std::collections::BTreeSet;
 
-use exceptions::{ACCEPTED_SCANS, RETAINED_INDEXES, UNPLANNED_FILES, UNSENT_STATEMENTS};
+use exceptions::{ACCEPTED_SCANS, RETAINED_INDEXES, TRIGGER_LOOKUPS, UNPLANNED_FILES, UNSENT_STATEMENTS};
 use recorder::{Recorder, Recording};
 use rules::Access;
 
@@ -140,8 +140,10 @@ async fn no_statement_reads_a_whole_large_table() {
             report.faults.insert(format!("workload.rs must send this SQL of {file} ({error})\n    {text}"));
         }
     }
-    for sql in planners.postgres.foreign_key_lookups().await {
-        planners.check(&sql, &mut report).await.expect("a valid statement");
+    for sql in
+        planners.postgres.foreign_key_lookups().await.iter().map(String::as_str).chain(TRIGGER_LOOKUPS.iter().copied())
+    {
+        planners.check(sql, &mut report).await.expect("a valid statement");
     }
     report.check_indexes("PostgreSQL", planners.postgres.secondary_indexes().await);
     report.check_indexes("SQLite", planners.sqlite.secondary_indexes().await);
