@@ -135,6 +135,13 @@ impl Router {
         }
     }
 
+    /// Replaces one of a session's [unacked stanzas](Self::unacked_stanzas).
+    pub fn replace_stanza(&self, shard: ShardId, session: SessionKey, old: &Arc<Envelope>, new: Envelope) {
+        if let Some(leader) = self.active_shard_leader(shard) {
+            leader.delivery.replace(session, old, new);
+        }
+    }
+
     /// Sends a request to the [`InspectionHandler`](crate::inspection::InspectionHandler) of every other router, and returns the responses of those that answer.
     pub async fn call_other_routers(&self, request: Bytes) -> Vec<Bytes> {
         let others = self.other_routers();

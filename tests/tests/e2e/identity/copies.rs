@@ -40,6 +40,24 @@ async fn sleeping_phone_gets_no_erased_or_retracted_message() {
 }
 
 #[tokio::test]
+async fn resumed_client_gets_no_status_of_an_erased_account() {
+    let site = Site::start().await;
+    let [mut ann, mut ben, mut phone] = site.occupants(ROOM, ["ann", "ben", "phone"]).await;
+    phone.sleep().await;
+    for (user, nick, status) in [(&mut ann, "ann", "erased"), (&mut ben, "ben", "kept")] {
+        for to in [&phone.jid, &format!("{ROOM}/{nick}")] {
+            for kind in ["", "type='unavailable'"] {
+                user.send(&format!("<presence to='{to}' {kind}><status>{status}</status></presence>")).await;
+            }
+        }
+    }
+    site.erase(&ann).await;
+    phone.resume().await;
+    let news = phone.news().await;
+    assert_eq!(["<presence", ">kept<", ">erased<"].map(|it| news.matches(it).count()), [8, 4, 0], "{news}");
+}
+
+#[tokio::test]
 async fn retracted_message_is_kept_only_for_audits_and_only_where_the_site_keeps_it() {
     let released = Path::new(env!("CARGO_MANIFEST_DIR")).join("released/0e77ce3/sqlite.tar.gz");
     for (policy, is_upgraded, kept) in

@@ -166,7 +166,7 @@ impl User {
     }
 
     /// Sends a stanza, and waits until the server has handled it.
-    async fn send(&mut self, stanza: &str) {
+    pub async fn send(&mut self, stanza: &str) {
         self.sent_count += 1;
         let count = self.sent_count.to_string();
         self.client.send(&format!("{stanza}<r xmlns='urn:xmpp:sm:3'/>")).await;

@@ -72,8 +72,12 @@ pub(crate) async fn erase(admin: &Call, account: &BareJid, options: Options<'_>)
     for module in modules {
         module.erase(&call, &mut erasure).await?;
     }
+    let request = Request::EraseQueued {
+        account: crate::types::Account(account.clone()),
+        keep_conversations: options.keep_conversations,
+    };
+    admin.query_all_routers::<()>(request).await?;
     if let Some(marked) = marked {
-        admin.query_all_routers::<()>(Request::EraseQueued(crate::types::Account(account.clone()))).await?;
         messages::erase(admin, &call, &mut erasure, marked).await?;
     }
     records::erase(admin, account).await?;

@@ -1,40 +1,56 @@
-//! Drops an erased account's messages from the queues of this router's sessions. A resumption would find only the archived ones.
+//! Drops an erased account's messages and status texts from the queues of this router's sessions. A resumption would find only the
+//! archived messages.
 
 use std::collections::BTreeMap;
 
 use vesta_engine::feed::is_authored_by;
 use vesta_engine::retraction::{author, inner_message};
 use vesta_modules::xep0045_muc::administration::senders::by_occupant_id;
-use vesta_xmpp::{BareJid, Element, Jid, ns};
+use vesta_xmpp::{BareJid, Element, Envelope, Jid, StanzaType, ns};
 
 use crate::error::Result;
 use crate::state::Admin;
 
-pub(crate) async fn erase_locally(admin: &Admin, account: &BareJid) -> Result<()> {
+pub(crate) async fn erase_locally(admin: &Admin, account: &BareJid, keep_conversations: bool) -> Result<()> {
     let (ids, mut sessions, mut rooms) = (admin.store.ids_of_name(account, true).await?, Vec::new(), BTreeMap::new());
     admin.router.visit_sessions(None, |it| sessions.push((it.shard, it.session.key)));
     for (shard, session) in sessions {
         let mut erased = Vec::new();
         for stanza in admin.router.unacked_stanzas(shard, session) {
-            let Some(message) = inner_message(&stanza) else { continue };
-            let (from, occupant) = author(&message);
+            tokio::task::consume_budget().await;
+            let redacted = without_status(&stanza);
+            let element = match redacted {
+                Some(_) => stanza.to_element().ok(),
+                None => inner_message(&stanza).filter(|_| !keep_conversations),
+            };
+            let Some(element) = element else { continue };
+            let (from, occupant) = author(&element);
             if !occupant.is_empty()
                 && !rooms.contains_key(from)
                 && let Ok(room) = BareJid::parse(from)
             {
                 rooms.insert(from.to_owned(), by_occupant_id(&*admin.store, &room, &ids).await?);
             }
-            if names(&message, account)
+            if names(&element, account)
                 || is_authored_by(&stanza, account)
                 || rooms.get(from).is_some_and(|it| it.contains_key(occupant))
             {
-                erased.push(stanza);
+                match redacted {
+                    Some(redacted) => admin.router.replace_stanza(shard, session, &stanza, redacted),
+                    None => erased.push(stanza),
+                }
             }
-            tokio::task::consume_budget().await;
         }
         admin.router.withdraw_stanzas(shard, session, &erased);
     }
     Ok(())
+}
+
+/// `None` unless the stanza is a presence with a status text. The presence itself stays, because a resumed client misses no stanza (P4).
+fn without_status(stanza: &Envelope) -> Option<Envelope> {
+    let mut copy = matches!(stanza.kind, StanzaType::Presence(_)).then(|| stanza.clone())?;
+    let removed = copy.remove_children(|namespace, name| (namespace, name) == (ns::CLIENT, "status")).ok()?;
+    (removed > 0).then_some(Envelope { flags: stanza.flags, ..copy })
 }
 
 /// Whether the message, or the invitation in it, is from or to the account.

@@ -33,7 +33,10 @@ pub(crate) enum Request {
         duration: Duration,
     },
     Stanzas(Account),
-    EraseQueued(Account),
+    EraseQueued {
+        account: Account,
+        keep_conversations: bool,
+    },
     RoomsWithUnarchivedMessages(Account),
     OnlineAmong(Vec<String>),
     OnlineInDomain {
@@ -80,7 +83,9 @@ impl Admin {
             Request::OnlineInDomain { domain, from, limit } => {
                 json!(online_users::local_batch(self, &domain, &from, limit))
             }
-            Request::EraseQueued(account) => json!(super::queues::erase_locally(self, &account).await?),
+            Request::EraseQueued { account, keep_conversations } => {
+                json!(super::queues::erase_locally(self, &account, keep_conversations).await?)
+            }
             Request::RoomsWithUnarchivedMessages(account) => {
                 let rooms = rooms_with_unarchived_messages(&self.store.ids_of_name(&account, true).await?);
                 let shards = Vec::from_iter(self.router.active_shard_leaders().iter().map(|leader| leader.shard.0));

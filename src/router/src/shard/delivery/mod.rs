@@ -268,6 +268,11 @@ impl ShardDelivery {
         }
     }
 
+    /// Replaces one of a session's [unacked stanzas](Self::unacked_stanzas).
+    pub fn replace(&self, key: SessionKey, old: &Arc<Envelope>, new: Envelope) {
+        self.update_mailbox(key.number, |mailbox| mailbox.outbox.replace(old, new));
+    }
+
     /// The stanzas that a session's client has not confirmed, oldest first.
     pub fn unacked_stanzas(&self, key: SessionKey) -> Vec<Arc<Envelope>> {
         self.update_mailbox_in_epoch(key.number, Epoch(key.epoch), |mailbox| {

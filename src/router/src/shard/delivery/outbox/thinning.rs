@@ -132,6 +132,14 @@ impl Outbox {
         released
     }
 
+    pub fn replace(&mut self, old: &Arc<Envelope>, new: Envelope) {
+        if let Some(it) = self.stanzas.iter_mut().find(|it| Arc::ptr_eq(&it.stanza, old)) {
+            self.usage.remove(&it.stanza);
+            it.stanza = Arc::new(new);
+            self.usage.add(&it.stanza);
+        }
+    }
+
     /// The joined rooms whose dropped messages a client lacks, given that it has all stanzas up to `delivered`.
     pub fn take_rooms_with_gaps(&mut self, delivered: Sequence) -> Vec<BareJid> {
         let gaps = self.gaps.take().unwrap_or_default().0;
