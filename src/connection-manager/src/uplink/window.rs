@@ -7,7 +7,7 @@ use vesta_telemetry::{AttributeValue, Histogram, Span, Trace};
 use vesta_wire::Sequence;
 use vesta_wire::attach::InboundEvent;
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{Envelope, IqType, Jid, MessageType, PresenceType, StanzaType, ns};
+use vesta_xmpp::{Element, Envelope, IqType, Jid, MessageType, PresenceType, StanzaType, ns};
 
 /// The maximum number of a client's stanzas and other session events in flight to the router. At this limit, reads from the client's socket
 /// pause.
@@ -170,6 +170,20 @@ impl Window {
         }
     }
 
+    /// Keeps the presence that `error` refuses from being retransmitted. A room could accept it then, after the client has given up.
+    pub(super) fn forget_refused_presence(&mut self, error: &Envelope) {
+        let is_refused = |event: &&mut InboundEvent| {
+            matches!(event, InboundEvent::Stanza(it, _)
+                if it.kind == StanzaType::Presence(PresenceType::Available) && (&it.to, &it.id) == (&error.from, &error.id))
+        };
+        let Some(event) = self.events.iter_mut().take(self.sent_to_any_leader.into()).find(is_refused) else { return };
+        // After a temporary error the client may be an occupant, which a new leader has to record.
+        let is_final = |it: &Element| it.attribute("type") != Some("wait");
+        if error.to_element().is_ok_and(|it| it.child(ns::CLIENT, "error").is_some_and(is_final)) {
+            self.buffered_bytes -= size_bytes(&std::mem::replace(event, InboundEvent::Rejected(None)));
+        }
+    }
+
     /// Drops the client events up to `sequence`, which the router has acknowledged. A duplicate or premature ack has no effect.
     pub(super) fn mark_accepted_up_to(&mut self, sequence: Sequence) {
         let done = (sequence.0.saturating_sub(self.last_accepted_sequence.0) as usize).min(self.events.len());
@@ -274,6 +288,21 @@ mod tests {
         window.rewind();
         window.push(stanza());
         assert_eq!(drain_unsent(&mut window), [3, 4, 5]);
+    }
+
+    #[test]
+    fn refused_join_is_not_retransmitted() {
+        let (room, user) = (Jid::parse("coven@rooms.example/ann").unwrap(), Jid::parse("ann@example/pc").unwrap());
+        let join = Arc::new(Envelope::new(StanzaType::Presence(PresenceType::Available)).with_from(user).with_to(room));
+        for (condition, is_kept) in [(Condition::Conflict, false), (Condition::ResourceConstraint, true)] {
+            let mut window = Window::default();
+            (0..2).for_each(|_| window.push(InboundEvent::Stanza(join.clone(), Trace::NONE)));
+            drain_unsent(&mut window);
+            window.forget_refused_presence(&join.error(&condition.into()).unwrap());
+            window.rewind();
+            let is_stanza = [(); 2].map(|()| matches!(window.next_unsent(), Some((_, InboundEvent::Stanza(..)))));
+            assert_eq!(is_stanza, [is_kept, true]);
+        }
     }
 
     fn drain_sendable(window: &mut Window) -> usize {

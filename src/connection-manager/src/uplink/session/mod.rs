@@ -30,7 +30,7 @@ use vesta_wire::high_water::BroadcastEntry;
 use vesta_wire::{Epoch, Sequence, SessionId, StreamId, Term};
 use vesta_xmpp::management::{self, Counters};
 use vesta_xmpp::stream_error::StreamCondition;
-use vesta_xmpp::{Envelope, FullJid, MessageType, StanzaType, StreamError};
+use vesta_xmpp::{Envelope, FullJid, MessageType, PresenceType, StanzaType, StreamError};
 
 use super::management::{Resumption, StreamManagement};
 use super::outgoing::{Batch, OutgoingLimits, OutgoingQueue};
@@ -286,8 +286,10 @@ impl Session {
                 state.outgoing.push(management::write_request);
             }
         }
-        if stanza.kind == StanzaType::Message(MessageType::Error) {
-            state.inbound_window.fail_trace(stanza);
+        match stanza.kind {
+            StanzaType::Message(MessageType::Error) => state.inbound_window.fail_trace(stanza),
+            StanzaType::Presence(PresenceType::Error) => state.inbound_window.forget_refused_presence(stanza),
+            _ => {}
         }
         state.last_received_sequence = target.sequence;
         state.received_messages.record(stanza, entry);
