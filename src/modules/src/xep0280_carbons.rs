@@ -86,6 +86,10 @@ struct EnableDisableHandler(ToggleRequest);
 
 #[async_trait]
 impl IqHandler for EnableDisableHandler {
+    fn stores_nothing(&self) -> bool {
+        true
+    }
+
     async fn answer(&self, context: &mut Context<'_>, _: &IqRequest<'_>) -> IqAnswer {
         let Some(session) = context.session else { return Err(Condition::NotAllowed.into()) };
         context.set_slot(session, ENABLED_SLOT, (self.0 == ToggleRequest::Enable).then(Default::default)).await?;

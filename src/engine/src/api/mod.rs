@@ -2,7 +2,7 @@
 //!
 //! | file | subject |
 //! |---|---|
-//! | `module`, `hooks`, `event`, `filter`, `disco` | a module, and the extension points at which the engine calls it |
+//! | `module`, `hooks`, `event`, `filter`, `iq_handlers`, `disco` | a module, and the extension points at which the engine calls it |
 //! | `context`, `messaging`, `timers`, `extensions` | the operations available to a module during an event |
 //! | `account`, `stored_keys`, `groups`, `contacts` | the caches of the event's account |
 //! | `service` | domains with entities, such as rooms |
@@ -27,6 +27,7 @@ pub(crate) mod groups;
 pub mod hooks;
 pub mod http;
 mod indexer;
+mod iq_handlers;
 mod message_events;
 mod messaging;
 pub mod module;

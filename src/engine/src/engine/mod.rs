@@ -322,6 +322,14 @@ impl Engine {
         presence::resend_presence(&mut context, session).await;
     }
 
+    /// Whether a client's request of type `set` [stores nothing](crate::hooks::IqHandler::stores_nothing), whoever it is addressed to.
+    pub fn stores_nothing(&self, request: &Envelope) -> bool {
+        let (Some(from), Some(payload)) = (&request.from, &request.payload) else { return false };
+        self.hooks(from.domain())
+            .and_then(|it| it.iq_handler(vesta_xmpp::IqType::Set, &payload.namespace, &payload.name, Scope::OwnAccount))
+            .is_some_and(|it| it.stores_nothing())
+    }
+
     /// The indexes of the queued stanzas that have been retracted or deleted, and must not be sent again.
     pub async fn find_withdrawn(
         &self,

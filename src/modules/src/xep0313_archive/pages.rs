@@ -65,6 +65,10 @@ pub(super) fn register(config: &Config, extension: Option<&'static dyn QueryExte
 
 #[async_trait]
 impl IqHandler for QueryHandler {
+    fn stores_nothing(&self) -> bool {
+        true
+    }
+
     async fn answer(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> IqAnswer {
         if !request.is_set() {
             let mut query = Query::filter_form();

@@ -10,7 +10,7 @@ use std::time::Duration;
 use vesta_engine::ports::OutcomeUnknown;
 use vesta_engine::{Session, SessionChange, SessionKey};
 use vesta_wire::Sequence;
-use vesta_xmpp::{BareJid, Envelope, IqType, Jid, PresenceType, StanzaType, ns};
+use vesta_xmpp::{BareJid, Envelope, IqType, Jid, PresenceType, StanzaType};
 
 use super::{AccountEvent, ShardLeader};
 use crate::clock;
@@ -52,14 +52,11 @@ impl ShardLeader {
         Ok(changed)
     }
 
-    /// Whether a client's stanza must wait for the commit, because a new leader would repeat its write over a newer one. The two requests
-    /// of type `set` in every login store nothing, and messages are deduplicated.
+    /// Whether a client's stanza must wait for the commit, because a new leader would repeat its write over a newer one. Messages are
+    /// deduplicated.
     pub(super) fn is_write_behind_change(&self, key: SessionKey, stanza: &Envelope) -> bool {
         let is_write = match stanza.kind {
-            StanzaType::Iq(IqType::Set) => !stanza
-                .payload
-                .as_ref()
-                .is_some_and(|it| matches!((&*it.namespace, &*it.name), (ns::ARCHIVE, "query") | (ns::CARBONS, _))),
+            StanzaType::Iq(IqType::Set) => !self.router.engine().stores_nothing(stanza),
             StanzaType::Presence(_) => !stanza.is_ephemeral(),
             StanzaType::Iq(_) | StanzaType::Message(_) => false,
         };
