@@ -13,11 +13,13 @@ pub(crate) mod testing;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::thread::JoinHandle;
+use std::time::Duration;
 
 use bytes::Bytes;
 use openraft::storage::IOFlushed;
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
+use tokio::time::Instant;
 use tracing::error;
 use vesta_telemetry::QueueLevel;
 use vesta_wire::raft::GroupId;
@@ -25,6 +27,7 @@ use vesta_wire::raft::GroupId;
 use super::codec;
 use super::database::{Changes, Database, RecordId, StoredGroup};
 use super::failure::{FailureHandler, OpenError};
+use super::load::LoadDetector;
 use super::marks::{self, IntegrityMark};
 use super::types::{Entry, LogId, Snapshot, Types, Vote};
 use crate::metrics::queues;
@@ -240,9 +243,15 @@ struct Writer {
 
 impl Writer {
     fn run(mut self, mut queue: mpsc::Receiver<WriterCommand>, on_failure: &FailureHandler) {
+        let mut load = LoadDetector::new(BUSY_WRITES_PER_SECOND, Instant::now());
         loop {
             queues::RAFT_DISK_QUEUE.report_level(QueueLevel::new(queue.len(), QUEUE_CAPACITY));
-            let (writes, stop) = collect_batch(&mut queue);
+            let first = queue.blocking_recv();
+            if load.is_busy(Instant::now()) && queue.len() < GROUP_COMMIT_WRITES {
+                std::thread::sleep(GROUP_COMMIT_DELAY);
+            }
+            let (writes, stop) = collect_batch(first, &mut queue);
+            load.add(writes.len().saturating_sub(1), Instant::now());
             if let Err(error) = self.write(&writes, stop) {
                 error!(%error, "cannot write the Raft log; check the disk's free space and health");
                 on_failure(&format!("the Raft log can't be written: {error}"));
@@ -262,7 +271,7 @@ impl Writer {
         let sync = stop || writes.iter().any(|write| !matches!(write.waiter, Waiter::None));
         self.integrity_mark.batch_number += 1;
         self.integrity_mark.digest ^= self.database.digest_delta(&changes)?;
-        let started = tokio::time::Instant::now();
+        let started = Instant::now();
         self.database.write(changes, self.integrity_mark, sync)?;
         if sync {
             RAFT_METRICS.sync_duration.observe(started.elapsed());
@@ -272,11 +281,10 @@ impl Writer {
     }
 }
 
-/// Waits for a write, then takes the writes queued behind it. The second value is `true` if the writer must stop.
-fn collect_batch(queue: &mut mpsc::Receiver<WriterCommand>) -> (Vec<Write>, bool) {
+/// Takes a write and those queued behind it. The second value is `true` if the writer must stop.
+fn collect_batch(mut next: Option<WriterCommand>, queue: &mut mpsc::Receiver<WriterCommand>) -> (Vec<Write>, bool) {
     let mut writes = Vec::new();
     let mut bytes = 0;
-    let mut next = queue.blocking_recv();
     loop {
         match next {
             Some(WriterCommand::Write(write)) => {
@@ -326,6 +334,13 @@ impl Waiter {
 
 /// Capacity of the write queue, and the maximum number of writes per batch.
 const QUEUE_CAPACITY: usize = 1024;
+
+/// The writer is busy if this many writes per second share a batch with another one. So a single group never makes it busy.
+const BUSY_WRITES_PER_SECOND: usize = 40;
+/// How long a busy writer waits for more writes. The entries of one [tick](super::pacer) arrive from several leaders within about this time.
+const GROUP_COMMIT_DELAY: Duration = Duration::from_millis(6);
+/// This many queued writes are worth a sync at once.
+const GROUP_COMMIT_WRITES: usize = 64;
 
 /// A batch accepts no more writes once it holds this many bytes.
 const WRITE_BATCH_BYTES_MAX: usize = 4 * 1024 * 1024;
