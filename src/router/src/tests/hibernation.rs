@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use vesta_engine::Store;
 use vesta_engine::module::Module;
 use vesta_modules::xep0045_muc::{self, MucService};
 use vesta_modules::xep0357_push::Push;
@@ -12,7 +13,7 @@ use vesta_xmpp::{BareJid, Envelope, IqType, PresenceType, StanzaType};
 
 use super::manager::{FakeManager, SECRET_DIGEST, is_message};
 use super::rooms::{configure_room, join_room, room_jid};
-use super::test_cluster::{ROUTER_NAMES, TestCluster, shard_of_account};
+use super::test_cluster::{ROUTER_NAMES, TEST_FENCE, TestCluster, shard_of_account};
 
 /// Longer than a session's ordinary resumption time.
 const PAST_RESUMPTION_TIMEOUT: Duration = Duration::from_secs(6);
@@ -234,4 +235,28 @@ async fn hibernating_session_gets_no_status_of_a_sender_who_has_left() {
     let phone = it.manager.expect_resumed(&it.juliet, it.phone, 0).await;
     let first = it.manager.receive_until(phone, |_| true).await;
     assert_eq!(first.kind, StanzaType::Presence(PresenceType::Unavailable));
+}
+
+#[tokio::test(start_paused = true)]
+async fn new_leader_resends_no_status_of_a_removed_account() {
+    for is_removed in [false, true] {
+        let mut it = PushFixture::new().await;
+        it.phone_manager.lose_connection(it.phone);
+        for kind in ["", "type='unavailable'"] {
+            it.manager
+                .send_xml(it.romeo, &format!("<presence to='{}' {kind}><status>secret</status></presence>", it.juliet));
+        }
+        it.run_for(Duration::from_millis(300)).await;
+        if is_removed {
+            it.cluster.store.remove_account(TEST_FENCE, &it.manager.jid(it.romeo).to_bare()).await.unwrap();
+        }
+        it.manager
+            .hand_over(&it.cluster.shard_leader(it.cluster.leader(it.phone.shard).unwrap(), it.phone.shard))
+            .await;
+        it.run_for(Duration::from_millis(300)).await;
+        let phone = it.phone_manager.expect_resumed(&it.juliet, it.phone, 0).await;
+        for _ in 0..2 {
+            assert_eq!(it.phone_manager.next_stanza(phone).await.content.is_empty(), is_removed);
+        }
+    }
 }

@@ -6,7 +6,8 @@ use std::collections::BTreeMap;
 use vesta_engine::feed::is_authored_by;
 use vesta_engine::retraction::{author, inner_message};
 use vesta_modules::xep0045_muc::administration::senders::by_occupant_id;
-use vesta_xmpp::{BareJid, Element, Envelope, Jid, StanzaType, ns};
+use vesta_router::without_status;
+use vesta_xmpp::{BareJid, Element, Jid, ns};
 
 use crate::error::Result;
 use crate::state::Admin;
@@ -44,13 +45,6 @@ pub(crate) async fn erase_locally(admin: &Admin, account: &BareJid, keep_convers
         admin.router.withdraw_stanzas(shard, session, &erased);
     }
     Ok(())
-}
-
-/// `None` unless the stanza is a presence with a status text. The presence itself stays, because a resumed client misses no stanza (P4).
-fn without_status(stanza: &Envelope) -> Option<Envelope> {
-    let mut copy = matches!(stanza.kind, StanzaType::Presence(_)).then(|| stanza.clone())?;
-    let removed = copy.remove_children(|namespace, name| (namespace, name) == (ns::CLIENT, "status")).ok()?;
-    (removed > 0).then_some(Envelope { flags: stanza.flags, ..copy })
 }
 
 /// Whether the message, or the invitation in it, is from or to the account.

@@ -38,7 +38,7 @@ mod queues;
 mod record_changes;
 mod session_changes;
 mod submissions;
-mod withdrawn;
+pub(crate) mod withdrawn;
 mod work;
 mod writes;
 
