@@ -9,7 +9,9 @@
 //! further clients wait before their handshake.
 //!
 //! The budget's size is the [login window](super::login_window). A request takes its fraction of the window from a fixed number of permits,
-//! so resizing revokes no permit, and a queued request always fits.
+//! so resizing revokes no permit, and a queued request always fits. Binds and new sessions' requests can queue for seconds, so their
+//! fraction is computed only at the head of the queue. Otherwise a resize would take effect late, and the window would oscillate.
+//! Authentications and resumptions skip that queue, so that a storm does not keep users who were online from reconnecting.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -24,6 +26,8 @@ use super::login_window::{LoginWindow, Probe};
 
 /// The number of permits that stands for the whole window.
 const PERMITS: u32 = 1 << 24;
+/// The number of requests per thread that count as the head of the queue.
+const QUEUE_HEAD_PER_THREAD: usize = 2;
 /// How many stanzas an initial presence or a room join is expected to cause before any is measured: the average of a phone with 50 contacts
 /// and three rooms.
 const INITIAL_STANZAS_PER_REQUEST: f64 = 64.0;
@@ -69,6 +73,8 @@ pub(crate) struct LoginBudget {
     window: Arc<Mutex<LoginWindow>>,
     /// Lets only one bind at a time queue for permits, so that sessions which are bound already go first.
     bind_gate: Semaphore,
+    /// Admits binds and new sessions' requests to the wait for `permits`, in order.
+    queue_head: Semaphore,
     wait_max: Duration,
     waiter_count: AtomicUsize,
     /// Each authentication, bind or resumption holds a clone while it waits, so that the reference count gives their number.
@@ -120,6 +126,7 @@ impl LoginBudget {
             permits: Arc::new(Semaphore::new(PERMITS as usize)),
             window: Arc::new(Mutex::new(LoginWindow::new(ceiling_per_thread, threads, Instant::now()))),
             bind_gate: Semaphore::new(1),
+            queue_head: Semaphore::new(QUEUE_HEAD_PER_THREAD * threads.max(1)),
             wait_max,
             waiter_count: AtomicUsize::new(0),
             waiting_steps: Arc::default(),
@@ -134,6 +141,7 @@ impl LoginBudget {
 
     /// Returns a permit for a new session's request, if one is available without waiting.
     pub(crate) fn try_admit_request(&self, request: StartRequest) -> Option<Permit> {
+        let _head = self.queue_head.try_acquire().ok()?;
         let permits = self.permits.clone().try_acquire_many_owned(self.expected_cost(request)).ok()?;
         Some(self.time_queries(request, self.grant(permits)))
     }
@@ -142,7 +150,11 @@ impl LoginBudget {
     /// is already bound.
     pub(crate) async fn admit_request(self: Arc<Self>, request: StartRequest) -> Option<Permit> {
         let _waiting = WaiterGuard::new(&self);
-        let permit = timeout(self.wait_max, self.acquire(self.expected_cost(request))).await.ok()??;
+        let permit = async {
+            let _head = self.queue_head.acquire().await;
+            self.acquire(self.expected_cost(request)).await
+        };
+        let permit = timeout(self.wait_max, permit).await.ok()??;
         Some(self.time_queries(request, permit))
     }
 
@@ -190,6 +202,7 @@ impl LoginBudget {
             return self.acquire(self.scaled_cost(RESUMPTION_COST)).await;
         }
         let _next = self.bind_gate.acquire().await;
+        let _head = self.queue_head.acquire().await;
         // While bound sessions wait, a bind is charged like their requests, so that it does not lengthen their queue.
         let is_congested =
             self.waiter_count() > 0 || is_within(CONGESTION_COOLDOWN, self.load_estimate.lock().start_waited_at);
@@ -309,7 +322,7 @@ mod tests {
     #[tokio::test]
     async fn costlier_logins_get_less_concurrency() {
         let budget = LoginBudget::new(4_000, 1, WAIT_MAX);
-        for (stanzas, concurrency) in [(12, 41), (90, 5), (1_000_000, 2)] {
+        for (stanzas, concurrency) in [(12, 20), (45, 5), (1_000_000, 2)] {
             (0..100).for_each(|_| budget.record_cost(stanzas, true));
             assert_eq!(exhaust(&budget).len(), concurrency);
         }
@@ -318,21 +331,21 @@ mod tests {
     #[tokio::test]
     async fn single_queries_cost_less_than_pipelined_ones() {
         let budget = LoginBudget::new(1_000, 1, WAIT_MAX);
-        assert_eq!(PERMITS / budget.expected_cost(StartRequest::Queries), 15);
+        assert_eq!(PERMITS / budget.expected_cost(StartRequest::Queries), 7);
         (0..100).for_each(|_| budget.record_query_count(1));
-        assert_eq!(PERMITS / budget.expected_cost(StartRequest::Queries), 124);
+        assert_eq!(PERMITS / budget.expected_cost(StartRequest::Queries), 62);
     }
 
     #[tokio::test]
     async fn stalled_requests_do_not_raise_concurrency() {
         let budget = LoginBudget::new(2_560, 1, WAIT_MAX);
         (0..100).for_each(|_| budget.record_cost(0, false));
-        assert_eq!(exhaust(&budget).len(), 7);
+        assert_eq!(exhaust(&budget).len(), 3);
     }
 
     #[tokio::test(start_paused = true)]
     async fn fast_binds_raise_concurrency_only_while_the_budget_is_in_use() {
-        for (held_count, concurrency) in [(0, 7), (4, 20)] {
+        for (held_count, concurrency) in [(0, 3), (2, 20)] {
             let budget = LoginBudget::new(1_280, 1, WAIT_MAX);
             let held: Vec<_> = (0..held_count).map(|_| budget.try_admit_request(StartRequest::Presence)).collect();
             for _ in 0..10 {
@@ -348,7 +361,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn slow_queries_lower_concurrency() {
         let budget = LoginBudget::new(1_280, 1, WAIT_MAX);
-        for (milliseconds, concurrency) in [(5, 7), (200, 2)] {
+        for (milliseconds, concurrency) in [(5, 3), (200, 2)] {
             for _ in 0..10 {
                 let _permit = budget.try_admit_request(StartRequest::Queries);
                 advance(Duration::from_millis(milliseconds)).await;
@@ -361,7 +374,7 @@ mod tests {
     async fn session_gets_at_most_half_of_the_budget() {
         let budget = LoginBudget::new(1_024, 1, WAIT_MAX);
         let is_allowed = |held| budget.is_within_session_share(held, StartRequest::Presence);
-        assert_eq!([0, PERMITS as usize / 4, PERMITS as usize / 2].map(is_allowed), [true, true, false]);
+        assert_eq!([0, PERMITS as usize / 8, PERMITS as usize / 2].map(is_allowed), [true, true, false]);
     }
 
     #[tokio::test(start_paused = true)]
@@ -388,6 +401,21 @@ mod tests {
             verdict = budget.run_authentication(answered) => assert!(verdict.is_some()),
         }
         assert_eq!(started.elapsed(), STALL_TIMEOUT_MIN, "measured on the paused clock");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn resumption_and_resize_do_not_wait_for_queued_requests() {
+        let budget = Arc::new(LoginBudget::new(1_280, 1, WAIT_MAX));
+        let (permits, old_cost) = (exhaust(&budget), budget.expected_cost(StartRequest::Presence));
+        let request =
+            async |_| budget.clone().admit_request(StartRequest::Presence).await.map(|it| it.num_permits() as u32);
+        let mut queue = pin!(futures_util::future::join_all((0..20).map(request)));
+        let mut resumption = pin!(budget.admit_session(SessionRequest::Resume));
+        assert!(poll!(&mut queue).is_pending() && poll!(&mut resumption).is_pending());
+        *budget.window.lock() = LoginWindow::new(64, 1, Instant::now());
+        drop(permits);
+        assert!(poll!(&mut resumption).is_ready());
+        assert_eq!(queue.await[1..3], [Some(old_cost), Some(PERMITS / 2)]);
     }
 
     #[tokio::test(start_paused = true)]

@@ -11,13 +11,16 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// The window at the start of a burst, in stanzas, unless the floor is higher.
-const INITIAL_SIZE: f64 = 500.0;
+const INITIAL_SIZE: f64 = 250.0;
 /// Routers that are slow for reasons other than load must still admit logins.
 const FLOOR_PER_THREAD: f64 = 125.0;
-/// The delay at which the window is stable. It includes up to 30 ms of batching on a busy router.
-const DELAY_TARGET_S: f64 = 0.05;
-/// Without any delay, the window grows by this multiple of its square root per second: from 500 to 5,000 in the first second.
-const GROWTH_PER_SECOND: f64 = 100.0;
+/// The delay at which the window is stable. A busy router's batching takes about 20 ms of it. The rest is queueing, which
+/// a message meets on each of its hops.
+const DELAY_TARGET_S: f64 = 0.03;
+/// The target for [`Probe::Queries`], whose baseline may come from cached accounts.
+const QUERIES_DELAY_TARGET_S: f64 = 0.05;
+/// Without any delay, the window grows by this multiple of its square root per second: from 250 to 2,000 in the first second.
+const GROWTH_PER_SECOND: f64 = 60.0;
 /// At twice the target delay or more, the window halves in this time.
 const HALF_LIFE_S: f64 = 0.2;
 /// The longest time that one sample stands for, which bounds the effect of an outlier.
@@ -94,12 +97,13 @@ impl LoginWindow {
         let first = Latency { average_s: sample_s, baseline_s: sample_s, headroom: 1.0, sampled_at: now };
         let last = self.latencies[probe as usize].unwrap_or(first);
         let elapsed_s = now.saturating_duration_since(last.sampled_at).as_secs_f64();
-        let weight = if probe == Probe::Queries { QUERIES_EWMA_WEIGHT } else { 1.0 };
+        let (weight, target_s) =
+            if probe == Probe::Queries { (QUERIES_EWMA_WEIGHT, QUERIES_DELAY_TARGET_S) } else { (1.0, DELAY_TARGET_S) };
         let average_s = last.average_s + weight * (sample_s - last.average_s);
         // The queue that a long storm causes must not become the baseline.
         let drift_s = if is_busy && self.size > self.floor { 0.0 } else { BASELINE_DRIFT * elapsed_s };
         let baseline_s = average_s.min(last.baseline_s + drift_s);
-        let headroom = (1.0 - (average_s.min(sample_s) - baseline_s) / DELAY_TARGET_S).clamp(-1.0, 1.0);
+        let headroom = (1.0 - (average_s.min(sample_s) - baseline_s) / target_s).clamp(-1.0, 1.0);
         self.latencies[probe as usize] = Some(Latency { average_s, baseline_s, headroom, sampled_at: now });
 
         let span_s = elapsed_s.min(SAMPLE_SPAN_MAX_S);

@@ -31,45 +31,39 @@ fn record_binds(window: &mut LoginWindow, now: &mut Instant, count: u32, millise
 struct Manager {
     window: LoginWindow,
     used_share: f64,
-    /// Each waiting step, with the share of the window that it needs.
-    waiting: VecDeque<(usize, f64)>,
+    waiting_steps: VecDeque<usize>,
 }
 
 impl Manager {
-    fn enqueue(&mut self, step: usize, now: Instant) {
-        // In a storm, a bind is charged like a presence.
-        let stanzas = STEPS[if step == 0 { 2 } else { step }];
-        self.waiting.push_back((step, (stanzas / self.window.size(now)).min(0.5)));
-    }
-
     fn admit(&mut self, now: Instant) -> Option<(usize, f64)> {
-        let (step, share) = *self.waiting.front().filter(|(_, share)| self.used_share + share < 1.000_001)?;
-        self.waiting.pop_front();
+        let step = *self.waiting_steps.front()?;
+        // In a storm, a bind is charged like a presence.
+        let share = (STEPS[if step == 0 { 2 } else { step }] / self.window.size(now)).min(0.5);
+        self.waiting_steps.pop_front_if(|_| self.used_share + share < 1.000_001)?;
         self.used_share += share;
         self.window.mark_busy(now);
         if step == 0 {
-            self.enqueue(0, now);
+            self.waiting_steps.push_back(0);
         }
         Some((step, share))
     }
 }
 
-/// Runs 12 s of endless logins against one FIFO server whose answers take another 2 to 32 ms. Returns the server's utilization and its mean
+/// Runs 24 s of endless logins against one FIFO server whose answers take another 2 to 32 ms. Returns the server's utilization and its mean
 /// queueing delay in milliseconds, both over the last 4 s.
 fn storm(logins_per_second: f64, manager_count: usize, service: [f64; 6]) -> (f64, f64) {
     let start = Instant::now();
     let new_manager =
-        |_| Manager { window: calibrated_window(80_000, start), used_share: 0.0, waiting: VecDeque::new() };
+        |_| Manager { window: calibrated_window(80_000, start), used_share: 0.0, waiting_steps: [0].into() };
     let mut managers: Vec<Manager> = (0..manager_count).map(new_manager).collect();
-    managers.iter_mut().for_each(|manager| manager.enqueue(0, start));
     let (mut now, mut idle_at, mut serial, mut served_s) = (start, start, 0_u64, 0.0);
     let (mut in_flight, mut delays_ms, mut runnable) = (BTreeMap::new(), Vec::new(), 0..manager_count);
-    while now < start + Duration::from_secs(12) {
+    while now < start + Duration::from_secs(24) {
         for index in runnable {
             while let Some((step, share)) = managers[index].admit(now) {
                 let (service_s, mut served_at) = (service[step] / logins_per_second, now);
                 if service_s > 0.0 {
-                    if now > start + Duration::from_secs(8) {
+                    if now > start + Duration::from_secs(20) {
                         delays_ms.push(idle_at.saturating_duration_since(now).as_secs_f64() * 1_000.0);
                         served_s += service_s;
                     }
@@ -90,7 +84,7 @@ fn storm(logins_per_second: f64, manager_count: usize, service: [f64; 6]) -> (f6
             manager.window.record(*probe, now - sent_at, now);
         }
         if step + 1 < STEPS.len() {
-            manager.enqueue(step + 1, now);
+            manager.waiting_steps.push_back(step + 1);
         }
     }
     (served_s / 4.0, delays_ms.iter().sum::<f64>() / delays_ms.len() as f64)
@@ -100,7 +94,7 @@ fn storm(logins_per_second: f64, manager_count: usize, service: [f64; 6]) -> (f6
 fn storm_fills_routers_of_any_capacity_and_keeps_their_queue_short() {
     for (rate, managers) in [(50.0, 1), (50.0, 4), (500.0, 1), (500.0, 30), (5_000.0, 1), (5_000.0, 48)] {
         let (utilization, delay_ms) = storm(rate, managers, ROUTERS);
-        assert!(utilization > 0.9 && delay_ms < 45.0, "{rate}/s, {managers} managers: {utilization}, {delay_ms} ms");
+        assert!(utilization > 0.9 && delay_ms < 20.0, "{rate}/s, {managers} managers: {utilization}, {delay_ms} ms");
     }
 }
 
@@ -116,8 +110,8 @@ fn slow_database_limits_a_storm_although_binds_are_fast() {
 fn window_grows_despite_batching_and_halves_in_200_ms_of_queueing() {
     let mut now = Instant::now();
     let mut window = calibrated_window(20_000, now);
-    assert!(record_binds(&mut window, &mut now, 5, 32) > 1_000);
-    assert_eq!(record_binds(&mut window, &mut now, 100, 32), 20_000);
+    assert!(record_binds(&mut window, &mut now, 15, 20) > 1_000);
+    assert_eq!(record_binds(&mut window, &mut now, 100, 20), 20_000);
     assert_eq!(record_binds(&mut window, &mut now, 2, 200), 10_000);
     assert_eq!(record_binds(&mut window, &mut now, 20, 200), 125);
 }
@@ -134,9 +128,9 @@ fn configured_limit_is_the_ceiling_per_thread() {
 #[test]
 fn unused_window_returns_to_its_initial_size_and_does_not_grow() {
     let mut now = Instant::now();
-    let mut window = calibrated_window(4_500, now);
-    assert_eq!(record_binds(&mut window, &mut now, 50, 2), 4_500);
-    for (pause_s, size) in [(10, 2_500), (1, 2_500), (86_400, 500)] {
+    let mut window = calibrated_window(4_250, now);
+    assert_eq!(record_binds(&mut window, &mut now, 50, 2), 4_250);
+    for (pause_s, size) in [(10, 2_250), (1, 2_250), (86_400, 250)] {
         now += Duration::from_secs(pause_s);
         window.record(Probe::Bind, Duration::from_millis(2), now);
         assert_eq!(window.size(now) as u32, size);
@@ -147,7 +141,7 @@ fn unused_window_returns_to_its_initial_size_and_does_not_grow() {
 fn lasting_delay_becomes_the_baseline_only_at_the_floor() {
     let mut now = Instant::now();
     let mut window = calibrated_window(20_000, now);
-    assert_eq!(record_binds(&mut window, &mut now, 6_000, 52), 500, "ten minutes at the target");
+    assert_eq!(record_binds(&mut window, &mut now, 6_000, 32), 250, "ten minutes at the target");
     assert_eq!(record_binds(&mut window, &mut now, 50, 200), 125);
     now += Duration::from_secs(3_600);
     assert_eq!(record_binds(&mut window, &mut now, 50, 200), 20_000);
