@@ -47,5 +47,4 @@ pub use config::{LogLocation, QueueLimits, RouterConfig};
 pub use metrics::RouterMetrics;
 pub use router::Router;
 pub use routing::{Dialers, RouterCore, RouterParts};
-pub use shard::leader::withdrawn::without_status;
 pub use start::LinkAcceptor;

@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use futures_util::future::join_all;
-use vesta_engine::{Session, SessionKey};
+use vesta_engine::Session;
 use vesta_wire::ShardId;
 use vesta_wire::ids::shard_of;
-use vesta_xmpp::{BareJid, Envelope};
+use vesta_xmpp::BareJid;
 
 pub use crate::federation::PeerStatus;
 use crate::router::Router;
@@ -120,25 +120,6 @@ impl Router {
     pub fn dial_peer(&self, queue: &BareJid) {
         if let Some(leader) = self.active_shard_leader(shard_of(queue.as_str(), self.shard_count())) {
             leader.as_federation_leadership().dial(queue);
-        }
-    }
-
-    /// The unacked stanzas of a session that this router leads.
-    pub fn unacked_stanzas(&self, shard: ShardId, session: SessionKey) -> Vec<Arc<Envelope>> {
-        self.active_shard_leader(shard).map(|it| it.delivery.unacked_stanzas(session)).unwrap_or_default()
-    }
-
-    /// Drops some of a session's [unacked stanzas](Self::unacked_stanzas).
-    pub fn withdraw_stanzas(&self, shard: ShardId, session: SessionKey, stanzas: &[Arc<Envelope>]) {
-        if let Some(leader) = self.active_shard_leader(shard) {
-            leader.delivery.withdraw(session, stanzas.iter());
-        }
-    }
-
-    /// Replaces one of a session's [unacked stanzas](Self::unacked_stanzas).
-    pub fn replace_stanza(&self, shard: ShardId, session: SessionKey, old: &Arc<Envelope>, new: Envelope) {
-        if let Some(leader) = self.active_shard_leader(shard) {
-            leader.delivery.replace(session, old, new);
         }
     }
 

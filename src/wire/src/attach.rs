@@ -495,6 +495,8 @@ pub enum ToManager {
     Dial(BareJid),
     /// Asks the manager to request acks from this shard's clients, whose sessions are about to end.
     RequestAcks(ShardId),
+    /// Erases some of a session's unacked stanzas.
+    EraseUnacked(SessionId, crate::erasure::ErasedStanzas),
     /// The answer to [`ToRouter::Ping`].
     Pong,
     /// Samples all traces that involve an account. Only managers of version 6 or later can read this frame.

@@ -53,3 +53,5 @@ pub const INDEX_TABLES: u32 = 10;
 pub const JOBS: u32 = 10;
 /// Managers ask for the commit of frames that a router has only processed.
 pub const DEFERRED_COMMITS: u32 = 10;
+/// An erasure reaches the copies of a session's queue at its manager and in Raft.
+pub const QUEUE_ERASURE: u32 = 10;

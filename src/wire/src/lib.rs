@@ -13,6 +13,7 @@
 //! | [`pages`] | browsers' requests for the account pages |
 //! | [`high_water`] | which stored messages of its account and its rooms a session has received |
 //! | [`dedup_keys`] | deduplication keys of the unstored messages that a session has received |
+//! | [`erasure`] | the stanzas that an erasure removes from a session's queue |
 //! | [`levels`] | the protocol version of each feature |
 //! | [`link`] | bounded, ordered, two-way links of frames |
 //! | [`pacing`] | how long a frame may wait to share a batch |
@@ -27,6 +28,7 @@ pub mod attach;
 pub mod cluster;
 mod convert;
 pub mod dedup_keys;
+pub mod erasure;
 #[cfg(any(test, feature = "testing"))]
 pub mod formats;
 pub mod forward;

@@ -92,6 +92,9 @@ impl Uplink {
             ToManager::RequestAcks(shard) => {
                 self.sessions.sessions_of_shard(shard).iter().for_each(Session::sweep_acks)
             }
+            ToManager::EraseUnacked(session, erased) => {
+                self.sessions.find(session).inspect(|it| it.erase_unacked(&erased));
+            }
             ToManager::Pong => {}
         }
     }

@@ -8,6 +8,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use vesta_wire::Sequence;
+use vesta_wire::erasure::ErasedStanzas;
 use vesta_xmpp::Envelope;
 use vesta_xmpp::management::{Counters, HandledCountTooHigh, Resumable};
 
@@ -235,6 +236,11 @@ impl StreamManagement {
         self.unacked_queue.push_back(stanza);
     }
 
+    pub(super) fn erase_unacked(&mut self, erased: &ErasedStanzas) {
+        erased.apply(&mut self.unacked_queue);
+        self.unacked_bytes = self.unacked_queue.iter().map(|it| it.estimated_size()).sum();
+    }
+
     /// Whether so much is unacked that the client's own stanzas should wait for its next ack.
     pub(super) fn has_backlog(&self) -> bool {
         (self.unacked_bytes >= BACKLOG_THRESHOLD_BYTES || self.unacked_queue.len() >= BACKLOG_THRESHOLD_STANZAS)
@@ -358,6 +364,21 @@ mod tests {
         assert_eq!(last, Sequence(110));
         assert_eq!(oldest, (6..=10).map(message).collect::<Vec<_>>());
         assert!(!management.is_restoring() && management.next_restore_chunk().is_none());
+    }
+
+    #[test]
+    fn erased_stanza_is_restored_as_a_placeholder() {
+        let (mut management, mut erased) = (new(0, 0), ErasedStanzas::default());
+        let secret = Envelope { content: "<body>secret</body>".into(), ..Envelope::clone(&message(1)) };
+        erased.insert(&secret);
+        management.push_unacked(Arc::new(secret));
+        management.push_unacked(message(2));
+        management.erase_unacked(&erased);
+        management.schedule_restore(Some(Sequence(2)));
+        let restored = vec![vesta_wire::erasure::PLACEHOLDER_STANZA.clone(), message(2)];
+        assert_eq!(management.next_restore_chunk(), Some((Sequence(2), restored)));
+        management.handle_ack(2, Sequence(2)).expect("the ack count is valid");
+        assert_eq!(management.unacked_bytes, 0);
     }
 
     #[test]

@@ -9,7 +9,7 @@
 //! | inbox | It holds only ids, and reads the entry |
 //! | a room's history and subject | The room changes them together with the entry (`xep0045_muc/room/moderation`) |
 //! | a destroyed room's undelivered messages | Only an erasure can reach them (`xep0045_muc/mucsub/ended/retained`) |
-//! | queues of sessions | They are compared with the entries before they are sent again (`Engine::find_withdrawn`) |
+//! | queues of sessions | They are compared with the entries before they are sent again (`Engine::find_withdrawn`). An erasure also rewrites them (`vesta_wire::erasure`) |
 //! | deferred push notifications | The retraction cancels them (`xep0357_push/cancellation`) |
 //! | queues of webhooks | A waiting event is compared with the entry before it is sent (`admin/services/plugins/webhook_withdrawal`) |
 

@@ -3,17 +3,17 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use vesta_engine::Store;
 use vesta_engine::module::Module;
 use vesta_modules::xep0045_muc::{self, MucService};
 use vesta_modules::xep0357_push::Push;
 use vesta_wire::SessionId;
+use vesta_wire::erasure::ErasedStanzas;
 use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{BareJid, Envelope, IqType, PresenceType, StanzaType};
 
 use super::manager::{FakeManager, SECRET_DIGEST, is_message};
 use super::rooms::{configure_room, join_room, room_jid};
-use super::test_cluster::{ROUTER_NAMES, TEST_FENCE, TestCluster, shard_of_account};
+use super::test_cluster::{ROUTER_NAMES, TestCluster, shard_of_account};
 
 /// Longer than a session's ordinary resumption time.
 const PAST_RESUMPTION_TIMEOUT: Duration = Duration::from_secs(6);
@@ -237,26 +237,32 @@ async fn hibernating_session_gets_no_status_of_a_sender_who_has_left() {
     assert_eq!(first.kind, StanzaType::Presence(PresenceType::Unavailable));
 }
 
+/// A new leader restores a detached session's queue from its manager, and a hibernating one's from Raft.
 #[tokio::test(start_paused = true)]
-async fn new_leader_resends_no_status_of_a_removed_account() {
-    for is_removed in [false, true] {
+async fn new_leader_restores_no_erased_stanza() {
+    for absence in [Duration::from_millis(300), PAST_RESUMPTION_TIMEOUT] {
         let mut it = PushFixture::new().await;
         it.phone_manager.lose_connection(it.phone);
-        for kind in ["", "type='unavailable'"] {
-            it.manager
-                .send_xml(it.romeo, &format!("<presence to='{}' {kind}><status>secret</status></presence>", it.juliet));
+        for (ids, pause) in
+            [(["counted", "secret", "early"], absence), (["late", "secret", "last"], Duration::from_millis(300))]
+        {
+            for id in ids {
+                let xml = format!("<message type='chat' id='{id}' to='{}'><body>{id}</body></message>", it.juliet);
+                it.manager.send_xml(it.romeo, &xml);
+            }
+            it.run_for(pause).await;
         }
-        it.run_for(Duration::from_millis(300)).await;
-        if is_removed {
-            it.cluster.store.remove_account(TEST_FENCE, &it.manager.jid(it.romeo).to_bare()).await.unwrap();
+        if absence == PAST_RESUMPTION_TIMEOUT {
+            it.phone_manager.drop_session(it.phone);
         }
-        it.manager
-            .hand_over(&it.cluster.shard_leader(it.cluster.leader(it.phone.shard).unwrap(), it.phone.shard))
-            .await;
-        it.run_for(Duration::from_millis(300)).await;
-        let phone = it.phone_manager.expect_resumed(&it.juliet, it.phone, 0).await;
-        for _ in 0..2 {
-            assert_eq!(it.phone_manager.next_stanza(phone).await.content.is_empty(), is_removed);
-        }
+        let leader = it.cluster.shard_leader(ROUTER_NAMES[0], it.phone.shard);
+        let (key, mut erased) = (leader.sessions_if_restored().unwrap()[0], ErasedStanzas::default());
+        erased.insert(leader.queued_stanzas(key).iter().find(|it| it.id.as_deref() == Some("secret")).unwrap());
+        assert!(leader.erase_queued(&[(key, erased)]).await);
+        it.run_for(Duration::from_millis(100)).await;
+
+        it.cluster.kill(ROUTER_NAMES[0]);
+        it.run_for(PAST_RESUMPTION_TIMEOUT).await;
+        assert_eq!(it.resume_and_collect_ids(1).await, ["early", "late", "last"]);
     }
 }

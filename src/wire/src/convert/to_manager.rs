@@ -6,6 +6,7 @@ use vesta_xmpp::stanza_error::Condition;
 
 use super::{MalformedMessage, parse_bare_jid, parse_full_jid, required_field, trace};
 use crate::attach::{AnnounceOutcome, BoundSession, DeliveryTarget, RequestId, ResumedSession, ToManager};
+use crate::erasure::ErasedStanzas;
 use crate::high_water::ReceivedMessages;
 use crate::proto::to_manager;
 use crate::{Epoch, NodeId, Sequence, ShardId, Term, proto};
@@ -89,6 +90,10 @@ impl From<ToManager> for proto::ToManager {
             ToManager::PeerReply { request, reply } => Frame::PeerReply(super::peers::reply_to_proto(request, *reply)),
             ToManager::Dial(queue) => Frame::Dial(queue.to_string()),
             ToManager::RequestAcks(shard) => Frame::RequestAcks(shard.0),
+            ToManager::EraseUnacked(session, erased) => Frame::EraseUnacked(to_manager::EraseUnacked {
+                session: Some(session.into()),
+                digests: Vec::from_iter(erased.0),
+            }),
             ToManager::Relay(relay) => Frame::Relay(relay.into()),
             ToManager::Pong => Frame::Pong(to_manager::Pong {}),
         };
@@ -170,6 +175,10 @@ impl TryFrom<proto::ToManager> for ToManager {
             Frame::PeerReply(reply) => super::peers::reply_from_proto(reply)?,
             Frame::Dial(queue) => ToManager::Dial(parse_bare_jid(&queue, "dial")?),
             Frame::RequestAcks(shard) => ToManager::RequestAcks(ShardId(shard)),
+            Frame::EraseUnacked(erase) => ToManager::EraseUnacked(
+                required_field(erase.session, "erase_unacked.session")?,
+                ErasedStanzas(erase.digests.into_iter().collect()),
+            ),
             Frame::Relay(relay) => ToManager::Relay(relay.try_into()?),
             Frame::Pong(_) => ToManager::Pong,
         })

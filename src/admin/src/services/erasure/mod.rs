@@ -4,7 +4,7 @@
 //! | file | subject |
 //! |---|---|
 //! | `messages` | its messages in other accounts |
-//! | `unarchived` | its messages in the memory of rooms |
+//! | `unarchived` | its messages in the memory of rooms and sessions |
 //! | `rosters` | its entries in other accounts' rosters |
 //! | `records` | the administration layer's tables |
 
@@ -20,7 +20,6 @@ use vesta_wire::administration::AccountAction;
 use vesta_xmpp::BareJid;
 
 use super::audit;
-use super::peers::requests::Request;
 use crate::command_registry::{Call, Catalog};
 use crate::error::{Result, none_if_not_found};
 
@@ -72,11 +71,7 @@ pub(crate) async fn erase(admin: &Call, account: &BareJid, options: Options<'_>)
     for module in modules {
         module.erase(&call, &mut erasure).await?;
     }
-    let request = Request::EraseQueued {
-        account: crate::types::Account(account.clone()),
-        keep_conversations: options.keep_conversations,
-    };
-    admin.query_all_routers::<()>(request).await?;
+    unarchived::erase_queued(admin, account, options.keep_conversations).await?;
     if let Some(marked) = marked {
         messages::erase(admin, &call, &mut erasure, marked).await?;
     }

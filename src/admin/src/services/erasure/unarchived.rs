@@ -1,4 +1,4 @@
-//! Drops an erased account's messages from the memory of rooms without an archive. Only each shard's leader knows those rooms.
+//! Drops an erased account's messages from sessions' queues and from rooms without an archive. Only each shard's leader knows them.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -18,14 +18,12 @@ use crate::types::Account;
 const ATTEMPTS: usize = 20;
 const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
-/// The shards that a router leads, and its rooms.
+/// The shards that a router leads, and the rooms that it has found.
 type Answer = (Vec<u32>, Vec<String>);
 
 pub(super) async fn erase(admin: &Admin, call: &CommandContext, account: &BareJid, ids: &[AccountId]) -> Result<()> {
-    // Routers of earlier releases do not answer. While they run, the erasure has asked every room.
-    let shard_count = if admin.router.feature_level() >= levels::INDEX_TABLES { admin.router.shard_count() } else { 0 };
     let query = || admin.query_all_routers(Request::RoomsWithUnarchivedMessages(Account(account.clone())));
-    for room in rooms_of_all_shards(shard_count, query).await? {
+    for room in query_all_shards(answering_shard_count(admin), query).await? {
         if let Ok(room) = BareJid::from_prepared(&room) {
             erase_from_room(call, &room, account, ids, None).await?;
         }
@@ -33,7 +31,19 @@ pub(super) async fn erase(admin: &Admin, call: &CommandContext, account: &BareJi
     Ok(())
 }
 
-async fn rooms_of_all_shards<F>(shard_count: u32, mut query: impl FnMut() -> F) -> Result<BTreeSet<String>>
+pub(super) async fn erase_queued(admin: &Admin, account: &BareJid, keep_conversations: bool) -> Result<()> {
+    let query =
+        || admin.query_all_routers(Request::EraseQueued { account: Account(account.clone()), keep_conversations });
+    query_all_shards(answering_shard_count(admin), query).await.map(drop)
+}
+
+/// Routers of earlier releases do not answer. While they run, the erasure asks every room.
+fn answering_shard_count(admin: &Admin) -> u32 {
+    if admin.router.feature_level() >= levels::INDEX_TABLES { admin.router.shard_count() } else { 0 }
+}
+
+/// Repeats the query until the answers cover every shard, and returns their rooms.
+async fn query_all_shards<F>(shard_count: u32, mut query: impl FnMut() -> F) -> Result<BTreeSet<String>>
 where
     F: Future<Output = Result<Vec<Answer>>>,
 {
@@ -60,7 +70,7 @@ mod tests {
     #[tokio::test]
     async fn routers_are_asked_until_every_shard_has_answered() {
         let mut answers = [(vec![0], vec![]), (vec![1], vec!["den".to_owned()])].into_iter();
-        let rooms = rooms_of_all_shards(2, || ready(Ok(Vec::from_iter(answers.next())))).await;
+        let rooms = query_all_shards(2, || ready(Ok(Vec::from_iter(answers.next())))).await;
         assert_eq!(rooms.ok(), Some(["den".to_owned()].into()));
     }
 }

@@ -6,45 +6,44 @@ use std::collections::BTreeMap;
 use vesta_engine::feed::is_authored_by;
 use vesta_engine::retraction::{author, inner_message};
 use vesta_modules::xep0045_muc::administration::senders::by_occupant_id;
-use vesta_router::without_status;
+use vesta_wire::erasure::{ErasedStanzas, without_status};
 use vesta_xmpp::{BareJid, Element, Jid, ns};
 
 use crate::error::Result;
 use crate::state::Admin;
 
-pub(crate) async fn erase_locally(admin: &Admin, account: &BareJid, keep_conversations: bool) -> Result<()> {
-    let (ids, mut sessions, mut rooms) = (admin.store.ids_of_name(account, true).await?, Vec::new(), BTreeMap::new());
-    admin.router.visit_sessions(None, |it| sessions.push((it.shard, it.session.key)));
-    for (shard, session) in sessions {
-        let mut erased = Vec::new();
-        for stanza in admin.router.unacked_stanzas(shard, session) {
-            tokio::task::consume_budget().await;
-            let redacted = without_status(&stanza);
-            let element = match redacted {
-                Some(_) => stanza.to_element().ok(),
-                None => inner_message(&stanza).filter(|_| !keep_conversations),
-            };
-            let Some(element) = element else { continue };
-            let (from, occupant) = author(&element);
-            if !occupant.is_empty()
-                && !rooms.contains_key(from)
-                && let Ok(room) = BareJid::parse(from)
-            {
-                rooms.insert(from.to_owned(), by_occupant_id(&*admin.store, &room, &ids).await?);
-            }
-            if names(&element, account)
-                || is_authored_by(&stanza, account)
-                || rooms.get(from).is_some_and(|it| it.contains_key(occupant))
-            {
-                match redacted {
-                    Some(redacted) => admin.router.replace_stanza(shard, session, &stanza, redacted),
-                    None => erased.push(stanza),
+/// Returns the shards whose queues are done.
+pub(crate) async fn erase_locally(admin: &Admin, account: &BareJid, keep_conversations: bool) -> Result<Vec<u32>> {
+    let (ids, mut rooms, mut shards) = (admin.store.ids_of_name(account, true).await?, BTreeMap::new(), Vec::new());
+    for leader in admin.router.active_shard_leaders() {
+        let Some(sessions) = leader.sessions_if_restored() else { continue };
+        let mut erased = BTreeMap::<_, ErasedStanzas>::new();
+        for session in sessions {
+            for stanza in leader.queued_stanzas(session) {
+                tokio::task::consume_budget().await;
+                let element = match without_status(&stanza) {
+                    Some(_) => stanza.to_element().ok(),
+                    None => inner_message(&stanza).filter(|_| !keep_conversations),
+                };
+                let Some(element) = element else { continue };
+                let (from, occupant) = author(&element);
+                if !occupant.is_empty()
+                    && !rooms.contains_key(from)
+                    && let Ok(room) = BareJid::parse(from)
+                {
+                    rooms.insert(from.to_owned(), by_occupant_id(&*admin.store, &room, &ids).await?);
+                }
+                if names(&element, account)
+                    || is_authored_by(&stanza, account)
+                    || rooms.get(from).is_some_and(|it| it.contains_key(occupant))
+                {
+                    erased.entry(session).or_default().insert(&stanza);
                 }
             }
         }
-        admin.router.withdraw_stanzas(shard, session, &erased);
+        shards.extend(leader.erase_queued(&Vec::from_iter(erased)).await.then_some(leader.shard.0));
     }
-    Ok(())
+    Ok(shards)
 }
 
 /// Whether the message, or the invitation in it, is from or to the account.

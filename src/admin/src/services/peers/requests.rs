@@ -84,7 +84,7 @@ impl Admin {
                 json!(online_users::local_batch(self, &domain, &from, limit))
             }
             Request::EraseQueued { account, keep_conversations } => {
-                json!(super::queues::erase_locally(self, &account, keep_conversations).await?)
+                json!([super::queues::erase_locally(self, &account, keep_conversations).await?, []])
             }
             Request::RoomsWithUnarchivedMessages(account) => {
                 let rooms = rooms_with_unarchived_messages(&self.store.ids_of_name(&account, true).await?);

@@ -6,6 +6,7 @@ use std::task::Poll;
 
 use vesta_wire::Sequence;
 use vesta_wire::attach::{self, EndReason, InboundEvent};
+use vesta_wire::erasure::ErasedStanzas;
 use vesta_xmpp::management::{self, Command, Resumable};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Envelope, StreamError};
@@ -128,6 +129,12 @@ impl Session {
         {
             state.outgoing.push(management::write_request);
             state.wake();
+        }
+    }
+
+    pub(crate) fn erase_unacked(&self, erased: &ErasedStanzas) {
+        if let Some(management) = &mut self.state.lock().stream_management {
+            management.erase_unacked(erased);
         }
     }
 

@@ -16,7 +16,7 @@ const BUFFERED_BYTES_MAX: usize = 512 << 10;
 
 #[derive(Debug, Default)]
 pub struct CsiBuffer {
-    stanzas: Vec<Arc<Envelope>>,
+    pub(super) stanzas: Vec<Arc<Envelope>>,
     /// Whether the client was already inactive under an earlier leader, so that the stanzas buffered there may be lost.
     pub may_have_missed_stanzas: bool,
 }

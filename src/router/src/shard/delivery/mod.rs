@@ -8,6 +8,7 @@
 //! | `feed` | a session's position in the feeds that its account subscribes to |
 //! | `sending`, `receipts` | frames to managers, and their confirmation |
 //! | `resumption`, `hand_over`, `hibernation` | mailbox handling for stream resumption, leadership transfer and hibernation |
+//! | `withdrawal` | the removal of deleted and erased stanzas |
 
 mod acceptance;
 mod csi;
@@ -23,6 +24,7 @@ mod resumption;
 mod sending;
 #[cfg(test)]
 mod tests;
+mod withdrawal;
 
 use std::sync::Arc;
 
@@ -256,21 +258,6 @@ impl ShardDelivery {
             mailbox.csi_buffer.is_some() || mailbox.is_unresponsive
         })
         .unwrap_or(false)
-    }
-
-    /// Drops these of a session's [unacked stanzas](Self::unacked_stanzas).
-    pub fn withdraw<'a>(&self, key: SessionKey, stanzas: impl Iterator<Item = &'a Arc<Envelope>>) {
-        let stanzas = std::collections::BTreeSet::from_iter(stanzas.map(Arc::as_ptr));
-        if !stanzas.is_empty() {
-            complete_guards(self.update_mailbox(key.number, |mailbox| {
-                mailbox.outbox.withdraw(|it| stanzas.contains(&Arc::as_ptr(it)))
-            }));
-        }
-    }
-
-    /// Replaces one of a session's [unacked stanzas](Self::unacked_stanzas).
-    pub fn replace(&self, key: SessionKey, old: &Arc<Envelope>, new: Envelope) {
-        self.update_mailbox(key.number, |mailbox| mailbox.outbox.replace(old, new));
     }
 
     /// The stanzas that a session's client has not confirmed, oldest first.

@@ -17,7 +17,7 @@ use vesta_wire::Sequence;
 use vesta_wire::high_water::{BroadcastEntry, HighWaterMarks, ReceivedMessages};
 use vesta_xmpp::{DedupKey, Envelope, Flags, MessageType, StanzaType};
 
-use self::thinning::is_placeholder;
+pub(super) use self::thinning::is_placeholder;
 use crate::routing::{AckGuard, MessageId};
 
 /// The most stanzas in an outbox (P7). A client that is further behind loses its session, and its stanzas are rerouted.

@@ -15,6 +15,7 @@
 //! | `outbox_limits` | refusals for senders who flood a session; the limit on an account's outboxes |
 //! | `peer_calls` | stanzas from other servers and components |
 //! | `submissions` | messages from administration commands |
+//! | `withdrawn`, `erasure` | keeping deleted and erased stanzas from being sent |
 //! | `inspections` | stanzas that wait for a plug-in |
 //! | `forwarding` | forwarding events to the next leader |
 //! | `drain` | ending all sessions for resharding |
@@ -22,6 +23,7 @@
 mod arrivals;
 mod departures;
 mod drain;
+mod erasure;
 mod events;
 mod fan_out;
 mod feed;
@@ -38,7 +40,7 @@ mod queues;
 mod record_changes;
 mod session_changes;
 mod submissions;
-pub(crate) mod withdrawn;
+mod withdrawn;
 mod work;
 mod writes;
 

@@ -4,6 +4,7 @@ use bytes::Bytes;
 use vesta_engine::message_store::StoredId;
 use vesta_engine::service::RecordChange;
 use vesta_engine::{SessionChange, SessionKey, Timestamp};
+use vesta_wire::erasure::ErasedStanzas;
 use vesta_wire::{ManagerName, StreamId};
 use vesta_xmpp::{BareJid, FullJid};
 
@@ -43,6 +44,11 @@ pub enum Command {
     /// These sessions' managers have received their replicated messages.
     DropUnacked {
         keys: Vec<SessionKey>,
+    },
+    /// Erases stanzas from a session's replicated messages and checkpoint, in any epoch. Needs feature level 10.
+    EraseUnacked {
+        session_number: u64,
+        erased: ErasedStanzas,
     },
     /// Saves stream management checkpoints.
     SaveCheckpoints {

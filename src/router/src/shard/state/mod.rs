@@ -9,6 +9,7 @@
 mod codec;
 mod command;
 mod entities;
+mod erasure;
 mod jid_index;
 mod replicated;
 #[cfg(test)]
@@ -158,6 +159,12 @@ impl ShardState {
                     self.update_resumption(key, |it| {
                         (it.unacked_messages, it.last_resume_checkpoint) = Default::default()
                     });
+                }
+                Outcome::Changed
+            }
+            Command::EraseUnacked { session_number, erased } => {
+                if let Some(resumption) = self.sessions.get_mut(&session_number).and_then(|it| it.resumption.as_mut()) {
+                    resumption.erase(&erased);
                 }
                 Outcome::Changed
             }

@@ -58,6 +58,10 @@ impl FakeManager {
                     session.close_condition = Some(error.condition);
                 }
             }
+            Some(ToManager::EraseUnacked(session, erased)) => {
+                erased
+                    .apply(self.sessions.get_mut(&session).into_iter().flat_map(|it| &mut it.unacked_queue).flatten());
+            }
             Some(ToManager::NotLeader { request, leader }) => {
                 self.replies.insert(request, ToManager::NotLeader { request, leader });
                 self.update_leaders(vec![leader]);

@@ -7,9 +7,10 @@
 //! placeholders after that count.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, LazyLock};
+use std::sync::Arc;
 
 use vesta_wire::Sequence;
+use vesta_wire::erasure::PLACEHOLDER_STANZA;
 use vesta_wire::high_water::BroadcastEntry;
 use vesta_xmpp::{BareJid, DedupKey, Envelope, Flags, MessageType, StanzaType};
 
@@ -20,11 +21,7 @@ const ROOM_MESSAGES_MAX: usize = 1_000;
 /// The most bytes of archived room messages that an outbox keeps.
 const ROOM_BYTES_MAX: usize = 1024 * 1024;
 
-/// An empty headline that replaces a dropped stanza. A router of an older release delivers it, and clients ignore it.
-static PLACEHOLDER_STANZA: LazyLock<Arc<Envelope>> =
-    LazyLock::new(|| Arc::new(Envelope::new(StanzaType::Message(MessageType::Headline))));
-
-pub(super) fn is_placeholder(stanza: &Envelope) -> bool {
+pub fn is_placeholder(stanza: &Envelope) -> bool {
     stanza.kind == StanzaType::Message(MessageType::Headline) && stanza.from.is_none() && stanza.content.is_empty()
 }
 
@@ -119,25 +116,18 @@ impl Outbox {
         dropped
     }
 
-    /// Drops the messages that have been deleted.
-    pub fn withdraw(&mut self, is_withdrawn: impl Fn(&Arc<Envelope>) -> bool) -> super::ReleasedGuards {
+    /// Replaces the stanzas that have been deleted or redacted.
+    pub fn replace(&mut self, replacement: impl Fn(&Arc<Envelope>) -> Option<Arc<Envelope>>) -> super::ReleasedGuards {
         let mut released = Vec::new();
-        for it in self.stanzas.iter_mut().filter(|it| is_withdrawn(&it.stanza)) {
+        for it in &mut self.stanzas {
+            let Some(new) = replacement(&it.stanza) else { continue };
             self.usage.remove(&it.stanza);
-            it.stanza = PLACEHOLDER_STANZA.clone();
-            self.usage.add(&it.stanza);
-            released.push(std::mem::take(&mut it.guard));
+            self.usage.add(&new);
+            released.extend(is_placeholder(&new).then(|| std::mem::take(&mut it.guard)));
+            it.stanza = new;
         }
         self.remove_unsent_placeholders();
         released
-    }
-
-    pub fn replace(&mut self, old: &Arc<Envelope>, new: Envelope) {
-        if let Some(it) = self.stanzas.iter_mut().find(|it| Arc::ptr_eq(&it.stanza, old)) {
-            self.usage.remove(&it.stanza);
-            it.stanza = Arc::new(new);
-            self.usage.add(&it.stanza);
-        }
     }
 
     /// The joined rooms whose dropped messages a client lacks, given that it has all stanzas up to `delivered`.

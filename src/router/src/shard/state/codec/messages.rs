@@ -57,7 +57,7 @@ pub(super) struct AvailablePresenceMessage {
 pub(super) struct CommandMessage {
     #[prost(
         oneof = "CommandKind",
-        tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22"
+        tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23"
     )]
     pub(super) kind: Option<CommandKind>,
 }
@@ -109,6 +109,16 @@ pub(super) enum CommandKind {
     Slot(SessionSlotMessage),
     #[prost(bool, tag = "22")]
     Drain(bool),
+    #[prost(message, tag = "23")]
+    EraseUnacked(EraseUnackedMessage),
+}
+
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct EraseUnackedMessage {
+    #[prost(uint64, tag = "1")]
+    pub(super) session_number: u64,
+    #[prost(fixed64, repeated, tag = "2")]
+    pub(super) digests: Vec<u64>,
 }
 
 /// A service entity, such as a room, and some or all of its replicated records, such as occupants.

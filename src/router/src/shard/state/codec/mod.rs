@@ -8,15 +8,16 @@ use prost::Message;
 use vesta_engine::message_store::StoredId;
 use vesta_engine::{SessionChange, SessionKey, Slot, Timestamp};
 use vesta_wire::StreamId;
+use vesta_wire::erasure::ErasedStanzas;
 use vesta_xmpp::Jid;
 
 use messages::{
     ArchiveReadPositionMessage, BindMessage, BoundMessage, CheckpointMessage, CheckpointsMessage, CommandKind,
-    CommandMessage, DepartedSessionMessage, DetachMessage, EntityChangesMessage, LegacyFlagMessage,
-    MakeResumableMessage, OutcomeKind, OutcomeMessage, RedeliveriesMessage, RedeliveryMessage, ResumeMessage,
-    SessionChangeMessage, SessionKeyMessage, SessionKeysMessage, SessionRecordMessage, SessionSlotMessage,
-    SessionUnackedMessage, SnapshotMessage, UnackedListMessage, decode_session_key, ids_to_numbers, jid,
-    numbers_to_ids, parse_full_jid,
+    CommandMessage, DepartedSessionMessage, DetachMessage, EntityChangesMessage, EraseUnackedMessage,
+    LegacyFlagMessage, MakeResumableMessage, OutcomeKind, OutcomeMessage, RedeliveriesMessage, RedeliveryMessage,
+    ResumeMessage, SessionChangeMessage, SessionKeyMessage, SessionKeysMessage, SessionRecordMessage,
+    SessionSlotMessage, SessionUnackedMessage, SnapshotMessage, UnackedListMessage, decode_session_key, ids_to_numbers,
+    jid, numbers_to_ids, parse_full_jid,
 };
 
 use super::{
@@ -99,6 +100,10 @@ impl Command {
                 CommandKind::Checkpoints(CheckpointsMessage { checkpoints: checkpoints.iter().map(message).collect() })
             }
             Command::AdvanceWindow { at } => CommandKind::AdvanceWindow(at.0),
+            Command::EraseUnacked { session_number, erased } => CommandKind::EraseUnacked(EraseUnackedMessage {
+                session_number: *session_number,
+                digests: erased.0.iter().copied().collect(),
+            }),
             Command::Drain => CommandKind::Drain(true),
             Command::Inherit { last_session_number, window_start, records, departed_sessions } => {
                 CommandKind::Inherit(SnapshotMessage {
@@ -177,6 +182,9 @@ impl Command {
                 Ok(Command::SaveCheckpoints { checkpoints: decode_all(message.checkpoints, checkpoint)? })
             }
             CommandKind::AdvanceWindow(at) => Ok(Command::AdvanceWindow { at: Timestamp(at) }),
+            CommandKind::EraseUnacked(EraseUnackedMessage { session_number, digests }) => {
+                Ok(Command::EraseUnacked { session_number, erased: ErasedStanzas(digests.into_iter().collect()) })
+            }
             CommandKind::Drain(_) => Ok(Command::Drain),
             CommandKind::Inherit(snapshot) => Ok(Command::Inherit {
                 last_session_number: snapshot.last_session_number,
