@@ -80,10 +80,12 @@ struct AttachedLink<'a> {
 
 impl<'a> AttachedLink<'a> {
     fn new(router: &'a Arc<Router>, handle: Arc<ManagerHandle>) -> Self {
-        let layout = router.layout_generation();
+        let routes = || (router.layout_generation(), router.routers(), router.leaders());
+        let before = routes();
         handle.send(welcome_frame(router, &handle));
         router.managers.attach(handle.clone(), clock::monotonic_now());
-        if layout != router.layout_generation() {
+        // Only attached links are told of changes, and another thread may have made one since the welcome.
+        if before != routes() {
             handle.send(welcome_frame(router, &handle));
         }
         Self { router, handle }
