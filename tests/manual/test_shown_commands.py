@@ -28,7 +28,7 @@ def commands():
     found = {}
     for section in read_page("docs/reference/cli.md").text.split("\n## `")[1:]:
         name, _, text = section.partition("`")
-        command = found[name] = Command("\nCommands:\n" in text, {"-h": False, "--help": False})
+        command = found[name] = Command("\nCommands:" in text, {"-h": False, "--help": False})
         if parent := found.get(name.rpartition(" ")[0]):
             command.takes_value |= parent.takes_value
         for short, long, value in re.findall(r"^  (?:(-\w), |    )(--[\w-]+)( <)?", text, re.MULTILINE):

@@ -38,7 +38,6 @@ fn configuration_reference_is_current() {
     );
 }
 
-/// The `--help` text of a command and of all its subcommands.
 /// The help of a command and its subcommands, without the `inherited` options.
 fn help_sections(command: &mut clap::Command, inherited: &[clap::Arg]) -> String {
     let name = command.get_bin_name().unwrap_or(command.get_name()).to_owned();
@@ -52,7 +51,15 @@ fn help_sections(command: &mut clap::Command, inherited: &[clap::Arg]) -> String
         .to_string();
     let global = Vec::from_iter(command.get_arguments().filter(|it| it.is_global_set()).cloned());
     let help: Vec<_> = help.lines().map(str::trim_end).collect();
-    let section = format!("\n## `{name}`\n\n```text\n{}\n```\n", help.join("\n"));
+    let (mut help, mut links) = (help.join("\n"), String::new());
+    // Each subcommand has a section with its description, so a group of `vesta ctl` only links to them.
+    if name.starts_with("vesta ctl ") && command.has_subcommands() {
+        help = Vec::from_iter(help.split("\n\n").filter(|it| !it.starts_with("Commands:"))).join("\n\n");
+        let names = command.get_subcommands().map(clap::Command::get_name).filter(|it| *it != "help");
+        let names = Vec::from_iter(names.map(|it| format!("[{it}](#{}-{it})", name.replace(' ', "-"))));
+        links = format!("\nCommands: {}\n", names.join(", "));
+    }
+    let section = format!("\n## `{name}`\n\n```text\n{help}\n```\n{links}");
     let subcommands = command.get_subcommands_mut().filter(|it| it.get_name() != "help");
     subcommands.fold(section, |page, subcommand| page + &help_sections(subcommand, &global))
 }
