@@ -38,7 +38,7 @@ pub trait Indexer: Send + Sync {
         Ok(Vec::new())
     }
 
-    /// Returns the changes for a sent message that was stored late, without those from [`Indexer::index`]. The cache may already count it.
+    /// Returns the changes for a sent message that was stored without those from [`Indexer::index`]. The cache may already count it.
     async fn restore(&self, _: &mut Context<'_>, _: &ArchivedMessage<'_>) -> Result<Vec<Change>, StoreError> {
         Ok(Vec::new())
     }
@@ -89,7 +89,7 @@ impl Context<'_> {
         Ok(())
     }
 
-    /// Adds a sent message that was stored late to the indexes.
+    /// Adds a sent message that is already stored to the indexes.
     pub(crate) async fn restore_in_indexes(&mut self, entry: &MessageEntry) -> Result<(), StoreError> {
         let hooks = self.hooks;
         for indexer in &hooks.indexers {

@@ -14,7 +14,7 @@ use super::dedup::{DedupHashes, KeyHash};
 use super::entity::Outgoing;
 use super::feed::FeedBroadcast;
 use super::host::matches_quota_key;
-use super::message_store::{MessageStoreState, StoredId};
+use super::message_store::{MessageEntry, MessageStoreState, StoredId};
 use super::time::Timestamp;
 use crate::data::store::Change;
 
@@ -156,6 +156,8 @@ pub(crate) struct Repairs {
     pub(crate) changes: Vec<Change>,
     pub(crate) bounced_ids: Vec<StoredId>,
     pub(crate) deferred: Vec<DeferredCopy>,
+    /// Sent messages that were stored without their indexers' changes.
+    pub(crate) unindexed: VecDeque<MessageEntry>,
     pub(crate) bytes: usize,
     pub(crate) started_at: Timestamp,
     pub(crate) failed_attempts: u64,

@@ -402,6 +402,22 @@ fn sent_message_that_is_stored_late_is_in_its_senders_inbox() {
 }
 
 #[test]
+fn message_that_is_sent_while_the_inbox_cannot_be_read_is_added_later() {
+    let world = world("");
+    world.add_remote_domain("example.net");
+    let [ann] = online_users(&world, ["ann"]);
+    world.pause_store_writes();
+    world.store().set_unavailable(true);
+    send(&world, &ann, "eve@example.net", 1..=1);
+    world.store().set_unavailable(false);
+    world.resume_store_writes();
+    assert_eq!(world.store().stored_messages(&world.ensure_account(ANN)).len(), 1);
+    world.advance(10_000);
+    world.forget_caches();
+    assert_inbox(&ann, &["eve@example.net text-1"]);
+}
+
+#[test]
 fn expired_messages_leave_the_inbox() {
     in_chat_and_group("archive.retention_days = 1", |world, [ann, ben], [to_ann, _]| {
         send(world, ben, to_ann, 1..=20);

@@ -28,18 +28,20 @@ const RETRY_SECONDS_MAX: u64 = 10;
 
 /// Stores the sender's copy of a message later, under its id. It needs no deduplication keys, because the message is acknowledged now.
 pub(crate) fn store_sent_later(context: &mut Context<'_>, stanza: &Envelope, id: StoredId) {
-    let Some(peer) = stanza.to.clone() else { return };
-    let entry = MessageEntry {
-        id,
-        peer,
-        ingress: None,
-        origin: None,
-        archived: true,
-        waiting: false,
-        stanza: serialize(stanza),
-    };
+    let Some(entry) = sent_entry(stanza, id) else { return };
     // The indexers keep their caches, which already count the message. Reloading them would wait for the failed store.
     add(context, entry.stanza.len(), |it| it.changes.push(Change::Log(entry)));
+}
+
+/// Adds the sender's copy of a message to the indexes later.
+pub(super) fn index_sent_later(context: &mut Context<'_>, stanza: &Envelope, id: StoredId) {
+    let Some(entry) = sent_entry(stanza, id) else { return };
+    add(context, entry.stanza.len(), |it| it.unindexed.push_back(entry));
+}
+
+fn sent_entry(stanza: &Envelope, id: StoredId) -> Option<MessageEntry> {
+    let (peer, stanza) = (stanza.to.clone()?, serialize(stanza));
+    Some(MessageEntry { id, peer, ingress: None, origin: None, archived: true, waiting: false, stanza })
 }
 
 /// Stores the sender's copy of a message once the store can be loaded. The other sessions get the message now, without a stanza id.
@@ -111,7 +113,7 @@ fn report_abandoned(context: &Context<'_>, count: usize) {
 fn schedule(context: &mut Context<'_>) {
     let Some(repairs) = context.account.message_store.repairs.take() else { return };
     let delay = Duration::from_secs(repairs.failed_attempts.clamp(1, RETRY_SECONDS_MAX));
-    match repairs.changes.len() + repairs.bounced_ids.len() + repairs.deferred.len() {
+    match repairs.changes.len() + repairs.bounced_ids.len() + repairs.deferred.len() + repairs.unindexed.len() {
         0 => {}
         _ if context.now().0 < repairs.started_at.0 + TIMEOUT_MS
             && context.call_after(delay, Arc::new(Attempt)).is_ok() =>
@@ -147,21 +149,21 @@ pub(crate) async fn finish_attempt(context: &mut Context<'_>, written: &[Change]
     }
     let Some(mut repairs) = context.account.message_store.repairs.take() else { return };
     if is_done && repairs.changes.starts_with(written) {
-        let mut restored = Ok(());
         for change in repairs.changes.drain(..written.len()) {
             match change {
                 Change::LogWait(_) => context.account.message_store.adjust_offline_count(true),
-                Change::Log(entry) if restored.is_ok() => restored = context.restore_in_indexes(&entry).await,
+                Change::Log(entry) => repairs.unindexed.push_back(entry),
                 _ => {}
             }
-        }
-        if let Err(error) = restored {
-            tracing::warn!(account = %context.account.jid, %error, "a sent message is missing from its inbox; check the database");
         }
         is_done = repairs.bounced_ids.is_empty()
             || (context.remove_from_indexes(&repairs.bounced_ids).await.is_ok()
                 && context.store().log_delete(&context.account.jid, &repairs.bounced_ids).await.is_ok());
         repairs.bounced_ids.retain(|_| !is_done);
+        while is_done && let Some(entry) = repairs.unindexed.front() {
+            is_done = context.restore_in_indexes(entry).await.is_ok();
+            repairs.unindexed.pop_front_if(|_| is_done);
+        }
     }
     repairs.failed_attempts += u64::from(!is_done || !repairs.deferred.is_empty());
     context.account.message_store.repairs = Some(repairs);

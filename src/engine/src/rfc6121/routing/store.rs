@@ -245,8 +245,8 @@ pub(super) async fn append_indexed(
     let direction = if new.direction == MessageDirection::In { Direction::Inbound } else { Direction::Outbound };
     let changes = match Box::pin(context.index_message(ArchivedMessage { stanza, id, direction, sender })).await {
         // The recipient's copy decides the outcome.
-        Err(error @ StoreError::Unavailable(_)) if direction == Direction::Outbound => {
-            tracing::warn!(account = %context.account.jid, %error, "a sent message is missing from its inbox; check the database");
+        Err(StoreError::Unavailable(_)) if direction == Direction::Outbound => {
+            repair::index_sent_later(context, stanza, id);
             Vec::new()
         }
         changes => changes?,
