@@ -84,8 +84,8 @@ async fn run_remaining_steps(admin: &Arc<Admin>, rename: &Rename) -> Result<()> 
 
 /// Attributes to the new name the messages that modules relayed to other accounts, so that an erasure finds them.
 async fn update_relayed_messages(admin: &Admin, call: &CommandContext, rename: &Rename) -> Result<()> {
-    let (hosts, holders) = (admin.hosts(), call.database().message_holders(&rename.old, &[]).await?);
-    let mut mentions = Mentions::new(&admin.store, &hosts, &rename.old, holders);
+    let hosts = admin.hosts();
+    let mut mentions = Mentions::new(&admin.store, &hosts, &rename.old, Some(&[])).await?;
     while let Some(messages) = mentions.next_batch().await? {
         for message in messages {
             for module in &Catalog::get().modules.personal_data {

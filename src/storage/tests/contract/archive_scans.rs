@@ -41,8 +41,7 @@ async fn count_containing(store: &SqlStore, owner: &BareJid, text: &str) -> usiz
 
 async fn mentions_of(store: &SqlStore, account: &str) -> BTreeSet<(String, StoredId)> {
     let (hosts, account, mut found) = ([HOST.to_owned()], jid(account), BTreeSet::new());
-    let mut mentions =
-        Mentions::new(store, &hosts, &account, store.message_holders(&account, &[]).await.expect("reads"));
+    let mut mentions = Mentions::new(store, &hosts, &account, Some(&[])).await.expect("reads");
     while let Some(messages) = mentions.next_batch().await.expect("reads") {
         assert!(messages.into_iter().all(|message| found.insert((message.owner, message.id))));
     }

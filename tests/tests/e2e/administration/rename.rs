@@ -1,5 +1,6 @@
 //! Tests renaming a user. The tests for uploads and remote contacts are in `web` and `federation`.
 
+use futures_util::future::join_all;
 use serde_json::json;
 use vesta_client::xmpp::ns;
 use vesta_tests::deployment::{Cluster, DOMAIN, Endpoints, SingleServer};
@@ -255,6 +256,31 @@ async fn erasure_finds_what_rooms_relayed_before_a_rename() {
     chat(&mut ben, &account_jid("dan"), "later").await;
     dan.send("<presence/>").await;
     assert_has(&to_xml(&dan.wait_for("a message", |it| it.name() == "message").await), "later");
+}
+
+#[tokio::test]
+async fn erasure_reaches_contacts_who_are_renamed_meanwhile() {
+    let server = SingleServer::start().await;
+    let access = &server.endpoints;
+    let mut ann = new_user(access, "ann", 0).await;
+    let names = Vec::from_iter((0..12).map(|number| format!("contact{number}")));
+    for name in &names {
+        let mut contact = new_user(access, name, 0).await;
+        set(&mut contact, "", &format!("<query xmlns='jabber:iq:roster'><item jid='{OLD}'/></query>")).await;
+        chat(&mut ann, &account_jid(name), "secret").await;
+    }
+    ann.ping().await;
+    let renames = names.iter().rev().map(|name| format!("user rename {} new-{name}", account_jid(name)));
+    let commands = Vec::from_iter([format!("user erase {OLD}")].into_iter().chain(renames));
+    join_all(commands.iter().map(|command| run_ctl(access, command))).await;
+
+    for name in &names {
+        let config = access.client_config(&account_jid(&format!("new-{name}")), 0);
+        let mut contact = TestClient::new_logged_in(name, config).await;
+        let data = request(&mut contact, "get", "", ROSTER).await
+            + &set(&mut contact, "", "<query xmlns='urn:xmpp:mam:2'/>").await;
+        assert!(!data.contains(OLD), "{name} keeps {data}");
+    }
 }
 
 #[tokio::test]

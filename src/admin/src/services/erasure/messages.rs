@@ -35,13 +35,10 @@ pub(super) async fn erase(
     let ids = admin.store.ids_of_name(account, true).await?;
     super::unarchived::erase(admin, call, account, &ids).await?;
     let (mut count, mut changed_owners) = admin.store.erase_conversations(account).await?;
-    let holders = match indexed_authors(call.database(), &ids).await? {
-        Some(authors) => call.database().message_holders(account, &authors).await?,
-        None => None,
-    };
+    let authors = indexed_authors(call.database(), &ids).await?;
     let (hosts, mut undecided_owners) = (admin.hosts(), BTreeSet::new());
     let is_served = |domain: &str| call.engine().host_of(domain).is_some();
-    let mut mentions = Mentions::new(&admin.store, &hosts, account, holders);
+    let mut mentions = Mentions::new(&admin.store, &hosts, account, authors.as_deref()).await?;
     while let Some(messages) = mentions.next_batch().await? {
         for message in messages.into_iter().filter(|it| it.id > predecessors) {
             let (Ok(owner), Ok(stanza)) = (BareJid::parse(&message.owner), Element::parse(&message.stanza)) else {

@@ -1,19 +1,29 @@
 //! Removes an erased account from rosters.
 
+use std::collections::BTreeSet;
+
 use vesta_xmpp::payload::roster::{Item, Subscription};
 use vesta_xmpp::{BareJid, Jid};
 
 use crate::error::{Result, none_if_not_found};
 use crate::state::Admin;
 
-/// Removes the account from other accounts' rosters, and returns the number of entries.
+/// Removes the account from other accounts' rosters, and returns the number of entries. The search repeats, because a roster's owner may be
+/// renamed meanwhile.
 pub(super) async fn erase(admin: &Admin, account: &BareJid) -> Result<usize> {
-    let entries = admin.store.roster_entries_for(account).await?;
-    for (owner, contact) in
-        entries.iter().filter_map(|(owner, jid)| BareJid::parse(owner).ok().zip(Jid::parse(jid).ok()))
-    {
-        let item = Item { subscription: Subscription::Remove, ..Item::new(contact) };
-        none_if_not_found(admin.set_roster_item(&owner, item).await)?;
+    let (mut seen, mut count) = (BTreeSet::new(), None);
+    loop {
+        let mut entries = admin.store.roster_entries_for(account).await?;
+        entries.retain(|entry| seen.insert(entry.clone()));
+        let count = *count.get_or_insert(entries.len());
+        if entries.is_empty() {
+            return Ok(count);
+        }
+        for (owner, contact) in
+            entries.iter().filter_map(|(owner, jid)| BareJid::parse(owner).ok().zip(Jid::parse(jid).ok()))
+        {
+            let item = Item { subscription: Subscription::Remove, ..Item::new(contact) };
+            none_if_not_found(admin.set_roster_item(&owner, item).await)?;
+        }
     }
-    Ok(entries.len())
 }

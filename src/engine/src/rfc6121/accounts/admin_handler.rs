@@ -35,6 +35,10 @@ impl IqHandler for AdminRequestHandler {
             return provisioning_response(provisioning::provision(context, &identity, lookup.as_ref()).await?);
         }
         let request = Request::decode(request.is_set(), &payload).ok_or(Condition::BadRequest)?;
+        // A holder of grants may have been renamed to this name a moment ago.
+        if matches!(request, Request::Forget { .. }) && context.account.is_known_missing() {
+            context.account.reset(None);
+        }
         let needs_account = !matches!(request, Request::RunRenameStep { .. } | Request::FinishRemoval {});
         if needs_account && context.account.jid.local().is_some() && !context.account_exists().await? {
             return Err(Condition::ItemNotFound.into());

@@ -33,6 +33,19 @@ fn is_ban(hooks: Option<&Hooks>, key: &str, value: &[u8]) -> bool {
 /// Revokes all grants to a removed account, in that account's event. It waits only for the accounts and service entities (such as rooms)
 /// that store grants. A removed account stores none, so two removals cannot deadlock.
 pub(crate) async fn revoke_all(context: &Context<'_>) -> Result<(), AccountError> {
+    // A holder that is renamed during one search is found under its new name by the next.
+    let mut asked = BTreeSet::new();
+    loop {
+        let count = asked.len();
+        revoke_listed(context, &mut asked).await?;
+        if asked.len() == count {
+            return Ok(());
+        }
+    }
+}
+
+/// Searches for the holders once, and asks those that are not in `asked`.
+async fn revoke_listed(context: &Context<'_>, asked: &mut BTreeSet<BareJid>) -> Result<(), AccountError> {
     let (store, account) = (context.store(), &context.account.jid);
     let mut after = None;
     loop {
@@ -47,7 +60,7 @@ pub(crate) async fn revoke_all(context: &Context<'_>) -> Result<(), AccountError
                 _ => revoke_in_store(context, grantor, value.as_ref().map(|(key, _)| key)).await?,
             }
         }
-        for grantor in served_holders {
+        for grantor in served_holders.into_iter().filter(|it| asked.insert((*it).clone())) {
             context.ask_shard(grantor, Forget { grantee: account.clone() }).await?;
         }
     }

@@ -1,6 +1,6 @@
 //! Finds the messages about an account in other conversations than those with it: servers' notices, and messages that a module has relayed.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use vesta_engine::StoreError;
 use vesta_engine::message_store::StoredId;
@@ -29,22 +29,37 @@ pub struct Mentions<'a> {
     store: &'a SqlStore,
     hosts: &'a [String],
     account: &'a BareJid,
+    authors: Option<&'a [String]>,
     holders: MessageHolders,
+    listed: BTreeSet<BareJid>,
     scan: Option<MessageCursor>,
 }
 
 impl<'a> Mentions<'a> {
-    /// Reads the archives of those `holders` whose domain is one of `hosts`. Without `holders`, it scans all archives of `hosts`.
-    pub fn new(
+    /// Reads the archives at `hosts` that the index lists for the account or one of `authors`. Without `authors`, or while the index is
+    /// incomplete, it scans all archives of `hosts`.
+    pub async fn new(
         store: &'a SqlStore,
         hosts: &'a [String],
         account: &'a BareJid,
-        holders: Option<MessageHolders>,
-    ) -> Self {
-        let scan = holders.is_none().then(MessageCursor::default);
-        let mut holders = holders.unwrap_or_default();
-        holders.retain(|holder, _| hosts.iter().any(|host| host == holder.domain()));
-        Self { store, hosts, account, holders, scan }
+        authors: Option<&'a [String]>,
+    ) -> Result<Self, StoreError> {
+        let (holders, listed) = Default::default();
+        let mut mentions = Self { store, hosts, account, authors, holders, listed, scan: None };
+        if !mentions.list_new_holders().await? {
+            (mentions.authors, mentions.scan) = (None, Some(MessageCursor::default()));
+        }
+        Ok(mentions)
+    }
+
+    /// Returns `false` if the index cannot be used.
+    async fn list_new_holders(&mut self) -> Result<bool, StoreError> {
+        let Some(authors) = self.authors else { return Ok(false) };
+        let Some(holders) = self.store.find_holders(self.account, authors).await? else { return Ok(false) };
+        self.holders.extend(holders.into_iter().filter(|(holder, _)| {
+            self.hosts.iter().any(|host| host == holder.domain()) && self.listed.insert(holder.clone())
+        }));
+        Ok(true)
     }
 
     /// The next batch, which may be empty. `None` at the end.
@@ -53,6 +68,10 @@ impl<'a> Mentions<'a> {
             let messages;
             (messages, self.scan) = self.store.scan_messages_for_mentions(self.hosts, self.account, after).await?;
             return Ok(Some(messages));
+        }
+        // A holder that was renamed meanwhile has not been read.
+        if self.holders.is_empty() && !self.listed.is_empty() {
+            self.list_new_holders().await?;
         }
         let Some((owner, ids)) = self.holders.pop_first() else { return Ok(None) };
         let (found, rest) = self.store.search_range(&owner, [self.account.as_str(), ns::OCCUPANT_ID], ids).await?;

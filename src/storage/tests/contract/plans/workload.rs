@@ -211,7 +211,7 @@ async fn rename_and_erase(store: &SqlStore, account: &BareJid) -> Outcome {
     store.begin_rename(LEADER_FENCE, &rename, Vec::new(), NOW).await?;
     store.readdress_conversations(&rename, &hosts).await?;
     store.messages_containing(account, "text", StoredId(0)).await?;
-    Mentions::new(store, &hosts, account, None).next_batch().await?;
+    Mentions::new(store, &hosts, account, None).await?.next_batch().await?;
     backfill(store).await;
     append(store, account, [anonymous_message(1_000_000, rename.new.as_str())]).await;
     vesta_management::Database::rooms_with_occupant_ids(store, &[AccountId::new("author")], "room", |_| None).await?;
