@@ -143,7 +143,9 @@ impl From<sqlx::Error> for DatabaseFault {
                     DatabaseFault::Refused(format!("TLS error: {}", database.message()))
                 }
                 Some(_) if database.try_downcast_ref().is_some_and(is_worker_failure) => {
-                    DatabaseFault::Contended(format!("a Citus worker has failed: {}", database.message()))
+                    // The further lines are libpq's general advice.
+                    let cause = database.message().lines().next().unwrap_or_default();
+                    DatabaseFault::Contended(format!("a Citus worker has failed: {cause}"))
                 }
                 Some(code) => fault_from_code(&code, reason),
                 None => DatabaseFault::Broken(reason),

@@ -58,7 +58,7 @@ pub(super) async fn run_step(
 }
 
 async fn close_sessions(context: &Context<'_>, rename: &Rename) {
-    let text = format!("The account is being renamed. Log in as {}.", rename.new);
+    let text = format!("The account is being renamed. Log in as {}, or as before if that fails.", rename.new);
     lifecycle::end_other_sessions(context, || StreamError::new(StreamCondition::NotAuthorized).with_text(text.clone()))
         .await;
 }
