@@ -89,6 +89,8 @@ struct EventRecorder {
     received_count: AtomicUsize,
     bounced_count: AtomicUsize,
     disconnections: AtomicUsize,
+    /// Why the last connection was lost.
+    disconnection_reason: Mutex<Option<String>>,
     new_sessions: AtomicUsize,
     /// Whether the client has received its contact's available presence.
     has_contact_presence: AtomicBool,
@@ -117,6 +119,16 @@ impl LatencyTracker {
 impl EventRecorder {
     fn add(&self, event: history::Event) {
         self.events.lock().expect("the mutex is not poisoned").push(event);
+    }
+
+    fn describe_state(&self) -> String {
+        let [submitted, acked, received, disconnections] =
+            [&self.submitted_count, &self.acked_count, &self.received_count, &self.disconnections]
+                .map(|count| count.load(Ordering::Relaxed));
+        let reason = self.disconnection_reason.lock().expect("the mutex is not poisoned");
+        format!(
+            "{submitted} sent, {acked} acked, {received} received, {disconnections} disconnections, last: {reason:?}"
+        )
     }
 }
 
@@ -301,6 +313,9 @@ impl WorkloadClients {
             }
         };
         if tokio::time::timeout(WAIT_TIMEOUT, progress).await.is_err() {
+            for member in &self.online_accounts {
+                println!("member {}: {}", member.account_number, member.recorder.describe_state());
+            }
             panic!(
                 "members {:?} made no progress; {} messages were acked",
                 stuck_members(),
@@ -578,6 +593,7 @@ async fn record_events(
                 }
                 record.add(history::Event::Disconnected);
                 record.disconnections.fetch_add(1, Ordering::Relaxed);
+                *record.disconnection_reason.lock().expect("the mutex is not poisoned") = Some(error.to_string());
             }
             Event::Resumed => record.add(history::Event::Resumed),
             Event::NewSession { resent, .. } => {
