@@ -8,7 +8,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
 use vesta_engine::StoreError;
@@ -23,6 +23,8 @@ use crate::metrics::METRICS;
 const FAIL_FAST_PERIOD: Duration = Duration::from_millis(250);
 /// After a failure, operations that can do without a worker avoid it for this long.
 const AVOIDANCE_PERIOD: Duration = Duration::from_secs(10);
+/// How long they wait for it otherwise. This must stay below `idle_in_transaction_session_timeout`.
+const OPTIONAL_READ_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A worker's `groupid` in `pg_dist_node`. It stays the same after a failover.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -118,13 +120,25 @@ impl Worker {
         self.link.lock().as_ref()?.as_ref().ok().filter(|link| !link.ended.is_cancelled()).cloned()
     }
 
-    pub(crate) fn record_failure(&self, error: StoreError) {
+    fn record_failure(&self, error: StoreError) {
         *self.last_failure.lock() = Some((Instant::now(), error));
     }
 
     /// Fails if an operation that can do without this worker should avoid it.
     pub(crate) fn check_health(&self) -> Result<(), StoreError> {
         self.check_failures_within(AVOIDANCE_PERIOD)
+    }
+
+    /// Runs a read for an operation that can do without this worker, and gives up early.
+    pub(crate) async fn read_briefly<T>(
+        &self,
+        read: impl Future<Output = Result<T, StoreError>>,
+    ) -> Result<T, StoreError> {
+        timeout(OPTIONAL_READ_TIMEOUT, read).await.unwrap_or_else(|_| {
+            let error = StoreError::Unavailable("a Citus worker does not answer".into());
+            self.record_failure(error.clone());
+            Err(error)
+        })
     }
 
     fn check_failures_within(&self, period: Duration) -> Result<(), StoreError> {

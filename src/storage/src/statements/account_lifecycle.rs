@@ -9,10 +9,10 @@ use vesta_engine::login::CredentialGeneration;
 use vesta_engine::store::Credentials;
 use vesta_xmpp::BareJid;
 
-use super::message_store::state;
+use super::message_store::state::{self, WorkerReader};
 use super::verifiers::{encode_keys, hash_name};
 use crate::database::ColumnType::{Integer, OptionalBytes, Text};
-use crate::database::{ArchiveLayout, BulkStatement, Connection, RepeatedStatement, Row, Value};
+use crate::database::{BulkStatement, Connection, RepeatedStatement, Row, Value};
 use crate::fault::DatabaseFault;
 
 static INSERT_ACCOUNTS: LazyLock<BulkStatement> = LazyLock::new(|| {
@@ -85,14 +85,14 @@ impl AccountChanges<'_> {
     pub(crate) async fn write(
         mut self,
         connection: &mut Connection,
-        layout: Option<&ArchiveLayout>,
+        workers: Option<WorkerReader<'_>>,
     ) -> Result<HashSet<String>, DatabaseFault> {
         let mut changed = run(&DELETE_ACCOUNT, connection, &self.removed).await?;
         self.begun_removals.retain(|account| changed.contains(account.as_str()));
         let begun = Vec::from_iter(self.begun_removals.iter().map(|account| Value::Jid(account)));
         connection.execute_bulk(&INSERT_REMOVALS, &begun).await?;
         changed.extend(run(&DELETE_REMOVAL, connection, &self.finished_removals).await?);
-        changed.extend(create(connection, &self.created, layout).await?);
+        changed.extend(create(connection, &self.created, workers).await?);
 
         let accounts = Vec::from_iter(self.credentials.iter().map(|(account, _)| *account));
         changed.extend(run(&LOCK_ACCOUNT, connection, &accounts).await?);
@@ -116,7 +116,7 @@ pub(crate) async fn existing(
 async fn create(
     connection: &mut Connection,
     accounts: &[NewAccount<'_>],
-    layout: Option<&ArchiveLayout>,
+    workers: Option<WorkerReader<'_>>,
 ) -> Result<HashSet<String>, DatabaseFault> {
     if accounts.is_empty() {
         return Ok(HashSet::new());
@@ -134,7 +134,7 @@ async fn create(
         owners.push(account);
     }
     connection.execute_bulk(&INSERT_IDS, &ids).await?;
-    state::create_stores(connection, &owners, layout).await?;
+    state::create_stores(connection, &owners, workers).await?;
     Ok(created)
 }
 

@@ -6,8 +6,9 @@ use vesta_engine::store::AccessChange;
 use vesta_xmpp::BareJid;
 
 use super::audit;
+use super::message_store::state::{self, WorkerReader};
 use super::random_step::{VERSION_STEP_MAX, random_step};
-use crate::database::{ArchiveLayout, Connection, Value};
+use crate::database::{Connection, Value};
 use crate::fault::DatabaseFault;
 
 pub(crate) const INCREMENT_GENERATION: &str = "UPDATE accounts SET generation = generation + $2 WHERE account = $1";
@@ -90,7 +91,7 @@ pub(crate) async fn move_messages(
     connection: &mut Connection,
     old: &BareJid,
     new: &BareJid,
-    layout: Option<&ArchiveLayout>,
+    workers: Option<WorkerReader<'_>>,
 ) -> Result<bool, DatabaseFault> {
     let names = [Value::Text(old.as_str()), Value::Text(new.as_str())];
     let sql = "INSERT INTO accounts (account, domain, created_at, generation) \
@@ -99,6 +100,6 @@ pub(crate) async fn move_messages(
         return Ok(false);
     }
     connection.execute("UPDATE logs SET account = $2 WHERE account = $1", &names).await?;
-    super::message_store::state::create_stores(connection, &[old], layout).await?;
+    state::create_stores(connection, &[old], workers).await?;
     Ok(true)
 }

@@ -156,8 +156,10 @@ impl SqlStore {
         }
         let (budget, has_search_index) = (ByteBudget::new(), Arc::<AtomicBool>::default());
         let changed = Arc::new(Notify::new());
+        let reader = Reader::new(database.clone(), retry.clone(), readiness.clone());
         let lane_context = LaneContext {
             database: database.clone(),
+            reader: reader.clone(),
             retry_policy: retry.clone(),
             has_search_index: has_search_index.clone(),
             changed: changed.clone(),
@@ -173,7 +175,6 @@ impl SqlStore {
                 queue
             })
             .collect();
-        let reader = Reader::new(database.clone(), retry, readiness.clone());
         let start = |statement| BatchedRead::start(statement, reader.clone(), &tasks, stop.clone());
         let (verifiers, account_reads) = (start(&SELECT_VERIFIER), AccountReads::new(start));
         let opened_at = tokio::time::Instant::now();

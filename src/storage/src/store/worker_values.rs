@@ -6,10 +6,8 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::LazyLock;
-use std::time::Duration;
 
 use bytes::Bytes;
-use tokio::time::timeout;
 use vesta_engine::inbox_index::KEY_PREFIX;
 use vesta_engine::store::Grant;
 use vesta_engine::{Store, StoreError};
@@ -21,8 +19,6 @@ use crate::writes::home::Home;
 
 /// Contains all keys that a worker stores.
 pub(super) const WORKER_KEYS: Range<&str> = "inbox-".."inbox:chat;";
-/// How long an account waits for another account's worker.
-const OPTIONAL_READ_TIMEOUT: Duration = Duration::from_secs(2);
 
 static NAME_OWNERS: LazyLock<BulkStatement> = LazyLock::new(|| {
     let sql = "SELECT account, owner FROM rows, LATERAL (SELECT account FROM logs WHERE number = owner OFFSET 0) l WHERE account IS NOT NULL";
@@ -87,11 +83,7 @@ impl SqlStore {
         }
         let Some(worker) = worker() else { return self.data(account, key).await };
         worker.check_health()?;
-        timeout(OPTIONAL_READ_TIMEOUT, self.data(account, key)).await.unwrap_or_else(|_| {
-            let error = StoreError::Unavailable("a Citus worker does not answer".into());
-            worker.record_failure(error.clone());
-            Err(error)
-        })
+        worker.read_briefly(self.data(account, key)).await
     }
 
     /// Adds other inboxes' conversations with `peer` to a page of the coordinator's grants. An empty page gets all remaining ones.

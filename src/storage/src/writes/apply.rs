@@ -8,7 +8,7 @@ use super::home::Home;
 use super::operation::{Operation, OperationOutput};
 use super::queue::{QueuedWrite, WriteOutcome};
 use super::rounds::{Plan, Step};
-use crate::database::{ArchiveLayout, Connection};
+use crate::database::Connection;
 use crate::fault::DatabaseFault;
 use crate::statements::account_lifecycle::{self, AccountChanges, NewAccount};
 use crate::statements::accounts;
@@ -16,7 +16,7 @@ use crate::statements::citus::location::Locations;
 use crate::statements::data_changes::DataChanges;
 use crate::statements::message_store::append::PendingEntries;
 use crate::statements::message_store::holders::HolderCache;
-use crate::statements::message_store::state;
+use crate::statements::message_store::state::{self, WorkerReader};
 use crate::statements::message_store::updates::MessageUpdates;
 
 /// The outcome of a write until one of its steps has another.
@@ -25,7 +25,7 @@ pub(super) const ACCEPTED: WriteOutcome = Ok(OperationOutput::Done(true));
 /// A batch's circumstances on Citus, where it changes only the coordinator. Its lane changes the worker.
 #[derive(Clone, Copy)]
 pub(super) struct Distributed<'a> {
-    pub(super) layout: &'a ArchiveLayout,
+    pub(super) workers: WorkerReader<'a>,
     pub(super) locations: &'a Locations,
     pub(super) allows_claims: bool,
 }
@@ -58,7 +58,7 @@ impl<'a> Batch<'a> {
             }
             self.change_data(connection, &round.changes).await?;
             let reads = Vec::from_iter(round.reads.iter().map(|step| (step.account, step.action)));
-            let states = state::load(connection, &reads, self.distributed.map(|it| (it.layout, it.locations))).await?;
+            let states = state::load(connection, &reads, self.distributed.map(|it| (it.workers, it.locations))).await?;
             for (step, state) in round.reads.iter().zip(states) {
                 self.outcomes[step.write] = Ok(OperationOutput::MessageStoreState(state));
             }
@@ -104,8 +104,8 @@ impl<'a> Batch<'a> {
                     changes.credentials.extend(change.credentials.as_ref().map(|it| (account, it)));
                 }
                 Operation::MoveMessages { new, .. } => {
-                    let layout = self.distributed.map(|it| it.layout);
-                    let has_moved = accounts::move_messages(connection, account, new, layout).await?;
+                    let workers = self.distributed.map(|it| it.workers);
+                    let has_moved = accounts::move_messages(connection, account, new, workers).await?;
                     changed_singly.extend(has_moved.then(|| account.to_string()));
                 }
                 Operation::BeginRename { new, now, .. } => {
@@ -115,7 +115,7 @@ impl<'a> Batch<'a> {
                 Operation::Change(_) | Operation::ReadMessageStoreState(_) => {}
             }
         }
-        let mut changed = changes.write(connection, self.distributed.map(|it| it.layout)).await?;
+        let mut changed = changes.write(connection, self.distributed.map(|it| it.workers)).await?;
         changed.extend(changed_singly);
         for step in steps {
             self.outcomes[step.write] = Ok(OperationOutput::Done(changed.contains(step.account.as_str())));

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use futures_util::FutureExt;
 use futures_util::future::join_all;
 use sqlx::postgres::PgConnectOptions;
 use sqlx::{AssertSqlSafe, Connection, Executor, PgConnection, Row};
@@ -9,8 +10,8 @@ use tokio::sync::oneshot;
 use vesta_engine::message_store::MessageEntry;
 use vesta_engine::store::Change;
 use vesta_engine::{Fence, Store, StoreError, Timestamp};
-use vesta_storage::SqlStore;
 use vesta_storage::citus::{DistributeOptions, distribute};
+use vesta_storage::{PostgresOptions, SqlStore};
 use vesta_xmpp::BareJid;
 
 use crate::message_store::{ARCHIVE_QUERY, append, archived_offline_entry, id};
@@ -108,14 +109,19 @@ impl Cluster {
         self.run(&format!("BEGIN; SELECT {lock}; SELECT COUNT(*), {lock} FROM log_entries WHERE owner = {owner}")).await
     }
 
-    /// Makes an account's worker refuse all connections to the database, or accept them again.
-    async fn set_worker_state(&self, account: &BareJid, is_up: bool) {
+    /// Connects to another database on an account's worker. Also returns the name of the test's database.
+    async fn connect_to_worker_of(&self, account: &BareJid) -> (PgConnection, String) {
         let sql = format!("SELECT nodename, nodeport FROM pg_dist_node WHERE nodeid = {}", self.node_of(account).await);
         let node = self.run("").await.fetch_one(AssertSqlSafe(sql)).await.expect("the node is listed");
         let options: PgConnectOptions = self.database.url().parse().expect("a URL");
         let name = options.get_database().expect("a database").to_owned();
         let options = options.host(node.get(0)).port(node.get::<i32, _>(1) as u16).database("template1");
-        let mut worker = PgConnection::connect_with(&options).await.expect("the worker answers");
+        (PgConnection::connect_with(&options).await.expect("the worker answers"), name)
+    }
+
+    /// Makes an account's worker refuse all connections to the database, or accept them again.
+    async fn set_worker_state(&self, account: &BareJid, is_up: bool) {
+        let (mut worker, name) = self.connect_to_worker_of(account).await;
         for sql in [
             format!("ALTER DATABASE {name} ALLOW_CONNECTIONS {is_up}"),
             format!(
@@ -124,6 +130,20 @@ impl Cluster {
         ] {
             worker.execute(AssertSqlSafe(sql)).await.expect("a superuser");
         }
+    }
+
+    /// Suspends the processes of an account's worker during `event`.
+    async fn with_hung_worker<T>(&self, account: &BareJid, event: impl Future<Output = T>) -> T {
+        let (mut worker, name) = self.connect_to_worker_of(account).await;
+        let backends = format!("SELECT pid FROM pg_stat_activity WHERE datname = '{name}'");
+        // `kill` fails if one of the backends has ended meanwhile, but still signals the others.
+        let [stop, resume] = ["STOP", "CONT"].map(|signal| {
+            format!("COPY ({backends}) TO PROGRAM 'kill -{signal} $(head -n 1 postmaster.pid; cat); true'")
+        });
+        worker.execute(AssertSqlSafe(stop)).await.expect("a superuser");
+        let outcome = std::panic::AssertUnwindSafe(event).catch_unwind().await;
+        worker.execute(AssertSqlSafe(resume)).await.expect("a superuser");
+        outcome.unwrap_or_else(|panic| std::panic::resume_unwind(panic))
     }
 
     /// Makes commits of messages hang on the first account's worker, until the connection is dropped.
@@ -460,4 +480,28 @@ async fn coordinator_that_lost_accounts_does_not_give_their_messages_to_new_ones
     append(&cluster.store, &account, [archived_offline_entry(2)]).await;
     assert_eq!(cluster.store.log_count(&account, &ARCHIVE_QUERY).await, Ok(1));
     cluster.remove().await;
+}
+
+#[tokio::test]
+#[ignore = "uses Citus; needs PostgreSQL: tests/run --full citus"]
+async fn accounts_are_created_and_used_while_a_worker_hangs() {
+    for has_links in [true, false] {
+        let mut cluster = Cluster::being_upgraded().await;
+        cluster.store.close().await;
+        // Without retries, a creation that waits for the worker fails.
+        let options = PostgresOptions { patience: Duration::ZERO, ..cluster.database.options() };
+        cluster.store = SqlStore::open_postgres(&cluster.database.store_url(), options).await.expect("the store opens");
+        cluster.store.set_worker_pool_size(has_links.into());
+        cluster.allow_claims().await;
+        let create_accounts = async |prefix: &str| {
+            for number in 0..8 {
+                let account = create_account(&cluster.store, &format!("{prefix}{number}@montague.example")).await;
+                append(&cluster.store, &account, [archived_offline_entry(1)]).await;
+            }
+        };
+        // Only a connection that is already open waits for the worker indefinitely.
+        create_accounts("early").await;
+        cluster.with_hung_worker(&cluster.accounts[0], create_accounts("late")).await;
+        cluster.remove().await;
+    }
 }

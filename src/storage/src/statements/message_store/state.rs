@@ -32,41 +32,52 @@ static SELECT_STATE: RepeatedStatement<2> = RepeatedStatement::new(
      WHERE l.account = $1",
 );
 
+/// Reads from Citus's workers outside a writer's transaction.
+#[derive(Clone, Copy)]
+pub(crate) struct WorkerReader<'a> {
+    pub(crate) layout: &'a ArchiveLayout,
+    pub(crate) reader: &'a Reader,
+}
+
 /// Creates the message stores of those accounts that exist. Accounts created by a node of an older version have none yet.
 pub(crate) async fn create_stores(
     connection: &mut Connection,
     accounts: &[&BareJid],
-    layout: Option<&ArchiveLayout>,
+    workers: Option<WorkerReader<'_>>,
 ) -> Result<(), DatabaseFault> {
     let accounts = Vec::from_iter(accounts.iter().map(|account| Value::Jid(account)));
-    let Some(layout) = layout else { return connection.execute_bulk(&INSERT_STORES, &accounts).await };
+    let Some(workers) = workers else { return connection.execute_bulk(&INSERT_STORES, &accounts).await };
     for account in accounts {
-        create_on_worker(connection, layout, account).await?;
+        Box::pin(create_on_worker(connection, workers, account)).await?;
     }
     Ok(())
 }
 
 /// Gives an account an unused owner number. A coordinator that has lost commits issues numbers again while the workers still hold the former
 /// accounts' data. Such a number gets a store without an account, which pruning then deletes.
+///
+/// The worker is asked on another connection. Giving up on a hung worker closes that connection, which would end the transaction.
 async fn create_on_worker(
     connection: &mut Connection,
-    layout: &ArchiveLayout,
+    WorkerReader { layout, reader }: WorkerReader<'_>,
     account: Value<'_>,
 ) -> Result<(), DatabaseFault> {
     for attempt in 0.. {
         let drawn = Locations::from_rows(&connection.query_bulk(&DRAW_LOCATIONS, &[account]).await?)?;
         let Some(location) = drawn.iter().next() else { break };
         let (worker, number) = (layout.workers.get(location.worker), Value::Integer(location.owner));
-        if attempt < SKIPPED_NUMBERS_MAX && worker.check_health().is_err() {
+        let may_skip = attempt < SKIPPED_NUMBERS_MAX;
+        if may_skip && worker.check_health().is_err() {
             continue;
         }
-        let mut is_used = false;
-        for sql in
-            ["SELECT 1 FROM message_claims WHERE owner = $1", "SELECT 1 FROM log_entries WHERE owner = $1 LIMIT 1"]
-        {
-            let rows = connection.fetch_rows(sql, &[number]).await;
-            is_used |= !rows.inspect_err(|fault| worker.record_failure(fault.clone().into()))?.is_empty();
-        }
+        let sql = "SELECT 1 FROM message_claims WHERE owner = $1::integer \
+                   UNION ALL SELECT 1 FROM log_entries WHERE owner = $1::integer LIMIT 1";
+        let is_used = match worker.read_briefly(reader.fetch_from_worker(&worker, sql, &[number])).await {
+            Ok(rows) => !rows.is_empty(),
+            Err(StoreError::Unavailable(_)) if may_skip => continue,
+            Err(StoreError::Unavailable(reason)) => return Err(DatabaseFault::Contended(reason)),
+            Err(error) => return Err(DatabaseFault::Broken(error.to_string())),
+        };
         let sql = "INSERT INTO logs (number, account) OVERRIDING SYSTEM VALUE VALUES ($1, $2) ON CONFLICT (account) DO NOTHING";
         connection.execute(sql, &[number, if is_used { Value::OptionalText(None) } else { account }]).await?;
         if !is_used {
@@ -80,9 +91,9 @@ async fn create_on_worker(
 pub(crate) async fn load(
     connection: &mut Connection,
     reads: &[(&BareJid, u32)],
-    distributed: Option<(&ArchiveLayout, &Locations)>,
+    distributed: Option<(WorkerReader<'_>, &Locations)>,
 ) -> Result<Vec<MessageStoreState>, DatabaseFault> {
-    let (layout, locations) = distributed.unzip();
+    let (workers, locations) = distributed.unzip();
     // Always read the newest entry, because its id may be greater than `last_id`.
     let limit = |recent: u32| Value::Integer(recent.max(1).into());
     let mut local_rows = HashMap::<String, Vec<Row>>::new();
@@ -106,7 +117,7 @@ pub(crate) async fn load(
         state.recent.truncate(recent as usize);
         states.push(state);
     }
-    create_stores(connection, &missing, layout).await?;
+    create_stores(connection, &missing, workers).await?;
     Ok(states)
 }
 

@@ -13,6 +13,7 @@ use super::changes::messages;
 use super::claims;
 use super::order::{Finished, LaneId};
 use super::transaction::{self, Executed, WorkerTransaction};
+use crate::database::reads::Reader;
 use crate::database::retry::RetryPolicy;
 use crate::database::{ArchiveLayout, Connection, Database, Link, OPERATION_TIMEOUT, WorkerId};
 use crate::fault::DatabaseFault;
@@ -21,6 +22,7 @@ use crate::statements::citus::call::Call;
 use crate::statements::citus::location::Locations;
 use crate::statements::citus::settings;
 use crate::statements::message_store::holders::HolderCache;
+use crate::statements::message_store::state::WorkerReader;
 use crate::writes::apply::ACCEPTED;
 use crate::writes::commit_batches::Batches;
 use crate::writes::queue::{QueuedWrite, WriteOutcome};
@@ -30,6 +32,7 @@ use crate::writes::writer::{BatchFailure, fail_writes, split_failed_batch};
 #[derive(Clone)]
 pub(crate) struct LaneContext {
     pub(crate) database: Arc<Database>,
+    pub(crate) reader: Reader,
     /// Tracks the coordinator's outages.
     pub(crate) retry_policy: RetryPolicy,
     pub(crate) has_search_index: Arc<AtomicBool>,
@@ -211,9 +214,9 @@ impl Lane {
     async fn attempt(&mut self, writes: &[QueuedWrite]) -> Result<Executed, BatchFailure> {
         let mut connection = self.take_connection().await.map_err(BatchFailure::before_commit)?;
         let has_search_index = self.context.has_search_index.load(Ordering::Relaxed);
+        let workers = WorkerReader { layout: &self.layout, reader: &self.context.reader };
         let executed =
-            in_time("a transaction", transaction::execute(&mut connection, writes, &self.layout, has_search_index))
-                .await;
+            in_time("a transaction", transaction::execute(&mut connection, writes, workers, has_search_index)).await;
         let is_reusable = match &executed {
             Ok(_) => {
                 let committed = in_time("a commit", connection.commit()).await;

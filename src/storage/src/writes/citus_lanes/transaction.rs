@@ -15,6 +15,7 @@ use crate::statements::citus::call::Call;
 use crate::statements::citus::location::Locations;
 use crate::statements::citus::settings;
 use crate::statements::message_store::holders::{HolderCache, Holders};
+use crate::statements::message_store::state::WorkerReader;
 use crate::writes::apply::{ACCEPTED, Batch, Distributed};
 use crate::writes::queue::{QueuedWrite, WriteOutcome};
 
@@ -33,7 +34,7 @@ pub(super) enum Executed {
 pub(super) async fn execute(
     connection: &mut Connection,
     writes: &[QueuedWrite],
-    layout: &ArchiveLayout,
+    WorkerReader { layout, reader }: WorkerReader<'_>,
     has_search_index: bool,
 ) -> Result<Executed, DatabaseFault> {
     let shards = BTreeSet::from_iter(writes.iter().map(|write| write.fence.shard));
@@ -56,7 +57,8 @@ pub(super) async fn execute(
         on_worker = call.run(connection, worker).await?.map(|id| (worker, id));
     }
     let outcomes = Vec::from_iter(writes.iter().map(|write| admit(write, &fences, &locations)));
-    let distributed = Some(Distributed { layout, locations: &locations, allows_claims });
+    let distributed =
+        Some(Distributed { workers: WorkerReader { layout, reader }, locations: &locations, allows_claims });
     let mut batch = Batch { writes, outcomes, is_retry: false, distributed, holders: &mut HolderCache::default() };
     batch.apply(connection).await?;
     let outcomes = batch.outcomes;
