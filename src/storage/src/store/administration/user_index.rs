@@ -94,7 +94,8 @@ impl SqlStore {
     pub async fn user_vcards(&self, accounts: &[String]) -> Result<Vec<StaleEntry>, StoreError> {
         let sql = self.for_dialect(
             select_vcards!(
-                "FROM user_index u WHERE account = ANY (ARRAY(SELECT json_array_elements_text($1::json) LIMIT $2))"
+                "FROM (SELECT DISTINCT json_array_elements_text($1::json) AS jid LIMIT $2) k, \
+                 LATERAL (SELECT account, change_id FROM user_index WHERE account = k.jid LIMIT 1) u"
             ),
             select_vcards!("FROM user_index u WHERE account IN (SELECT value FROM json_each($1) LIMIT $2)"),
         );
