@@ -66,6 +66,8 @@ def test_a_backup_of_a_running_process_is_restored_and_moved_to_postgres(vesta, 
         ben.exchange("<message to='eve@localhost' type='chat'><body>back\\slash\tfindable</body></message>")
         vesta.run("backup", restored.data)
         assert "exists already" in vesta.run("backup", restored.data, succeeds=False)
+        vesta.run("backup", tmp_path / "missing/parent")
+        assert (tmp_path / "missing/parent/vesta.db").is_file()
     assert cluster.load("sqlite", restored.data, "--dry-run").count("imported", "credentials") == 11
     assert "ann@localhost" not in cluster.dump()
     assert cluster.load("sqlite", restored.data).count("imported", "uploaded files") == 1

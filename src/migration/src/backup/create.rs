@@ -13,7 +13,7 @@ use vesta_storage::secrets::KEY_FILE_NAME;
 use vesta_xmpp::payload::date_time::DateTime;
 
 use super::check::size_fault;
-use super::disk::{self, PRIVATE_DIRECTORY, parent_of, write_private_file};
+use super::disk::{self, Owner, PRIVATE_DIRECTORY, parent_of, write_private_file};
 use super::layout::{
     BACKUP_CONFIGURATION, CERTIFICATES, DATABASE, LAST_BACKUP, LOST_AND_FOUND, MANIFEST, PARTIAL_BACKUP_PREFIX,
     UPLOADS, is_same_file, list_files,
@@ -96,6 +96,7 @@ fn create_partial_directory(destination: &Path) -> Result<TempDir> {
         )));
     }
     let parent = if destination.exists() { destination } else { parent_of(destination) };
+    Owner::default().create_directory(parent, 0o777).map_err(write_error(destination))?;
     let permissions = Permissions::from_mode(PRIVATE_DIRECTORY);
     tempfile::Builder::new()
         .prefix(PARTIAL_BACKUP_PREFIX)
