@@ -64,6 +64,7 @@ const LIMITS_TESTED_ELSEWHERE: &[(&str, &str)] = &[
     ("`modules.mucsub.offline_messages_max`", "only_the_newest_missed_group_messages_are_delivered"),
     ("a room's groups", "group_past_the_limit_is_refused"),
     ("a [search for users](../accounts/accounts.md#find-users)", "users_are_searched_and_sorted_on_sqlite"),
+    ("a client's user search", "search_stops_after_too_many_false_candidates"),
     ("the console's search box", "global_search_and_bulk_actions_are_bounded"),
     ("selected rows in the console", "global_search_and_bulk_actions_are_bounded"),
     ("a name or email address in the list of users", "profile_is_saved_whole_or_not_at_all"),
@@ -216,6 +217,12 @@ async fn documented_limits_match_the_defaults_and_have_tests() {
     for [name, default, _] in documented_limits().into_iter().filter(|[name, ..]| name.starts_with('`')) {
         let value = name.trim_matches('`').split('.').fold(&defaults, |table, key| &table[key]);
         assert_eq!(value.to_string().trim_matches('"'), default, "{name}");
+    }
+    // The slow test finds a missing probe too, but the gate does not run it.
+    let probes = concat!(include_str!("connections.rs"), include_str!("outboxes.rs"), include_str!("stanzas.rs"));
+    for [name, ..] in documented_limits() {
+        let is_probed = name.trim_matches('`').rsplit('.').next().is_some_and(|key| probes.contains(key));
+        assert!(is_probed || LIMITS_TESTED_ELSEWHERE.iter().any(|row| row.0 == name), "no test for the limit {name}");
     }
     for &(name, test) in LIMITS_TESTED_ELSEWHERE {
         assert!(documented_limits().iter().any(|[row_name, ..]| *row_name == name), "{name}");
