@@ -294,8 +294,9 @@ def test_empty_database_is_left_alone_until_the_operator_fills_it(start, remedy,
 
 
 @slow
-def test_backup_of_an_earlier_release_is_migrated(start):
-    site = start(1, VESTA_CLUSTER_AUTO_RECOVER="true")  # The dump comes from another cluster.
+@pytest.mark.parametrize("router_count", [0, 1])
+def test_backup_of_an_earlier_release_is_migrated(start, router_count):
+    site = start(router_count, VESTA_CLUSTER_AUTO_RECOVER="true")  # The dump comes from another cluster.
     ghost = site.add_ghost()
     recreate(site.database)
     psql(site.database, (Path(__file__).parents[1] / "released/00025e8/postgres.sql").read_text())

@@ -91,8 +91,11 @@ impl SqlStore {
         if self.reader.is_archive_distributed().await? {
             self.retire_lost_owner_numbers().await?;
         }
-        // A writer may have cached rows of `message_holders` that are lost.
-        self.query(RESTART_BACKFILL, &[]).await?;
+        // A writer may have cached rows of `message_holders` that are lost. An earlier release's dump gets both tables only in the restart.
+        let find_table = self.for_dialect("SELECT 1 WHERE to_regclass('backfills') IS NOT NULL", "SELECT 1");
+        if !self.query(find_table, &[]).await?.is_empty() {
+            self.query(RESTART_BACKFILL, &[]).await?;
+        }
         self.replace_deployment_secret(ROLLBACK_KEY, previous.map(Rollback::encode).as_deref(), &new.encode()).await
     }
 
