@@ -101,6 +101,8 @@ def measure_restart(meter, n):
                 clients.log_in(deployment, user(number)).client.abort()
     deployment.start([router])
     time.sleep(2)
+    # The first pass skips the shards that have no leader yet, so without a second one its cost would depend on a race.
+    deployment.run_job("retention")
     # A process that is starting does not poll yet, so nothing is subtracted.
     meter.record("start", meter.read_counts())
     meter.take()
