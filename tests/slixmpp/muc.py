@@ -272,7 +272,7 @@ async def invitation(it):
     await it.open(passwordprotectedroom="1", roomsecret="wherefore")
     invite = lambda: it.romeo.rooms.invite(it.room, it.juliet.boundjid.bare, "Come")
     invited = await it.event(it.juliet, "groupchat_invite", invite)
-    assert invited["muc"]["invite"]["from"] == it.occupant("romeo"), f"{invited}"
+    assert invited["muc"]["invite"]["from"] == it.romeo.boundjid.bare, f"{invited}"
     assert invited["muc"].xml.findtext("{http://jabber.org/protocol/muc#user}password") == "wherefore", f"{invited}"
 
 
