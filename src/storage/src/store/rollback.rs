@@ -91,7 +91,8 @@ impl SqlStore {
         if self.reader.is_archive_distributed().await? {
             self.retire_lost_owner_numbers().await?;
         }
-        // A writer may have cached rows of `message_holders` that are lost. An earlier release's dump gets both tables only in the restart.
+        // A writer may have cached rows of `message_holders` that are lost, so the backfill starts again. A dump of an earlier
+        // release has no `backfills` table until the routers restart and migrate it.
         let find_table = self.for_dialect("SELECT 1 WHERE to_regclass('backfills') IS NOT NULL", "SELECT 1");
         if !self.query(find_table, &[]).await?.is_empty() {
             self.query(RESTART_BACKFILL, &[]).await?;
