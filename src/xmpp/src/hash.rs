@@ -26,6 +26,7 @@ impl Default for RandomState {
 impl BuildHasher for RandomState {
     type Hasher = FoldHasher<'static>;
 
+    #[inline]
     fn build_hasher(&self) -> Self::Hasher {
         static SHARED_SEED: LazyLock<SharedSeed> = LazyLock::new(|| SharedSeed::from_u64(random()));
         FoldHasher::with_seed(self.0, &SHARED_SEED)

@@ -38,7 +38,7 @@ pub fn escape_into(out: &mut Vec<u8>, text: &str) {
 }
 
 /// Whether `bytes` needs no escaping by [`escape_into`]. This is the common case and a hot path, because every stanza's addresses pass
-/// through it. It has no early exit, so that the compiler can check sixteen bytes at a time.
+/// through it. It has no early exit within a chunk, so that the compiler can check sixteen bytes at a time.
 fn needs_no_escaping(bytes: &[u8]) -> bool {
     let is_special = |byte: u8| {
         (byte < 0x20)
@@ -49,7 +49,12 @@ fn needs_no_escaping(bytes: &[u8]) -> bool {
             | (byte == b'"')
             | (byte == 0xEF)
     };
-    !bytes.iter().fold(false, |special, &byte| special | is_special(byte))
+    let is_plain = |bytes: &[u8]| !bytes.iter().fold(false, |special, &byte| special | is_special(byte));
+    match bytes.last_chunk::<16>() {
+        // The last chunk overlaps the others, so that no remainder is checked byte by byte.
+        Some(last) => is_plain(last) && bytes.as_chunks::<16>().0.iter().all(|chunk| is_plain(chunk)),
+        None => is_plain(bytes),
+    }
 }
 
 #[cfg(test)]
@@ -77,6 +82,14 @@ mod tests {
                 escaped(&text) == text && character != '\u{FFFD}',
                 "{character:?}"
             );
+        }
+    }
+
+    #[test]
+    fn markup_is_escaped_at_every_position() {
+        for (before, after) in (0..40).flat_map(|before| (0..40).map(move |after| (before, after))) {
+            let (before, after) = ("a".repeat(before), "b".repeat(after));
+            assert_eq!(escaped(&format!("{before}<{after}")), format!("{before}&lt;{after}"));
         }
     }
 

@@ -154,6 +154,7 @@ impl Jid {
     }
 
     /// The domainpart.
+    #[inline]
     pub fn domain(&self) -> &str {
         &self.text[usize::from(self.domain_start)..usize::from(self.bare_len)]
     }
@@ -164,6 +165,7 @@ impl Jid {
     }
 
     /// The bare JID as a string slice, usable as a map key without allocating.
+    #[inline]
     pub fn bare_str(&self) -> &str {
         &self.text[..usize::from(self.bare_len)]
     }
