@@ -99,4 +99,6 @@ def test_probe_reaches_a_collector_that_is_set_in_config():
 
 def test_managers_know_the_target_of_their_autoscaler(defaults):
     container = defaults["Deployment/vesta-manager"]["spec"]["template"]["spec"]["containers"][0]
-    assert {"name": "AUTOSCALER_TARGET_CPU", "value": "70"} in container["env"]
+    directory = next(it["mountPath"] for it in container["volumeMounts"] if it["name"] == "config")
+    assert {"name": "AUTOSCALER_TARGETS_DIR", "value": directory} in container["env"]
+    assert defaults["ConfigMap/vesta-manager"]["data"]["autoscaler-cpu"] == "70"

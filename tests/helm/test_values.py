@@ -48,6 +48,8 @@ def test_only_values_that_need_a_restart_change_the_pods():
     before = server_pods(render(CLUSTER))
     hot = {"routers": {"replicas": 5}, "managers": {"replicas": 4}, "internalTls": {"rotation": 1}}
     assert server_pods(render(CLUSTER | hot)) == before
+    for autoscaling in [{"enabled": False}, {"targetCpu": 50, "targetConnections": 9, "maxReplicas": 20}]:
+        assert server_pods(render(CLUSTER | {"managers": {"autoscaling": autoscaling}})) == before
     after = server_pods(render(CLUSTER | {"managers": {"drain": {"delaySeconds": 1}}}))
     assert [name for name in before if before[name] != after[name]] == ["Deployment/vesta-manager"]
 

@@ -177,6 +177,11 @@ data:
   {{- with and (ne (last .) "manager") (first .).Values.firstAdmin.existingSecret }}
   {{ include "vesta.firstAdminMarker" (first $) }}: {{ quote . }}
   {{- end }}
+  {{- $scaling := (first .).Values.managers.autoscaling }}
+  {{- if and (eq (last .) "manager") $scaling.enabled }}
+  autoscaler-cpu: {{ int $scaling.targetCpu | quote }}
+  autoscaler-connections: {{ int $scaling.targetConnections | quote }}
+  {{- end }}
 {{- end -}}
 
 {{- /* The keys of [storage] that locate the database, as JSON. Takes the root and the database role. */ -}}

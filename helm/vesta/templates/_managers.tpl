@@ -6,13 +6,9 @@
 {{- $_ := merge $pod.ports (include "vesta.peerPorts" . | fromJson) -}}
 {{- $_ := set $pod "secrets" (include "vesta.serverSecrets" (list . "manager") | fromYamlArray) -}}
 {{- $_ := set $pod "apiAccess" $managers.podDeletionCost -}}
-{{- /* A manager reports its load against the autoscaler's targets. */ -}}
-{{- if $managers.autoscaling.enabled -}}
-  {{- $request := dict "name" "AUTOSCALER_REQUEST_MILLICORES" "valueFrom" (dict "resourceFieldRef" (dict "resource" "requests.cpu" "divisor" "1m")) -}}
-  {{- $cpu := dict "name" "AUTOSCALER_TARGET_CPU" "value" (int $managers.autoscaling.targetCpu | toString) -}}
-  {{- $connections := dict "name" "AUTOSCALER_TARGET_CONNECTIONS" "value" (int $managers.autoscaling.targetConnections | toString) -}}
-  {{- $_ := set $pod "env" (list $request $cpu $connections) -}}
-{{- end -}}
+{{- /* A manager reports its load against the autoscaler's targets. They are files of its ConfigMap, so that a change restarts no pod. */ -}}
+{{- $request := dict "name" "AUTOSCALER_REQUEST_MILLICORES" "valueFrom" (dict "resourceFieldRef" (dict "resource" "requests.cpu" "divisor" "1m")) -}}
+{{- $_ := set $pod "env" (list $request (dict "name" "AUTOSCALER_TARGETS_DIR" "value" "/etc/vesta/config")) -}}
 {{- /* Kerberos needs a writable directory for its replay cache. */ -}}
 {{- if .Values.authentication.kerberosSecret }}{{ $_ := set $pod "data" "emptyDir" }}{{ end -}}
 {{- $rule := dict "apiGroups" (list "") "resources" (list "pods") "verbs" (list "patch") -}}

@@ -35,11 +35,13 @@ static AVERAGES: Mutex<BTreeMap<&'static str, f64>> = Mutex::new(BTreeMap::new()
 pub fn record(resource: &'static str, used: f64, limit: f64) {
     debug_assert!(RESOURCES.contains(&resource));
     let share = used / limit;
+    let mut averages = AVERAGES.lock();
     if share.is_finite() {
-        let mut averages = AVERAGES.lock();
         let average = averages.entry(resource).or_insert(share);
         *average += (share - *average) * SAMPLE_WEIGHT;
         GAUGES.get_or_create(&ResourceLabel { resource }).set(*average);
+    } else if averages.remove(resource).is_some() {
+        GAUGES.get_or_create(&ResourceLabel { resource }).set(0.0);
     }
 }
 
@@ -64,6 +66,8 @@ mod tests {
         record("cpu", 1.0, 2.0);
         record("cpu", 2.0, 2.0);
         record("autoscaler_cpu", 1.0, 0.0);
+        record("autoscaler_connections", 1.0, 2.0);
+        record("autoscaler_connections", 1.0, 0.0);
         assert_eq!(percentages(), BTreeMap::from([("cpu".to_owned(), 60)]));
     }
 }

@@ -21,6 +21,7 @@ use vesta_telemetry::capacity;
 use super::engine::EngineBuilder;
 use super::{Roles, manager};
 use crate::config::{LiveSettings, Settings, runtime};
+use crate::telemetry::autoscaler_target;
 
 /// The report interval at start-up, until the run-time settings have arrived.
 const STARTUP_REPORT_INTERVAL: Duration = Duration::from_millis(100);
@@ -53,11 +54,10 @@ impl Reporter {
             (String::new(), None, (*self.file_settings).clone(), MetricTotals::read(&registry));
         let mut is_stopping = false;
         let mut window = VecDeque::<MetricTotals>::new();
-        let target_connections = crate::telemetry::autoscaler_setting("AUTOSCALER_TARGET_CONNECTIONS");
         loop {
             let (connections, limit) = self.control.connections_and_limit();
             capacity::record("connections", connections as f64, limit as f64);
-            capacity::record("autoscaler_connections", connections as f64, target_connections);
+            capacity::record("autoscaler_connections", connections as f64, autoscaler_target("connections"));
             let totals = MetricTotals::read(&registry);
             let load = Load { sessions: self.metrics.sessions.get().max(0) as u64, ..totals.load_since(&last) };
             window.push_back(std::mem::replace(&mut last, totals));

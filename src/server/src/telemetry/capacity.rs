@@ -13,19 +13,16 @@ use super::process::{
 
 const INTERVAL: Duration = Duration::from_secs(5);
 
-/// The number in one of the variables `AUTOSCALER_*`, which the chart sets. 0 without an autoscaler.
-pub(crate) fn autoscaler_setting(name: &str) -> f64 {
-    let Ok(text) = std::env::var(name) else { return 0.0 };
-    text.parse::<f64>()
-        .inspect_err(|error| tracing::warn!(name, %error, "ignoring a variable that is not a number"))
-        .unwrap_or(0.0)
+/// The autoscaler's current target for `cpu` or `connections`, from a file that the chart mounts. 0 without an autoscaler.
+pub(crate) fn autoscaler_target(resource: &str) -> f64 {
+    let path = std::env::var("AUTOSCALER_TARGETS_DIR").map(|directory| format!("{directory}/autoscaler-{resource}"));
+    path.ok().and_then(|path| first_number(&read_file(&path)?)).unwrap_or(0.0)
 }
 
 /// Never returns. As with the process metrics, a value is omitted if its file is missing.
 pub(super) async fn sample_periodically() {
-    let target_cores = autoscaler_setting("AUTOSCALER_REQUEST_MILLICORES") / 1000.0
-        * autoscaler_setting("AUTOSCALER_TARGET_CPU")
-        / 100.0;
+    let requested_millicores = std::env::var("AUTOSCALER_REQUEST_MILLICORES").ok().and_then(|text| first_number(&text));
+    let requested_cores = requested_millicores.unwrap_or(0.0) / 1000.0;
     let workers = Handle::current().metrics().num_workers();
     let cpu_seconds = || read_file("/proc/self/stat").and_then(|text| parse_stat(&text)).map(|stat| stat.cpu_seconds);
     loop {
@@ -38,7 +35,7 @@ pub(super) async fn sample_periodically() {
         if let Some((before, after)) = before.zip(cpu_seconds()) {
             let cores = (after - before) / started.elapsed().as_secs_f64();
             record("cpu", cores, cpu_limit(read_file, workers));
-            record("autoscaler_cpu", cores, target_cores);
+            record("autoscaler_cpu", cores, requested_cores * autoscaler_target("cpu") / 100.0);
         }
         // Older kernels list every socket, which must not block a worker.
         if let Err(error) = tokio::task::spawn_blocking(sample_open_files).await {

@@ -49,7 +49,7 @@ use tracing_subscriber::{Layer, Registry as Spans};
 
 use crate::config::node::Roles;
 use crate::config::{ConfigError, LiveSettings, Settings, secrets};
-pub(crate) use capacity::autoscaler_setting;
+pub(crate) use capacity::autoscaler_target;
 #[allow(deprecated)]
 pub use environment::Export;
 pub use environment::ExportSettings;

@@ -1,5 +1,8 @@
 //! Upgrades that change the configuration, replica counts and volumes.
 
+use std::net::SocketAddr;
+
+use vesta_tests::http;
 use vesta_tests::kubernetes::HelmRelease;
 
 const CHART: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../helm/vesta");
@@ -18,6 +21,13 @@ async fn running(release: &HelmRelease, component: &str) -> Vec<String> {
     let pods = release.pods(component).await;
     let running = pods.iter().filter(|pod| pod["metadata"]["deletionTimestamp"].is_null());
     running.map(|pod| pod["metadata"]["uid"].to_string()).collect()
+}
+
+async fn reports_cpu_target(release: &HelmRelease) -> bool {
+    let ip = release.pods("manager").await[0]["status"]["podIP"].as_str().and_then(|ip| ip.parse().ok());
+    let (_, metrics) = http::get(SocketAddr::new(ip.expect("a pod address"), 5281), "/metrics").await.expect("metrics");
+    let name = "vesta_capacity_utilization_ratio{resource=\"autoscaler_cpu\"} ";
+    metrics.lines().any(|line| line.strip_prefix(name).is_some_and(|value| value.parse() != Ok(0.0)))
 }
 
 #[tokio::test]
@@ -74,6 +84,9 @@ async fn upgrades_follow_kubectl_scale_and_the_autoscaler_stops_no_manager() {
 
     release.upgrade("managers.autoscaling.enabled=true,routers.persistence.size=11Gi").await;
     assert_eq!(running(&release, "manager").await, managers);
+    release
+        .wait_until("a running manager to read the autoscaler's target", async || reports_cpu_target(&release).await)
+        .await;
 
     release.kubectl("scale deployment vesta-manager --replicas 1").await;
     release.kubectl("scale statefulset vesta-router --replicas 4").await;
