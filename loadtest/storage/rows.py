@@ -92,6 +92,7 @@ class Site:
     files: int
     messages: int
     contacts: int = 4
+    accounts_per_guest: int = 10
     now: int = field(default_factory=lambda: int(time.time() * 1000))
 
     @classmethod
@@ -136,7 +137,7 @@ class Site:
 
     def transient_tables(self, first_log: int) -> Iterator[tuple[str, Rows]]:
         """Guests, and empty queues for other servers. They date from tomorrow, so that no guest counts as abandoned."""
-        guests = (f"{digest(f'guest{it}')}@{GUEST_HOST}" for it in range(self.accounts // 10))
+        guests = (f"{digest(f'guest{it}')}@{GUEST_HOST}" for it in range(self.accounts // self.accounts_per_guest))
         queues = (f"{HOST}@server{it}.invalid" for it in range(self.accounts // 100))
         values = [(it, "identity:anonymous", b"") for it in guests]
         values += [(f"{digest128(it)}@peer-queue.invalid", "address", it.encode()) for it in queues]

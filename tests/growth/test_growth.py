@@ -32,6 +32,8 @@ def site(accounts):
         nodes=accounts // 10,
         files=accounts // 10,
         messages=accounts * 5,
+        # A search first reads up to 800 accounts of each domain, so the small site needs that many guests too.
+        accounts_per_guest=2,
     )
 
 
