@@ -12,6 +12,7 @@ from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import contextmanager, suppress
 from pathlib import Path
+from secrets import token_hex
 from statistics import median
 from tempfile import TemporaryDirectory
 
@@ -19,6 +20,7 @@ from programs import LOADTEST, ROOT, VESTA, progress, run, sql
 
 Figures = dict[str, float]
 PEER = ROOT / "loadtest/peers/vesta"
+SECRETS_KEY = token_hex()
 
 
 def print_table(header: list[str], rows: Iterable[Iterable[object]]) -> None:
@@ -125,6 +127,9 @@ def medians(rounds: list[Figures]) -> Figures:
 def serve(url: str, options: Namespace, search_index: bool, flags: Iterable[str] = ()) -> Iterator[Server]:
     variables = {"VESTA_BINARY": str(VESTA), "STORAGE_URL": url, "SEARCH_INDEX": "1" if search_index else ""}
     with TemporaryDirectory() as directory:
+        # A later server on the same database must decrypt the secrets that this one stores.
+        Path(directory, "data").mkdir()
+        Path(directory, "data/secrets.key").write_text(SECRETS_KEY)
         try:
             yield Server(Path(directory), run(PEER, "start", directory, "--archive", *flags, **variables), options)
         finally:
