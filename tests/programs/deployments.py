@@ -48,6 +48,17 @@ class Deployment:
         witness.log_in(self.witness_port, self.witness_ca)
         return witness
 
+    def befriend(self, jid, witness):
+        """Subscribes an account and a witness to each other's presence. The account is offline afterwards."""
+        session = self.log_in(jid)
+        session.send(f"<presence type='subscribe' to='{witness.jid}'/>")
+        session.expect_presence(witness.jid)
+        witness.send(f"<presence type='subscribe' to='{jid}'/>")
+        witness.expect_presence(jid)
+        session.send("</stream:stream>")
+        witness.expect_presence(jid, "unavailable")
+        witness.received.clear()
+
     def log(self):
         """The logs of all processes."""
         return "".join(process.log.read_text() for process in self.processes)
@@ -130,7 +141,7 @@ class Cluster(Deployment):
             VESTA_NAME="cm2",
             VESTA_CLIENTS_STARTTLS=f'["127.0.0.1:{self.witness_port}"]',
             VESTA_CLIENTS_DIRECT_TLS="[]",
-            VESTA_COMPONENTS_LISTEN="[]",
+            VESTA_COMPONENTS_LISTEN=f'["127.0.0.1:{free_port()}"]',
             **shared,
         )
         for manager in self.managers:

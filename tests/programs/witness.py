@@ -3,6 +3,7 @@
 import asyncio
 import ssl
 import threading
+import urllib.request
 import xml.etree.ElementTree as ET
 from xml.sax.saxutils import escape
 
@@ -119,6 +120,15 @@ class Witness:
 
     def expect_presence(self, sender, kind=None):
         return self.expect(lambda it: it.tag.endswith("}presence") and is_from(it, sender) and it.get("type") == kind)
+
+    def download(self, sender):
+        """Waits for a message with a link, and returns the file's content."""
+        url = body_of(self.expect_message(sender, "://"))
+        # A new context, because each test has another CA in the trust store.
+        https = urllib.request.HTTPSHandler(context=ssl.create_default_context())
+        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}), https)
+        with opener.open(url, timeout=TIMEOUT_S) as response:
+            return response.read()
 
     def join(self, room, nickname):
         self.send(f"<presence to='{room}/{nickname}'><x xmlns='{MUC}'/></presence>")
