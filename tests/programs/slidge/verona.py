@@ -122,6 +122,7 @@ class Session(BaseSession[Roster, Bookmarks]):
                 participant = await group.get_user_participant()
                 participant.displayed(event["id"])
             case "group left":
+                await group.remove_from_bookmarks()
                 await self.bookmarks.remove(group)
             case unknown:
                 raise ValueError(f"unknown event: {unknown}")
