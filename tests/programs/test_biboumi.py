@@ -82,15 +82,14 @@ def friar(ngircd):
 
 
 @pytest.fixture
-def biboumi(juliet, tmp_path):
+def biboumi(server, tmp_path):
     config = tmp_path / "biboumi.cfg"
     # By default, biboumi runs an ident server on all addresses.
     config.write_text(f"hostname={GATEWAY}\npassword={SECRET}\nidentd_port=0\ndb_name={tmp_path}/biboumi.sqlite\n")
 
     def is_connected(process):
         assert process.poll() is None, "biboumi has exited"
-        response = juliet.iq("<query xmlns='http://jabber.org/protocol/disco#info'/>", GATEWAY)
-        return response.get("type") == "result"
+        return "connected" in server.ctl("federation", "list").split()
 
     with background(["biboumi", config]) as process:
         until(lambda: is_connected(process))
