@@ -11,7 +11,7 @@
 name: vesta
 
 x-vesta: &vesta
-  image: vesta:0.1.3
+  image: vesta:0.1.4
   build: {context: .., dockerfile: deploy/Containerfile, args: {CONVERSE: "${CONVERSE:-}"}}
   read_only: true
   cap_drop: [ALL]

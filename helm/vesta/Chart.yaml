@@ -2,8 +2,8 @@ apiVersion: v2
 name: vesta
 description: Vesta, a clustered XMPP server
 type: application
-version: 0.1.3
-appVersion: 0.1.3
+version: 0.1.4
+appVersion: 0.1.4
 kubeVersion: ">=1.31.0-0"
 keywords: [xmpp, chat, messaging]
 annotations:

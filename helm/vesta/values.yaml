@@ -691,4 +691,4 @@ overrides: {}
 # @schema {items: {type: object, required: [apiVersion, kind, metadata]}}
 extraObjects: []
 # -- Do not set this. It tells the chart which values `helm upgrade --reuse-values` lacks.
-valuesVersion: 0.1.3
+valuesVersion: 0.1.4

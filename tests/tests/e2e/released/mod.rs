@@ -5,6 +5,7 @@
 
 mod administration;
 mod apps;
+mod credentials;
 mod recording;
 
 use std::path::{Path, PathBuf};
@@ -19,7 +20,10 @@ use vesta_tests::transcript::{PlaceholderValues, Transcript, run_with_bindings};
 #[derive(Clone, Copy)]
 struct Release(&'static str, u32);
 
-const RELEASES: [Release; 3] = [Release("00025e8", 3), Release("9ea2409", 8), Release("0e77ce3", 20)];
+const RELEASES: [Release; 4] =
+    [Release("00025e8", 3), Release("9ea2409", 8), Release("0e77ce3", 20), Release("70077d00", 32)];
+/// The key of the recorded cluster's secrets. A single process has its key in its data directory.
+const CLUSTER_KEY_FILE: &str = "cluster-secrets.key";
 
 impl Release {
     /// Whether the release has the console, uploads, backups and exports.
@@ -30,6 +34,11 @@ impl Release {
     /// Whether the release has the features for apps, and backups for `vesta restore`.
     fn has_apps(self) -> bool {
         self.1 >= 20
+    }
+
+    /// Whether the release has encrypted secrets and second factors.
+    fn has_encryption(self) -> bool {
+        self.1 >= 32
     }
 
     fn file_path(self, name: &str) -> PathBuf {
@@ -58,7 +67,9 @@ impl Release {
         // configuration.
         let base_config = base_config.replace("\ndrain_timeout =", "\ndrain =");
         let web = if self.has_administration() { administration::WEB_SETTINGS } else { "" };
-        let overrides = [web, if self.has_apps() { apps::SETTINGS } else { "" }].join("\n");
+        let apps = if self.has_apps() { apps::SETTINGS } else { "" };
+        let credentials = if self.has_encryption() { credentials::SETTINGS } else { "" };
+        let overrides = [web, apps, credentials].join("\n");
         Options { base_config, data_archive, overrides, ..Options::with_hosts([self.host()]) }
     }
 
@@ -76,6 +87,9 @@ impl Release {
         }
         if self.has_apps() {
             apps::verify_data(access, &self.host()).await;
+        }
+        if self.has_encryption() {
+            credentials::verify_data(access, &self.host(), &self.load_recorded_ids(ids)).await;
         }
     }
 
@@ -107,7 +121,11 @@ impl Release {
             psql.args(["--quiet", "--no-psqlrc", "-v", "ON_ERROR_STOP=1", &database, "-f"])
                 .arg(self.file_path("postgres.sql")),
         );
-        let cluster = Cluster::start_with_routers(1, &self.server_options(Some("raft.tar.gz")), &database).await;
+        let mut options = self.server_options(Some("raft.tar.gz"));
+        if self.has_encryption() {
+            options.overrides += &format!("\nstorage.secrets_key_file = {:?}", self.file_path(CLUSTER_KEY_FILE));
+        }
+        let cluster = Cluster::start_with_routers(1, &options, &database).await;
         run_with_bindings(
             &self.transcript("read_session"),
             &cluster.endpoints,

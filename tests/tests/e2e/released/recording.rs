@@ -9,7 +9,7 @@ use vesta_tests::process::run_vesta;
 use vesta_tests::transcript::{PlaceholderValues, run_transcript, run_with_bindings};
 use vesta_tests::{http, poll_until, postgres};
 
-use super::{RELEASES, Release, administration, apps, run_to_success};
+use super::{CLUSTER_KEY_FILE, RELEASES, Release, administration, apps, credentials, run_to_success};
 
 const RELEASE_TO_RECORD: Release = RELEASES[RELEASES.len() - 1];
 /// More presence changes than a shard's Raft log holds before it takes a snapshot.
@@ -27,6 +27,7 @@ async fn write_fixture_data(access: &Endpoints) -> PlaceholderValues {
     let mut ids = run_transcript(&RELEASE_TO_RECORD.transcript("write"), access).await;
     administration::write_data(access, &RELEASE_TO_RECORD.host(), &mut ids).await;
     apps::write_data(access, &RELEASE_TO_RECORD.host()).await;
+    credentials::write_data(access, &RELEASE_TO_RECORD.host(), &mut ids).await;
     run_with_bindings(&RELEASE_TO_RECORD.transcript("write_features"), access, ids).await
 }
 
@@ -68,6 +69,8 @@ async fn record_cluster_fixtures() {
     let database = postgres::create_database().await;
     let mut cluster = Cluster::start_with_routers(1, &RELEASE_TO_RECORD.server_options(None), &database).await;
     let ids = write_fixture_data(&cluster.endpoints).await;
+    let key = std::fs::read_to_string(cluster.certificates.key_path("secrets")).expect("the routers' key");
+    write_release_file(CLUSTER_KEY_FILE, key);
     let paths = [cluster.routers[0].data_directory().with_file_name("backup"), cluster.routers[0].data_directory()];
     let [backup, data] = paths.each_ref().map(|path| path.to_str().expect("a plain path"));
     run_vesta(&["backup", backup, "--data", data], "").await.expect_success();
