@@ -164,7 +164,7 @@ pub const CORE_SPECS: &[Spec] = &[
         version: "1.0.0",
         status: Status::Partial,
         since: "0.1.0",
-        note: "`tls-exporter` with TLS 1.3, and `tls-server-end-point`. Deviation: the latter is not offered with an Ed25519 certificate, for which RFC 5929 defines no hash",
+        note: "`tls-exporter` and `tls-server-end-point` with TLS 1.3. With TLS 1.2, only the latter, and only if channel binding is required. Deviation: it is not offered with an Ed25519 certificate, for which RFC 5929 defines no hash",
     },
     Spec {
         number: 474,

@@ -49,6 +49,7 @@ pub struct Authentication {
     /// The oldest TLS version for clients: `"1.2"` or `"1.3"`.
     pub tls_version_min: TlsVersion,
     /// Allows only logins that are bound to the TLS connection: SCRAM-PLUS, certificates and their FAST tokens. Browsers cannot do that.
+    /// Without this key, channel binding is offered only with TLS 1.3.
     pub require_channel_binding: bool,
     /// Allows only the post-quantum key exchange X25519MLKEM768.
     pub require_post_quantum: bool,

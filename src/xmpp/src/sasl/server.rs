@@ -57,6 +57,8 @@ pub struct Exchange {
     context: Context,
     /// Offered mechanisms that [`Mechanism`] has no variant for.
     other_mechanisms: Vec<&'static str>,
+    named_account: Option<BareJid>,
+    has_refused_binding: bool,
     state: State,
 }
 
@@ -100,7 +102,24 @@ struct SentChallenge {
 impl Exchange {
     /// Starts an exchange. `mechanism` must be one that was offered.
     pub fn new(mechanism: Mechanism, context: Context) -> Self {
-        Self { mechanism, context, other_mechanisms: Vec::new(), state: State::AwaitingClientFirst }
+        Self {
+            mechanism,
+            context,
+            other_mechanisms: Vec::new(),
+            named_account: None,
+            has_refused_binding: false,
+            state: State::AwaitingClientFirst,
+        }
+    }
+
+    /// The account of the client's user name, even if the exchange has failed since.
+    pub(crate) fn named_account(&self) -> Option<&BareJid> {
+        self.named_account.as_ref()
+    }
+
+    /// Whether the exchange has failed because of the client's channel binding.
+    pub(crate) fn has_refused_binding(&self) -> bool {
+        self.has_refused_binding
     }
 
     /// Names the offered mechanisms that are not in [`Context::offered`]. The downgrade protection hash (XEP-0474) covers them too.
@@ -178,8 +197,6 @@ impl Exchange {
             field => Some(field.strip_prefix("a=").and_then(unescape_name).ok_or(malformed("a= is malformed"))?),
         };
         let header = &message[..message.len() - client_first_bare.len()];
-        let channel_binding = [header.as_bytes(), self.binding_data(flag, plus)?].concat();
-
         if client_first_bare.starts_with("m=") {
             return Err(malformed("a mandatory extension is not supported"));
         }
@@ -191,6 +208,9 @@ impl Exchange {
             return Err(malformed("an extension is malformed"));
         }
         let account = self.resolve_account(&name, authzid.as_deref())?;
+        let channel_binding = self.binding_data(flag, plus).map(|data| [header.as_bytes(), data].concat());
+        self.has_refused_binding = channel_binding.is_err();
+        let channel_binding = channel_binding?;
         let question = CredentialQuery::Salt { account: account.clone(), hash };
         self.state = State::AwaitingSalt(ClientFirst {
             account,
@@ -216,7 +236,8 @@ impl Exchange {
             |text: &str| decode_base64(text).ok().filter(|data| !data.is_empty()).ok_or(malformed("not base64"));
         let proof = decode(proof)?;
         // This detects a man in the middle who relays messages between two TLS connections (RFC 5802 §6).
-        if decode(binding)? != sent_challenge.client_first.channel_binding || nonce != sent_challenge.nonce {
+        self.has_refused_binding = decode(binding)? != sent_challenge.client_first.channel_binding;
+        if self.has_refused_binding || nonce != sent_challenge.nonce {
             return Err(SaslCondition::NotAuthorized.into());
         }
         if proof.len() != hash.output_len() {
@@ -256,12 +277,20 @@ impl Exchange {
     }
 
     /// Resolves a username to its account. `authzid`, if given, must name the same account (threat T12, RFC 6120 §6.3.8).
-    fn resolve_account(&self, authcid: &str, authzid: Option<&str>) -> Result<BareJid, SaslFailure> {
+    ///
+    /// Old libraries send the bare JID as the username, or the full JID as `authzid`. Both name the account without ambiguity.
+    fn resolve_account(&mut self, authcid: &str, authzid: Option<&str>) -> Result<BareJid, SaslFailure> {
         let domain = self.context.host.domain();
-        let account = account_jid(authcid, domain).map_err(|_| SaslCondition::NotAuthorized)?;
+        let account = if authcid.contains('@') {
+            BareJid::parse(authcid).ok().filter(|account| account.domain() == domain)
+        } else {
+            account_jid(authcid, domain).ok()
+        };
+        let account = account.ok_or(SaslCondition::NotAuthorized)?;
+        self.named_account = Some(account.clone());
         let is_own_account = match authzid {
             None => true,
-            Some(authzid) if authzid.contains('@') => BareJid::parse(authzid).is_ok_and(|jid| jid == account),
+            Some(authzid) if authzid.contains('@') => Jid::parse(authzid).is_ok_and(|jid| jid.to_bare() == account),
             Some(authzid) => account_jid(authzid, domain).is_ok_and(|jid| jid == account),
         };
         if is_own_account { Ok(account) } else { Err(SaslCondition::InvalidAuthzid.into()) }

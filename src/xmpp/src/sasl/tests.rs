@@ -254,7 +254,8 @@ fn the_authorization_identity_must_be_the_account_itself() {
         ("romeo", false),
         ("romeo@im.example.com", false),
         ("juliet@example.com", false),
-        ("juliet@im.example.com/balcony", false),
+        ("juliet@im.example.com/balcony", true),
+        ("romeo@im.example.com/juliet", false),
         ("im.example.com", false),
     ] {
         let plain = format!("{authzid}\0juliet\0r0m30myr0m30");

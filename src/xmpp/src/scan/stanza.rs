@@ -99,6 +99,16 @@ impl StanzaSummary {
         Ok(())
     }
 
+    /// Whether an IQ to the client's own server is accepted without an id. iksemel binds its resource without one, and XMPP4R asks for its
+    /// roster so. These requests are never routed, so no other entity sees them.
+    fn may_lack_id(&self) -> bool {
+        self.content_namespace == ContentNamespace::Client
+            && self
+                .payload_name
+                .as_ref()
+                .is_some_and(|name| [ns::BIND, ns::SESSION, ns::ROSTER].contains(&&*name.namespace))
+    }
+
     /// Builds the envelope of a stanza with this start tag and content, or its rejection.
     pub(super) fn finish(
         self,
@@ -126,7 +136,7 @@ impl StanzaSummary {
             return reject(Condition::BadRequest, "invalid stanza type", to, id);
         };
         if let StanzaType::Iq(kind) = kind {
-            if id.is_none() {
+            if id.is_none() && (to.is_some() || !self.may_lack_id()) {
                 return reject(Condition::BadRequest, "an IQ needs an id", to, id);
             }
             if matches!(kind, IqType::Get | IqType::Set) && self.child_count != 1 {

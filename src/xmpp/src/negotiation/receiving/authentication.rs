@@ -1,6 +1,7 @@
 //! The server's side of authentication, in the SASL of RFC 6120 §6 and in SASL2 (XEP-0388). The two differ only in their elements, until
 //! the client is authenticated. SASL2's later steps are in `inline`.
 
+use super::failures::FailureCause;
 use super::inline::{InlineRequests, PendingSuccess};
 use super::policy::AuthMethod;
 use super::{Action, Output, Receiving, State, not_authorized, send};
@@ -161,6 +162,12 @@ impl Receiving {
         let attempt = match (&mut login.kind, message) {
             (LoginKind::Password(exchange), message) => {
                 let step = exchange.respond(message);
+                if let Some(account) = exchange.named_account() {
+                    self.failures.named_account = Some(account.clone());
+                }
+                if exchange.has_refused_binding() {
+                    self.failures.current_cause = FailureCause::ChannelBinding;
+                }
                 return self.apply_exchange_step(login, step, None);
             }
             (LoginKind::Anonymous(account), _) => Ok(Attempt::new(account.clone(), Credential::Anonymous)),
@@ -203,6 +210,7 @@ impl Receiving {
                 self.request_verification(login, Attempt::new(account, Credential::Certificate))
             }
             gssapi::Step::Failure(condition) => {
+                self.failures.record_denial(condition);
                 self.fail_authentication(login.inline_requests.is_some(), condition.into())
             }
         }
@@ -242,12 +250,20 @@ impl Receiving {
             }
         }
         login.account = Some(attempt.account.clone());
+        if attempt.account.local().is_some() {
+            self.failures.named_account = Some(attempt.account.clone());
+        }
         self.state = State::Verifying(login);
         vec![Output::Verify(Box::new(attempt))]
     }
 
     pub(super) fn on_verdict(&mut self, mut login: Box<Login>, verdict: Verdict) -> Vec<Output> {
         let is_sasl2 = login.inline_requests.is_some();
+        match &verdict {
+            Verdict::Denied(condition) => self.failures.record_denial(*condition),
+            Verdict::Redirect(_) => self.failures.record_denial(SaslCondition::TemporaryAuthFailure),
+            Verdict::Salt { .. } | Verdict::Granted(_) => {}
+        }
         match (&mut login.kind, verdict) {
             (LoginKind::Password(exchange), Verdict::Salt { salt, iterations }) => {
                 let step = exchange.handle_answer(CredentialAnswer::Salt { salt, iterations });
@@ -310,6 +326,8 @@ impl Receiving {
     }
 
     fn complete_authentication(&mut self, login: Login, grant: Grant, data: Vec<u8>) -> Vec<Output> {
+        self.failures.last = None;
+        self.failures.named_account = Some(grant.account.clone());
         let Some(requests) = login.inline_requests else {
             self.state = State::AwaitingHeader { account: Some(grant.account) };
             return vec![send(sasl_element("success", &data)), Action::Restart.into()];
@@ -322,14 +340,15 @@ impl Receiving {
     pub(super) fn fail_authentication(&mut self, is_sasl2: bool, failure: SaslFailure) -> Vec<Output> {
         let mut out = Vec::new();
         if is_sasl2 {
-            let text = failure.text.map(|text| Element::new(ns::SASL2, "text").with_text(text));
+            let text = failure.text.as_ref().map(|text| Element::new(ns::SASL2, "text").with_text(text));
             let condition = Element::new(ns::SASL, failure.condition.name());
             Element::new(ns::SASL2, "failure").with_child(condition).with_children(text).write(&mut out, ns::CLIENT);
         } else {
             failure.write(&mut out);
         }
-        (self.auth_failures, self.device) = (self.auth_failures + 1, None);
-        if self.auth_failures >= self.offer.attempts_max {
+        self.device = None;
+        self.failures.record_failure(failure);
+        if self.failures.is_limit_reached(self.offer.attempts_max) {
             let error = StreamError::new(StreamCondition::PolicyViolation).with_text("Too many failed login attempts.");
             return vec![send(out), Action::Fail(error).into()];
         }

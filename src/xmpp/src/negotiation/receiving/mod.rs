@@ -9,6 +9,7 @@
 //! registration if it is offered.
 
 mod authentication;
+mod failures;
 mod features;
 mod inline;
 mod policy;
@@ -19,6 +20,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use self::authentication::Login;
+use self::failures::Failures;
+pub use self::failures::{FailedAuthentication, FailureCause};
 use self::inline::PendingSuccess;
 #[allow(deprecated)]
 pub use self::policy::Channel;
@@ -156,7 +159,7 @@ pub struct Offer {
     pub stanza_bytes: (usize, usize),
     /// XEP-0478: the idle timeout of an authenticated stream, in seconds. Not advertised if `None`.
     pub idle_seconds: Option<u32>,
-    /// Failed authentications after which the stream is closed (RFC 6120 §6.4.5: at least two).
+    /// Rejected credentials after which the stream is closed (RFC 6120 §6.4.5: at least two). Other failures have a limit of their own.
     pub attempts_max: u32,
     /// The modules' stream features, as serialized XML. They are advertised after authentication.
     pub features: Bytes,
@@ -190,8 +193,7 @@ pub struct Receiving {
     mechanism: &'static str,
     device: Option<String>,
     resource_suffix: String,
-    /// Authentications that failed on this connection.
-    auth_failures: u32,
+    failures: Failures,
     state: State,
 }
 
@@ -239,7 +241,7 @@ impl Receiving {
             mechanism,
             device,
             resource_suffix,
-            auth_failures: 0,
+            failures: Failures::default(),
             state: State::AwaitingHeader { account: None },
         }
     }
@@ -298,6 +300,16 @@ impl Receiving {
     /// The last mechanism that the client has tried. Empty before the first attempt.
     pub fn mechanism(&self) -> &'static str {
         self.mechanism
+    }
+
+    /// The last failed authentication, unless a later one has succeeded.
+    pub fn last_failure(&self) -> Option<&FailedAuthentication> {
+        self.failures.last.as_ref()
+    }
+
+    /// The account that the client has named last, in a stream header or in SASL. The client need not own it, and it need not exist.
+    pub fn named_account(&self) -> Option<&BareJid> {
+        self.failures.named_account.as_ref()
     }
 
     /// The [public id](crate::sasl::login::UserAgent::public_id) of the authenticated client, if it has one.
@@ -390,11 +402,15 @@ impl Receiving {
         account: Option<BareJid>,
         random: &mut dyn FnMut(&mut [u8]),
     ) -> Vec<Output> {
-        let host = match self.check_header(header, account.as_ref()) {
+        // `from` is only a hint (RFC 6120 §4.7.1), even after authentication. sendxmpp always sends `localhost`.
+        let peer = header.from.as_deref().and_then(|from| Jid::parse(from).ok());
+        if self.failures.named_account.is_none() {
+            self.failures.named_account = peer.as_ref().filter(|peer| peer.local().is_some()).map(Jid::to_bare);
+        }
+        let host = match self.check_header(header) {
             Ok(host) => host,
             Err(error) => return self.fail_before_header(error, random),
         };
-        let peer = header.from.as_deref().and_then(|from| Jid::parse(from).ok());
         let mut out = Vec::with_capacity(1024);
         Header { from: Some(host.as_str()), to: peer.as_ref().map(Jid::as_str), id: Some(&random_token(random)) }
             .write(&mut out);
@@ -409,6 +425,7 @@ impl Receiving {
                 Action::Fail(StreamError::new(StreamCondition::PolicyViolation).with_text(reason)).into(),
             ];
         }
+        self.withhold_unusable_bindings();
         self.state = match account {
             Some(account) => {
                 self.write_authenticated_features(&mut out, false, false);
@@ -422,8 +439,19 @@ impl Receiving {
         vec![send(out)]
     }
 
+    /// Offers channel binding only with the default type of the TLS version, unless the host requires it. A client may assume that type
+    /// when it sees a `-PLUS` mechanism (RFC 5802 §6.1), and gloox 1.0 does. For TLS 1.2 it is `tls-unique`, which is not implemented.
+    fn withhold_unusable_bindings(&mut self) {
+        if !self.policy().require_channel_binding
+            && let Some(bindings) = &mut self.channel_bindings
+            && bindings.tls_exporter.is_none()
+        {
+            *bindings = ChannelBindings::default();
+        }
+    }
+
     /// Validates a header (RFC 6120 §4.7) and returns the virtual host that it addresses.
-    fn check_header(&self, header: &StreamHeader, account: Option<&BareJid>) -> Result<BareJid, StreamError> {
+    fn check_header(&self, header: &StreamHeader) -> Result<BareJid, StreamError> {
         if header.content_namespace != ns::CLIENT {
             return Err(StreamCondition::InvalidNamespace.into());
         }
@@ -434,12 +462,6 @@ impl Receiving {
         if self.host.as_ref().is_some_and(|first| *first != host) {
             return Err(StreamError::new(StreamCondition::PolicyViolation)
                 .with_text("A restarted stream must address the same domain."));
-        }
-        // Before authentication, `from` is only a hint (RFC 6120 §4.7.1).
-        if let (Some(account), Some(from)) = (account, header.from.as_deref())
-            && !Jid::parse(from).is_ok_and(|from| from.to_bare() == *account)
-        {
-            return Err(StreamCondition::InvalidFrom.into());
         }
         if self.channel_bindings.is_none() && !self.offer.starttls && self.offer.require_tls {
             return Err(StreamError::new(StreamCondition::PolicyViolation).with_text("TLS is required"));
@@ -477,6 +499,12 @@ impl Receiving {
             Item::Stanza(stanza) if self.is_registration(&stanza) => {
                 self.state = State::Registering;
                 vec![Action::Register(stanza).into()]
+            }
+            Item::Stanza(stanza) if is_harmless_request(&stanza) => {
+                self.state = State::Unauthenticated;
+                // The request can hold a password, so the error does not repeat it.
+                let request = Envelope { id: stanza.id, to: stanza.to, ..Envelope::new(stanza.kind) };
+                request.error(&Condition::ServiceUnavailable.into()).iter().map(send_stanza).collect()
             }
             _ => not_authorized(),
         }
@@ -574,6 +602,14 @@ impl Receiving {
             }
         }
     }
+}
+
+/// Whether a stanza before authentication is refused without ending the stream. Clients ping while their user fills in a form, and ask for
+/// registration or for the obsolete login of XEP-0078 without looking at the features.
+fn is_harmless_request(stanza: &Envelope) -> bool {
+    const NAMESPACES: [&str; 3] = [ns::PING, ns::REGISTER, "jabber:iq:auth"];
+    matches!(stanza.kind, StanzaType::Iq(IqType::Get | IqType::Set))
+        && stanza.payload.as_ref().is_some_and(|payload| NAMESPACES.contains(&&*payload.namespace))
 }
 
 /// Extracts and prepares the resource that a bind request asks for (RFC 6120 §7.7.1).

@@ -182,21 +182,43 @@ fn a_restarted_stream_must_address_the_same_domain() {
 }
 
 #[test]
-fn after_authentication_from_must_be_the_account() {
-    // RFC 6120 §4.9.3.9
-    for (from, allowed) in [
-        ("juliet@im.example.com", true),
-        ("Juliet@im.example.com/balcony", true),
-        ("romeo@im.example.com", false),
-        ("@", false),
-    ] {
+fn from_of_a_header_is_only_a_hint() {
+    for from in ["juliet@im.example.com", "romeo@im.example.com", "localhost", "@"] {
+        let header = stream_header_with(&format!("from='{from}' to='im.example.com' version='1.0'"));
         let mut server = Server::with_direct_tls(test_offer(), ChannelBindings::default());
-        server.feed_xml(&stream_header_with("from='romeo@example.net' to='im.example.com' version='1.0'"));
+        server.feed_xml(&header);
         server.feed_xml(&plain_auth("\0juliet\0r0m30myr0m30"));
-        let answer = server.feed_xml(&stream_header_with(&format!("from='{from}' to='im.example.com' version='1.0'")));
-        assert_eq!(answer.contains("<bind "), allowed, "{answer}");
-        assert_eq!(answer.ends_with(&stream_error("invalid-from")), !allowed, "{answer}");
+        server.feed_xml(&header);
+        server.feed_xml("<iq type='set' id='1'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'/></iq>");
+        assert_eq!(server.bound_jid.as_deref(), Some("juliet@im.example.com/made-here"), "{from}");
     }
+}
+
+#[test]
+fn failures_that_test_no_password_have_their_own_limit() {
+    let unknown = format!("<auth {SASL_XMLNS} mechanism='X-OTHER'/>");
+    let wrong = plain_auth("\0juliet\0wrong");
+    for (last, condition) in [(&unknown, "invalid-mechanism"), (&wrong, "not-authorized")] {
+        let mut server = Server::with_direct_tls(test_offer(), ChannelBindings::default());
+        server.feed_xml(STREAM_HEADER);
+        let answers = server.feed_xml(&(unknown.repeat(15) + &wrong.repeat(2)));
+        assert!(!answers.contains("[close]"), "{answers}");
+        let answer = server.feed_xml(last);
+        assert!(answer.starts_with(&sasl_failure(condition)) && answer.contains("<policy-violation "), "{answer}");
+    }
+}
+
+#[test]
+fn ping_and_obsolete_login_are_refused_without_ending_the_stream() {
+    let mut server = Server::with_direct_tls(test_offer(), ChannelBindings::default());
+    server.feed_xml(STREAM_HEADER);
+    for payload in
+        ["<ping xmlns='urn:xmpp:ping'/>", "<query xmlns='jabber:iq:auth'><password>secret</password></query>"]
+    {
+        let answer = server.feed_xml(&format!("<iq type='get' id='1'>{payload}</iq>"));
+        assert!(answer.contains("<service-unavailable ") && !answer.contains("secret"), "{answer}");
+    }
+    assert!(server.feed_xml(&plain_auth("\0juliet\0r0m30myr0m30")).ends_with("[restart]"));
 }
 
 #[test]
@@ -259,7 +281,6 @@ fn unexpected_element_before_authentication_closes_the_stream() {
         "<message to='romeo@example.net'><body>hi</body></message>",
         "<presence/>",
         "<iq type='get' id='1'><query xmlns='jabber:iq:roster'/></iq>",
-        "<iq type='get' id='1'><query xmlns='jabber:iq:register'/></iq>",
         "<iq type='set' id='1'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'/></iq>",
         "<iq type='get' id='1' to='@'><ping xmlns='urn:xmpp:ping'/></iq>",
         "<response xmlns='urn:ietf:params:xml:ns:xmpp-sasl'/>",
@@ -436,12 +457,12 @@ fn registration_is_served_where_it_is_offered() {
 
     let mut server = Server::new(registering());
     assert!(!server.feed_xml(STREAM_HEADER).contains("iq-register"));
-    assert_eq!(server.feed_xml(query), stream_error("not-authorized"));
+    assert!(server.feed_xml(query).starts_with("<iq type='error' id='r1'>"));
 
     let mut server = Server::with_direct_tls(registering(), ChannelBindings::default());
     server.feed_xml(STREAM_HEADER);
     let query_to_other_domain = "<iq type='get' id='r1' to='example.org'><query xmlns='jabber:iq:register'/></iq>";
-    assert_eq!(server.feed_xml(query_to_other_domain), stream_error("not-authorized"));
+    assert!(server.feed_xml(query_to_other_domain).starts_with("<iq from='example.org' type='error' id='r1'>"));
 }
 
 #[test]
