@@ -58,6 +58,10 @@ pub enum LoginOutcome {
     Unavailable,
     /// The connection ended before the client had a session.
     Incomplete,
+    /// The client's channel binding was not offered or did not match, and it tried nothing else.
+    ChannelBinding,
+    /// The client chose a mechanism that is not offered, or sent something that the protocol does not allow.
+    InvalidRequest,
     /// Any other refusal.
     #[serde(other)]
     Refused,

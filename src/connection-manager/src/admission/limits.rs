@@ -80,7 +80,7 @@ impl AdmissionControl {
         busy
     }
 
-    /// Admits a connection. Returns `None` if a limit is exceeded, and the caller then closes the connection silently.
+    /// Admits a connection. Returns `None` if a limit is exceeded, and the caller then closes the connection without an answer.
     pub(crate) fn admit(
         self: &Arc<Self>,
         ip: IpAddr,
@@ -107,6 +107,7 @@ impl AdmissionControl {
         };
         if let Err(limit) = admitted {
             self.metrics.record_limit(limit);
+            tracing::warn!(address = %ip, reason = refusal_reason(limit), "refused a connection");
             return None;
         }
         let labels = TransportLabelSet { transport };
@@ -143,6 +144,17 @@ impl AdmissionControl {
     pub(crate) fn reserve_connection_slot(self: &Arc<Self>) -> Option<ConnectionSlot> {
         let taken = self.table.lock().take_slot(&self.limits);
         taken.inspect_err(|limit| self.metrics.record_limit(*limit)).ok().map(|()| ConnectionSlot(self.clone()))
+    }
+}
+
+/// Explains a limit on connections to the operator.
+fn refusal_reason(limit: LimitLabel) -> &'static str {
+    match limit {
+        LimitLabel::Banned => "the address is banned; see `vesta ctl ban list`",
+        LimitLabel::ConnectionsPerAddress => "the address has reached limits.connections_per_address",
+        LimitLabel::ConnectionRate => "the address exceeds limits.connections_per_second",
+        LimitLabel::Memory => "too many connections have not logged in yet",
+        _ => "the node has reached limits.connections",
     }
 }
 

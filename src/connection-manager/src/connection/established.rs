@@ -6,7 +6,9 @@ use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
 use vesta_wire::attach::EndReason;
+use vesta_xmpp::StreamError;
 use vesta_xmpp::scan::Scanner;
+use vesta_xmpp::stream_error::StreamCondition;
 
 use super::close::{self, END_TAG};
 use super::input::{Input, StreamEnd};
@@ -84,7 +86,14 @@ impl EstablishedConnection {
         // Drop the input now to release the session's login throttling permits, because closing may take long.
         drop(self.input);
         let session = self.handle.session();
-        tracing::debug!(jid = %session.jid, ?end, "stream ended");
+        match &end {
+            // A program that sends and exits never shows this error to its user.
+            StreamEnd::Failed(CloseCause { error, .. }) if is_caused_by_client(error) => {
+                let condition = error.condition.name();
+                tracing::info!(jid = %session.jid, condition, text = error.text, "closed a client's stream");
+            }
+            _ => tracing::debug!(jid = %session.jid, ?end, "stream ended"),
+        }
         self.shared.metrics.record_stream_closed(match &end {
             StreamEnd::Closed => "closed",
             StreamEnd::Lost => "lost",
@@ -110,6 +119,22 @@ impl EstablishedConnection {
         drop(self.handle);
         close::close(self.transport, final_bytes, self.shared.limits.close_timeout).await;
     }
+}
+
+/// Whether a stream error says that the client has sent invalid XML or has exceeded a limit.
+fn is_caused_by_client(error: &StreamError) -> bool {
+    matches!(
+        error.condition,
+        StreamCondition::BadFormat
+            | StreamCondition::BadNamespacePrefix
+            | StreamCondition::InvalidNamespace
+            | StreamCondition::NotWellFormed
+            | StreamCondition::PolicyViolation
+            | StreamCondition::RestrictedXml
+            | StreamCondition::UndefinedCondition
+            | StreamCondition::UnsupportedEncoding
+            | StreamCondition::UnsupportedStanzaType
+    )
 }
 
 impl Future for SessionTask {

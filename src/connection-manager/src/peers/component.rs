@@ -22,11 +22,11 @@ pub(super) async fn accept(
     let (name, id) =
         (parse_domain(xml.read_header(ns::COMPONENT).await?.to.as_deref()), random::encode_hex(&random::bytes::<16>()));
     xml.write_header(ns::COMPONENT, &[("from", name.as_deref()), ("id", Some(&id))]);
-    let known = name.and_then(|name| {
-        Some((BareJid::parse(&name).ok()?, context.config.domain_policy.component_greeting_stanzas(&name)?))
-    });
-    let (queue_jid, greeting) =
-        known.ok_or_else(|| CloseCause::refused(StreamCondition::HostUnknown, "no component has this domain"))?;
+    let name = name.unwrap_or_default();
+    let known = BareJid::parse(&name).ok().zip(context.config.domain_policy.component_greeting_stanzas(&name));
+    let (queue_jid, greeting) = known.ok_or_else(|| {
+        CloseCause::refused(StreamCondition::HostUnknown, format!("no component has the domain {name:?}"))
+    })?;
     let handshake = match xml.read_item().await? {
         Item::Element(element) if element.is(ns::COMPONENT, "handshake") => element.text().trim().to_lowercase(),
         _ => return Err(StreamCondition::NotAuthorized.into()),

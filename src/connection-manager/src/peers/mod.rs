@@ -97,7 +97,11 @@ pub(crate) fn accept(shared: &Arc<ManagerState>, socket: TcpStream, address: IpA
         match context.negotiate(negotiation).await {
             Ok(negotiated) => Box::pin(session::run(context, xml, negotiated, Some(admitted))).await,
             Err(error) => {
-                tracing::debug!(%address, %error, "refused a peer's stream");
+                if matches!(error, CloseCause::Refused(_)) {
+                    tracing::info!(%address, is_component, %error, "refused a peer's stream");
+                } else {
+                    tracing::debug!(%address, is_component, %error, "a peer's stream has ended before authentication");
+                }
                 xml.close(&error).await;
             }
         }

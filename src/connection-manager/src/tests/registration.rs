@@ -1,6 +1,7 @@
-//! Tests of the rate limit on in-band registration.
+//! Tests of the limits on in-band registration.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use vesta_wire::attach::{ToManager, ToRouter};
 use vesta_xmpp::stanza_error::Condition;
@@ -44,5 +45,24 @@ fn registrations_are_limited_per_address_and_failed_ones_do_not_count() {
         assert!(refusal.contains("type='wait'") && refusal.contains("<resource-constraint "), "{refusal}");
         assert!(router.received_only_pings());
         assert_eq!(world.limit_hits(LimitLabel::Registrations), 1);
+    });
+}
+
+#[test]
+fn login_timeout_does_not_end_a_stream_whose_user_fills_in_the_form() {
+    run(async {
+        let world = Fixture::start_with(|config| {
+            config.offers_registration = true;
+            config.limits.authentication_timeout = Duration::from_secs(2);
+        });
+        let mut router = world.connect_router().await;
+        let mut client = world.open_tls_stream().await;
+        client.send("<iq type='get' id='f'><query xmlns='jabber:iq:register'/></iq>").await;
+        tokio::join!(answer_registration(&mut router), client.expect("type='result'"));
+
+        let without_form = world.open_tls_stream().await.read_to_end().await;
+        assert!(without_form.contains("<connection-timeout "), "{without_form}");
+        client.send(&registration_iq("slow")).await;
+        tokio::join!(answer_registration(&mut router), client.expect("id='r'"));
     });
 }

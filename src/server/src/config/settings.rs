@@ -317,7 +317,8 @@ pub struct Limits {
     pub stanza_before_login: Size,
     /// Largest stanza after login. A larger one closes the stream with `policy-violation`. Advertised with XEP-0478.
     pub stanza: Size,
-    /// Time allowed from connecting to binding a resource. Time spent waiting for the server does not count.
+    /// Time allowed from connecting to binding a resource. Time spent waiting for the server does not count. A client that has asked for
+    /// the registration form gets 15 minutes more.
     pub login_timeout: Period,
     /// Time allowed for each half of a TLS handshake, and for a PROXY protocol header. Some clients ask their user about the
     /// certificate during this time.
@@ -344,7 +345,8 @@ pub struct Limits {
     pub stanzas_per_second: f64,
     /// Bytes per second and client, with a burst of twice as many. Beyond that, the server reads more slowly.
     pub bytes_per_second: Size,
-    /// Failed login attempts after which a stream is closed, at least 2 (RFC 6120 §6.4.5). Each mechanism that a client tries counts.
+    /// Wrong passwords or tokens after which a stream is closed, at least 2 (RFC 6120 §6.4.5). Failures that tested neither, such as an
+    /// unknown mechanism, close it after 16.
     pub login_attempts: u32,
     /// Failed logins within ten minutes after which an address is banned. Earlier failures delay its logins by up to 8 s. Accounts
     /// are never locked.

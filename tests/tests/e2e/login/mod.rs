@@ -13,6 +13,7 @@ pub mod oidc;
 mod ownership;
 mod policy;
 mod probe;
+mod refusals;
 mod revocation;
 pub mod slapd;
 

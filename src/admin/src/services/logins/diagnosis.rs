@@ -59,6 +59,8 @@ enum Cause {
     WrongCode,
     Unavailable,
     Incomplete,
+    ChannelBinding,
+    InvalidRequest,
     Refused,
     ChangedSince,
     Working,
@@ -91,6 +93,8 @@ impl Cause {
             LoginOutcome::NoRole => Self::NoRole,
             LoginOutcome::Unavailable => Self::Unavailable,
             LoginOutcome::Incomplete => Self::Incomplete,
+            LoginOutcome::ChannelBinding => Self::ChannelBinding,
+            LoginOutcome::InvalidRequest => Self::InvalidRequest,
             _ => Self::Refused,
         }
     }

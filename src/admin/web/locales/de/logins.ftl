@@ -44,6 +44,8 @@ login-result =
     .no-role = Keine Konsolenrolle
     .unavailable = Dienst nicht verfügbar
     .incomplete = Nicht abgeschlossen
+    .channel-binding = Kanalbindung fehlgeschlagen
+    .invalid-request = Ungültige Anfrage
     .refused = Abgelehnt
 
 ## The command user.diagnose also returns the English texts.
@@ -88,6 +90,10 @@ login-finding-unavailable = Eine Anmeldung ist gescheitert, weil der Server, sei
     .remedy = Prüfen Sie die Warnungen des Servers aus dieser Zeit, und bitten Sie um einen neuen Versuch.
 login-finding-incomplete = Die App hat eine Anmeldung begonnen, aber nicht abgeschlossen.
     .remedy = Prüfen Sie die Netzwerkverbindung der Person, und aktualisieren Sie die App.
+login-finding-channel-binding = Die App hat ihre Anmeldung so an die TLS-Verbindung gebunden, dass der Server es nicht bestätigen konnte.
+    .remedy = Aktualisieren Sie die App, oder lassen Sie sie PLAIN verwenden. Auch ein Proxy, der TLS aufbricht, verursacht dies.
+login-finding-invalid-request = Die App hat ein Verfahren gewählt, das nicht angeboten wird, oder etwas gesendet, das XMPP nicht erlaubt.
+    .remedy = Suchen Sie im Protokoll des Servers nach „login failed“ und diesem Konto. Die Zeile nennt die Ursache.
 login-finding-refused = Der Server hat eine Anmeldung abgelehnt.
     .remedy = Prüfen Sie die Warnungen des Servers. Das Zertifikat oder Single Sign-on gehört vielleicht zu einer anderen Identität.
 login-finding-changed-since = Der letzte Versuch ist gescheitert, aber das Konto wurde seitdem geändert oder freigegeben.

@@ -42,6 +42,8 @@ login-result =
     .no-role = No console role
     .unavailable = Service unavailable
     .incomplete = Not completed
+    .channel-binding = Channel binding failed
+    .invalid-request = Invalid request
     .refused = Refused
 
 ## The command user.diagnose also returns the English texts.
@@ -86,6 +88,10 @@ login-finding-unavailable = A login failed because the server, its database or t
     .remedy = Look at the server's warnings from that time, and ask the user to try again.
 login-finding-incomplete = The app began a login, but did not complete it.
     .remedy = Check the user's network connection, and update the app.
+login-finding-channel-binding = The app tied its login to the TLS connection in a way that the server could not confirm.
+    .remedy = Update the app, or let it use PLAIN. A proxy that inspects TLS causes this too.
+login-finding-invalid-request = The app chose a login method that is not offered, or sent something that XMPP does not allow.
+    .remedy = Search the server's log for "login failed" and this account. The line names the cause.
 login-finding-refused = The server refused a login.
     .remedy = Look at the server's warnings. The certificate or single sign-on may belong to another identity.
 login-finding-changed-since = The last attempt failed, but the account has been changed or unblocked since.

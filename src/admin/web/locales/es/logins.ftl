@@ -44,6 +44,8 @@ login-result =
     .no-role = Sin rol en la consola
     .unavailable = Servicio no disponible
     .incomplete = No completado
+    .channel-binding = Falló la vinculación de canal
+    .invalid-request = Solicitud no válida
     .refused = Rechazado
 
 ## The command user.diagnose also returns the English texts.
@@ -88,6 +90,10 @@ login-finding-unavailable = Un acceso falló porque el servidor, su base de dato
     .remedy = Revise las advertencias del servidor de ese momento y pida que lo intente de nuevo.
 login-finding-incomplete = La aplicación empezó un inicio de sesión, pero no lo completó.
     .remedy = Compruebe su conexión de red y actualice la aplicación.
+login-finding-channel-binding = La aplicación vinculó su acceso a la conexión TLS de un modo que el servidor no pudo confirmar.
+    .remedy = Actualice la aplicación o permita que use PLAIN. Un proxy que inspecciona TLS también lo provoca.
+login-finding-invalid-request = La aplicación eligió un método de acceso que no se ofrece, o envió algo que XMPP no permite.
+    .remedy = Busque «login failed» y esta cuenta en el registro del servidor. La línea indica la causa.
 login-finding-refused = El servidor rechazó un inicio de sesión.
     .remedy = Revise las advertencias del servidor. El certificado o el inicio de sesión único puede ser de otra identidad.
 login-finding-changed-since = El último intento falló, pero la cuenta se ha modificado o desbloqueado desde entonces.

@@ -1,6 +1,7 @@
 //! Records a stream's login attempts for the login history.
 
 use vesta_common::logins::{LoginAttempt, LoginOutcome, SESSION_LIMIT_TEXT};
+use vesta_xmpp::negotiation::receiving::FailureCause;
 use vesta_xmpp::sasl::SaslCondition;
 use vesta_xmpp::sasl::login::{Credential, Verdict};
 use vesta_xmpp::stanza_error::Condition;
@@ -25,6 +26,19 @@ pub(super) fn outcome_if_rejected(credential: &Credential) -> LoginOutcome {
     }
 }
 
+fn outcome_of_abort(abort: &AbortReason) -> LoginOutcome {
+    match abort.stream_error().map(|error| error.condition) {
+        None | Some(StreamCondition::ConnectionTimeout) => LoginOutcome::Incomplete,
+        Some(
+            StreamCondition::ResourceConstraint
+            | StreamCondition::SystemShutdown
+            | StreamCondition::InternalServerError,
+        ) => LoginOutcome::Unavailable,
+        Some(StreamCondition::PolicyViolation) => LoginOutcome::Refused,
+        Some(_) => LoginOutcome::InvalidRequest,
+    }
+}
+
 impl Negotiation {
     pub(super) fn record_verdict(&mut self, account: &BareJid, verdict: &Verdict, if_rejected: LoginOutcome) {
         let account = if let Verdict::Granted(grant) = verdict { &grant.account } else { account };
@@ -41,6 +55,7 @@ impl Negotiation {
     }
 
     pub(super) fn record_bind_error(&mut self, error: &StanzaError) {
+        self.failure_log.bind_error = Some(Box::new(error.clone()));
         self.finish_attempt(match error.condition {
             _ if error.text.as_deref() == Some(SESSION_LIMIT_TEXT) => LoginOutcome::SessionLimit,
             Condition::ResourceConstraint => LoginOutcome::Unavailable,
@@ -49,18 +64,35 @@ impl Negotiation {
     }
 
     pub(super) fn record_end_of_negotiation(&mut self, outcome: &Result<(), AbortReason>) {
-        use StreamCondition::{ResourceConstraint, SystemShutdown};
         // A bind can succeed after a failed one has finished the attempt.
         if let Some(bound) = &self.bound_session {
             self.pending_attempt.account.get_or_insert_with(|| bound.session().jid.to_bare());
         }
-        self.finish_attempt(match outcome {
-            Ok(()) => LoginOutcome::Success,
-            Err(AbortReason::Failed(error)) if matches!(error.condition, ResourceConstraint | SystemShutdown) => {
-                LoginOutcome::Unavailable
+        let Err(abort) = outcome else { return self.finish_attempt(LoginOutcome::Success) };
+        match self.unrecorded_refusal(abort) {
+            Some(refusal) => {
+                self.pending_attempt.account = self.state_machine.named_account().cloned();
+                self.finish_attempt(refusal);
             }
-            Err(_) => LoginOutcome::Incomplete,
-        });
+            None => self.finish_attempt(outcome_of_abort(abort)),
+        }
+    }
+
+    /// The refusal that has ended the login, unless a router's answer has caused it and is recorded already. A refusal from which the
+    /// client recovers with another mechanism is never recorded.
+    fn unrecorded_refusal(&self, abort: &AbortReason) -> Option<LoginOutcome> {
+        if self.failure_log.bind_error.is_some() {
+            return None;
+        }
+        let Some(last) = self.state_machine.last_failure() else {
+            let outcome = outcome_of_abort(abort);
+            return matches!(outcome, LoginOutcome::Refused | LoginOutcome::InvalidRequest).then_some(outcome);
+        };
+        match (last.cause, last.failure.condition) {
+            (FailureCause::Verdict, _) | (_, SaslCondition::Aborted) => None,
+            (FailureCause::ChannelBinding, _) => Some(LoginOutcome::ChannelBinding),
+            _ => Some(LoginOutcome::InvalidRequest),
+        }
     }
 
     fn finish_attempt(&mut self, outcome: LoginOutcome) {

@@ -281,8 +281,8 @@ impl Negotiation {
             (Ok(()), _) if is_resumed => "resumed",
             (Ok(()), _) => "bound",
             (Err(_), Some(condition)) => condition.name(),
-            (Err(AbortReason::ConnectionLost | AbortReason::FinalOutputBuffered), None) => "abandoned",
             (Err(AbortReason::Failed(error)), None) => error.condition.name(),
+            (Err(_), None) => "abandoned",
         };
         if trace.is_some() {
             self.shared.metrics.record_login(trace, self.state_machine.mechanism(), outcome);

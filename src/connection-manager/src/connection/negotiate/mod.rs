@@ -2,31 +2,34 @@
 //!
 //! All negotiation state is dropped when the session is established. A client must finish within
 //! [`authentication_timeout`](crate::config::LimitsConfig::authentication_timeout), regardless of traffic (T10). Time spent waiting for
-//! the server does not count.
+//! the server does not count, and a registration form adds time.
 
+mod failure_log;
 mod history;
 mod kerberos;
 mod login;
+mod registration;
 
 use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
+use std::time::Duration;
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::{Instant, Sleep, sleep};
 use tokio_rustls::StartHandshake;
 use vesta_wire::StreamId;
+use vesta_xmpp::StreamError;
 use vesta_xmpp::negotiation::receiving::{Action, Event, Input, Output, Receiving};
-use vesta_xmpp::payload::register::Register;
 use vesta_xmpp::sasl::ChannelBindings;
 use vesta_xmpp::scan::{Item, Scanner};
-use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::stream_error::StreamCondition;
-use vesta_xmpp::{BareJid, Element, Envelope, IqType, Jid, StanzaError, StanzaType, StreamError, ns};
 
+use self::failure_log::FailureLog;
 use self::history::PendingAttempt;
 use self::login::Login;
+use self::registration::Registration;
 use super::close::{self, END_TAG};
 use super::established::EstablishedConnection;
 use super::transport::{Encryption, Transport, framing_error};
@@ -73,8 +76,8 @@ pub(super) struct Negotiation {
     stream_id: StreamId,
     login: Login,
     pending_attempt: PendingAttempt,
-    /// The accepted `<preauth/>` (XEP-0445). Routers keep no state for the stream, so this element is added to the registration request.
-    invitation: Option<Box<Element>>,
+    failure_log: FailureLog,
+    registration: Registration,
 }
 
 /// The result of a negotiation step.
@@ -87,12 +90,26 @@ enum Progress {
 
 /// Why a negotiation ended without a session.
 enum AbortReason {
-    /// The socket closed or TLS failed, so no error can be sent.
+    /// The socket closed, so no error can be sent.
     ConnectionLost,
-    /// The output buffer already holds the final bytes to send.
-    FinalOutputBuffered,
+    /// The TLS handshake failed for this reason.
+    TlsFailed(String),
+    /// The client ended the stream. The output buffer holds the end tag.
+    Closed,
+    /// The output buffer holds this error and the end tag.
+    Refused(StreamError),
     /// The I/O code detected an error. The negotiation state machine decides how to report it.
     Failed(StreamError),
+}
+
+impl AbortReason {
+    /// The error with which the server ends the stream.
+    fn stream_error(&self) -> Option<&StreamError> {
+        match self {
+            AbortReason::Refused(error) | AbortReason::Failed(error) => Some(error),
+            AbortReason::ConnectionLost | AbortReason::TlsFailed(_) | AbortReason::Closed => None,
+        }
+    }
 }
 
 impl From<io::Error> for AbortReason {
@@ -114,7 +131,8 @@ impl Negotiation {
             encryption: Encryption::Starttls,
             scanner: Scanner::new(shared.limits_before_auth()),
             state_machine,
-            invitation: None,
+            failure_log: FailureLog::default(),
+            registration: Registration::default(),
             input: Vec::new(),
             consumed_bytes: 0,
             at_stream_start: true,
@@ -133,7 +151,10 @@ impl Negotiation {
 
     /// Negotiates until a session is bound or the connection ends.
     pub(super) async fn run(mut self, encryption: Encryption) -> Option<EstablishedConnection> {
-        let total_timeout = self.shared.limits.authentication_timeout * NEGOTIATION_TIMEOUT_MULTIPLIER;
+        let mut total_timeout = self.shared.limits.authentication_timeout * NEGOTIATION_TIMEOUT_MULTIPLIER;
+        if self.shared.feature_offer().registration {
+            total_timeout += registration::FORM_TIME;
+        }
         let stop = self.shared.stop.clone();
         let outcome = tokio::select! {
             outcome = tokio::time::timeout(total_timeout, self.negotiate(encryption)) => {
@@ -143,19 +164,12 @@ impl Negotiation {
         };
         self.trace_outcome(&outcome);
         self.record_end_of_negotiation(&outcome);
-        // Log only attempted logins, not port scanners that send nothing.
-        if self.has_requested_admission
-            && matches!(&outcome, Err(AbortReason::Failed(error)) if *error == login_timeout_error())
-        {
-            tracing::info!(
-                "login timed out; the client may have asked its user for a password or about the certificate. See limits.login_timeout"
-            );
-        }
-        match outcome {
-            Ok(()) => return self.into_established(),
-            Err(AbortReason::ConnectionLost) => return None,
-            Err(AbortReason::FinalOutputBuffered) => {}
-            Err(AbortReason::Failed(error)) => self.fail(error),
+        let Err(abort) = outcome else { return self.into_established() };
+        self.log_failure(&abort);
+        match abort {
+            AbortReason::ConnectionLost | AbortReason::TlsFailed(_) => return None,
+            AbortReason::Closed | AbortReason::Refused(_) => {}
+            AbortReason::Failed(error) => self.fail(error),
         }
         if let Some(transport) = self.transport {
             close::close(transport, self.output, self.shared.limits.close_timeout).await;
@@ -189,15 +203,22 @@ impl Negotiation {
                     None => Vec::new(),
                 };
                 self.state_machine.exclude_scram_hashes(unusable);
+                if let (None, Some(to)) = (self.state_machine.host(), &header.to) {
+                    self.failure_log.set_requested_domain(to);
+                }
             }
             if let Progress::Established = self.step(Event::Item(item)).await? {
                 return Ok(());
             }
             self.login.step_started_at = None;
             self.login.server_time += start.elapsed();
-            let later = self.deadline.deadline() + start.elapsed();
-            self.deadline.as_mut().reset(later);
+            self.extend_deadline(start.elapsed());
         }
+    }
+
+    fn extend_deadline(&mut self, time: Duration) {
+        let later = self.deadline.deadline() + time;
+        self.deadline.as_mut().reset(later);
     }
 
     /// Why the stream's domain cannot accept this client. A stream header has named the domain before any request.
@@ -325,11 +346,11 @@ impl Negotiation {
                     }
                     Action::Fail(error) => {
                         close::write_error(&mut self.output, &error);
-                        return Err(AbortReason::FinalOutputBuffered);
+                        return Err(AbortReason::Refused(error));
                     }
                     Action::Close => {
                         self.output.extend_from_slice(END_TAG);
-                        return Err(AbortReason::FinalOutputBuffered);
+                        return Err(AbortReason::Closed);
                     }
                 }
             }
@@ -361,7 +382,7 @@ impl Negotiation {
             }
             Err(overloaded) => Err(overloaded),
         };
-        let bindings = bindings.unwrap_or_else(|Overloaded| Err(self.refuse_tls(&overload_error())))?;
+        let bindings = bindings.unwrap_or_else(|Overloaded| Err(self.refuse_tls(overload_error())))?;
         self.restart();
         Ok(bindings)
     }
@@ -377,7 +398,7 @@ impl Negotiation {
         };
         if self.consumed_bytes < self.input.len() || !is_clean {
             let error = StreamError::new(StreamCondition::PolicyViolation);
-            return Err(self.refuse_tls(&error.with_text("Nothing may follow <starttls/> before <proceed/>.")));
+            return Err(self.refuse_tls(error.with_text("Nothing may follow <starttls/> before <proceed/>.")));
         }
         self.flush().await?;
         let mut stream = self.take_tcp()?;
@@ -385,15 +406,15 @@ impl Negotiation {
             whitespace::skip(&mut stream, limit).await?;
             tls::read_client_hello(stream).await
         };
-        let hello = with_handshake_timeout(&self.shared, hello).await?;
+        let hello = with_handshake_timeout(&self.shared, hello).await.map_err(hello_failure)?;
         self.accept_tls(hello).await
     }
 
     /// Sends `error` instead of `<proceed/>`.
-    fn refuse_tls(&mut self, error: &StreamError) -> AbortReason {
+    fn refuse_tls(&mut self, error: StreamError) -> AbortReason {
         self.output.clear();
-        close::write_error(&mut self.output, error);
-        AbortReason::FinalOutputBuffered
+        close::write_error(&mut self.output, &error);
+        AbortReason::Refused(error)
     }
 
     /// Asks the login queue to admit this connection. This happens once, before the first expensive step.
@@ -407,18 +428,22 @@ impl Negotiation {
     /// Runs a direct TLS handshake. A client that sends only part of its ClientHello does not count against the limit on concurrent logins
     /// (T8).
     async fn accept_direct_tls(&mut self) -> Result<ChannelBindings, AbortReason> {
-        // Before TLS there is no way to send an error.
-        self.admit_login(LoginStep::Handshake).await.map_err(|Overloaded| AbortReason::ConnectionLost)?;
+        // The error is only logged, because there is no stream to carry it before TLS.
+        let refuse = |Overloaded| AbortReason::Refused(overload_error());
+        if let Err(overloaded) = self.admit_login(LoginStep::Handshake).await {
+            self.transport = None;
+            return Err(refuse(overloaded));
+        }
         let hello = Box::pin(self.read_client_hello()).await?;
         let shared = self.shared.clone();
         let (quota_key, accepted) =
             (self.admission_guard.quota_key(), async { Box::pin(self.accept_tls(hello)).await });
-        shared.run_handshake_when_admitted(quota_key, accepted).await.unwrap_or(Err(AbortReason::ConnectionLost))
+        shared.run_handshake_when_admitted(quota_key, accepted).await.map_err(refuse)?
     }
 
     async fn read_client_hello(&mut self) -> Result<Box<StartHandshake<TcpStream>>, AbortReason> {
         let stream = self.take_tcp()?;
-        with_handshake_timeout(&self.shared, tls::read_client_hello(stream)).await
+        with_handshake_timeout(&self.shared, tls::read_client_hello(stream)).await.map_err(hello_failure)
     }
 
     fn take_tcp(&mut self) -> Result<TcpStream, AbortReason> {
@@ -430,16 +455,8 @@ impl Negotiation {
 
     async fn accept_tls(&mut self, hello: Box<StartHandshake<TcpStream>>) -> Result<ChannelBindings, AbortReason> {
         let client_ca = self.client_ca(hello.client_hello().server_name());
-        let (start, limit) = (Instant::now(), self.shared.limits.handshake_timeout);
-        let accepted =
-            with_handshake_timeout(&self.shared, tls::accept(&self.shared.certificates, hello, client_ca.is_some()))
-                .await;
-        if accepted.is_err() && start.elapsed() >= limit {
-            tracing::info!(
-                "TLS handshake timed out after the certificate was sent; the client may have asked its user about it. See limits.handshake_timeout"
-            );
-        }
-        let (stream, bindings) = accepted?;
+        let accepted = tls::accept(&self.shared.certificates, hello, client_ca.is_some());
+        let (stream, bindings) = with_handshake_timeout(&self.shared, accepted).await.map_err(handshake_failure)?;
         self.shared.metrics.record_handshake(ResultLabel::Success);
         let chain = stream.get_ref().1.peer_certificates().unwrap_or_default();
         let certificate_accounts =
@@ -463,36 +480,6 @@ impl Negotiation {
             .find(|(host, _)| is_addressed(host))
             .map(|(host, ca)| (host.clone(), ca.clone()))
     }
-
-    async fn register(&mut self, mut stanza: Envelope) -> Result<Envelope, AbortReason> {
-        self.flush().await?;
-        // The state machine has checked that any `to` names the stream's host.
-        let host = self.state_machine.host().cloned().ok_or(AbortReason::ConnectionLost)?;
-        let account = requested_account(&host, &stanza).unwrap_or(host);
-        self.admit_login(LoginStep::Authenticate).await.map_err(|Overloaded| AbortReason::Failed(overload_error()))?;
-        let preauth = stanza.payload_element().ok().flatten().filter(|payload| payload.is(ns::PREAUTH, "preauth"));
-        let is_set = stanza.kind == StanzaType::Iq(IqType::Set) && preauth.is_none();
-        if let (true, Some(invitation), Ok(Some(query))) = (is_set, &self.invitation, stanza.payload_element()) {
-            stanza.content = query.with_child(Element::clone(invitation)).to_bytes(ns::CLIENT);
-        }
-        if is_set && !self.admission_guard.try_take_registration_quota(Instant::now()) {
-            let text = "Too many accounts were registered from your address. Try again later.";
-            let error = StanzaError::new(Condition::ResourceConstraint).with_text(text);
-            return stanza.error(&error).ok_or(AbortReason::ConnectionLost);
-        }
-        let registered =
-            self.shared.login_queue.run(LoginStep::Authenticate, self.shared.uplink.register(account, stanza)).await;
-        let answer = registered
-            .map_err(|Overloaded| AbortReason::Failed(overload_error()))?
-            .ok_or(AbortReason::ConnectionLost)?;
-        if is_set && answer.kind == StanzaType::Iq(IqType::Error) {
-            self.admission_guard.refund_registration_quota(Instant::now());
-        }
-        if let Some(preauth) = preauth.filter(|_| !answer.kind.is_error()) {
-            self.invitation = Some(Box::new(preauth));
-        }
-        Ok(answer)
-    }
 }
 
 fn login_timeout_error() -> StreamError {
@@ -505,27 +492,32 @@ fn overload_error() -> StreamError {
 }
 
 /// Runs one phase of a TLS handshake under the handshake timeout.
-async fn with_handshake_timeout<T>(
-    shared: &ManagerState,
-    part: impl Future<Output = io::Result<T>>,
-) -> Result<T, AbortReason> {
+async fn with_handshake_timeout<T>(shared: &ManagerState, part: impl Future<Output = io::Result<T>>) -> io::Result<T> {
     match tokio::time::timeout(shared.limits.handshake_timeout, part).await {
-        Ok(Ok(done)) => Ok(done),
-        Ok(Err(error)) => {
-            tracing::debug!(%error, "TLS handshake failed");
-            shared.metrics.record_handshake(ResultLabel::Failure);
-            Err(AbortReason::ConnectionLost)
-        }
+        Ok(outcome) => outcome.inspect_err(|_| shared.metrics.record_handshake(ResultLabel::Failure)),
         Err(_) => {
             shared.metrics.record_limit(LimitLabel::Handshake);
-            Err(AbortReason::ConnectionLost)
+            Err(io::ErrorKind::TimedOut.into())
         }
     }
 }
 
-/// The account that a registration request names. The request goes to that account's shard.
-fn requested_account(host: &BareJid, stanza: &Envelope) -> Option<BareJid> {
-    let payload = stanza.payload_element().ok()??;
-    let username = Register::parse(&payload).ok()?.username.filter(|username| !username.is_empty())?;
-    Jid::from_parts(Some(&username), host.domain(), None).ok()?.as_bare()
+/// Classifies an error before the ClientHello is complete. A connection that closes or stays silent is a health check or a port scanner.
+fn hello_failure(error: io::Error) -> AbortReason {
+    if error.kind() == io::ErrorKind::InvalidData {
+        AbortReason::TlsFailed(format!("the client has not begun a usable TLS handshake: {error}"))
+    } else {
+        AbortReason::ConnectionLost
+    }
+}
+
+fn handshake_failure(error: io::Error) -> AbortReason {
+    AbortReason::TlsFailed(match error.kind() {
+        io::ErrorKind::TimedOut => {
+            "TLS handshake timed out after the certificate was sent; the client may have asked its \
+                                    user about it. See limits.handshake_timeout"
+                .into()
+        }
+        _ => format!("TLS handshake failed: {error}"),
+    })
 }

@@ -187,7 +187,10 @@ async fn create_session(web: &Arc<WebServer>, client: IpAddr, body: Body) -> Opt
     let shared = &web.shared;
     let Some(to) = body.attribute("to") else { return Some(Condition::ImproperAddressing.to_response()) };
     let to = vesta_xmpp::jid::prepare_domain(to).ok();
-    if !shared.feature_offer().hosts.iter().any(|host| Some(host.as_str()) == to.as_deref()) {
+    let domain = to.as_deref();
+    if !shared.feature_offer().hosts.iter().any(|host| Some(host.as_str()) == domain) {
+        // Unlike the line for a stream, this is a rate limited warning, because one connection can repeat the request.
+        tracing::warn!(address = %client, domain, reason = "BOSH error host-unknown", "login failed");
         return Some(Condition::HostUnknown.to_response());
     }
     let Some(admitted) = shared.admission.admit(client, TransportLabel::Bosh, Instant::now()) else {

@@ -1,0 +1,79 @@
+//! In-band registration before authentication (XEP-0077), with invitations (XEP-0445).
+
+use std::time::Duration;
+
+use tokio::time::Instant;
+use vesta_xmpp::payload::register::Register;
+use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::{BareJid, Element, Envelope, IqType, Jid, StanzaError, StanzaType, ns};
+
+use super::{AbortReason, Negotiation, overload_error};
+use crate::admission::login_queue::{LoginStep, Overloaded};
+
+/// The time that a stream gets in addition to the login timeout once it has been sent a registration form, which a person fills in.
+pub(super) const FORM_TIME: Duration = Duration::from_secs(15 * 60);
+
+/// A stream's progress towards a registration.
+#[derive(Debug, Default)]
+pub(super) struct Registration {
+    /// The accepted `<preauth/>`. Routers keep no state for the stream, so this element is added to the registration request.
+    invitation: Option<Box<Element>>,
+    has_form: bool,
+}
+
+impl Negotiation {
+    pub(super) async fn register(&mut self, mut stanza: Envelope) -> Result<Envelope, AbortReason> {
+        self.flush().await?;
+        // The state machine has checked that any `to` names the stream's host.
+        let host = self.state_machine.host().cloned().ok_or(AbortReason::ConnectionLost)?;
+        let account = requested_account(&host, &stanza).unwrap_or(host);
+        self.admit_login(LoginStep::Authenticate).await.map_err(|Overloaded| AbortReason::Failed(overload_error()))?;
+        let preauth = stanza.payload_element().ok().flatten().filter(|payload| payload.is(ns::PREAUTH, "preauth"));
+        let is_set = stanza.kind == StanzaType::Iq(IqType::Set) && preauth.is_none();
+        let asks_for_form = stanza.kind == StanzaType::Iq(IqType::Get) && preauth.is_none();
+        if let (true, Some(invitation), Ok(Some(query))) =
+            (is_set, &self.registration.invitation, stanza.payload_element())
+        {
+            stanza.content = query.with_child(Element::clone(invitation)).to_bytes(ns::CLIENT);
+        }
+        if is_set && !self.admission_guard.try_take_registration_quota(Instant::now()) {
+            let text = "Too many accounts were registered from your address. Try again later.";
+            let error = StanzaError::new(Condition::ResourceConstraint).with_text(text);
+            return stanza.error(&error).ok_or(AbortReason::ConnectionLost);
+        }
+        let registered =
+            self.shared.login_queue.run(LoginStep::Authenticate, self.shared.uplink.register(account, stanza)).await;
+        let answer = registered
+            .map_err(|Overloaded| AbortReason::Failed(overload_error()))?
+            .ok_or(AbortReason::ConnectionLost)?;
+        if answer.kind.is_error() {
+            if is_set {
+                self.admission_guard.refund_registration_quota(Instant::now());
+            }
+            return Ok(answer);
+        }
+        // A client with an invitation may show a form of its own.
+        if asks_for_form || preauth.is_some() {
+            self.allow_time_for_form();
+        }
+        if let Some(preauth) = preauth {
+            self.registration.invitation = Some(Box::new(preauth));
+        }
+        Ok(answer)
+    }
+
+    /// Extends the deadline only once, so that further requests cannot keep the connection open (T10).
+    fn allow_time_for_form(&mut self) {
+        if !self.registration.has_form {
+            self.registration.has_form = true;
+            self.extend_deadline(FORM_TIME);
+        }
+    }
+}
+
+/// The account that a registration request names. The request goes to that account's shard.
+fn requested_account(host: &BareJid, stanza: &Envelope) -> Option<BareJid> {
+    let payload = stanza.payload_element().ok()??;
+    let username = Register::parse(&payload).ok()?.username.filter(|username| !username.is_empty())?;
+    Jid::from_parts(Some(&username), host.domain(), None).ok()?.as_bare()
+}
