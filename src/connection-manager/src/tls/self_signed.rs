@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 
 use rcgen::{
     BasicConstraints, CertificateParams, CertifiedIssuer, CidrSubnet, DistinguishedName, DnType,
-    ExtendedKeyUsagePurpose, GeneralSubtree, IsCa, KeyPair, KeyUsagePurpose, NameConstraints, PKCS_ECDSA_P256_SHA256,
+    ExtendedKeyUsagePurpose, GeneralSubtree, IsCa, KeyPair, KeyUsagePurpose, NameConstraints, PKCS_ECDSA_P384_SHA384,
 };
 
 use super::TlsError;
@@ -68,7 +68,8 @@ pub(super) struct IssuedCertificate {
     ca: String,
 }
 
-/// Generates a CA and a certificate for `host`. The keys are ECDSA P-256, and the host is the certificate's only name.
+/// Generates a CA and a certificate for `host`. The host is the certificate's only name. The keys are ECDSA P-384, because iksemel has
+/// no smaller curve.
 pub(super) fn generate(host: &str) -> Result<IssuedCertificate, TlsError> {
     let failed = |error: &dyn std::fmt::Display| TlsError::SelfSigningFailed {
         host: host.to_owned(),
@@ -84,19 +85,24 @@ fn issue(name: &str) -> Result<IssuedCertificate, rcgen::Error> {
         subject.push(DnType::CommonName, common_name);
         subject
     };
+    // Later dates have another encoding (RFC 5280 §4.1.2.5), which SleekXMPP cannot parse. Botan, and so biboumi, aborts
+    // if a trusted CA has rcgen's default, the year 4096.
+    let not_after = rcgen::date_time_ymd(2049, 12, 31);
     let mut ca = CertificateParams::default();
+    ca.not_after = not_after;
     ca.distinguished_name = subject(&format!("{LOCAL_CA_NAME_PREFIX}{name}"));
     ca.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     ca.key_usages = vec![KeyUsagePurpose::KeyCertSign];
     ca.name_constraints = Some(name_constraints(name));
-    let ca = CertifiedIssuer::self_signed(ca, KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256)?)?;
+    let ca = CertifiedIssuer::self_signed(ca, KeyPair::generate_for(&PKCS_ECDSA_P384_SHA384)?)?;
 
     let mut params = CertificateParams::new([name.to_owned()])?;
+    params.not_after = not_after;
     params.distinguished_name = subject(name);
     params.use_authority_key_identifier_extension = true;
     params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
     params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
-    let key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256)?;
+    let key = KeyPair::generate_for(&PKCS_ECDSA_P384_SHA384)?;
     Ok(IssuedCertificate {
         chain: params.signed_by(&key, &ca)?.pem() + &ca.pem(),
         key: key.serialize_pem(),
