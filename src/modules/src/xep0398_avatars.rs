@@ -16,7 +16,7 @@ use vesta_xmpp::{Element, Flags, Jid, StanzaError, ns};
 use crate::entity::take_child;
 use crate::manifest::Manifest;
 use crate::refusal::Refusal;
-use crate::xep0054_vcard::{self, VCardExtension};
+use crate::xep0054_vcard::{self, SavedCard, VCardExtension};
 use crate::xep0060_pubsub::{Preset, Transaction};
 use crate::xep0163_pep::{Conversions, LegacyImport, Pep, Publication};
 
@@ -36,7 +36,7 @@ pub const SPEC: Spec = Spec {
 
 const DATA_NODE: &str = "urn:xmpp:avatar:data";
 const METADATA_NODE: &str = "urn:xmpp:avatar:metadata";
-const VCARD_UPDATE_NAMESPACE: &str = "vcard-temp:x:update";
+pub(crate) const VCARD_UPDATE_NAMESPACE: &str = "vcard-temp:x:update";
 /// The node options for an avatar made from a vCard photo. It is public, like the vCard.
 const OPEN_ACCESS_PRESET: Preset = &[("access_model", "open")];
 
@@ -122,8 +122,9 @@ async fn load_photo(
 
 #[async_trait]
 impl VCardExtension for Avatars {
-    async fn before_save(&self, context: &mut Context<'_>, card: &Element) -> Result<(), StanzaError> {
-        let (mut nodes, mut publications) = (self.0.open_transaction(context).await?, avatar_publications(card));
+    async fn before_save(&self, context: &mut Context<'_>, saved: &SavedCard<'_>) -> Result<(), StanzaError> {
+        let (mut nodes, mut publications) =
+            (self.0.open_transaction(context).await?, avatar_publications(saved.public));
         match (current_hash(context, &mut nodes).await?, publications.first()) {
             (Some(hash), Some(new)) if hash == new.id => publications.clear(),
             (Some(_), None) => publications.push(Publication {

@@ -24,6 +24,7 @@
 
 mod affiliations;
 pub(super) mod authors;
+mod avatar;
 mod broadcast;
 pub(super) mod config;
 pub(super) mod groups;
@@ -72,8 +73,8 @@ pub(super) use owner::OWNERS_FIELD;
 pub(super) use presence::{JoinRequest, broadcast_payload, leave_confirmation, not_in_room_presence};
 use rate_limits::RateLimiter;
 pub(super) use records::{
-    AFFILIATION_KEY_PREFIX, DIRECTORY_KEY, DirectoryEntry, ROOM_KEY, VCARD_KEY, affiliation_key, avatar_hashes,
-    creator_key, is_ban, stored_affiliation,
+    AFFILIATION_KEY_PREFIX, DIRECTORY_KEY, DirectoryEntry, ROOM_KEY, VCARD_KEY, affiliation_key, creator_key, is_ban,
+    stored_affiliation,
 };
 use subscriber_list::Subscribers;
 use versions::AffiliationsVersion;
@@ -326,10 +327,13 @@ impl Room {
         }
     }
 
-    /// The room's contact addresses (§6.4): the owners if the room is non-anonymous, otherwise none.
-    pub(super) fn contact_jids(&self) -> Vec<&str> {
+    /// The room's contact addresses (§6.4): its owners, if `requester` could also see their addresses by joining.
+    pub(super) fn contact_jids(&self, requester: &Jid) -> Vec<&str> {
+        if !self.config.is_non_anonymous || !self.may_read_archive(requester) {
+            return Vec::new();
+        }
         let owners = self.affiliates.iter().filter(|(_, it)| it.affiliation == Affiliation::Owner);
-        owners.filter(|_| self.config.is_non_anonymous).map(|(jid, _)| jid.as_str()).collect()
+        owners.map(|(jid, _)| jid.as_str()).collect()
     }
 
     pub(super) fn is_administrator(&self, jid: &Jid) -> bool {

@@ -136,6 +136,7 @@ impl Room {
             ..PresenceUpdate::available(&occupant)
         };
         self.broadcast_presence(&occupant, &update, &mut effects);
+        self.send_avatar_hash(session, &mut effects);
         for message in self.requested_history(&join.history, *now) {
             effects.send_to(session, message);
         }

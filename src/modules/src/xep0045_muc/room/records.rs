@@ -28,9 +28,9 @@ use vesta_engine::shard_request::Encoded;
 use vesta_engine::store::{Change, RETENTION_DAYS_KEY, parse_retention_days};
 use vesta_xmpp::payload::data_form::{Form, FormKind};
 use vesta_xmpp::payload::muc::{Affiliation, Item, Role};
-use vesta_xmpp::sasl::{Hash, decode_base64};
 use vesta_xmpp::{BareJid, Element, Envelope, Jid, ns};
 
+use super::avatar::avatar_hashes;
 use super::config::RoomConfig;
 use super::hats::Hat;
 use super::{Affiliate, Effects, Occupant, OccupantSession, Room, RoomEnvironment};
@@ -69,14 +69,6 @@ pub(crate) fn is_ban(value: &[u8]) -> bool {
 
 /// The key of a room's vCard.
 pub(crate) const VCARD_KEY: &str = "vcard";
-
-/// The hashes of the avatars in a vCard (XEP-0153 §3.1).
-pub(crate) fn avatar_hashes(card: &Element) -> Vec<String> {
-    let photos = card.children().filter(|child| child.is(ns::VCARD, "PHOTO"));
-    let data = photos.filter_map(|photo| photo.child(ns::VCARD, "BINVAL"));
-    let bytes = data.filter_map(|data| decode_base64(&data.text().split_whitespace().collect::<String>()).ok());
-    bytes.filter(|bytes| !bytes.is_empty()).map(|bytes| hex::encode(Hash::Sha1.compute_digest(&bytes))).collect()
-}
 
 /// A room's entry in the directory.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -273,7 +273,7 @@ pub(super) fn room_disco_info(
         form = form.with(field("muc#roominfo_occupants", "Number of occupants", FieldKind::TextSingle, occupants));
         form = form.with(field("muc#roominfo_subject", "Subject", FieldKind::TextSingle, subject));
     }
-    let contacts = room.contact_jids();
+    let contacts = room.contact_jids(requester);
     if !contacts.is_empty() {
         form = form.with(Field {
             kind: Some(FieldKind::JidMulti),

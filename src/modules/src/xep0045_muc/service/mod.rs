@@ -11,6 +11,7 @@
 //! | `inbox` | the room's readers, for their inboxes |
 //! | `block_lists` | keeps out the users on shared block lists |
 //! | `occupancy` | asks an account which rooms it has joined |
+//! | `plain_joins` | lets notifiers join without the MUC element |
 //! | `rename` | moves a renamed account's affiliations |
 
 mod block_lists;
@@ -23,6 +24,7 @@ pub(crate) mod inbox;
 mod loading;
 pub(super) mod module;
 mod occupancy;
+mod plain_joins;
 mod relay;
 mod rename;
 mod requests;

@@ -2,11 +2,12 @@
 
 use std::sync::Arc;
 
-use vesta_engine::hooks::{DiscoItem, Hooks, Privilege};
+use vesta_engine::hooks::{DiscoItem, Hooks, Order, Privilege};
 use vesta_engine::module::{Module, Spec, Status};
 use vesta_xmpp::BareJid;
 
 use super::inbox::ReadPositions;
+use super::plain_joins::PlainJoins;
 use super::rename;
 use crate::groups::GroupCache;
 use crate::xep0045_muc::settings::{Config, MODULE_NAME};
@@ -188,6 +189,7 @@ impl Module for MucService {
         mucsub::ended::register(hooks);
         super::occupancy::register(hooks);
         self.administrators.iter().for_each(|account| hooks.grant_privilege(account.clone(), Privilege::Operator));
+        let mut domains = Vec::new();
         for (index, subdomain) in self.config.subdomains().iter().enumerate() {
             let domain = format!("{subdomain}.{}", hooks.host().domain);
             match BareJid::parse(&domain) {
@@ -197,6 +199,7 @@ impl Module for MucService {
                         hooks.server.item(DiscoItem { jid: address.clone().into(), node: None, name: Some(name) });
                     }
                     hooks.service(address.domain().to_owned(), self.clone());
+                    domains.push(address.domain().to_owned());
                 }
                 _ => tracing::error!(
                     domain,
@@ -204,5 +207,6 @@ impl Module for MucService {
                 ),
             }
         }
+        hooks.outbound_presence(Order::Changes, Arc::new(PlainJoins { domains }));
     }
 }

@@ -11,7 +11,6 @@ use vesta_engine::store::Change;
 use vesta_xmpp::payload::archive;
 use vesta_xmpp::payload::command::Command;
 use vesta_xmpp::payload::date_time::DateTime;
-use vesta_xmpp::payload::muc::status::Status;
 use vesta_xmpp::payload::muc::{admin, owner};
 use vesta_xmpp::payload::register::Register;
 use vesta_xmpp::stanza_error::Condition;
@@ -23,7 +22,7 @@ use super::{discovery, inbox, relay};
 use crate::xep0045_muc::mucsub;
 use crate::xep0045_muc::mucsub::consent;
 use crate::xep0045_muc::requests::{History, Invite, RealAddresses, RoomRequest, Subject, invites_new_members};
-use crate::xep0045_muc::room::{Effects, OWNERS_FIELD, Retraction, Room, VCARD_KEY, avatar_hashes};
+use crate::xep0045_muc::room::{Effects, OWNERS_FIELD, Retraction, Room, VCARD_KEY};
 use crate::xep0313_archive::pages;
 
 /// The maximum size of a room's vCard in bytes, including its avatars.
@@ -190,14 +189,13 @@ fn set_vcard(room: &mut Room, from: &Jid, card: &Element) -> Result<Effects, Sta
         let text = format!("The vCard is larger than {VCARD_BYTES_MAX} bytes.");
         return Err(StanzaError::new(Condition::PolicyViolation).with_text(text));
     }
-    room.avatar_hashes = avatar_hashes(card);
     let key = VCARD_KEY.to_owned();
     let change = match card.nodes().is_empty() {
         true => Change::DataRemove { key },
         false => Change::DataPut { key, value },
     };
     let mut effects = Effects { store_changes: vec![change], ..Effects::default() };
-    room.broadcast_statuses(vec![Status::ConfigurationChanged], &mut effects);
+    room.announce_vcard(card, &mut effects);
     Ok(effects)
 }
 

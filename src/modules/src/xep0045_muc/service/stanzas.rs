@@ -177,16 +177,22 @@ async fn handle_presence(
         // Leaving always succeeds, even if the presence is too large.
         (PresenceType::Unavailable, _) => Ok(room.leave(from, presence.unwrap_or_default(), &[])),
         (PresenceType::Probe, Some(nick)) => room.answer_probe(from, nick),
+        (PresenceType::Probe, None) => {
+            let mut effects = Effects::default();
+            room.send_avatar_hash(from, &mut effects);
+            Ok(effects)
+        }
         (PresenceType::Error, _) => Ok(remove_if_unreachable(room, from, stanza)),
         // Rooms have no presence subscriptions: a user gets presence by joining.
         _ => Ok(Effects::default()),
     }
 }
 
-/// Copies the id of `presence` to the last presence that goes back to its sender, which is the self-presence.
+/// Copies the id of `presence` to the last occupant presence that goes back to its sender, which is the self-presence.
 fn with_request_id(mut effects: Effects, presence: &Envelope) -> Effects {
     let is_answer = |it: &&mut Outgoing| {
         matches!(it.stanza.kind, StanzaType::Presence(_))
+            && it.stanza.from.as_ref().is_some_and(Jid::is_full)
             && presence.from.as_ref().is_some_and(|from| it.to.contains(from))
     };
     if let Some(answer) = effects.outgoing_stanzas.iter_mut().rev().find(is_answer) {

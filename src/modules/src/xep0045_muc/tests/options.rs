@@ -91,6 +91,22 @@ fn room_disco_info_reflects_its_configuration() {
     assert!(info.contains("muc#roominfo_contactjid") && info.contains("crone1@example.com"), "{info}");
 }
 
+#[test]
+fn closed_room_names_its_owners_only_to_those_who_may_enter() {
+    let closed: [&[_]; 3] = [
+        &[("membersonly", "1"), ("publicroom", "0")],
+        &[("membersonly", "1"), ("publicroom", "1")],
+        &[("passwordprotectedroom", "1"), ("roomsecret", "cauldron")],
+    ];
+    for fields in closed {
+        let world = world();
+        let (crone, []) = room_with_occupants(&world, &[fields, &[("whois", "anyone")]].concat(), []);
+        assert!(disco_query(&crone, ROOM, "info").contains("muc#roominfo_contactjid"));
+        let info = disco_query(&world.connect_available(THIRD_WITCH.0), ROOM, "info");
+        assert!(info.contains("muc_nonanonymous") && !info.contains("crone1@"), "{info}");
+    }
+}
+
 /// With archiving disabled nothing is stored, even though occupants are told that the room is logged.
 #[test]
 fn room_with_archiving_disabled_stores_no_messages() {
