@@ -74,7 +74,7 @@ pub mod roster {
     pub use crate::api::contacts::Contacts;
     pub use crate::api::groups::{Group, GroupSource, GroupView};
     pub use crate::data::audience::Audience;
-    pub use crate::data::roster::{Roster, RosterItem, Subscription};
+    pub use crate::data::roster::{Roster, RosterItem, Subscription, is_server_push};
 }
 
 /// The former name of [`message_store`].

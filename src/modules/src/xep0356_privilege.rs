@@ -72,6 +72,8 @@ pub struct Privileges {
     pub presence: bool,
     /// Sending IQs from accounts, by namespace.
     pub iq: BTreeMap<String, Access>,
+    /// Uploading files in its own name to the host's upload service. Each of its addresses has an account's quota.
+    pub upload: bool,
 }
 
 impl Privileges {
@@ -86,8 +88,8 @@ impl Privileges {
             self.presence.then(|| permission("presence").with("type", "managed_entity")),
             (!self.iq.is_empty()).then(|| permission("iq").with_children(self.iq.iter().map(namespace))),
         ];
-        (*self != Self::default())
-            .then(|| Element::new(NAMESPACE, "privilege").with_children(permissions.into_iter().flatten()))
+        let privilege = Element::new(NAMESPACE, "privilege").with_children(permissions.into_iter().flatten());
+        (!privilege.nodes().is_empty()).then_some(privilege)
     }
 }
 
@@ -152,7 +154,7 @@ fn send_message(context: &Context<'_>, privileges: &Privileges, wrapper: &Elemen
     Ok(())
 }
 
-/// Sends a component's roster request or wrapped IQ on behalf of the account. [`ResponseForwarder`] returns the response.
+/// Applies a component's roster set, or sends its other request on behalf of the account. [`ResponseForwarder`] returns that one's response.
 async fn send_request(
     context: &mut Context<'_>,
     privileges: &Privileges,
@@ -177,6 +179,11 @@ async fn send_request(
     if !context.account_exists().await? {
         return Err(Condition::ItemNotFound.into());
     }
+    if let (IqType::Set, None, Some(component)) = (kind, &inner_id, &request.from) {
+        context.apply_gateway_roster_set(component.domain(), request, &payload).await?;
+        context.respond(request.result(None));
+        return Ok(());
+    }
     context.request(
         kind,
         to,
@@ -184,6 +191,19 @@ async fn send_request(
         IQ_RESPONSE_TIMEOUT,
         Arc::new(ResponseForwarder { request: request.clone(), inner_id }),
     )
+}
+
+/// Removes the copy of the request from an error. slixmpp does not check the type of a forwarded response, so Slidge would take the
+/// `<item/>` that it has asked for as an existing bookmark.
+fn without_echoed_request(response: &Envelope) -> Envelope {
+    let mut response = response.clone();
+    if response.kind.is_error()
+        && let Some(error) = response.to_element().ok().and_then(|mut it| it.take_child(ns::CLIENT, "error"))
+    {
+        response.content = error.to_bytes(ns::CLIENT);
+        response.payload = None;
+    }
+    response
 }
 
 struct ResponseForwarder {
@@ -195,14 +215,13 @@ struct ResponseForwarder {
 #[async_trait]
 impl Hook<IqResponse> for ResponseForwarder {
     async fn on(&self, context: &mut Context<'_>, event: &mut IqResponse) -> Flow {
-        let response = match (event.stanza.as_deref(), &self.inner_id) {
+        let response = match (event.stanza.as_deref().map(without_echoed_request), &self.inner_id) {
             (None, _) => self.request.error(&Condition::RemoteServerTimeout.into()),
             (Some(response), None) => {
-                Some(Envelope { id: self.request.id.clone(), to: self.request.from.clone(), ..response.clone() })
+                Some(Envelope { id: self.request.id.clone(), to: self.request.from.clone(), ..response })
             }
             (Some(response), Some(id)) => {
-                let wrapper =
-                    wrap_forwarded(NAMESPACE, "privilege", &Envelope { id: Some(id.clone()), ..response.clone() });
+                let wrapper = wrap_forwarded(NAMESPACE, "privilege", &Envelope { id: Some(id.clone()), ..response });
                 Some(self.request.result(wrapper.as_ref()))
             }
         };

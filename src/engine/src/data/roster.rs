@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use vesta_xmpp::Jid;
 use vesta_xmpp::payload::roster as payload;
+use vesta_xmpp::{Envelope, IqType, Jid, StanzaType, ns};
 
 use super::store::StoredRoster;
 use super::subscription_state::State;
@@ -69,6 +69,17 @@ impl RosterItem {
             Some(first) => Some(first),
             None => Some(request()),
         };
+    }
+
+    /// Sets the subscription without the handshake of RFC 6121 §3, and drops the pending requests that it grants.
+    pub(crate) fn set_subscription(&mut self, subscription: Subscription) {
+        self.subscription = subscription;
+        if matches!(subscription, Subscription::To | Subscription::Both) {
+            self.pending_out = false;
+        }
+        if matches!(subscription, Subscription::From | Subscription::Both) {
+            self.pending_in = None;
+        }
     }
 
     /// The approximate memory use in a [`Roster`], including the spare capacity of its tree.
@@ -174,4 +185,13 @@ impl Roster {
 
 pub(crate) fn is_subscribed_to_contact(item: &RosterItem) -> bool {
     matches!(item.subscription, Subscription::To | Subscription::Both)
+}
+
+/// Whether a stanza in a session's queue is a push from the server, such as a roster push. It is dropped if the session does not get it,
+/// because the next session fetches the current state.
+pub fn is_server_push(stanza: &Envelope) -> bool {
+    let Some(from) = &stanza.from else { return true };
+    stanza.kind == StanzaType::Iq(IqType::Set)
+        && stanza.payload.as_ref().is_some_and(|payload| payload.is(ns::ROSTER, "query"))
+        && stanza.to.as_ref().is_none_or(|to| to.bare_str() == from.as_str())
 }

@@ -390,7 +390,7 @@ mod tests {
         assert_eq!(juliet.closed_with(), Some(StreamCondition::NotAuthorized));
         let push = |subscription: &str| {
             format!(
-                "<iq type='set' id='*'><query xmlns='jabber:iq:roster' ver='*'>\
+                "<iq type='set' id='*' from='romeo@example.net'><query xmlns='jabber:iq:roster' ver='*'>\
                  <item jid='juliet@example.com' subscription='{subscription}'/></query></iq>"
             )
         };

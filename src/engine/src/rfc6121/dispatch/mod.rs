@@ -286,8 +286,8 @@ async fn handle_for_server(context: &mut Context<'_>, stanza: &Envelope) {
 
 /// Reroutes or bounces a stanza whose session ended without receiving it.
 pub(crate) async fn handle_undelivered(context: &mut Context<'_>, stanza: Arc<Envelope>, is_last_copy: bool) {
-    if stanza.from.is_none() {
-        return; // A server push, such as a roster push. The next session fetches the current state itself.
+    if crate::data::roster::is_server_push(&stanza) {
+        return;
     }
     match stanza.kind {
         StanzaType::Message(_) => message::handle_undelivered(context, stanza, is_last_copy).await,

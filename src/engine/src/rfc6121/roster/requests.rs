@@ -1,5 +1,5 @@
 //! Handles a client's roster gets and sets (RFC 6121 §2.1–2.6). A client may not change `subscription` and `ask`, so their values are
-//! ignored (T30).
+//! ignored (T30). Only a gateway sets `subscription`, for its own contacts.
 
 use std::sync::Arc;
 
@@ -7,8 +7,9 @@ use super::saving::{RosterPush, check_roster_capacity, save_item};
 use super::subscribing;
 use crate::api::groups;
 use crate::api::hooks::{Context, Forbidden, Hooks, IqAnswer, IqHandler, IqRequest, Scope};
-use crate::data::roster::RosterItem;
+use crate::data::roster::{self, RosterItem};
 use crate::data::session::SessionChange;
+use crate::data::subscription_state::State;
 use async_trait::async_trait;
 use vesta_notice::notice;
 use vesta_xmpp::payload::roster::{Item, Roster as Query, Subscription};
@@ -43,16 +44,52 @@ impl IqHandler for RosterHandler {
         if !request.is_set() {
             return handle_get(context, query).await;
         }
-        // RFC 6121 §2.3.3: a roster set contains exactly one item.
-        let Ok([item]) = <[Item; 1]>::try_from(query.items) else {
-            return Err(
-                StanzaError::new(Condition::BadRequest).with_text("A roster set must contain exactly one item.")
-            );
+        apply_set(context, single_item(query)?, None, request.stanza).await
+    }
+}
+
+impl Context<'_> {
+    /// Applies a roster set from a privileged component (XEP-0356) at `domain`. `query` is the payload of `request`.
+    ///
+    /// The component speaks for the contacts in its own domain, so it can set their `subscription`. For any other contact that would
+    /// give the account's presence to a third party, and the attribute is ignored.
+    pub async fn apply_gateway_roster_set(
+        &mut self,
+        domain: &str,
+        request: &Envelope,
+        query: &Element,
+    ) -> Result<(), StanzaError> {
+        let item = single_item(Query::parse(query)?)?;
+        let is_stated = query.child(ns::ROSTER, "item").is_some_and(|item| item.attribute("subscription").is_some());
+        let subscription = match item.subscription {
+            _ if !is_stated || item.jid.domain() != domain || item.jid.is_full() => None,
+            Subscription::None => Some(roster::Subscription::None),
+            Subscription::To => Some(roster::Subscription::To),
+            Subscription::From => Some(roster::Subscription::From),
+            Subscription::Both => Some(roster::Subscription::Both),
+            Subscription::Remove => None,
         };
-        match item.subscription {
-            Subscription::Remove => remove_item(context, item, request.stanza).await,
-            _ => handle_set(context, item, request.stanza).await,
-        }
+        apply_set(self, item, subscription, request).await.map(drop)
+    }
+}
+
+/// RFC 6121 §2.3.3: a roster set contains exactly one item.
+fn single_item(query: Query) -> Result<Item, StanzaError> {
+    let Ok([item]) = <[Item; 1]>::try_from(query.items) else {
+        return Err(StanzaError::new(Condition::BadRequest).with_text("A roster set must contain exactly one item."));
+    };
+    Ok(item)
+}
+
+async fn apply_set(
+    context: &mut Context<'_>,
+    item: Item,
+    subscription: Option<roster::Subscription>,
+    stanza: &Envelope,
+) -> IqAnswer {
+    match item.subscription {
+        Subscription::Remove => remove_item(context, item, stanza).await,
+        _ => handle_set(context, item, subscription, stanza).await,
     }
 }
 
@@ -84,8 +121,13 @@ fn serialized_size(item: &Item) -> usize {
     "<item jid='' subscription='both'></item>".len() + item.jid.as_str().len() + texts.sum::<usize>()
 }
 
-/// Adds an item, or updates its name and groups (§2.3, §2.4).
-async fn handle_set(context: &mut Context<'_>, requested: Item, stanza: &Envelope) -> IqAnswer {
+/// Adds an item, or updates its name and groups (§2.3, §2.4), and its subscription if one is given.
+async fn handle_set(
+    context: &mut Context<'_>,
+    requested: Item,
+    subscription: Option<roster::Subscription>,
+    stanza: &Envelope,
+) -> IqAnswer {
     validate_item(context, &requested)?;
     let mut item = context.account.roster(context.ports).await?.item_or_default(&requested.jid);
     check_roster_capacity(context, &item).await?;
@@ -96,8 +138,14 @@ async fn handle_set(context: &mut Context<'_>, requested: Item, stanza: &Envelop
         |name: &String| item.groups.contains(name) || !shared.names_containing(&requested.jid).any(|it| it == name);
     item.groups = requested.groups.into_iter().filter(is_personal_group).collect();
     item.listed = true;
+    let before = State::from_item(&item);
+    if let Some(subscription) = subscription {
+        item.set_subscription(subscription);
+    }
+    let after = State::from_item(&item);
     check_size(context, &item).await?;
     save_item(context, item).await?.or_resend_if_retransmitted(context, &requested.jid, stanza).send(context);
+    subscribing::send_presence_for_transition(context, &requested.jid.to_bare(), before, after);
     Ok(None)
 }
 

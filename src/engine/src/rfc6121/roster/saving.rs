@@ -93,9 +93,11 @@ pub(crate) fn push_items(context: &Context<'_>, contacts: &[Jid], flags: Flags) 
         // Only the last push carries the current roster version, so a client that misses it does not appear up to date.
         let version = if number + 1 < contacts.len() { format!("{version}-part{number}") } else { version.clone() };
         let query = Query { version: Some(version), items: vec![item] }.to_element();
-        let push = Envelope::iq(IqType::Set, &context.ports.random_id(), Some(&query));
+        // RFC 6121 §2.1.6 also allows a push without `from`, but Profanity ignores that.
+        let push =
+            Envelope::iq(IqType::Set, &context.ports.random_id(), Some(&query)).with_from(context.account.jid.clone());
         if !context.hooks.roster_observers.is_empty() {
-            let copy = push.clone().with_from(context.account.jid.clone());
+            let copy = push.clone();
             context.send(crate::data::delivery_class::DeliveryClass::BestEffort, copy, &context.hooks.roster_observers);
         }
         deliver(context, &interested, Arc::new(Envelope { flags, ..push }));

@@ -223,7 +223,7 @@ pub(super) fn resend_subscription_cancellations(context: &Context<'_>, contact: 
 }
 
 /// Sends the current presence to a new subscriber (§3.1.5), and unavailable presence to a former one (§3.2.2).
-fn send_presence_for_transition(context: &Context<'_>, contact: &BareJid, before: State, now: State) {
+pub(super) fn send_presence_for_transition(context: &Context<'_>, contact: &BareJid, before: State, now: State) {
     match (before.is_contact_subscribed(), now.is_contact_subscribed()) {
         (false, true) => {
             send_presence_to(context, contact);

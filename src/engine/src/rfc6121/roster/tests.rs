@@ -19,7 +19,7 @@ fn roster_set(item: &str) -> String {
 }
 
 fn roster_push(item: &str) -> String {
-    format!("<iq type='set' id='*'><query xmlns='jabber:iq:roster' ver='*'>{item}</query></iq>")
+    format!("<iq type='set' id='*' from='*'><query xmlns='jabber:iq:roster' ver='*'>{item}</query></iq>")
 }
 
 fn roster_result(items: &str) -> String {

@@ -8,6 +8,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use vesta_engine::roster::is_server_push;
 use vesta_engine::{DomainKind, SessionKey};
 use vesta_wire::attach::ToManager;
 use vesta_wire::ids::shard_of;
@@ -118,8 +119,7 @@ impl ShardLeader {
     pub(super) fn forward_unsent(&self, key: SessionKey, stanzas: Vec<UnconfirmedStanza>) {
         let Some(session) = self.state.session(key) else { return };
         let mut to_probe = BTreeSet::new();
-        // A roster push has no `from`, and is dropped. The client gets the change when it next reads the roster.
-        for UnconfirmedStanza { stanza, guard, .. } in stanzas.into_iter().filter(|it| it.stanza.from.is_some()) {
+        for UnconfirmedStanza { stanza, guard, .. } in stanzas.into_iter().filter(|it| !is_server_push(&it.stanza)) {
             // A carbon copy is not requeued, because it is made again when its original is retransmitted.
             let is_join_response = stanza.flags.has(Flags::JOIN_RESPONSE);
             if guard.is_awaited() && (is_join_response || !stanza.flags.has(Flags::SESSION_COPY)) {
