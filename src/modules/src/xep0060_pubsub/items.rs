@@ -243,7 +243,7 @@ impl Transaction<'_> {
             return Err(pubsub_error(Condition::Conflict, "node-full")
                 .with_text(format!("The node can hold at most {max_items} items.")));
         }
-        self.state.total_item_bytes.filter(|all| *all > before).map_or(Ok(()), |all| self.check_item_quota(all))
+        self.state.total_item_bytes.filter(|all| *all > before).map_or(Ok(()), |all| self.check_item_quota(name, all))
     }
 
     pub(super) async fn load_index(

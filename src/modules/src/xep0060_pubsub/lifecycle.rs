@@ -63,12 +63,11 @@ impl Transaction<'_> {
         creator: &Jid,
         options: Options,
     ) -> Result<(), Refusal> {
-        let limit = self.profile.limits.nodes_per_account;
         if self.profile.is_pep && !self.owns_all_nodes(creator) {
             return Err(Condition::Forbidden.into());
         }
-        if self.profile.is_pep && self.state.nodes.len() as u64 >= limit {
-            return Err(too_many_nodes(limit, "An account"));
+        if self.profile.is_pep {
+            self.check_node_count(name)?;
         }
         let node = Node {
             options,

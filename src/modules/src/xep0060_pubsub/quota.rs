@@ -2,14 +2,30 @@
 //!
 //! Items and nodes count together. Members have a separate quota of the same size, so that subscribers cannot keep an owner from
 //! publishing.
+//!
+//! In PEP, [essential nodes](Transaction::is_essential) have a reserve beyond the quotas, so that other nodes cannot break encryption or
+//! bookmarks. Movim, for example, creates a node for each post.
 
 use vesta_engine::hooks::Context;
 use vesta_engine::store::ItemEntry;
 
 use super::errors::quota_exceeded;
+use super::lifecycle::too_many_nodes;
 use super::node::{Member, Node, item_collection};
 use super::transaction::Transaction;
 use crate::refusal::Refusal;
+
+/// The beginnings of the names of essential nodes, beside those that have a preset.
+const ESSENTIAL_NODE_PREFIXES: [&str; 6] = [
+    "eu.siacs.conversations.axolotl.",
+    "http://jabber.org/protocol/nick",
+    "urn:xmpp:avatar:",
+    "urn:xmpp:omemo:",
+    "urn:xmpp:openpgp:",
+    "urn:xmpp:vcard4",
+];
+/// Essential nodes may exceed the quota by this fraction of it.
+const RESERVE_DIVISOR: u64 = 8;
 
 /// The bytes that an item counts towards the quota, as in [`Store::item_bytes`](vesta_engine::Store::item_bytes).
 pub(super) fn item_bytes(node: &str, entry: &ItemEntry) -> u64 {
@@ -24,6 +40,24 @@ pub(super) struct MetadataSize {
 }
 
 impl Transaction<'_> {
+    /// Whether a PEP node holds encryption keys, the profile, bookmarks or settings.
+    fn is_essential(&self, node: &str) -> bool {
+        self.profile.is_pep
+            && (ESSENTIAL_NODE_PREFIXES.iter().any(|prefix| node.starts_with(prefix))
+                || self.profile.presets.iter().any(|(name, _)| *name == node))
+    }
+
+    /// Checks that an account may have a further PEP node. Essential nodes and the others are counted separately.
+    pub(super) fn check_node_count(&self, node: &str) -> Result<(), Refusal> {
+        let limit = self.profile.limits.nodes_per_account;
+        let is_essential = self.is_essential(node);
+        let count = self.state.nodes.keys().filter(|name| self.is_essential(name) == is_essential).count();
+        if count as u64 >= limit {
+            return Err(too_many_nodes(limit, "An account"));
+        }
+        Ok(())
+    }
+
     fn node_bytes(&self) -> u64 {
         self.state.nodes.iter().map(|(name, node)| (name.len() + node.options.stored_bytes()) as u64).sum()
     }
@@ -51,10 +85,11 @@ impl Transaction<'_> {
         }
     }
 
-    /// Checks that items of this total size, together with the nodes, fit into the quota.
-    pub(super) fn check_item_quota(&self, bytes: u64) -> Result<(), Refusal> {
+    /// Checks that items of this total size, together with the nodes, fit into the quota after a change to `node`.
+    pub(super) fn check_item_quota(&self, node: &str, bytes: u64) -> Result<(), Refusal> {
         let limit = self.profile.limits.bytes_max;
-        match bytes + self.node_bytes() > limit {
+        let reserve = if self.is_essential(node) { limit / RESERVE_DIVISOR } else { 0 };
+        match bytes + self.node_bytes() > limit.saturating_add(reserve) {
             true => Err(quota_exceeded(format!(
                 "The items, with their ids and nodes, would exceed the quota of {limit} bytes."
             ))),
@@ -66,6 +101,7 @@ impl Transaction<'_> {
     pub(super) async fn check_metadata_growth(
         &mut self,
         context: &Context<'_>,
+        node: &str,
         before: MetadataSize,
     ) -> Result<(), Refusal> {
         let (after, limit) = (self.metadata_size(), self.profile.limits.bytes_max);
@@ -74,7 +110,7 @@ impl Transaction<'_> {
         }
         if after.node_bytes > before.node_bytes {
             let bytes = self.load_total_item_bytes(context).await?;
-            self.check_item_quota(bytes)?;
+            self.check_item_quota(node, bytes)?;
         }
         Ok(())
     }

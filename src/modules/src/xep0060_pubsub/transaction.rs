@@ -195,7 +195,7 @@ impl<'p> Transaction<'p> {
             _ => Err(bad_request("Unknown publish-subscribe request.")),
         }?;
         if let Some(before) = before.filter(|_| self.has_node_changes || !self.changed_members.is_empty()) {
-            self.check_metadata_growth(context, before).await?;
+            self.check_metadata_growth(context, verb.attribute("node").unwrap_or_default(), before).await?;
         }
         Ok(answer)
     }
