@@ -166,14 +166,22 @@ modules! {
         extensions.into_iter().filter(|(enabled, _)| *enabled).for_each(|(_, extend)| extend(&mut conversions));
         let groups = Arc::new(groups::Groups::new(&config.groups));
         let bookmark_source = (config.groups.enabled && config.bookmarks.enabled).then(|| groups.cache.clone());
-        conversions.overlay = bookmark_source.clone().map(|it| Arc::new(xep0402_bookmarks::SharedOverlay(it)) as _);
-        conversions.read_only_nodes.extend(config.vcard.read_only.then_some(xep0292_vcard4::NODE));
+        conversions.overlays.extend(bookmark_source.clone().map(|it| Arc::new(xep0402_bookmarks::SharedOverlay(it)) as _));
+        conversions.read_only_nodes.extend(config.vcard.read_only.then_some(xep0054_vcard::vcard4::NODE));
+        let search = Arc::new(xep0055_search::UserSearch { config: config.search.clone(), publishes_all: config.vcard.publish_app_contact_details });
+        let vcard_link = (config.vcard.enabled && config.vcard4.enabled).then(|| {
+            let observers = Vec::from_iter(config.search.enabled.then(|| search.clone() as _));
+            Arc::new(xep0292_vcard4::VCardTempLink { config: config.vcard.clone(), observers })
+        });
+        conversions.overlays.extend(vcard_link.clone().map(|it| it as _));
         let pep = xep0163_pep::Pep::new(&config.pep, config.caps.enabled.then(|| caps.clone()), conversions);
         let with_pep = |switch: &Switch| switch.enabled && config.pep.enabled;
         let avatars = Arc::new(xep0398_avatars::Avatars(pep.clone()));
         let bookmarks = Arc::new(xep0402_bookmarks::Bookmarks { pep: pep.clone(), groups: bookmark_source });
-        let search = Arc::new(xep0055_search::UserSearch { config: config.search.clone(), publishes_all: config.vcard.publish_app_contact_details });
+        let vcard4 = Arc::new(xep0292_vcard4::VCard4 { pep: pep.clone(), link: vcard_link });
+        let has_displayed = config.displayed.enabled && config.pep.enabled;
         let vcard_extensions = [
+            with_pep(&config.vcard4).then(|| vcard4.clone() as _),
             with_pep(&config.avatars).then(|| avatars.clone() as _),
             config.search.enabled.then(|| search.clone() as _),
             config.groups.enabled.then(|| groups.clone() as _),
@@ -187,7 +195,7 @@ modules! {
             xep0191_blocking::Blocking(config.blocking.clone(), config.spam_reports.enabled.then(|| reports.clone()));
         let inbox = xep0430_inbox::Inbox {
             config: config.inbox.clone(),
-            pep: with_pep(&config.displayed).then(|| pep.clone()),
+            pep: has_displayed.then(|| pep.clone()),
             total_observer: UPDATE_BADGES,
         };
         let has_muting = config.notification_settings.enabled || config.inbox.enabled || config.push.gateway.is_some();
@@ -198,6 +206,7 @@ modules! {
             .with_groups(groups.cache.clone())
             .with_subscriptions(config.mucsub);
         let block_lists = Arc::new(block_lists::BlockLists::new(config.block_lists.sources.clone()));
+        let uploaders = config.components.external.iter().map(|it| (it.address.to_string(), it.privileges.upload)).collect();
         let has_block_lists = config.block_lists.enabled && !config.block_lists.sources.is_empty();
         rooms.block_lists = has_block_lists.then(|| block_lists.clone());
         rooms.read_positions = config.inbox.enabled.then_some(&xep0430_inbox::room::RoomTimelines);
@@ -251,13 +260,12 @@ modules! {
     /// XEP-0402: conversion between old and new bookmarks.
     bookmarks: xep0402_bookmarks::Config, xep0402_bookmarks::MANIFEST, with_pep(&config.bookmarks) => bookmarks;
     /// XEP-0292: vCard4.
-    vcard4: xep0292_vcard4::Config, xep0292_vcard4::MANIFEST,
-        with_pep(&config.vcard4) => Arc::new(xep0292_vcard4::VCard4(pep.clone()));
+    vcard4: xep0292_vcard4::Config, xep0292_vcard4::MANIFEST, with_pep(&config.vcard4) => vcard4;
     /// XEP-0430: each user's conversations with unread counts.
     inbox: xep0430_inbox::Config, xep0430_inbox::MANIFEST, config.inbox.enabled => Arc::new(inbox);
     /// XEP-0490: synchronisation of the read state.
     displayed: xep0490_displayed::Config, xep0490_displayed::MANIFEST,
-        with_pep(&config.displayed) => Arc::new(xep0490_displayed::DisplayedSync(pep.clone()));
+        has_displayed => Arc::new(xep0490_displayed::DisplayedSync { pep: pep.clone(), config: config.displayed.clone() });
     /// XEP-0492: push notifications obey the settings with which users mute conversations.
     notification_settings: xep0492_notification_settings::Config, xep0492_notification_settings::MANIFEST,
         has_muting && config.pep.enabled => Arc::new(xep0492_notification_settings::NotificationSettings(pep));
@@ -269,7 +277,7 @@ modules! {
         Arc::new(xep0215_external_services::ExternalServices(config.external_services.clone()));
     /// XEP-0363: HTTP file upload. `[files]` says where the files are stored.
     upload: xep0363_upload::Config, xep0363_upload::MANIFEST,
-        config.upload.enabled => Arc::new(xep0363_upload::Upload::new(&config.upload));
+        config.upload.enabled => Arc::new(xep0363_upload::Upload::new(&config.upload).with_components(uploaders));
     /// Values and leases that connection managers share. `[acme]` needs it, and so does the deletion of expired files.
     shared_state: Switch, shared_state::MANIFEST, config.shared_state.enabled => Arc::new(shared_state::SharedState);
     /// Messages that users get when they come online.

@@ -28,7 +28,7 @@ use crate::manifest::Manifest;
 use crate::paging;
 use crate::probe_name;
 use crate::refusal::{Refusal, respond};
-use crate::xep0054_vcard::{self, VCardExtension};
+use crate::xep0054_vcard::{self, SavedCard, VCardExtension};
 
 pub(crate) const MANIFEST: Manifest = Manifest::new(&[("", "contacts", "rosters", 12)]);
 
@@ -131,8 +131,8 @@ fn signal_change(context: &Context<'_>, values: &SearchableValues) {
 
 #[async_trait]
 impl VCardExtension for UserSearch {
-    async fn before_save(&self, context: &mut Context<'_>, card: &Element) -> Result<(), StanzaError> {
-        signal_change(context, &searchable_values(card));
+    async fn before_save(&self, context: &mut Context<'_>, saved: &SavedCard<'_>) -> Result<(), StanzaError> {
+        signal_change(context, &searchable_values(saved.public));
         Ok(())
     }
 }

@@ -1,6 +1,12 @@
 //! XEP-0292: vCard4 Over XMPP (version 0.12.0).
 //!
-//! A vCard4 is an item in a PEP node. This module adds the IQs of the specification's earlier versions, as a view of that node.
+//! A vCard4 is an item in a PEP node. This module adds the IQs of the specification's earlier versions, as a view of that node, and
+//! shows clients of vcard-temp the same profile.
+
+mod link;
+mod merge;
+#[cfg(test)]
+mod tests;
 
 use std::sync::Arc;
 
@@ -9,7 +15,10 @@ use vesta_engine::hooks::{Context, Forbidden, Hooks, IqAnswer, IqHandler, IqRequ
 use vesta_engine::module::{Module, Spec, Status};
 use vesta_xmpp::Element;
 
+pub(crate) use self::link::VCardTempLink;
 use crate::manifest::Manifest;
+use crate::refusal::Refusal;
+use crate::xep0054_vcard::vcard4::{NAMESPACE, NODE};
 use crate::xep0163_pep::{Conversions, Pep, Publication};
 
 pub use crate::switch::Switch as Config;
@@ -23,11 +32,10 @@ pub const SPEC: Spec = Spec {
     version: "0.12.0",
     status: Status::Complete,
     since: "0.1.1",
-    note: "stored separately from vcard-temp",
+    note: "the text properties are converted from and to vcard-temp",
 };
 
-const NAMESPACE: &str = "urn:ietf:params:xml:ns:vcard-4.0";
-pub(crate) const NODE: &str = "urn:xmpp:vcard4";
+const ITEM_ID: &str = "current";
 /// The user's own notes on contacts.
 const CONTACTS_NODE: &str = "urn:xmpp:contacts";
 
@@ -36,7 +44,11 @@ pub(crate) fn add_conversions(conversions: &mut Conversions) {
 }
 
 /// The vCard4 module.
-pub struct VCard4(pub(crate) Arc<Pep>);
+pub struct VCard4 {
+    pub(crate) pep: Arc<Pep>,
+    /// `None` if vcard-temp is disabled.
+    pub(crate) link: Option<Arc<VCardTempLink>>,
+}
 
 impl Module for VCard4 {
     fn name(&self) -> &'static str {
@@ -60,24 +72,32 @@ impl Module for VCard4 {
 impl IqHandler for VCard4 {
     async fn answer(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> IqAnswer {
         if request.is_set() {
-            self.0.check_writable(NODE)?;
+            self.publish(context, request.payload()?).await?;
+            return Ok(None);
         }
-        let nodes = self.0.open_transaction(context).await?;
-        if request.is_set() {
-            let publication =
-                Publication { node: NODE, options: &[], id: "current".into(), payload: request.payload()? };
-            return Ok(self.0.publish(context, nodes, vec![publication]).await.map(|()| None)?);
-        }
-        let item = if nodes.may_read(context, NODE, request.from).await? {
-            nodes.newest_items(context, NODE, 1).await?.pop()
-        } else {
-            None
+        let card = match (link::load_published(&self.pep, context, request.from).await?, &self.link) {
+            (Some(published), _) => Some(published.card),
+            (None, Some(link)) => link.converted_card(context).await?,
+            (None, None) => None,
         };
-        nodes.close(context);
-        Ok(item.and_then(|item| item.payload).or_else(|| Some(Element::new(NAMESPACE, "vcard"))))
+        Ok(card.or_else(|| Some(Element::new(NAMESPACE, "vcard"))))
     }
 
     fn answers_for_missing_accounts(&self) -> bool {
         true
+    }
+}
+
+impl VCard4 {
+    async fn publish(&self, context: &mut Context<'_>, payload: Element) -> Result<(), Refusal> {
+        self.pep.check_writable(NODE)?;
+        let before = link::load_own(&self.pep, context).await?;
+        let nodes = self.pep.open_transaction(context).await?;
+        let publication = Publication { node: NODE, options: &[], id: ITEM_ID.into(), payload };
+        self.pep.publish(context, nodes, vec![publication]).await?;
+        match &self.link {
+            Some(link) => link.apply_changes(&self.pep, context, before).await,
+            None => Ok(()),
+        }
     }
 }

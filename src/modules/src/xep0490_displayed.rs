@@ -4,6 +4,8 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
 use vesta_engine::hooks::{Context, Flow, Hook, Hooks, Order, OutboundMessage};
 use vesta_engine::module::{Module, Spec, Status};
 use vesta_xmpp::Flags;
@@ -11,8 +13,6 @@ use vesta_xmpp::Flags;
 use crate::entity::take_child;
 use crate::manifest::Manifest;
 use crate::xep0163_pep::{Conversions, Pep, Publication};
-
-pub use crate::switch::Switch as Config;
 
 pub(crate) const MANIFEST: Manifest = Manifest::new(&[("", "messages", "devices", 2)]);
 
@@ -23,13 +23,33 @@ pub const SPEC: Spec = Spec {
     version: "1.0.1",
     status: Status::Complete,
     since: "0.1.1",
-    note: "with server assist",
+    note: "with server assist, which is announced only with `announce_server_assist`",
 };
 
 pub(crate) const NODE: &str = "urn:xmpp:mds:displayed:0";
 
+/// Key `displayed`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct Config {
+    /// Enables the module. While it is disabled, its requests get `service-unavailable`.
+    pub enabled: bool,
+    /// Tells clients that they can send their read state inside a chat marker (server assist). Vesta accepts that either way. Gajim 2.1
+    /// crashes when its user reads a message if this is on.
+    pub announce_server_assist: bool,
+}
+
+impl Default for Config {
+    fn default() -> Self {
+        Self { enabled: true, announce_server_assist: false }
+    }
+}
+
 /// The module that synchronizes displayed markers between an account's clients.
-pub struct DisplayedSync(pub(crate) Arc<Pep>);
+pub struct DisplayedSync {
+    pub(crate) pep: Arc<Pep>,
+    pub(crate) config: Config,
+}
 
 pub(crate) fn add_conversions(conversions: &mut Conversions) {
     conversions
@@ -47,7 +67,9 @@ impl Module for DisplayedSync {
     }
 
     fn register(self: Arc<Self>, hooks: &mut Hooks) {
-        hooks.account.feature("urn:xmpp:mds:server-assist:0");
+        if self.config.announce_server_assist {
+            hooks.account.feature("urn:xmpp:mds:server-assist:0");
+        }
         hooks.outbound_message(Order::Changes, self);
     }
 }
@@ -65,8 +87,8 @@ impl Hook<OutboundMessage> for DisplayedSync {
         let (Some(payload), Some(to)) = (payload, &stanza.to) else { return Flow::Continue };
         let publication = Publication { node: NODE, options: &[], id: to.to_string(), payload };
         let outcome = async {
-            let nodes = self.0.open_transaction(context).await?;
-            self.0.publish(context, nodes, vec![publication]).await
+            let nodes = self.pep.open_transaction(context).await?;
+            self.pep.publish(context, nodes, vec![publication]).await
         };
         outcome.await.map_or_else(|refusal| Flow::Reject(refusal.into()), |()| Flow::Continue)
     }

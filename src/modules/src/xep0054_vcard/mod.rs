@@ -61,11 +61,26 @@ pub struct VCards {
     extensions: Vec<Arc<dyn VCardExtension>>,
 }
 
+/// A vCard that is about to be stored.
+pub(crate) struct SavedCard<'a> {
+    /// A client's full JID, or the account's bare JID if the server writes for it.
+    pub(crate) writer: &'a Jid,
+    /// The vCard as its writer has sent it.
+    pub(crate) submitted: &'a Element,
+    /// The fields that everybody may read.
+    pub(crate) public: &'a Element,
+}
+
 /// Hooks through which another module observes or changes vCards.
 #[async_trait]
 pub(crate) trait VCardExtension: Send + Sync {
-    /// Called before a vCard is stored, with the fields that everybody may read.
-    async fn before_save(&self, context: &mut Context<'_>, card: &Element) -> Result<(), StanzaError>;
+    /// Called before a vCard is stored.
+    async fn before_save(&self, context: &mut Context<'_>, saved: &SavedCard<'_>) -> Result<(), StanzaError>;
+
+    /// Removes the parts of a client's vCard that [`VCardExtension::before_send`] has added and that not everybody may read.
+    async fn strip_private_parts(&self, _: &mut Context<'_>, _card: &mut Element) -> Result<(), StanzaError> {
+        Ok(())
+    }
 
     /// Called if a vCard is too large to store. Removes the parts that [`VCardExtension::before_send`] adds back, such as the avatar.
     async fn strip_derived_parts(&self, _: &mut Context<'_>, _card: &mut Element) -> Result<(), StanzaError> {
@@ -98,19 +113,23 @@ impl VCards {
         Self { extensions, ..self }
     }
 
-    async fn set(&self, context: &mut Context<'_>, card: VCard) -> IqAnswer {
-        let (mut card, marker) = (card.as_element().clone(), vesta_engine::login::app_marker());
-        let is_from_app = card.take_child(marker.namespace(), marker.name()).is_some();
+    async fn set(&self, context: &mut Context<'_>, writer: &Jid, card: VCard) -> IqAnswer {
+        let mut submitted = card.as_element().clone();
+        let marker = vesta_engine::login::app_marker();
+        let is_from_app = submitted.take_child(marker.namespace(), marker.name()).is_some();
+        let mut card = submitted.clone();
+        if writer.is_full() {
+            for extension in &self.extensions {
+                extension.strip_private_parts(context, &mut card).await?;
+            }
+        }
         let mut stored = card.clone();
         if card.to_bytes(ns::CLIENT).len() > self.vcard_bytes_max {
             for extension in &self.extensions {
                 extension.strip_derived_parts(context, &mut stored).await?;
             }
         }
-        let change = match stored.nodes().is_empty() {
-            true => Change::DataRemove { key: STORAGE_KEY.into() },
-            false => Change::DataPut { key: STORAGE_KEY.into(), value: stored.to_bytes(ns::CLIENT) },
-        };
+        let change = storage_change(&stored);
         if matches!(&change, Change::DataPut { value, .. } if value.len() > self.vcard_bytes_max) {
             let notice =
                 notice!("vcard-too-large", "The vCard is larger than {count} bytes.", count = self.vcard_bytes_max);
@@ -121,7 +140,7 @@ impl VCards {
             privacy::redact(context, &context.account.jid, &mut card).await?;
         }
         for extension in &self.extensions {
-            extension.before_save(context, &card).await?;
+            extension.before_save(context, &SavedCard { writer, submitted: &submitted, public: &card }).await?;
         }
         context.write(vec![change]).await?;
         Ok(None)
@@ -158,7 +177,7 @@ impl IqHandler for VCards {
                     StanzaError::new(Condition::NotAllowed).with_text("Only an administrator can change your profile.")
                 );
             }
-            return self.set(context, VCard::parse(request.payload()?)?).await;
+            return self.set(context, request.from, VCard::parse(request.payload()?)?).await;
         }
         let mut card = load_vcard(context).await?;
         if let Some(card) = card.as_mut().filter(|_| request.scope != Scope::OwnAccount && !self.publishes_all) {
@@ -175,7 +194,16 @@ impl IqHandler for VCards {
     }
 }
 
-async fn load_vcard(context: &Context<'_>) -> Result<Option<Element>, StanzaError> {
+/// The change that stores a vCard, or deletes it if it is empty.
+pub(crate) fn storage_change(card: &Element) -> Change {
+    if card.nodes().is_empty() {
+        Change::DataRemove { key: STORAGE_KEY.into() }
+    } else {
+        Change::DataPut { key: STORAGE_KEY.into(), value: card.to_bytes(ns::CLIENT) }
+    }
+}
+
+pub(crate) async fn load_vcard(context: &Context<'_>) -> Result<Option<Element>, StanzaError> {
     let Some(bytes) = context.store().data(&context.account.jid, STORAGE_KEY).await? else { return Ok(None) };
     Element::parse(&bytes).map(Some).map_err(|error| {
         tracing::error!(account = %context.account.jid, %error, "stored vCard is corrupt; the user has to save it again");

@@ -21,7 +21,7 @@ pub(crate) struct Conversions {
     pub(crate) imports: Vec<LegacyImport>,
     pub(crate) mirrors: Vec<NodeMirror>,
     pub(crate) derived_caches: Vec<DerivedCache>,
-    pub(crate) overlay: Option<Arc<dyn NodeOverlay>>,
+    pub(crate) overlays: Vec<Arc<dyn NodeOverlay>>,
     /// The observers, by node name.
     pub(crate) publish_observers: Vec<(&'static str, Arc<dyn PublishObserver>)>,
     pub(crate) item_checks: Vec<ItemCheck>,

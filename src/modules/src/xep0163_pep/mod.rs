@@ -270,15 +270,28 @@ impl Pep {
                 check(item).map_err(|text| StanzaError::new(Condition::BadRequest).with_text(text))?;
             }
         }
-        if request.from.bare_str() == context.account.jid.as_str()
-            && let (Some(overlay), Ok(pubsub)) = (node.and_then(|node| self.overlay_for(node)), &payload)
+        if let (Some(overlay), Ok(pubsub)) = (node.and_then(|node| self.overlay_for(node)), &payload)
+            && (request.from.bare_str() == context.account.jid.as_str() || overlay.serves_other_readers())
         {
             return overlay.process_request(self, context, request, pubsub, notifications).await;
         }
+        self.process_on_stored_nodes(context, request, payload.as_ref().map_err(Refusal::clone), notifications).await
+    }
+
+    /// Processes a request without any overlay. `payload` is its `<pubsub/>`.
+    pub(crate) async fn process_on_stored_nodes(
+        &self,
+        context: &mut Context<'_>,
+        request: &IqRequest<'_>,
+        payload: Result<&Element, Refusal>,
+        notifications: &mut Vec<Notification>,
+    ) -> Result<Option<Element>, Refusal> {
+        let action = payload.as_ref().ok().copied().and_then(action_element);
+        let node = action.and_then(|action| action.attribute("node"));
         let mut nodes = self.open_transaction(context).await?;
-        let outcome = match &payload {
+        let outcome = match payload {
             Ok(pubsub) => nodes.handle_payload(context, request.from, request.stanza, pubsub).await,
-            Err(refusal) => Err(refusal.clone()),
+            Err(refusal) => Err(refusal),
         };
         match outcome {
             Ok(result) => {
@@ -305,7 +318,7 @@ impl Pep {
     }
 
     fn overlay_for(&self, node: &str) -> Option<&dyn NodeOverlay> {
-        self.conversions.overlay.as_deref().filter(|overlay| overlay.covers(node))
+        self.conversions.overlays.iter().map(Arc::as_ref).find(|overlay| overlay.covers(node))
     }
 }
 

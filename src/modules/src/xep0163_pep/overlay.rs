@@ -1,4 +1,4 @@
-//! Lets a module show an account more in its own nodes than they store.
+//! Lets a module show more in an account's nodes than they store.
 
 use async_trait::async_trait;
 use vesta_engine::hooks::{Context, IqRequest};
@@ -8,10 +8,15 @@ use super::Pep;
 use crate::refusal::Refusal;
 use crate::xep0060_pubsub::Notification;
 
-/// Takes over an account's access to some of its own nodes. Other readers never reach an overlay.
+/// Takes over the requests to some of an account's nodes.
 #[async_trait]
 pub(crate) trait NodeOverlay: Send + Sync {
     fn covers(&self, node: &str) -> bool;
+
+    /// Whether the overlay also gets the requests of others than the account.
+    fn serves_other_readers(&self) -> bool {
+        false
+    }
 
     /// Answers a request whose payload is `pubsub`, and appends the notifications to send after the answer.
     async fn process_request(
@@ -24,6 +29,7 @@ pub(crate) trait NodeOverlay: Send + Sync {
     ) -> Result<Option<Element>, Refusal>;
 
     /// Sends a node's last item to one of the account's sessions. Returns `false` if it has nothing to add, and has sent nothing.
-    async fn send_last_item(&self, pep: &Pep, context: &mut Context<'_>, node: &str, to: &Jid)
-    -> Result<bool, Refusal>;
+    async fn send_last_item(&self, _: &Pep, _: &mut Context<'_>, _node: &str, _to: &Jid) -> Result<bool, Refusal> {
+        Ok(false)
+    }
 }

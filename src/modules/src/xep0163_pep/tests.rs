@@ -169,8 +169,37 @@ fn full_node_of_private_data_refuses_instead_of_dropping_an_item() {
     let payload = publish_xml("n", "1", "<x xmlns='x'/>", "max_items=max");
     assert_iq_response(&juliet, "set", "", &payload, IQ_RESULT_PATTERN);
     assert_iq_response(&juliet, "set", "", &publish_xml("n", "2", "<x xmlns='x'/>", ""), "node-full");
-    assert_iq_response(&juliet, "set", "", &nick_publication("Jules", ""), "max-nodes-exceeded");
+    assert_iq_response(&juliet, "set", "", &publish_xml("other", "1", "<x xmlns='x'/>", ""), "max-nodes-exceeded");
     assert_iq_response(&juliet, "get", "", &items_request("n"), "id='1' !id='2'");
+}
+
+#[test]
+fn posts_that_use_up_a_quota_leave_room_for_keys_and_bookmarks() {
+    for limit in ["nodes_per_account = 8", "bytes_max = 20000"] {
+        let world = world(&format!("[pep.limits]\n{limit}"));
+        let [juliet] = online_users(&world, ["juliet"]);
+        let publishes = |node: &str| {
+            send_iq(&juliet, "set", "", &publish_xml(node, "a@b", "<conference xmlns='urn:xmpp:bookmarks:1'/>", ""));
+            take_received_xml(&juliet).concat().contains(IQ_RESULT_PATTERN)
+        };
+        assert!(!(0..1_000).all(|post| publishes(&format!("urn:xmpp:microblog:0:comments/{post}"))), "{limit}");
+        for node in ["eu.siacs.conversations.axolotl.bundles:1", "urn:xmpp:omemo:2:bundles", BOOKMARKS_NODE, NICK_NODE]
+        {
+            assert!(publishes(node), "{limit}: {node}");
+        }
+        assert!(!(0..1_000).all(|device| publishes(&format!("eu.siacs.conversations.axolotl.bundles:{device}"))));
+    }
+}
+
+/// Gajim 2.1 crashes if it finds this feature.
+#[test]
+fn server_assist_is_announced_only_if_configured() {
+    for (config, pattern) in [("", "!server-assist"), ("displayed.announce_server_assist = true", "server-assist")] {
+        let world = world(config);
+        let [juliet] = online_users(&world, ["juliet"]);
+        let query = format!("<query xmlns='{}'/>", ns::DISCO_INFO);
+        assert_iq_response(&juliet, "get", JULIET, &query, &format!("{IQ_RESULT_PATTERN} {pattern}"));
+    }
 }
 
 #[test]

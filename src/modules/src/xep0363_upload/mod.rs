@@ -15,6 +15,7 @@ pub mod stored;
 mod tests;
 mod token;
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 
 use schemars::JsonSchema;
@@ -78,13 +79,19 @@ impl Default for Config {
 /// The HTTP file upload module.
 pub struct Upload {
     config: Config,
+    /// Whether each of the host's components may upload, by its domain.
+    components: BTreeMap<String, bool>,
     signer: OnceLock<token::Signer>,
 }
 
 impl Upload {
     /// Creates the module from its configuration.
     pub fn new(config: &Config) -> Self {
-        Self { config: config.clone(), signer: OnceLock::new() }
+        Self { config: config.clone(), components: BTreeMap::new(), signer: OnceLock::new() }
+    }
+
+    pub(crate) fn with_components(self, components: BTreeMap<String, bool>) -> Self {
+        Self { components, ..self }
     }
 }
 

@@ -196,11 +196,7 @@ impl Upload {
 
     /// Handles a slot request (§4): checks the quota, stores the record, and returns the PUT and GET URLs.
     async fn grant_slot(&self, context: &mut Context<'_>, from: &Jid, request: &Element) -> Result<Slot, Refusal> {
-        if from.domain() != context.host.domain || from.is_domain() {
-            return Err(StanzaError::new(Condition::Forbidden)
-                .with_text("Only this domain's users may upload.")
-                .into());
-        }
+        self.check_uploader(context, from)?;
         let id = hash_name(&context.random_id());
         let record = self.read_request(request, id, records::now_seconds(context))?;
         self.check_quota(&counted_records(context, &from.to_bare()).await?, counted_bytes(&record))?;
@@ -214,6 +210,16 @@ impl Upload {
         let [host, name] = [&context.host.domain, &record.name].map(|it| utf8_percent_encode(it, PATH_ESCAPE_SET));
         let url = format!("{}/upload/{host}/{}/{name}", self.config.url.trim_end_matches('/'), signer.token(file));
         Ok(Slot { id: record.id.clone(), put: format!("{url}?{}", signer.signature(file)), get: url })
+    }
+
+    fn check_uploader(&self, context: &Context<'_>, from: &Jid) -> Result<(), StanzaError> {
+        let refusal = match self.components.get(from.domain()) {
+            Some(true) => return Ok(()),
+            Some(false) => "This component may not upload. Set `upload = true` in its privileges.",
+            None if from.domain() == context.host.domain && !from.is_domain() => return Ok(()),
+            None => "Only this domain's users may upload.",
+        };
+        Err(StanzaError::new(Condition::Forbidden).with_text(refusal))
     }
 
     fn read_request(&self, request: &Element, id: String, now: u64) -> Result<FileRecord, Refusal> {

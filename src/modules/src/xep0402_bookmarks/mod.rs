@@ -47,6 +47,15 @@ pub const SPEC: Spec = Spec {
     note: "",
 };
 
+const CONVERSION_SPEC: Spec = Spec {
+    number: 411,
+    title: "Bookmarks Conversion",
+    version: "1.1.0",
+    status: Status::Complete,
+    since: "0.1.4",
+    note: "",
+};
+
 /// The PEP bookmarks module.
 pub struct Bookmarks {
     pub(crate) pep: Arc<Pep>,
@@ -87,11 +96,12 @@ impl Module for Bookmarks {
     }
 
     fn specs(&self) -> &'static [Spec] {
-        &[SPEC]
+        &[SPEC, CONVERSION_SPEC]
     }
 
     fn register(self: Arc<Self>, hooks: &mut Hooks) {
         hooks.account.feature("urn:xmpp:bookmarks:1#compat").feature("urn:xmpp:bookmarks:1#compat-pep");
+        hooks.account.feature("urn:xmpp:bookmarks-conversion:0");
         hooks.signal(CHANGE_SIGNAL, self);
     }
 }

@@ -11,7 +11,7 @@ use vesta_xmpp::{Element, Jid, StanzaError, ns};
 use crate::groups::Groups;
 use crate::groups::requests::Request;
 use crate::groups::stored::{CONCURRENT_READS_MAX, NAME_BYTES_MAX, group_address, member_key};
-use crate::xep0054_vcard::{STORAGE_KEY, VCardExtension};
+use crate::xep0054_vcard::{STORAGE_KEY, SavedCard, VCardExtension};
 
 fn full_name(card: &Element) -> String {
     let text = card.child(ns::VCARD, "FN").map(Element::text).unwrap_or_default();
@@ -38,11 +38,11 @@ async fn read_name(context: &Context<'_>, member: &Jid) -> Result<String, StoreE
 
 #[async_trait]
 impl VCardExtension for Groups {
-    async fn before_save(&self, context: &mut Context<'_>, card: &Element) -> Result<(), StanzaError> {
+    async fn before_save(&self, context: &mut Context<'_>, saved: &SavedCard<'_>) -> Result<(), StanzaError> {
         if context.session.is_some() || !context.supports_group_signals() {
             return Ok(());
         }
-        let (member, name) = (Jid::from(context.account.jid.clone()), full_name(card));
+        let (member, name) = (Jid::from(context.account.jid.clone()), full_name(saved.public));
         for header in self.cache.current(context).await?.query(context, |it| it.headers_of(&member)).await? {
             if let Some(group) = group_address(&context.host.domain, Some(&header.name))
                 && context.store().data(&group, &member_key(&member)).await?.is_some_and(|stored| stored != name)
