@@ -36,6 +36,11 @@ pub trait DomainPolicy: std::fmt::Debug + Send + Sync {
 
     /// The stanzas that a component gets when it connects. `None` if the domain is not a component's.
     fn component_greeting_stanzas(&self, component: &str) -> Option<Vec<Envelope>>;
+
+    /// The size limit for the responses of `domain` to a virtual host's own requests, if it is not that of other stanzas.
+    fn response_bytes_max(&self, _domain: &str) -> Option<usize> {
+        None
+    }
 }
 
 /// An endpoint to connect to.
@@ -70,4 +75,11 @@ pub struct PeersConfig {
     pub byte_rate: Rate,
     /// A stream with another server is closed after this time without a stanza.
     pub idle_timeout: Duration,
+}
+
+impl PeersConfig {
+    /// The size of the largest stanza that `domain` may send.
+    pub(crate) fn stream_bytes_max(&self, domain: &str) -> usize {
+        self.stanza_bytes_max.max(self.domain_policy.response_bytes_max(domain).unwrap_or(0))
+    }
 }

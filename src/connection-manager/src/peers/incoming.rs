@@ -34,10 +34,10 @@ async fn answer_header(
     Ok((local, remote, id))
 }
 
-fn write_features(context: &PeerContext, xml: &mut XmlStream, mut features: Vec<Element>) {
+fn write_features(context: &PeerContext, xml: &mut XmlStream, remote: Option<&str>, mut features: Vec<Element>) {
     let limit = |name, value: u64| Element::new(ns::STREAM_LIMITS, name).with_text(value.to_string());
     let limits = [
-        limit("max-bytes", context.config.stanza_bytes_max as u64),
+        limit("max-bytes", context.config.stream_bytes_max(remote.unwrap_or_default()) as u64),
         limit("idle-seconds", context.config.idle_timeout.as_secs()),
     ];
     features.extend([
@@ -71,7 +71,7 @@ pub(super) async fn accept(
         Element::new(ns::SASL, "mechanisms").with_child(Element::new(ns::SASL, "mechanism").with_text("EXTERNAL"));
     let dialback = Element::new(FEATURE_NAMESPACE, "dialback").with_child(Element::new(FEATURE_NAMESPACE, "errors"));
     let offered = certificate_domain.as_ref().map(|_| [external, Element::new(BIDI_FEATURE_NAMESPACE, "bidi")]);
-    write_features(context, xml, offered.into_iter().flatten().chain([dialback]).collect());
+    write_features(context, xml, remote.as_deref(), offered.into_iter().flatten().chain([dialback]).collect());
 
     let mut element = xml.read_element().await?;
     let is_bidi = element.is(BIDI_NAMESPACE, "bidi") && certificate_domain.is_some();
@@ -104,7 +104,7 @@ pub(super) async fn accept(
     if restarted_from.is_some_and(|restarted_from| restarted_from != remote) {
         return Err(StreamCondition::InvalidFrom.into());
     }
-    write_features(context, xml, Vec::new());
+    write_features(context, xml, Some(&remote), Vec::new());
     (negotiated.authenticated_domains, negotiated.dialback_context) = (vec![remote], Some((id, chain)));
     Ok(negotiated)
 }

@@ -1,5 +1,5 @@
 //! The inbound direction of a stream: checks addresses (T55), and submits stanzas one batch at a time, so that they stay in order
-//! when a batch is retransmitted.
+//! when a batch is retransmitted. A stanza beyond a limit gets an error and does not end the stream, which other senders share.
 
 use std::sync::Arc;
 
@@ -7,8 +7,10 @@ use futures_util::future::BoxFuture;
 use vesta_wire::forward::IngressId;
 use vesta_wire::peers::{PeerCall, peer_ingress_id};
 use vesta_xmpp::hash::digest128;
+use vesta_xmpp::scan::ScanError;
+use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::stream_error::StreamCondition;
-use vesta_xmpp::{Envelope, Flags, Jid, StanzaType};
+use vesta_xmpp::{Envelope, Flags, IqType, Jid, StanzaError, StanzaType};
 
 use super::session::NegotiatedStream;
 use super::xml::CloseCause;
@@ -65,23 +67,13 @@ impl Receiver {
         negotiated: &NegotiatedStream,
         mut stanza: Envelope,
     ) -> Result<(), CloseCause> {
+        let from = check_addresses(context, negotiated, &mut stanza)?;
+        let limit = size_limit(context, &stanza, &from);
+        if stanza.content.len() > limit {
+            self.refuse(&stanza, &too_large_text(limit));
+            return Ok(());
+        }
         let domains = &context.config.domain_policy;
-        if negotiated.authenticated_domains.is_empty() {
-            return Err(CloseCause::refused(StreamCondition::NotAuthorized, "this stream is not authenticated"));
-        }
-        if negotiated.is_component() {
-            stanza.from.get_or_insert_with(|| negotiated.queue_jid.clone().into());
-        }
-        let (Some(from), Some(to)) = (stanza.from.clone(), &stanza.to) else {
-            return Err(StreamCondition::ImproperAddressing.into());
-        };
-        if !negotiated.authenticated_domains.iter().any(|domain| domain == from.domain()) {
-            tracing::warn!(peer = negotiated.queue_jid.domain(), %from, "closing a stream that has sent a stanza from another domain");
-            return Err(StreamCondition::InvalidFrom.into());
-        }
-        if !negotiated.is_component() && !domains.is_local(to.domain()) {
-            return Err(StreamCondition::HostUnknown.into());
-        }
         let is_ours = |entity: &Jid| entity.domain() != from.domain() && domains.is_local(entity.domain());
         stanza.strip_impersonations(is_ours).map_err(|error| CloseCause::Refused(error.into()))?;
         self.stanzas_read += 1;
@@ -89,6 +81,50 @@ impl Receiver {
         let id = self.next_message_id.take().filter(|_| matches!(stanza.kind, StanzaType::Message(_)));
         self.push(id.map(|id| digest128(&[from.domain().as_bytes(), id.as_bytes()]) as u64), stanza);
         Ok(())
+    }
+
+    /// Answers a stanza that the scanner has skipped.
+    pub(super) fn receive_skipped(
+        &mut self,
+        context: &PeerContext,
+        negotiated: &NegotiatedStream,
+        mut stanza: Envelope,
+        error: ScanError,
+    ) -> Result<(), CloseCause> {
+        let from = check_addresses(context, negotiated, &mut stanza)?;
+        let limit = size_limit(context, &stanza, &from);
+        if error == ScanError::TOO_LARGE {
+            self.refuse(&stanza, &too_large_text(limit));
+        } else {
+            self.refuse(&stanza, &format!("The stanza was refused, because {error}."));
+        }
+        Ok(())
+    }
+
+    /// Counts a stanza that is dropped without an answer.
+    pub(super) fn drop_stanza(&mut self) {
+        self.stanzas_read += 1;
+        self.next_message_id = None;
+    }
+
+    /// Sends an error to whoever waits for the stanza's outcome: the requester for an IQ response, and otherwise the sender.
+    fn refuse(&mut self, stanza: &Envelope, text: &str) {
+        let from = stanza.from.as_ref().map(Jid::as_str);
+        tracing::warn!(from, reason = text, "refused a peer's stanza; see federation.stanza");
+        self.drop_stanza();
+        let mut refused = Envelope::new(stanza.kind);
+        refused.id = stanza.id.clone();
+        if matches!(stanza.kind, StanzaType::Iq(IqType::Result | IqType::Error)) {
+            refused.kind = StanzaType::Iq(IqType::Get);
+            refused.from = stanza.to.clone();
+            refused.to = stanza.from.clone();
+        } else {
+            refused.from = stanza.from.clone();
+            refused.to = stanza.to.clone();
+        }
+        if let Some(error) = refused.error(&StanzaError::new(Condition::PolicyViolation).with_text(text)) {
+            self.push(None, error);
+        }
     }
 
     pub(super) fn push(&mut self, key: Option<u64>, stanza: Envelope) {
@@ -124,4 +160,42 @@ impl Receiver {
         };
         Some(Box::pin(async move { uplink.call_peer_queue(&queue_jid, NEGOTIATION_TIMEOUT, call).await.map(|_| read) }))
     }
+}
+
+/// Checks that the stream may carry a stanza between these addresses, and returns its sender.
+fn check_addresses(
+    context: &PeerContext,
+    negotiated: &NegotiatedStream,
+    stanza: &mut Envelope,
+) -> Result<Jid, CloseCause> {
+    if negotiated.authenticated_domains.is_empty() {
+        return Err(CloseCause::refused(StreamCondition::NotAuthorized, "this stream is not authenticated"));
+    }
+    if negotiated.is_component() {
+        stanza.from.get_or_insert_with(|| negotiated.queue_jid.clone().into());
+    }
+    let (Some(from), Some(to)) = (stanza.from.clone(), &stanza.to) else {
+        return Err(StreamCondition::ImproperAddressing.into());
+    };
+    if !negotiated.authenticated_domains.iter().any(|domain| domain == from.domain()) {
+        tracing::warn!(peer = negotiated.queue_jid.domain(), %from, "closing a stream that has sent a stanza from another domain");
+        return Err(StreamCondition::InvalidFrom.into());
+    }
+    if !negotiated.is_component() && !context.config.domain_policy.is_local(to.domain()) {
+        return Err(StreamCondition::HostUnknown.into());
+    }
+    Ok(from)
+}
+
+/// The size limit for this stanza. The stream's own limit is that of the largest stanza that any of its domains may send.
+fn size_limit(context: &PeerContext, stanza: &Envelope, from: &Jid) -> usize {
+    if stanza.kind == StanzaType::Iq(IqType::Result) && stanza.to.as_ref().is_some_and(Jid::is_domain) {
+        context.config.stream_bytes_max(from.domain())
+    } else {
+        context.config.stanza_bytes_max
+    }
+}
+
+fn too_large_text(limit: usize) -> String {
+    format!("The stanza is larger than {limit} bytes.")
 }

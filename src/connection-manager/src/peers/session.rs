@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep_until};
 use vesta_common::rate::Bucket;
 use vesta_wire::peers::{ConnectionLog, PeerCall, PeerReply, QueuePoll};
 use vesta_xmpp::management::{self, Command};
-use vesta_xmpp::scan::Item;
+use vesta_xmpp::scan::{Item, Scanned};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{BareJid, Element, Envelope, StanzaError, ns};
@@ -165,6 +165,7 @@ impl Session {
         self.negotiated.first_element.take().map_or(Ok(()), |element| self.handle_element(&element))?;
         let (stop, mut tick) = (self.context.shared.peers.stop.clone(), Instant::now() + TIMEOUT_CHECK_INTERVAL);
         loop {
+            self.follow_configuration()?;
             let mut may_read = false;
             // Do not read a component's stanzas until the reply to its handshake has been written.
             while !may_read
@@ -174,7 +175,7 @@ impl Session {
                 && self.negotiated.greeting_stanzas.is_none()
             {
                 match self.xml.scan()? {
-                    Some(item) => self.handle_item(item)?,
+                    Some(scanned) => self.handle_item(scanned)?,
                     None => may_read = true,
                 }
             }
@@ -208,8 +209,31 @@ impl Session {
     }
 
     fn mark_authenticated(&mut self) {
-        self.xml.set_stanza_limit(self.context.config.stanza_bytes_max);
+        self.xml.set_stanza_limit(self.stanza_limit());
         self.admission_guard.iter_mut().for_each(|admitted| admitted.mark_logged_in(&self.negotiated.queue_jid));
+    }
+
+    fn stanza_limit(&self) -> usize {
+        let domains = self.negotiated.authenticated_domains.iter();
+        let limits = domains.map(|domain| self.context.config.stream_bytes_max(domain));
+        limits.fold(self.context.config.stanza_bytes_max, usize::max)
+    }
+
+    /// Applies a new configuration. A stream whose features have announced another stanza limit is closed, so that the peer opens a new one.
+    fn follow_configuration(&mut self) -> Result<(), CloseCause> {
+        let is_current = |config: &Arc<_>| Arc::ptr_eq(config, &self.context.config);
+        if self.context.shared.peers.config.load().as_ref().is_some_and(is_current) {
+            return Ok(());
+        }
+        let old_limit = self.stanza_limit();
+        self.context = PeerContext::new(&self.context.shared).ok_or(StreamCondition::HostGone)?;
+        if self.stanza_limit() != old_limit && !self.is_unauthenticated() {
+            self.xml.set_stanza_limit(self.stanza_limit());
+            if self.negotiated.is_incoming && self.closes_at.is_none() {
+                self.begin_closing();
+            }
+        }
+        Ok(())
     }
 
     fn is_unauthenticated(&self) -> bool {
@@ -271,17 +295,25 @@ impl Session {
         Ok(())
     }
 
-    fn handle_item(&mut self, item: Item) -> Result<(), CloseCause> {
+    fn handle_item(&mut self, scanned: Scanned) -> Result<(), CloseCause> {
         // Non-stanza elements count only against the byte rate.
-        self.rate_limit(usize::from(!matches!(item, Item::Element(_))), 0);
-        match item {
-            Item::Stanza(stanza) => self.receiver.receive(&self.context, &self.negotiated, stanza)?,
-            // Drop the stanza without an error reply, because the sender's address may be the malformed part.
-            Item::Rejected(rejected) if !self.negotiated.authenticated_domains.is_empty() => {
-                tracing::debug!(peer = self.negotiated.queue_jid.domain(), error = %rejected.error, "dropped a malformed stanza");
-                (self.receiver.stanzas_read, self.receiver.next_message_id) = (self.receiver.stanzas_read + 1, None);
+        self.rate_limit(usize::from(!matches!(scanned, Scanned::Item(Item::Element(_)))), 0);
+        let is_authenticated = !self.negotiated.authenticated_domains.is_empty();
+        match scanned {
+            Scanned::Item(Item::Stanza(stanza)) => self.receiver.receive(&self.context, &self.negotiated, stanza)?,
+            Scanned::Skipped { stanza: Some(stanza), error } => {
+                self.receiver.receive_skipped(&self.context, &self.negotiated, stanza, error)?
             }
-            Item::Element(element) => return self.handle_element(&element),
+            Scanned::Skipped { stanza: None, error } if is_authenticated => {
+                tracing::warn!(peer = self.negotiated.queue_jid.domain(), %error, "dropped a stanza without valid addresses");
+                self.receiver.drop_stanza();
+            }
+            // Drop the stanza without an error reply, because the sender's address may be the malformed part.
+            Scanned::Item(Item::Rejected(rejected)) if is_authenticated => {
+                tracing::debug!(peer = self.negotiated.queue_jid.domain(), error = %rejected.error, "dropped a malformed stanza");
+                self.receiver.drop_stanza();
+            }
+            Scanned::Item(Item::Element(element)) => return self.handle_element(&element),
             _ => return Err(StreamCondition::NotAuthorized.into()),
         }
         self.last_stanza_at = Instant::now();
@@ -404,9 +436,9 @@ impl Session {
             self.negotiated.sends_after_sm_negotiation &= queue_jid == self.negotiated.queue_jid;
             (self.negotiated.queue_jid, self.negotiated.auth_method) =
                 (queue_jid, if request.has_valid_certificate { "certificate" } else { "dialback" }.into());
-            self.mark_authenticated();
         }
         self.negotiated.authenticated_domains.extend(is_new.then_some(request.remote_domain));
+        self.mark_authenticated();
         Ok(())
     }
 
@@ -423,7 +455,7 @@ impl Session {
 
     fn check_timeouts(&mut self) -> Result<(), CloseCause> {
         let now = Instant::now();
-        self.context = PeerContext::new(&self.context.shared).ok_or(StreamCondition::HostGone)?;
+        self.follow_configuration()?;
         let is_anonymous = self.is_unauthenticated();
         let idle_timeout = if is_anonymous { 2 * NEGOTIATION_TIMEOUT } else { self.context.config.idle_timeout };
         let is_denied =

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
 use vesta_notice::{Notice, notice};
-use vesta_xmpp::scan::{Item, Limits, Scanner, StreamHeader};
+use vesta_xmpp::scan::{Item, Limits, ScanError, Scanned, SkippingScanner, StreamHeader};
 use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{Element, StreamError, escape_into, ns};
 
@@ -96,7 +96,9 @@ impl fmt::Display for CloseCause {
 
 pub(super) struct XmlStream {
     io: Box<dyn Io>,
-    scanner: Scanner,
+    scanner: SkippingScanner,
+    /// Whether the peer is authenticated, so that a stanza beyond the limits is skipped.
+    may_skip: bool,
     /// Bytes that were read, and how many of them are scanned.
     input: (Vec<u8>, usize),
     /// Bytes to write, and how many of them are written.
@@ -107,10 +109,11 @@ pub(super) struct XmlStream {
 
 impl XmlStream {
     pub(super) fn new(io: impl Io + 'static) -> Self {
-        let scanner = Scanner::new(Limits::BEFORE_AUTHENTICATION);
+        let scanner = SkippingScanner::new(Limits::BEFORE_AUTHENTICATION);
         Self {
             io: Box::new(io),
             scanner,
+            may_skip: false,
             input: Default::default(),
             output: Vec::new(),
             written_bytes: 0,
@@ -120,7 +123,7 @@ impl XmlStream {
 
     /// Begins a new stream on the same connection.
     pub(super) fn restart(&mut self) {
-        (self.scanner, self.has_header) = (Scanner::new(Limits::BEFORE_AUTHENTICATION), false);
+        (self.scanner, self.has_header) = (SkippingScanner::new(Limits::BEFORE_AUTHENTICATION), false);
     }
 
     /// Takes the connection out for a TLS handshake. Data that came before the handshake must not count as protected (T6).
@@ -132,7 +135,9 @@ impl XmlStream {
         Ok(std::mem::replace(self, Self::new(tokio::io::empty())).io)
     }
 
+    /// Sets the limits of an authenticated stream.
     pub(super) fn set_stanza_limit(&mut self, stanza_bytes: usize) {
+        self.may_skip = true;
         self.scanner.set_limits(Limits { stanza_bytes, ..Limits::AUTHENTICATED });
     }
 
@@ -200,13 +205,16 @@ impl XmlStream {
     }
 
     /// Parses the next item from the buffered input. Call it until it returns `None` before reading more.
-    pub(super) fn scan(&mut self) -> Result<Option<Item>, CloseCause> {
+    pub(super) fn scan(&mut self) -> Result<Option<Scanned>, CloseCause> {
         let mut rest = &self.input.0[self.input.1..];
         let item = self.scanner.next(&mut rest).map_err(|error| CloseCause::Refused(error.into()))?;
         self.input.1 = self.input.0.len() - rest.len();
+        if !self.may_skip && (self.scanner.is_skipping() || matches!(item, Some(Scanned::Skipped { .. }))) {
+            return Err(CloseCause::Refused(ScanError::Limit("a stanza before authentication").into()));
+        }
         match item {
-            Some(Item::Close) => Err(CloseCause::Closed),
-            Some(Item::Element(error)) if error.is(ns::STREAM, "error") => {
+            Some(Scanned::Item(Item::Close)) => Err(CloseCause::Closed),
+            Some(Scanned::Item(Item::Element(error))) if error.is(ns::STREAM, "error") => {
                 Err(CloseCause::PeerError(StreamError::from_element(&error)))
             }
             None => {
@@ -219,10 +227,11 @@ impl XmlStream {
 
     pub(super) async fn read_item(&mut self) -> Result<Item, CloseCause> {
         loop {
-            if let Some(item) = self.scan()? {
-                return Ok(item);
-            }
-            self.flush_and_read(true).await?;
+            match self.scan()? {
+                Some(Scanned::Item(item)) => return Ok(item),
+                Some(_) => return Err(StreamCondition::PolicyViolation.into()),
+                None => self.flush_and_read(true).await?,
+            };
         }
     }
 

@@ -28,6 +28,10 @@ pub(crate) const MANIFEST: Manifest = Manifest::new(&[("", "privacy", "spam", 3)
     .with_events(&["fetch_failed", "fetched", "refused"])
     .with_declarations(commands::declare);
 
+/// The largest response from a list's service. Prosody ignores paging, and sends the whole list in one stanza. The stanza must fit into
+/// a message between nodes.
+pub const RESPONSE_BYTES_MAX: usize = 8 << 20;
+
 /// Key `block_lists`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]

@@ -59,11 +59,11 @@ impl From<Source> for String {
 
 vesta_engine::encoded! {
     pub(super) in "urn:vesta:block-lists";
-    /// `version` changes with the entries. `problem` is that of the last attempt.
+    /// `version` changes with the entries. `problem` is that of the last finished attempt. `retry_at` postpones the next one.
     #[derive(Default, Serialize, Deserialize)]
     Status = "status" {
         version: String = "version", count: u64 = "count", attempted_at: u64 = "attempted", fetched_at: u64 = "fetched",
-        problem: Option<String> = "problem",
+        problem: Option<String> = "problem", retry_at: Option<u64> = "retry",
     }
 }
 
@@ -73,6 +73,11 @@ fn entity(context: &Context<'_>) -> BareJid {
 }
 
 impl Source {
+    /// The domain of the list's service.
+    pub fn domain(&self) -> &str {
+        self.service.domain()
+    }
+
     pub(super) fn name(&self) -> String {
         format!("{}/{}", self.service, self.node)
     }

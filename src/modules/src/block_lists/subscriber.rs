@@ -11,8 +11,10 @@ use vesta_engine::hooks::{Context, Hooks, Interceptor};
 use vesta_engine::{DeliveryClass, StoreError, submission};
 use vesta_management::coded::Error;
 use vesta_management::request::{Request, Respond, register_json};
+use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Envelope, IqType, StanzaError, StanzaType, ns};
 
+use super::RESPONSE_BYTES_MAX;
 use super::stored::{Entries, Source, Status, parse_entry};
 use crate::entity::payload_of;
 
@@ -31,8 +33,16 @@ pub(super) fn register(sources: Vec<Source>, hooks: &mut Hooks) {
 
 struct Subscriber {
     sources: Vec<Source>,
-    /// The pages of the fetches in progress, by the list's name.
-    fetches: Mutex<BTreeMap<String, Entries>>,
+    /// The fetches in progress, by the list's name.
+    fetches: Mutex<BTreeMap<String, Fetch>>,
+}
+
+/// A fetch in progress. The list keeps its last problem until the fetch has ended.
+#[derive(Default)]
+struct Fetch {
+    /// The entries of the pages so far.
+    entries: Entries,
+    subscription_problem: Option<String>,
 }
 
 /// Starts the fetches that are due, or all. Responds with each list's name and status.
@@ -56,17 +66,19 @@ impl Respond<Refresh, Error> for Subscriber {
         let mut statuses = Vec::new();
         for source in &self.sources {
             let (status, now) = (source.status(context).await?, context.now().0);
-            let has_succeeded = status.fetched_at >= status.attempted_at;
-            if is_forced
-                || now.abs_diff(status.attempted_at) > if has_succeeded { FETCH_INTERVAL_MS } else { RETRY_INTERVAL_MS }
-            {
-                source.save(context, Status { attempted_at: now, ..status }, None).await?;
+            if is_forced || is_due(&status, now) {
+                source.save(context, Status { attempted_at: now, retry_at: None, ..status }, None).await?;
                 if context.domain_kind(source.service.domain()).is_none() {
                     report(context, source, "federation with this service is off".into()).await?;
                 } else {
-                    let was_unanswered = self.fetches().insert(source.name(), Entries::new()).is_some();
+                    let was_unanswered = self.fetches().insert(source.name(), Fetch::default()).is_some();
                     if was_unanswered && !is_forced {
-                        report(context, source, "the service has not answered".into()).await?;
+                        // Prosody 13 drops a stanza that exceeds the limit which its peer has announced.
+                        let problem = format!(
+                            "the service has not answered. It may be unreachable, or its answer may be larger than \
+                             {RESPONSE_BYTES_MAX} bytes"
+                        );
+                        report(context, source, problem).await?;
                     }
                     request(context, source, "subscriptions", None);
                 }
@@ -107,7 +119,7 @@ impl Interceptor for Subscriber {
 }
 
 impl Subscriber {
-    fn fetches(&self) -> MutexGuard<'_, BTreeMap<String, Entries>> {
+    fn fetches(&self) -> MutexGuard<'_, BTreeMap<String, Fetch>> {
         self.fetches.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -119,6 +131,7 @@ impl Subscriber {
         response: &Envelope,
     ) -> Result<(), StoreError> {
         let error = response.kind.is_error().then(|| StanzaError::from_element(&submission::refusal(response)));
+        let is_too_large = error.as_ref().is_some_and(|it| it.condition == Condition::PolicyViolation);
         let error = error.map(|it| format!("the answer is {}. {}", it.condition.name(), it.text.unwrap_or_default()));
         let pubsub = payload_of(response).unwrap_or_else(|| Element::new(ns::PUBSUB, "pubsub"));
         let is_ours = |it: &Element| {
@@ -131,11 +144,16 @@ impl Subscriber {
             ("items", None) => self.add_page(context, source, &pubsub).await?,
             ("items", Some(error)) => {
                 self.fetches().remove(&source.name());
+                if is_too_large {
+                    let retry_at = Some(context.now().0 + FETCH_INTERVAL_MS);
+                    source.save(context, Status { retry_at, ..source.status(context).await? }, None).await?;
+                }
                 report(context, source, error).await?;
             }
             (_, error) => {
-                let problem = error.map(|it| format!("cannot subscribe: {it}"));
-                source.save(context, Status { problem, ..source.status(context).await? }, None).await?;
+                if let Some(fetch) = self.fetches().get_mut(&source.name()) {
+                    fetch.subscription_problem = error.map(|it| format!("cannot subscribe: {it}"));
+                }
                 request(context, source, "items", None);
             }
         }
@@ -143,17 +161,19 @@ impl Subscriber {
     }
 
     async fn add_page(&self, context: &Context<'_>, source: &Source, page: &Element) -> Result<(), StoreError> {
-        let Some(mut entries) = self.fetches().remove(&source.name()) else { return Ok(()) };
-        let known = entries.len();
-        page.child(ns::PUBSUB, "items").inspect(|items| apply(items, &mut entries));
+        let Some(mut fetch) = self.fetches().remove(&source.name()) else { return Ok(()) };
+        let known = fetch.entries.len();
+        page.child(ns::PUBSUB, "items").inspect(|items| apply(items, &mut fetch.entries));
         let last = page.child(ns::RSM, "set").and_then(|it| it.child(ns::RSM, "last"));
-        if let Some(last) = last.filter(|_| (known + 1..=ENTRIES_MAX).contains(&entries.len())) {
-            self.fetches().insert(source.name(), entries);
+        if let Some(last) = last.filter(|_| (known + 1..=ENTRIES_MAX).contains(&fetch.entries.len())) {
+            self.fetches().insert(source.name(), fetch);
             request(context, source, "items", Some(last.text()));
             return Ok(());
         }
         context.count_event("block_lists", "fetched", 1);
-        save(context, source, Status { fetched_at: context.now().0, ..source.status(context).await? }, entries).await
+        let status = source.status(context).await?;
+        let status = Status { fetched_at: context.now().0, problem: fetch.subscription_problem, ..status };
+        save(context, source, status, fetch.entries).await
     }
 
     async fn apply_notification(
@@ -168,13 +188,19 @@ impl Subscriber {
         let Some(change) = event.children().find(|it| it.attribute("node") == Some(&source.node)) else {
             return Ok(());
         };
-        if let Some(fetched) = self.fetches().get_mut(&source.name()) {
-            apply(change, fetched);
+        if let Some(fetch) = self.fetches().get_mut(&source.name()) {
+            apply(change, &mut fetch.entries);
         }
         let mut entries = source.entries(context).await?;
         apply(change, &mut entries);
         save(context, source, source.status(context).await?, entries).await
     }
+}
+
+fn is_due(status: &Status, now: u64) -> bool {
+    let has_succeeded = status.fetched_at >= status.attempted_at;
+    let interval = if has_succeeded { FETCH_INTERVAL_MS } else { RETRY_INTERVAL_MS };
+    now.abs_diff(status.attempted_at) > interval && status.retry_at.is_none_or(|retry_at| now >= retry_at)
 }
 
 /// Applies `<items/>`, `<purge/>` or `<delete/>`.

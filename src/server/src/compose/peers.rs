@@ -1,6 +1,6 @@
 //! The engine's and the connection manager's configuration for other servers and components.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use vesta_connection_manager::Rate;
@@ -69,9 +69,13 @@ pub fn manager_config(settings: &Settings, engine: &Engine) -> Result<Option<Pee
         return Ok(None);
     }
     let mut greetings = BTreeMap::new();
+    let mut block_list_domains = BTreeSet::new();
     for host in &settings.hosts {
         let mut modules = load::host_modules_config(&settings.modules, host)?;
         modules.components.external = components_of(settings, &host.domain);
+        if modules.block_lists.enabled {
+            block_list_domains.extend(modules.block_lists.sources.iter().map(|it| it.domain().to_owned()));
+        }
         let domains = modules.components.external.iter().map(|it| it.address.to_string());
         greetings.extend(
             domains.filter_map(|domain| {
@@ -86,6 +90,7 @@ pub fn manager_config(settings: &Settings, engine: &Engine) -> Result<Option<Pee
             routes: engine.routes().clone(),
             federation: federation.clone(),
             greetings,
+            block_list_domains,
         }),
         trust_store: load_trust_store(settings)?,
         routes: federation
@@ -106,6 +111,7 @@ struct ConfiguredDomains {
     routes: RouteTable,
     federation: Federation,
     greetings: BTreeMap<String, Vec<Envelope>>,
+    block_list_domains: BTreeSet<String>,
 }
 
 impl DomainPolicy for ConfiguredDomains {
@@ -125,5 +131,9 @@ impl DomainPolicy for ConfiguredDomains {
 
     fn component_greeting_stanzas(&self, component: &str) -> Option<Vec<Envelope>> {
         self.greetings.get(component).cloned()
+    }
+
+    fn response_bytes_max(&self, domain: &str) -> Option<usize> {
+        self.block_list_domains.contains(domain).then_some(vesta_modules::block_lists::RESPONSE_BYTES_MAX)
     }
 }

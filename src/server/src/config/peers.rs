@@ -43,7 +43,7 @@ pub struct Federation {
     pub routes: BTreeMap<String, String>,
     /// Loopback and private address ranges that DNS may lead to, such as `["10.0.0.0/8"]`. A route may always lead to them.
     pub private_ranges: Vec<IpRange>,
-    /// Largest stanza from a server or a component. Advertised with XEP-0478.
+    /// Largest stanza from a server or a component. A larger one is skipped and gets `policy-violation`. Advertised with XEP-0478.
     pub stanza: Size,
     /// Stanzas per second and stream, with a burst of twice as many. Beyond that, the stream is read more slowly.
     pub stanzas_per_second: f64,

@@ -6,6 +6,7 @@
 //! | file | subject |
 //! |---|---|
 //! | `scanner` | turns chunks of bytes into items |
+//! | `skipping` | continues after a stanza that exceeds a limit |
 //! | `walk` | walks one first-level element, token by token |
 //! | `token` | finds the end of a token that arrives in chunks |
 //! | `tag` | parses a start tag |
@@ -31,6 +32,7 @@ mod children;
 mod reference;
 mod scanner;
 mod scope;
+mod skipping;
 mod stanza;
 mod stream;
 mod tag;
@@ -40,6 +42,7 @@ mod token;
 mod walk;
 
 pub use scanner::Scanner;
+pub use skipping::{Scanned, SkippingScanner};
 
 use crate::element::{DEPTH_MAX, Element};
 use crate::envelope::{Envelope, StanzaType};
@@ -152,6 +155,11 @@ pub enum ScanError {
     /// A first-level element in the content namespace that is not a stanza.
     #[error("the top-level element is not a stanza")]
     UnsupportedStanzaType,
+}
+
+impl ScanError {
+    /// An element exceeded [`Limits::stanza_bytes`].
+    pub const TOO_LARGE: Self = Self::Limit("bytes of a stanza");
 }
 
 impl From<ScanError> for StreamError {

@@ -126,12 +126,7 @@ impl Scanner {
             (Some(_), Stage::Open) => return Err(ScanError::BadFormat("character data outside of any stanza")),
             (Some(_), _) => return Err(ScanError::NotWellFormed("character data before the stream's header")),
         }
-        let mut state = ItemState {
-            limits: self.limits,
-            walker: ElementWalker::default(),
-            element: None,
-            end_tag_search: TokenEndSearch::default(),
-        };
+        let mut state = ItemState::new(self.limits);
         let limit = state.item_bytes_max();
         let view = &input[..input.len().min(limit)];
         let read = self.read(&mut state, view);
@@ -153,16 +148,28 @@ impl Scanner {
         let buffered_len = bytes.len();
         let limit = state.item_bytes_max();
         bytes.extend_from_slice(&input[..input.len().min(limit - buffered_len)]);
-        match self.read(state, bytes)? {
-            ReadOutcome::Skip(length) => Ok(ReadOutcome::Skip(length - buffered_len)),
-            ReadOutcome::Item(item, length) => Ok(ReadOutcome::Item(item, length - buffered_len)),
-            ReadOutcome::NeedMore => {
-                check_size(bytes, limit)?;
-                self.buffered_item = Some(buffered_item);
-                *input = &[];
-                Ok(ReadOutcome::NeedMore)
+        let error = match self.read(state, bytes) {
+            Ok(ReadOutcome::Skip(length)) => return Ok(ReadOutcome::Skip(length - buffered_len)),
+            Ok(ReadOutcome::Item(item, length)) => return Ok(ReadOutcome::Item(item, length - buffered_len)),
+            Ok(ReadOutcome::NeedMore) => check_size(bytes, limit).err(),
+            Err(error) => Some(error),
+        };
+        match error {
+            Some(_) => {
+                bytes.truncate(buffered_len);
+                *state = ItemState::new(state.limits);
             }
+            None => *input = &[],
         }
+        self.buffered_item = Some(buffered_item);
+        error.map_or(Ok(ReadOutcome::NeedMore), Err)
+    }
+
+    /// Forgets the first-level element that is incomplete or has failed, and returns its bytes from earlier calls. A call that fails leaves
+    /// the element's other bytes in its input. `None` outside an open stream.
+    pub(super) fn abandon_item(&mut self) -> Option<Vec<u8>> {
+        let bytes = self.buffered_item.take().map(|item| item.bytes).unwrap_or_default();
+        (self.stage == Stage::Open).then_some(bytes)
     }
 
     /// Reads the item whose first byte is the first of `bytes`, a `<`.
@@ -208,6 +215,10 @@ impl Scanner {
 }
 
 impl ItemState {
+    fn new(limits: Limits) -> Self {
+        Self { limits, walker: ElementWalker::default(), element: None, end_tag_search: TokenEndSearch::default() }
+    }
+
     /// [`Limits::stanza_bytes`], capped at the largest offset that a [`Span`] can hold.
     fn item_bytes_max(&self) -> usize {
         self.limits.stanza_bytes.min(u32::MAX as usize)
@@ -301,12 +312,7 @@ impl Envelope {
             return Err(NOT_ONE_STANZA);
         }
         let stream = Stream::default();
-        let mut state = ItemState {
-            limits: LIMITS,
-            walker: ElementWalker::default(),
-            element: None,
-            end_tag_search: TokenEndSearch::default(),
-        };
+        let mut state = ItemState::new(LIMITS);
         let length =
             state.advance_walker(bytes, &stream)?.ok_or(ScanError::NotWellFormed("the stanza is incomplete"))?;
         if leading_whitespace_len(&bytes[length..]) < bytes.len() - length {
@@ -321,5 +327,5 @@ impl Envelope {
 
 /// Fails once an incomplete item has reached the size limit, because it can no longer complete within it.
 fn check_size(bytes: &[u8], limit: usize) -> Result<(), ScanError> {
-    if bytes.len() >= limit { Err(ScanError::Limit("bytes of a stanza")) } else { Ok(()) }
+    if bytes.len() >= limit { Err(ScanError::TOO_LARGE) } else { Ok(()) }
 }

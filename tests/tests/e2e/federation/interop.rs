@@ -135,9 +135,9 @@ async fn check_block_list(verona: &SingleServer, owner: &mut User) {
         let answer = owner.send_iq("type='set' to='pubsub.mantua.example'", &payload).await;
         assert!(!answer.contains("<error"), "{answer}");
     };
-    let publish = |id: u8| {
-        format!("<publish node='bans'><item id='{id:0<64}'><report xmlns='urn:xmpp:reporting:1'/></item></publish>")
-    };
+    // Three entries exceed `federation.stanza` together, as 4,000 ordinary ones do.
+    let report = format!("<report xmlns='urn:xmpp:reporting:1'><text>{}</text></report>", "x".repeat(200_000));
+    let publish = |id: u8| format!("<publish node='bans'><item id='{id:0<64}'>{report}</item></publish>");
     let ctl =
         async |words: &str| verona.endpoints.run_ctl(&Vec::from_iter(words.split(' ')), "").await.expect_success();
     let wait_for_entries = async |count: u8| {
@@ -149,12 +149,13 @@ async fn check_block_list(verona: &SingleServer, owner: &mut User) {
     request("<create node='bans'/>").await;
     request(&publish(1)).await;
     request(&publish(2)).await;
-    ctl("setting set modules.block_lists.sources pubsub.mantua.example/bans").await;
-    wait_for_entries(2).await;
     request(&publish(3)).await;
+    ctl("setting set modules.block_lists.sources pubsub.mantua.example/bans").await;
     wait_for_entries(3).await;
+    request(&publish(4)).await;
+    wait_for_entries(4).await;
     request(&format!("<retract node='bans' notify='true'><item id='{:0<64}'/></retract>", 1)).await;
-    wait_for_entries(2).await;
+    wait_for_entries(3).await;
 }
 
 /// Federates Vesta with the server that `server` starts. With dialback, both sides have certificates from a CA that neither trusts.

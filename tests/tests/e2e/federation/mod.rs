@@ -4,6 +4,7 @@ mod certificates;
 pub mod components;
 mod dns;
 mod faults;
+mod gateways;
 mod interop;
 mod peer;
 mod piggybacking;

@@ -22,7 +22,8 @@ pub(crate) fn enforce_limit(context: &mut Context<'_>, stanza: Arc<Envelope>) ->
         return None;
     }
     let limit = RESPONSE_BYTES_MAX.max(limits.message_bytes_max());
-    if stanza.content.len() <= limit {
+    // A response to the host itself, such as a block list, reaches no session.
+    if stanza.content.len() <= limit || context.account.jid.is_domain() {
         return Some(stanza);
     }
     let mut content = Vec::new();

@@ -71,7 +71,13 @@ impl ShardLeader {
             let is_peer = |from: &Jid| {
                 matches!(engine.routes().kind(from.domain()), Some(DomainKind::Remote | DomainKind::Component))
             };
-            let Some(sender) = stanza.from.clone().filter(is_peer) else { continue };
+            let Some(sender) = stanza.from.clone().filter(is_peer) else {
+                // The manager answers a stanza that it has refused in the name of that stanza's recipient.
+                if stanza.kind.is_error() && stanza.to.as_ref().is_some_and(is_peer) {
+                    self.router.send_generated(stanza);
+                }
+                continue;
+            };
             let guard = guard.clone();
             self.inspect_stanza(&sender, stanza, move |leader, _, decision| match decision {
                 Decision::Pass(stanza) => {
