@@ -50,6 +50,8 @@ def test_firebases_certificates_verify_a_token(tmp_path):
 
 def test_the_mail_server_gets_an_access_token(tmp_path):
     def issue(form):
+        if form["client_id"] == "unscoped":
+            return 200, {"access_token": "without-the-scope"}
         if (form["grant_type"], form["client_id"]) != ("client_credentials", "app"):
             return 400, {"error": "unauthorized_client", "error_description": "No such application.\r\nTrace ID: 1"}
         return 200, {"access_token": f"token-{form['client_secret']}"}
@@ -59,6 +61,9 @@ def test_the_mail_server_gets_an_access_token(tmp_path):
             assert "in that file" in server.ctl("setting", "set", "smtp.oauth.token_url", url, succeeds=False)
         with Server(tmp_path, f"{table}oauth = {{ token_url = '{url}', client_id = 'other' }}") as server:
             assert "No such application" in server.ctl("mail", "test", "ann@example.com", succeeds=False)
+        with Server(tmp_path, f"{table}oauth = {{ token_url = '{url}', client_id = 'unscoped' }}") as server:
+            error = server.ctl("mail", "test", "ann@example.com", succeeds=False)
+            assert all(it in error for it in ["refused the access token", "https://mail.example/", "535"]), error
         with Server(tmp_path, f"{table}oauth = {{ token_url = '{url}', client_id = 'app' }}") as server:
             server.ctl("mail", "test", "ann@example.com")
             assert len(emails(server, "ann")) == 1

@@ -18,7 +18,11 @@ class Handler(Mailbox):
 
     async def auth_XOAUTH2(self, server, arguments):
         expected = f"user=chat\1auth=Bearer token-{password}\1\1"
-        return AuthResult(success=base64.b64decode(arguments[1]).decode() == expected, handled=False)
+        if base64.b64decode(arguments[1]).decode() == expected:
+            return AuthResult(success=True)
+        # Gmail sends the reason as a challenge, and its error only after the client's empty response.
+        await server.challenge_auth('{"status":"400","schemes":"Bearer","scope":"https://mail.example/"}')
+        return AuthResult(success=False, handled=False)
 
     async def handle_RCPT(self, server, session, envelope, address, options):
         if address.startswith("unknown@"):

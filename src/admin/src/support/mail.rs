@@ -5,15 +5,16 @@ use std::time::Duration;
 
 use lettre::message::Mailbox;
 use lettre::message::header::{ContentType, HeaderName, HeaderValue};
-use lettre::transport::smtp::authentication::{Credentials, Mechanism};
+use lettre::transport::smtp::authentication::Credentials;
 use lettre::transport::smtp::client::{Certificate, CertificateStore, Tls, TlsParameters};
 use lettre::transport::smtp::extension::ClientId;
-use lettre::{Address, AsyncSmtpTransport, AsyncTransport, Message, Tokio1Executor};
+use lettre::{Address, Message};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::crypto::{digest, random_secret};
 pub use super::mail_oauth::OAuth;
+use super::smtp_session::{Login, SendError, SmtpSession};
 use crate::error::{ErrorKind, Result};
 
 const SEND_TIMEOUT: Duration = Duration::from_secs(20);
@@ -94,7 +95,7 @@ impl Smtp {
     /// # Errors
     /// A file is unusable.
     pub fn check_files(&self) -> std::result::Result<(), InvalidKey> {
-        if self.host.is_some() { self.password().and_then(|it| self.transport(it)).map(drop) } else { Ok(()) }
+        if self.host.is_some() { self.password().and_then(|it| self.session(it)).map(drop) } else { Ok(()) }
     }
 
     fn sender(&self) -> std::result::Result<Mailbox, InvalidKey> {
@@ -119,7 +120,7 @@ impl Smtp {
     }
 
     /// `secret` is the password or the access token.
-    fn transport(&self, secret: Option<String>) -> std::result::Result<AsyncSmtpTransport<Tokio1Executor>, InvalidKey> {
+    fn session(&self, secret: Option<String>) -> std::result::Result<SmtpSession, InvalidKey> {
         let host = self.host.as_deref().unwrap_or_default();
         let parameters = || self.tls_parameters(host).map_err(|reason| ("smtp.ca", reason));
         let (tls, default_port) = match self.security {
@@ -127,17 +128,15 @@ impl Smtp {
             Security::Tls => (Tls::Wrapper(parameters()?), 465),
             Security::None => (Tls::None, 25),
         };
-        let mut transport = AsyncSmtpTransport::<Tokio1Executor>::builder_dangerous(host)
-            .tls(tls)
-            .port(self.port.unwrap_or(default_port))
-            .hello_name(ClientId::Domain(self.sender()?.email.domain().into()));
-        if let Some((name, secret)) = self.username.clone().zip(secret) {
-            transport = transport.credentials(Credentials::new(name, secret));
-        }
-        if self.oauth.token_url.is_some() {
-            transport = transport.authentication(vec![Mechanism::Xoauth2]);
-        }
-        Ok(transport.build())
+        let credentials = self.username.clone().zip(secret).map(|(name, secret)| Credentials::new(name, secret));
+        let login = if self.oauth.token_url.is_some() { Login::AccessToken } else { Login::Password };
+        Ok(SmtpSession {
+            host: host.into(),
+            port: self.port.unwrap_or(default_port),
+            tls,
+            hello_name: ClientId::Domain(self.sender()?.email.domain().into()),
+            login: credentials.map(login),
+        })
     }
 
     /// Sends a plain-text email. The error is `Unavailable` if another attempt may succeed.
@@ -163,14 +162,14 @@ impl Smtp {
         if let Some(request) = token_request {
             secret = Some(request.await?);
         }
-        let transport = tokio::task::spawn_blocking(move || config.transport(secret))
+        let session = tokio::task::spawn_blocking(move || config.session(secret))
             .await
             .map_err(failed)?
             .map_err(misconfigured)?;
-        let (kind, cause) = match tokio::time::timeout(SEND_TIMEOUT, transport.send(message)).await {
-            Ok(Ok(_)) => return Ok(()),
-            Ok(Err(error)) if error.is_permanent() => (ErrorKind::Conflict, error.to_string()),
-            Ok(Err(error)) => (ErrorKind::Unavailable, vesta_common::tls::with_remedy(error)),
+        let (kind, cause) = match tokio::time::timeout(SEND_TIMEOUT, Box::pin(session.send(&message))).await {
+            Ok(Ok(())) => return Ok(()),
+            Ok(Err(SendError { is_permanent: true, cause })) => (ErrorKind::Conflict, cause),
+            Ok(Err(SendError { is_permanent: false, cause })) => (ErrorKind::Unavailable, cause),
             Err(_) => (ErrorKind::Unavailable, "timed out".into()),
         };
         Err(kind.because(notice!("mail-refused", "the mail server has not accepted the email: {cause}", cause)))

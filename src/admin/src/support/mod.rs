@@ -7,3 +7,4 @@ pub mod mail;
 mod mail_oauth;
 pub(crate) mod mentions;
 pub(crate) mod pages;
+mod smtp_session;
