@@ -404,7 +404,7 @@
         <xmpp:status>complete</xmpp:status>
         <xmpp:version>0.12.0</xmpp:version>
         <xmpp:since>0.1.1</xmpp:since>
-        <xmpp:note>stored separately from vcard-temp</xmpp:note>
+        <xmpp:note>the text properties are converted from and to vcard-temp</xmpp:note>
       </xmpp:SupportedXep>
     </implements>
     <implements>
@@ -610,6 +610,14 @@
     </implements>
     <implements>
       <xmpp:SupportedXep>
+        <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0411.html"/>
+        <xmpp:status>complete</xmpp:status>
+        <xmpp:version>1.1.0</xmpp:version>
+        <xmpp:since>0.1.4</xmpp:since>
+      </xmpp:SupportedXep>
+    </implements>
+    <implements>
+      <xmpp:SupportedXep>
         <xmpp:xep rdf:resource="https://xmpp.org/extensions/xep-0421.html"/>
         <xmpp:status>complete</xmpp:status>
         <xmpp:version>1.0.1</xmpp:version>
@@ -667,7 +675,7 @@
         <xmpp:status>partial</xmpp:status>
         <xmpp:version>1.0.0</xmpp:version>
         <xmpp:since>0.1.0</xmpp:since>
-        <xmpp:note>`tls-exporter` with TLS 1.3, and `tls-server-end-point`. Deviation: the latter is not offered with an Ed25519 certificate, for which RFC 5929 defines no hash</xmpp:note>
+        <xmpp:note>`tls-exporter` and `tls-server-end-point` with TLS 1.3. With TLS 1.2, only the latter, and only if channel binding is required. Deviation: it is not offered with an Ed25519 certificate, for which RFC 5929 defines no hash</xmpp:note>
       </xmpp:SupportedXep>
     </implements>
     <implements>
@@ -754,7 +762,7 @@
         <xmpp:status>complete</xmpp:status>
         <xmpp:version>1.0.1</xmpp:version>
         <xmpp:since>0.1.1</xmpp:since>
-        <xmpp:note>with server assist</xmpp:note>
+        <xmpp:note>with server assist, which is announced only with `announce_server_assist`</xmpp:note>
       </xmpp:SupportedXep>
     </implements>
     <implements>
