@@ -91,7 +91,7 @@ def test_prometheus_xmpp_alerts_forwards_an_alert(server, romeo, juliet, tmp_pat
     config.write_text(json.dumps(settings))
     alert = {
         "status": "firing",
-        "startsAt": "2024-01-01T00:00:00Z",
+        "startsAt": "2024-01-01T00:00:00.000Z",
         "labels": {"alertname": "DiskFull"},
         "annotations": {"summary": "The disk is full"},
     }
