@@ -7,6 +7,16 @@ jid, password, room_jid = ARGV
 $stdout.sync = true
 Jabber.debug = true
 
+# XMPP4R kills its parser thread before TLS, but does not wait for it. On a busy machine, that thread can still read the handshake's
+# first bytes, and the login hangs.
+module WaitForParser
+  def stop
+    super
+    @parser_thread.join
+  end
+end
+Jabber::Stream.prepend(WaitForParser)
+
 def chat_message(recipient, text)
   Jabber::Message.new(recipient, text).set_type(:chat)
 end
