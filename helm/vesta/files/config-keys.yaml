@@ -246,6 +246,7 @@ components.external.privileges.iq: any
 components.external.privileges.message: boolean
 components.external.privileges.presence: boolean
 components.external.privileges.roster: text
+components.external.privileges.upload: boolean
 components.external.secret: text
 components.external.secret_file: text
 components.listen: text
@@ -389,6 +390,7 @@ modules.delegation.enabled: boolean
 modules.disco: table
 modules.disco.enabled: boolean
 modules.displayed: table
+modules.displayed.announce_server_assist: boolean
 modules.displayed.enabled: boolean
 modules.external_services: table
 modules.external_services.credentials_seconds: number
