@@ -77,7 +77,7 @@ pub(crate) trait VCardExtension: Send + Sync {
     /// Called before a vCard is stored.
     async fn before_save(&self, context: &mut Context<'_>, saved: &SavedCard<'_>) -> Result<(), StanzaError>;
 
-    /// Removes the parts of a client's vCard that [`VCardExtension::before_send`] has added and that not everybody may read.
+    /// Removes the fields of a client's vCard that the extension stores itself, because not everybody may read them.
     async fn strip_private_parts(&self, _: &mut Context<'_>, _card: &mut Element) -> Result<(), StanzaError> {
         Ok(())
     }

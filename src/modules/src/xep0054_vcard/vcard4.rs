@@ -51,7 +51,7 @@ const ADDRESS_PARTS: [(&str, &str); 7] = [
     ("code", "PCODE"),
     ("country", "CTRY"),
 ];
-/// The flags of vcard-temp that become values of the parameter `type`.
+/// The flags of vcard-temp that are values of the parameter `type` in vCard4.
 const TYPE_FLAGS: [&str; 5] = ["HOME", "WORK", "VOICE", "CELL", "FAX"];
 
 /// Converts a vCard4 to vcard-temp.
@@ -68,7 +68,10 @@ pub(crate) fn from_vcard_temp(card: &Element) -> Element {
 
 impl Property {
     fn to_legacy(&self, element: &Element) -> Option<Element> {
-        let field = Element::new(ns::VCARD, self.legacy_name);
+        let mut field = Element::new(ns::VCARD, self.legacy_name);
+        if !matches!(self.value, Value::Text(_)) {
+            field = field.with_children(type_flags(element));
+        }
         let text = || {
             let text = element.children().find(|child| child.name() != "parameters")?.text();
             match text.strip_prefix("tel:") {
@@ -112,4 +115,11 @@ fn type_parameter(field: &Element) -> Option<Element> {
     let types = flags.map(|flag| Element::new(NAMESPACE, "text").with_text(flag.to_lowercase()));
     let parameter = Element::new(NAMESPACE, "type").with_children(types);
     (!parameter.nodes().is_empty()).then(|| Element::new(NAMESPACE, "parameters").with_child(parameter))
+}
+
+fn type_flags(property: &Element) -> Vec<Element> {
+    let parameter = property.child(NAMESPACE, "parameters").and_then(|it| it.child(NAMESPACE, "type"));
+    let has_type =
+        |flag: &&str| parameter.is_some_and(|it| it.children().any(|it| it.text().eq_ignore_ascii_case(flag)));
+    TYPE_FLAGS.into_iter().filter(has_type).map(|flag| Element::new(ns::VCARD, flag)).collect()
 }

@@ -14,7 +14,7 @@ use vesta_engine::hooks::{Context, IqRequest};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Jid, StanzaError, ns};
 
-use super::merge::{self, Values};
+use super::merge::{self, Edit, Values};
 use super::{ITEM_ID, NODE, VCard4};
 use crate::refusal::Refusal;
 use crate::xep0054_vcard::vcard4::{PROPERTIES, from_vcard_temp};
@@ -100,9 +100,13 @@ impl VCardTempLink {
         for property in &PROPERTIES {
             let is_changed = old.get(property) != new.get(property) || (has_new_access && new.has(property));
             let is_set_by_app = own.get(property) != public.get(property);
-            if is_changed && !is_set_by_app {
-                let fields = if after.is_open { new.get(property) } else { Vec::new() };
-                merge::replace(&mut card, property.legacy_name, fields);
+            if !is_changed || is_set_by_app {
+                continue;
+            }
+            if after.is_open {
+                merge::copy(&mut card, property, &after.card);
+            } else {
+                merge::remove(&mut card, property);
             }
         }
         if card.to_bytes(ns::CLIENT).len() > self.config.bytes_max {
@@ -201,18 +205,22 @@ impl VCardExtension for VCard4 {
 
     async fn strip_private_parts(&self, context: &mut Context<'_>, card: &mut Element) -> Result<(), StanzaError> {
         if let Some(published) = load_own(&self.pep, context).await?.filter(|it| !it.is_open) {
-            merge::remove_filled(card, &load_vcard_temp(context).await?, &published.card);
+            for property in merge::gaps(&load_vcard_temp(context).await?, &published.card) {
+                merge::remove(card, property);
+            }
         }
         Ok(())
     }
 
     async fn before_save(&self, context: &mut Context<'_>, saved: &SavedCard<'_>) -> Result<(), StanzaError> {
         let Some(published) = load_own(&self.pep, context).await? else { return Ok(()) };
-        let mut seen = load_vcard_temp(context).await?;
-        if sees_filled_gaps(context, saved.writer) {
-            merge::fill_gaps(&mut seen, &published.card);
-        }
-        let payload = merge::updated_vcard4(&published.card, &seen, saved.submitted, saved.public);
+        let edit = Edit {
+            stored: &load_vcard_temp(context).await?,
+            submitted: saved.submitted,
+            public: saved.public,
+            is_by_client: sees_filled_gaps(context, saved.writer),
+        };
+        let payload = edit.apply_to(&published.card);
         if payload != published.card {
             let nodes = self.pep.open_transaction(context).await?;
             let publication = Publication { node: NODE, options: &[], id: published.id, payload };

@@ -2,76 +2,117 @@
 //!
 //! The two cards are stored separately, because each has properties that the other lacks, and because everybody may read a vcard-temp
 //! while a vCard4 has its node's access model. A write to one card changes only those properties of the other that the writer has changed.
-//! So a client loses nothing that it could not see, and makes nothing public that it has merely written back.
+//! So a client loses nothing that it could not see, and a property that only a private vCard4 has stays there.
 
 use vesta_xmpp::Element;
 
-use crate::xep0054_vcard::vcard4::{PROPERTIES, Property, from_vcard_temp, to_vcard_temp};
+use crate::xep0054_vcard::vcard4::{NAMESPACE, PROPERTIES, Property, from_vcard_temp, to_vcard_temp};
 
-/// A card of either format, reduced to the values that both can express.
+/// A card of either format, reduced to the values that both can express. Types such as "work" are left out, because clients drop them.
 pub(super) struct Values(Element);
 
 impl Values {
     pub(super) fn of_vcard_temp(card: &Element) -> Self {
-        Self(to_vcard_temp(&from_vcard_temp(card)))
+        let converted = from_vcard_temp(card);
+        let properties = converted.children().cloned().map(|mut property| {
+            property.take_child(NAMESPACE, "parameters");
+            property
+        });
+        Self(Element::new(NAMESPACE, "vcard").with_children(properties))
     }
 
     pub(super) fn of_vcard4(card: &Element) -> Self {
         Self::of_vcard_temp(&to_vcard_temp(card))
     }
 
-    /// The property's values, as fields of vcard-temp.
+    /// The values of one element of a vCard4.
+    fn of_element(element: &Element) -> Self {
+        Self::of_vcard4(&Element::new(NAMESPACE, "vcard").with_child(element.clone()))
+    }
+
     pub(super) fn get(&self, property: &Property) -> Vec<&Element> {
-        self.0.children().filter(|field| field.name() == property.legacy_name).collect()
+        named(&self.0, property.name).collect()
     }
 
     pub(super) fn has(&self, property: &Property) -> bool {
         !self.get(property).is_empty()
     }
+}
 
-    /// The properties that have other values in `other`.
-    pub(super) fn differences<'a>(&'a self, other: &'a Self) -> impl Iterator<Item = &'static Property> + 'a {
-        PROPERTIES.iter().filter(|property| self.get(property) != other.get(property))
+fn named<'a>(card: &'a Element, name: &'a str) -> impl Iterator<Item = &'a Element> {
+    card.children().filter(move |child| child.name() == name)
+}
+
+/// Removes a property from a vcard-temp.
+pub(super) fn remove(card: &mut Element, property: &Property) {
+    card.retain_children(|field| field.name() != property.legacy_name);
+}
+
+/// Replaces a property of a vcard-temp with that of the vCard4.
+pub(super) fn copy(card: &mut Element, property: &Property, vcard4: &Element) {
+    remove(card, property);
+    for field in named(&to_vcard_temp(vcard4), property.legacy_name) {
+        card.push(field.clone());
     }
 }
 
-/// Replaces the children that have this name.
-pub(super) fn replace<'a>(card: &mut Element, name: &str, children: impl IntoIterator<Item = &'a Element>) {
-    card.retain_children(|child| child.name() != name);
-    for child in children {
-        card.push(child.clone());
-    }
-}
-
-/// Adds the properties that a vcard-temp lacks from the vCard4.
-pub(super) fn fill_gaps(card: &mut Element, vcard4: &Element) {
+/// The properties that the vCard4 has and the vcard-temp lacks.
+pub(super) fn gaps(card: &Element, vcard4: &Element) -> Vec<&'static Property> {
     let own = Values::of_vcard_temp(card);
     let other = Values::of_vcard4(vcard4);
-    for property in PROPERTIES.iter().filter(|it| other.has(it) && !own.has(it)) {
-        replace(card, property.legacy_name, other.get(property));
+    PROPERTIES.iter().filter(|it| other.has(it) && !own.has(it)).collect()
+}
+
+pub(super) fn fill_gaps(card: &mut Element, vcard4: &Element) {
+    for property in gaps(card, vcard4) {
+        copy(card, property, vcard4);
     }
 }
 
-/// Undoes [`fill_gaps`] in a submitted vcard-temp, for the properties that its writer has not changed.
-pub(super) fn remove_filled(submitted: &mut Element, stored: &Element, vcard4: &Element) {
-    let new = Values::of_vcard_temp(submitted);
-    let own = Values::of_vcard_temp(stored);
-    let other = Values::of_vcard4(vcard4);
-    for property in PROPERTIES.iter().filter(|it| other.has(it) && !own.has(it) && new.get(it) == other.get(it)) {
-        replace(submitted, property.legacy_name, []);
-    }
+/// A write to the vcard-temp.
+pub(super) struct Edit<'a> {
+    /// The card in the store before the write.
+    pub(super) stored: &'a Element,
+    pub(super) submitted: &'a Element,
+    /// The part of `submitted` that everybody may read.
+    pub(super) public: &'a Element,
+    /// Whether the writer is a client, which reads the card with its gaps filled.
+    pub(super) is_by_client: bool,
 }
 
-/// The vCard4 with the changes from the vcard-temp `seen` to `submitted`. `public` is `submitted` without the fields that others must not
-/// see. Their properties stay as they are.
-pub(super) fn updated_vcard4(vcard4: &Element, seen: &Element, submitted: &Element, public: &Element) -> Element {
-    let old = Values::of_vcard_temp(seen);
-    let new = Values::of_vcard_temp(submitted);
-    let visible = Values::of_vcard_temp(public);
-    let converted = from_vcard_temp(public);
-    let mut updated = vcard4.clone();
-    for property in old.differences(&new).filter(|it| new.get(it) == visible.get(it)) {
-        replace(&mut updated, property.name, converted.children().filter(|child| child.name() == property.name));
+impl Edit<'_> {
+    /// The vCard4 with this edit's changes.
+    pub(super) fn apply_to(&self, vcard4: &Element) -> Element {
+        let mut seen = self.stored.clone();
+        let mut filled = Vec::new();
+        if self.is_by_client {
+            filled = gaps(self.stored, vcard4);
+            fill_gaps(&mut seen, vcard4);
+        }
+        let old = Values::of_vcard_temp(&seen);
+        let new = Values::of_vcard_temp(self.submitted);
+        let public = Values::of_vcard_temp(self.public);
+        // A bot that only sets an avatar writes nothing back, and does not mean to delete the profile.
+        let may_delete = !self.is_by_client || PROPERTIES.iter().any(|it| old.has(it) && old.get(it) == new.get(it));
+
+        let mut updated = vcard4.clone();
+        for property in PROPERTIES.iter().filter(|it| old.get(it) != new.get(it)) {
+            let was_filled = filled.iter().any(|it| it.name == property.name);
+            let is_set_by_app = !was_filled && new.get(property) != public.get(property);
+            if !is_set_by_app && (may_delete || new.has(property)) {
+                self.replace_property(&mut updated, property, vcard4);
+            }
+        }
+        updated
     }
-    updated
+
+    /// An element whose value the edit has kept stays as it was, with its parameters.
+    fn replace_property(&self, updated: &mut Element, property: &Property, vcard4: &Element) {
+        updated.retain_children(|element| element.name() != property.name);
+        for new in named(&from_vcard_temp(self.submitted), property.name) {
+            let value = Values::of_element(new);
+            let kept = named(vcard4, property.name).find(|old| Values::of_element(old).0 == value.0);
+            updated.push(kept.unwrap_or(new).clone());
+        }
+    }
 }

@@ -72,8 +72,32 @@ fn writing_back_a_vcard_temp_keeps_private_properties_private_and_loses_none() {
     save_vcard_temp(&juliet, "<FN>Jules</FN><TEL><VOICE/><NUMBER>123</NUMBER></TEL>");
     assert_vcard4(&romeo, ">Jules< >123< >she< !>Juliet< !gone");
     assert_vcard_temp(&romeo, ">Jules< >123< !gone");
-    assert_vcard_temp(&tybalt, ">Jules< !123");
-    assert_vcard4(&tybalt, ">Jules< !123 !she");
+    assert_vcard_temp(&tybalt, "service-unavailable");
+    assert_vcard4(&tybalt, "!Jules !123 !she");
+}
+
+#[test]
+fn adding_a_value_in_an_old_client_neither_reveals_nor_alters_the_private_ones() {
+    let world = world("");
+    let [juliet, romeo, tybalt] = users(&world);
+    let cell = "<tel><parameters><type><text>cell</text></type></parameters><uri>tel:111</uri></tel>";
+    publish(&juliet, cell, "");
+    assert_vcard_temp(&juliet, "<TEL><CELL/><NUMBER>111<");
+    save_vcard_temp(&juliet, "<FN>J</FN><TEL><NUMBER>111</NUMBER></TEL><TEL><WORK/><NUMBER>222</NUMBER></TEL>");
+    assert_vcard4(&romeo, &format!("{cell} >work< >222< >J<"));
+    assert_vcard_temp(&tybalt, ">J< !111 !222");
+}
+
+#[test]
+fn setting_only_an_avatar_deletes_nothing_from_the_vcard4() {
+    for options in ["", "access_model=open"] {
+        let world = world("");
+        let [juliet, romeo, _] = users(&world);
+        publish(&juliet, "<fn><text>Juliet</text></fn>", options);
+        save_vcard_temp(&juliet, "<PHOTO><TYPE>image/png</TYPE><BINVAL>YWJj</BINVAL></PHOTO>");
+        assert_vcard4(&romeo, ">Juliet<");
+        assert_vcard_temp(&romeo, ">Juliet< YWJj");
+    }
 }
 
 #[test]
