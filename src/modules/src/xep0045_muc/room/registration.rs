@@ -80,7 +80,12 @@ impl Room {
         }
         let form = request.form.as_ref().filter(|form| form.form_type() == Some(ns::MUC_REGISTRATION_FORM));
         let nick = form.and_then(|form| form.value(NICK_FIELD)).ok_or(Condition::BadRequest)?;
-        self.check_nick_available(nick, &person)?;
+        // A conflict would tell an outsider who is in a closed room (T35). The approval checks the nick again.
+        if self.may_read_archive(requester) {
+            self.check_nick_available(nick, &person)?;
+        } else {
+            self.jid.with_resource(nick).map_err(|_| Condition::BadRequest)?;
+        }
         let is_open = !self.config.is_members_only && !self.config.has_password && !self.config.is_moderated;
         if affiliation >= Affiliation::Member {
             self.reserve_nick(&person, Some(nick.to_owned()), &mut effects);

@@ -140,3 +140,14 @@ fn admin_approves_registration_in_members_only_room() {
         &[110, 170],
     ));
 }
+
+#[test]
+fn registration_does_not_tell_an_outsider_who_is_in_a_closed_room() {
+    let world = world();
+    let (_crone, []) = room_with_occupants(&world, &[("membersonly", "1")], []);
+    let outsider = world.connect_available(THIRD_WITCH.0);
+    for nick in ["firstwitch", "nobody"] {
+        register(&outsider, nick);
+        outsider.receives(&result_iq());
+    }
+}
