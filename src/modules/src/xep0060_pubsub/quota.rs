@@ -15,17 +15,14 @@ use super::node::{Member, Node, item_collection};
 use super::transaction::Transaction;
 use crate::refusal::Refusal;
 
-/// The beginnings of the names of essential nodes, beside those that have a preset.
-const ESSENTIAL_NODE_PREFIXES: [&str; 6] = [
-    "eu.siacs.conversations.axolotl.",
-    "http://jabber.org/protocol/nick",
-    "urn:xmpp:avatar:",
-    "urn:xmpp:omemo:",
-    "urn:xmpp:openpgp:",
-    "urn:xmpp:vcard4",
-];
-/// Essential nodes may exceed the quota by this fraction of it.
-const RESERVE_DIVISOR: u64 = 8;
+/// The beginnings of the names of the nodes with encryption keys.
+const KEY_NODE_PREFIXES: [&str; 3] = ["eu.siacs.conversations.axolotl.", "urn:xmpp:omemo:", "urn:xmpp:openpgp:"];
+/// The beginnings of the names of the other essential nodes, beside those that have a preset.
+const PROFILE_NODE_PREFIXES: [&str; 3] = ["http://jabber.org/protocol/nick", "urn:xmpp:avatar:", "urn:xmpp:vcard4"];
+
+fn has_prefix(node: &str, prefixes: &[&str]) -> bool {
+    prefixes.iter().any(|prefix| node.starts_with(prefix))
+}
 
 /// The bytes that an item counts towards the quota, as in [`Store::item_bytes`](vesta_engine::Store::item_bytes).
 pub(super) fn item_bytes(node: &str, entry: &ItemEntry) -> u64 {
@@ -43,7 +40,8 @@ impl Transaction<'_> {
     /// Whether a PEP node holds encryption keys, the profile, bookmarks or settings.
     fn is_essential(&self, node: &str) -> bool {
         self.profile.is_pep
-            && (ESSENTIAL_NODE_PREFIXES.iter().any(|prefix| node.starts_with(prefix))
+            && (has_prefix(node, &KEY_NODE_PREFIXES)
+                || has_prefix(node, &PROFILE_NODE_PREFIXES)
                 || self.profile.presets.iter().any(|(name, _)| *name == node))
     }
 
@@ -88,7 +86,14 @@ impl Transaction<'_> {
     /// Checks that items of this total size, together with the nodes, fit into the quota after a change to `node`.
     pub(super) fn check_item_quota(&self, node: &str, bytes: u64) -> Result<(), Refusal> {
         let limit = self.profile.limits.bytes_max;
-        let reserve = if self.is_essential(node) { limit / RESERVE_DIVISOR } else { 0 };
+        // Keys have the larger reserve, so that avatars cannot use theirs up.
+        let reserve = if !self.is_essential(node) {
+            0
+        } else if has_prefix(node, &KEY_NODE_PREFIXES) {
+            limit / 8
+        } else {
+            limit / 16
+        };
         match bytes + self.node_bytes() > limit.saturating_add(reserve) {
             true => Err(quota_exceeded(format!(
                 "The items, with their ids and nodes, would exceed the quota of {limit} bytes."

@@ -63,7 +63,8 @@ pub struct Limits {
     /// Largest payload of an item, in bytes.
     pub item_bytes_max: u64,
     /// Most bytes of items, with their ids and their nodes' names and options: per node in the service, per account in PEP. Subscriptions
-    /// and affiliations have a separate quota of the same size. In PEP, encryption keys, the profile and bookmarks may use an eighth more.
+    /// and affiliations have a separate quota of the same size. In PEP, the profile and bookmarks may use a sixteenth more, and
+    /// encryption keys an eighth.
     pub bytes_max: u64,
     /// Most subscribers and affiliates: per node in the service, per account in PEP.
     pub subscribers_max: u64,

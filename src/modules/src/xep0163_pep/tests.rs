@@ -183,8 +183,13 @@ fn posts_that_use_up_a_quota_leave_room_for_keys_and_bookmarks() {
             take_received_xml(&juliet).concat().contains(IQ_RESULT_PATTERN)
         };
         assert!(!(0..1_000).all(|post| publishes(&format!("urn:xmpp:microblog:0:comments/{post}"))), "{limit}");
-        for node in ["eu.siacs.conversations.axolotl.bundles:1", "urn:xmpp:omemo:2:bundles", BOOKMARKS_NODE, NICK_NODE]
-        {
+        for node in [BOOKMARKS_NODE, NICK_NODE] {
+            assert!(publishes(node), "{limit}: {node}");
+        }
+        if limit.starts_with("bytes_max") {
+            assert!(!(0..1_000).all(|size| publishes(&format!("urn:xmpp:avatar:data:{size}"))));
+        }
+        for node in ["eu.siacs.conversations.axolotl.bundles:1", "urn:xmpp:omemo:2:bundles"] {
             assert!(publishes(node), "{limit}: {node}");
         }
         assert!(!(0..1_000).all(|device| publishes(&format!("eu.siacs.conversations.axolotl.bundles:{device}"))));
