@@ -80,7 +80,7 @@ struct Refusal {
 }
 
 const VALID_HEADER: &str = "to='vesta.example' version='1.0'";
-const REFUSALS: [Refusal; 9] = [
+const REFUSALS: [Refusal; 11] = [
     Refusal {
         header: "to='other.example' version='1.0'",
         then: |_| String::new(),
@@ -93,7 +93,12 @@ const REFUSALS: [Refusal; 9] = [
         logged: "unsupported-version",
         result: Some("invalid-request"),
     },
-    Refusal { header: VALID_HEADER, then: |_| auth("DIGEST-MD5", ""), logged: "invalid-mechanism", result: None },
+    Refusal {
+        header: VALID_HEADER,
+        then: |_| auth("DIGEST-MD5", ""),
+        logged: "DIGEST-MD5 is not offered",
+        result: None,
+    },
     Refusal {
         header: VALID_HEADER,
         then: |name| auth("PLAIN", &format!("\0{name}\0wrong")),
@@ -122,6 +127,24 @@ const REFUSALS: [Refusal; 9] = [
         header: VALID_HEADER,
         then: |name| auth("PLAIN", &format!("\0{name}\0{PASSWORD}")) + &header(VALID_HEADER) + "<presence/>",
         logged: "stream error not-authorized",
+        result: Some("invalid-request"),
+    },
+    Refusal {
+        header: VALID_HEADER,
+        then: |name| {
+            format!("<iq type='get' id='1'><query xmlns='jabber:iq:auth'><username>{name}</username></query></iq>")
+        },
+        logged: "XEP-0078",
+        result: Some("invalid-request"),
+    },
+    Refusal {
+        header: VALID_HEADER,
+        then: |name| {
+            let bind = format!("<bind xmlns='{}'><resource>{}</resource></bind>", ns::BIND, "x".repeat(1_100));
+            let login = auth("PLAIN", &format!("\0{name}\0{PASSWORD}"));
+            format!("{login}{}<iq type='set' id='1'>{bind}</iq>", header(VALID_HEADER))
+        },
+        logged: "cannot bind a resource",
         result: Some("invalid-request"),
     },
     Refusal { header: VALID_HEADER, then: |_| "<!-- -->".into(), logged: "restricted-xml", result: None },
@@ -155,7 +178,7 @@ async fn log_and_history_name_the_cause_of_each_refused_login() {
     }
 
     RawConnection::connect(access.direct_tls_addresses[0]).await.send(header(VALID_HEADER)).await;
-    wait_for_line(&["login failed", "has not begun a usable TLS handshake"]).await;
+    wait_for_line(&["login failed", "has not begun a handshake of TLS"]).await;
 
     let mut romeo = new_user(access, "romeo", 0).await;
     romeo.send("<message><body>&nbsp;</body></message>").await;

@@ -1,39 +1,25 @@
 //! Logs why a negotiation has ended without a session: one line for each connection that the server has refused in any way.
 
-use vesta_xmpp::negotiation::receiving::{FailedAuthentication, FailureCause};
+use vesta_xmpp::StreamError;
 use vesta_xmpp::stream_error::StreamCondition;
-use vesta_xmpp::{StanzaError, StreamError};
 
 use super::{AbortReason, Negotiation};
 
-/// The facts for the log line that the state machine does not keep.
-#[derive(Debug, Default)]
-pub(super) struct FailureLog {
-    /// The `to` of the first stream header, which may not be a virtual host.
-    requested_domain: Option<String>,
-    pub(super) bind_error: Option<Box<StanzaError>>,
-}
-
-impl FailureLog {
-    pub(super) fn set_requested_domain(&mut self, to: &str) {
+impl Negotiation {
+    /// Keeps the `to` of the first stream header, which may not name a virtual host.
+    pub(super) fn remember_requested_domain(&mut self, to: &str) {
         const DOMAIN_BYTES_MAX: usize = 255;
         self.requested_domain = Some(to[..to.floor_char_boundary(DOMAIN_BYTES_MAX)].to_owned());
     }
-}
 
-impl Negotiation {
     pub(super) fn log_failure(&self, abort: &AbortReason) {
-        let causes = [
-            self.state_machine.last_failure().map(describe_authentication),
-            self.failure_log.bind_error.as_ref().map(|error| format!("cannot bind a resource: {error}")),
-            self.describe_abort(abort),
-        ];
+        let causes = [self.state_machine.last_failure().map(|it| it.description.clone()), self.describe_abort(abort)];
         let reason = Vec::from_iter(causes.into_iter().flatten()).join("; ");
         if reason.is_empty() {
             return;
         }
         let address = self.admission_guard.address;
-        let domain = self.state_machine.host().map(|it| it.as_str()).or(self.failure_log.requested_domain.as_deref());
+        let domain = self.state_machine.host().map(|it| it.as_str()).or(self.requested_domain.as_deref());
         let account = self.state_machine.named_account().map(|it| it.as_str());
         let mechanism = Some(self.state_machine.mechanism()).filter(|it| !it.is_empty());
         if abort.stream_error().is_some_and(|error| error.condition == StreamCondition::ResourceConstraint) {
@@ -62,15 +48,6 @@ impl Negotiation {
             _ => Some(describe_stream_error(error)),
         }
     }
-}
-
-fn describe_authentication(FailedAuthentication { failure, cause, .. }: &FailedAuthentication) -> String {
-    let detail = match (&failure.text, cause) {
-        (Some(text), _) => format!(" ({text})"),
-        (None, FailureCause::ChannelBinding) => " (the channel binding does not match)".into(),
-        (None, _) => String::new(),
-    };
-    format!("SASL error {}{detail}", failure.condition.name())
 }
 
 fn describe_stream_error(error: &StreamError) -> String {

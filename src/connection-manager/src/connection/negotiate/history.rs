@@ -55,7 +55,6 @@ impl Negotiation {
     }
 
     pub(super) fn record_bind_error(&mut self, error: &StanzaError) {
-        self.failure_log.bind_error = Some(Box::new(error.clone()));
         self.finish_attempt(match error.condition {
             _ if error.text.as_deref() == Some(SESSION_LIMIT_TEXT) => LoginOutcome::SessionLimit,
             Condition::ResourceConstraint => LoginOutcome::Unavailable,
@@ -81,16 +80,16 @@ impl Negotiation {
     /// The refusal that has ended the login, unless a router's answer has caused it and is recorded already. A refusal from which the
     /// client recovers with another mechanism is never recorded.
     fn unrecorded_refusal(&self, abort: &AbortReason) -> Option<LoginOutcome> {
-        if self.failure_log.bind_error.is_some() {
-            return None;
-        }
         let Some(last) = self.state_machine.last_failure() else {
             let outcome = outcome_of_abort(abort);
-            return matches!(outcome, LoginOutcome::Refused | LoginOutcome::InvalidRequest).then_some(outcome);
+            // A router's refusal of the bind can end the stream. It has finished the attempt, so no account is pending.
+            let is_recorded = self.is_authenticated && self.pending_attempt.account.is_none();
+            let is_refusal = matches!(outcome, LoginOutcome::Refused | LoginOutcome::InvalidRequest);
+            return (is_refusal && !is_recorded).then_some(outcome);
         };
-        match (last.cause, last.failure.condition) {
-            (FailureCause::Verdict, _) | (_, SaslCondition::Aborted) => None,
-            (FailureCause::ChannelBinding, _) => Some(LoginOutcome::ChannelBinding),
+        match last.cause {
+            FailureCause::Verdict | FailureCause::Aborted => None,
+            FailureCause::ChannelBinding => Some(LoginOutcome::ChannelBinding),
             _ => Some(LoginOutcome::InvalidRequest),
         }
     }

@@ -26,7 +26,6 @@ use vesta_xmpp::sasl::ChannelBindings;
 use vesta_xmpp::scan::{Item, Scanner};
 use vesta_xmpp::stream_error::StreamCondition;
 
-use self::failure_log::FailureLog;
 use self::history::PendingAttempt;
 use self::login::Login;
 use self::registration::Registration;
@@ -76,7 +75,7 @@ pub(super) struct Negotiation {
     stream_id: StreamId,
     login: Login,
     pending_attempt: PendingAttempt,
-    failure_log: FailureLog,
+    requested_domain: Option<String>,
     registration: Registration,
 }
 
@@ -131,7 +130,7 @@ impl Negotiation {
             encryption: Encryption::Starttls,
             scanner: Scanner::new(shared.limits_before_auth()),
             state_machine,
-            failure_log: FailureLog::default(),
+            requested_domain: None,
             registration: Registration::default(),
             input: Vec::new(),
             consumed_bytes: 0,
@@ -204,7 +203,7 @@ impl Negotiation {
                 };
                 self.state_machine.exclude_scram_hashes(unusable);
                 if let (None, Some(to)) = (self.state_machine.host(), &header.to) {
-                    self.failure_log.set_requested_domain(to);
+                    self.remember_requested_domain(to);
                 }
             }
             if let Progress::Established = self.step(Event::Item(item)).await? {
@@ -505,7 +504,7 @@ async fn with_handshake_timeout<T>(shared: &ManagerState, part: impl Future<Outp
 /// Classifies an error before the ClientHello is complete. A connection that closes or stays silent is a health check or a port scanner.
 fn hello_failure(error: io::Error) -> AbortReason {
     if error.kind() == io::ErrorKind::InvalidData {
-        AbortReason::TlsFailed(format!("the client has not begun a usable TLS handshake: {error}"))
+        AbortReason::TlsFailed(format!("the client has not begun a handshake of TLS 1.2 or later: {error}"))
     } else {
         AbortReason::ConnectionLost
     }
@@ -517,6 +516,9 @@ fn handshake_failure(error: io::Error) -> AbortReason {
             "TLS handshake timed out after the certificate was sent; the client may have asked its \
                                     user about it. See limits.handshake_timeout"
                 .into()
+        }
+        _ if matches!(error.get_ref().and_then(|it| it.downcast_ref()), Some(rustls::Error::PeerIncompatible(_))) => {
+            format!("the client lacks TLS 1.2 or later, or an algorithm for this certificate: {error}")
         }
         _ => format!("TLS handshake failed: {error}"),
     })

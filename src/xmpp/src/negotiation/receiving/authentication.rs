@@ -105,7 +105,7 @@ impl Receiving {
             None if requested_method.is_some() && self.channel_bindings.is_none() => {
                 return self.fail_authentication(is_sasl2, SaslCondition::EncryptionRequired.into());
             }
-            None => return self.fail_authentication(is_sasl2, SaslCondition::InvalidMechanism.into()),
+            None => return self.refuse_mechanism(is_sasl2, element.attribute("mechanism").unwrap_or_default()),
         };
         let response = if is_sasl2 { element.child(ns::SASL2, "initial-response") } else { Some(element) };
         let inline_requests = is_sasl2.then(|| InlineRequests::parse(element, &tokens));
@@ -117,6 +117,15 @@ impl Receiving {
             }
             Err(condition) => self.fail_authentication(is_sasl2, condition.into()),
         }
+    }
+
+    fn refuse_mechanism(&mut self, is_sasl2: bool, name: &str) -> Vec<Output> {
+        /// RFC 4422 §3.1 allows 20.
+        const NAME_BYTES_MAX: usize = 32;
+        let outputs = self.fail_authentication(is_sasl2, SaslCondition::InvalidMechanism.into());
+        let name = &name[..name.floor_char_boundary(NAME_BYTES_MAX)];
+        self.failures.remember(FailureCause::Request, format!("SASL error invalid-mechanism ({name} is not offered)"));
+        outputs
     }
 
     fn new_exchange(

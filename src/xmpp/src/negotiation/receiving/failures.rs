@@ -9,26 +9,28 @@ use crate::sasl::{SaslCondition, SaslFailure};
 /// The limit on failures that tested no credential. It lets a client try every mechanism once.
 const UNTESTED_FAILURES_MAX: u32 = 16;
 
-/// A failed authentication.
+/// A step of a login that the server has refused without ending the stream.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub struct FailedAuthentication {
-    /// The error that the client was sent.
-    pub failure: SaslFailure,
-    /// The step that failed.
+pub struct LoginFailure {
+    /// The kind of failure.
     pub cause: FailureCause,
+    /// English text for the operator. It can quote the client's input.
+    pub description: String,
 }
 
-/// The step at which an authentication failed.
+/// The kind of a [`LoginFailure`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum FailureCause {
-    /// The client aborted, named a mechanism that is not offered, or sent an invalid message.
+    /// The client asked for something that is not offered, or sent an invalid message.
     #[default]
     Request,
+    /// The client aborted the exchange.
+    Aborted,
     /// The client's channel binding was not offered or did not match.
     ChannelBinding,
-    /// The driver denied the login.
+    /// The driver refused the credentials or the resource.
     Verdict,
 }
 
@@ -39,7 +41,7 @@ pub(super) struct Failures {
     total: u32,
     /// The cause to record if the current attempt fails.
     pub(super) current_cause: FailureCause,
-    pub(super) last: Option<FailedAuthentication>,
+    pub(super) last: Option<LoginFailure>,
     /// The account that the client has named last. Nothing proves that the client owns it.
     pub(super) named_account: Option<BareJid>,
 }
@@ -55,8 +57,21 @@ impl Failures {
 
     pub(super) fn record_failure(&mut self, failure: SaslFailure) {
         self.total += 1;
-        let cause = std::mem::take(&mut self.current_cause);
-        self.last = Some(FailedAuthentication { failure, cause });
+        let mut cause = std::mem::take(&mut self.current_cause);
+        if cause == FailureCause::Request && failure.condition == SaslCondition::Aborted {
+            cause = FailureCause::Aborted;
+        }
+        let detail = match (failure.text, cause) {
+            (Some(text), _) => format!(" ({text})"),
+            (None, FailureCause::ChannelBinding) => " (the channel binding does not match)".into(),
+            (None, _) => String::new(),
+        };
+        self.remember(cause, format!("SASL error {}{detail}", failure.condition.name()));
+    }
+
+    /// Keeps a failure for the log, without counting it.
+    pub(super) fn remember(&mut self, cause: FailureCause, description: String) {
+        self.last = Some(LoginFailure { cause, description });
     }
 
     pub(super) fn is_limit_reached(&self, guesses_max: u32) -> bool {

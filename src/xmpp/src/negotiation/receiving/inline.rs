@@ -2,7 +2,7 @@
 //! (XEP-0386).
 
 use super::authentication::sasl_data;
-use super::{Action, Output, Receiving, Resumed, State, not_authorized, send};
+use super::{Action, FailureCause, Output, Receiving, Resumed, State, not_authorized, send};
 use crate::jid::prepare_resource;
 use crate::management::{self, Command, Refusal};
 use crate::negotiation::header::{random_token, sasl2_element};
@@ -210,6 +210,7 @@ impl Receiving {
                 vec![send(out), Action::Established(jid).into()]
             }
             Err(error) => {
+                self.failures.remember(FailureCause::Verdict, format!("cannot bind a resource: {error}"));
                 let condition = Element::new(ns::STANZA_ERRORS, error.condition.name());
                 let error = Element::new(ns::CLIENT, "error").with("type", error.kind.name()).with_child(condition);
                 inline.inline_results.push(Element::new(ns::BIND2, "failed").with_child(error));

@@ -21,7 +21,7 @@ use bytes::Bytes;
 
 use self::authentication::Login;
 use self::failures::Failures;
-pub use self::failures::{FailedAuthentication, FailureCause};
+pub use self::failures::{FailureCause, LoginFailure};
 use self::inline::PendingSuccess;
 #[allow(deprecated)]
 pub use self::policy::Channel;
@@ -31,11 +31,15 @@ use crate::jid::{prepare_domain, prepare_resource};
 use crate::management::{self, Command, Refusal};
 use crate::payload::bind;
 use crate::sasl::login::{Attempt, Credential, Verdict};
+use crate::sasl::server::account_jid;
 use crate::sasl::{ChannelBindings, CredentialAnswer, CredentialQuery, gssapi};
 use crate::scan::{Item, StreamHeader};
 use crate::stanza_error::Condition;
 use crate::stream_error::StreamCondition;
 use crate::{BareJid, Element, Envelope, FullJid, IqType, Jid, StanzaError, StanzaType, StreamError, ns};
+
+/// The namespace of XEP-0078.
+const OBSOLETE_LOGIN: &str = "jabber:iq:auth";
 
 /// An input to the state machine.
 #[derive(Debug)]
@@ -302,8 +306,8 @@ impl Receiving {
         self.mechanism
     }
 
-    /// The last failed authentication, unless a later one has succeeded.
-    pub fn last_failure(&self) -> Option<&FailedAuthentication> {
+    /// The last refused step of the login. A successful authentication clears it.
+    pub fn last_failure(&self) -> Option<&LoginFailure> {
         self.failures.last.as_ref()
     }
 
@@ -502,12 +506,23 @@ impl Receiving {
             }
             Item::Stanza(stanza) if is_harmless_request(&stanza) => {
                 self.state = State::Unauthenticated;
+                self.remember_obsolete_login(&stanza);
                 // The request can hold a password, so the error does not repeat it.
                 let request = Envelope { id: stanza.id, to: stanza.to, ..Envelope::new(stanza.kind) };
                 request.error(&Condition::ServiceUnavailable.into()).iter().map(send_stanza).collect()
             }
             _ => not_authorized(),
         }
+    }
+
+    fn remember_obsolete_login(&mut self, stanza: &Envelope) {
+        let Some(query) = stanza.payload_element().ok().flatten().filter(|it| it.is(OBSOLETE_LOGIN, "query")) else {
+            return;
+        };
+        if let (Some(name), Some(host)) = (query.child(OBSOLETE_LOGIN, "username"), &self.host) {
+            self.failures.named_account = account_jid(&name.text(), host.domain()).ok();
+        }
+        self.failures.remember(FailureCause::Request, "the obsolete login of XEP-0078 is not supported".into());
     }
 
     fn start_tls(&mut self) -> Vec<Output> {
@@ -550,7 +565,7 @@ impl Receiving {
                 self.state = State::Binding { account: account.clone(), request };
                 vec![Action::Bind { account, resource }.into()]
             }
-            Err(error) => self.on_bind_result(account, &request, Err(error)),
+            Err(error) => self.refuse_bind(account, &request, &error, FailureCause::Request),
         }
     }
 
@@ -596,18 +611,27 @@ impl Receiving {
                 let answer = request.result(Some(&bind::BindResult { jid: jid.clone() }.to_element()));
                 vec![send_stanza(&answer), Action::Established(jid).into()]
             }
-            Err(error) => {
-                self.state = State::Authenticated { account };
-                request.error(&error).iter().map(send_stanza).collect()
-            }
+            Err(error) => self.refuse_bind(account, request, &error, FailureCause::Verdict),
         }
+    }
+
+    fn refuse_bind(
+        &mut self,
+        account: BareJid,
+        request: &Envelope,
+        error: &StanzaError,
+        cause: FailureCause,
+    ) -> Vec<Output> {
+        self.failures.remember(cause, format!("cannot bind a resource: {error}"));
+        self.state = State::Authenticated { account };
+        request.error(error).iter().map(send_stanza).collect()
     }
 }
 
 /// Whether a stanza before authentication is refused without ending the stream. Clients ping while their user fills in a form, and ask for
 /// registration or for the obsolete login of XEP-0078 without looking at the features.
 fn is_harmless_request(stanza: &Envelope) -> bool {
-    const NAMESPACES: [&str; 3] = [ns::PING, ns::REGISTER, "jabber:iq:auth"];
+    const NAMESPACES: [&str; 3] = [ns::PING, ns::REGISTER, OBSOLETE_LOGIN];
     matches!(stanza.kind, StanzaType::Iq(IqType::Get | IqType::Set))
         && stanza.payload.as_ref().is_some_and(|payload| NAMESPACES.contains(&&*payload.namespace))
 }
