@@ -7,7 +7,7 @@ use futures_util::future::BoxFuture;
 use vesta_wire::forward::IngressId;
 use vesta_wire::peers::{PeerCall, peer_ingress_id};
 use vesta_xmpp::hash::digest128;
-use vesta_xmpp::scan::ScanError;
+use vesta_xmpp::scan::{RejectedStanza, ScanError};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{Envelope, Flags, IqType, Jid, StanzaError, StanzaType};
@@ -67,6 +67,11 @@ impl Receiver {
         negotiated: &NegotiatedStream,
         mut stanza: Envelope,
     ) -> Result<(), CloseCause> {
+        if negotiated.is_component() && stanza.to.is_none() {
+            let error = StanzaError::new(Condition::BadRequest).with_text("A component's stanza needs a `to`.");
+            self.receive_rejected(negotiated, RejectedStanza { kind: stanza.kind, id: stanza.id, to: None, error });
+            return Ok(());
+        }
         let from = check_addresses(context, negotiated, &mut stanza)?;
         let limit = size_limit(context, &stanza, &from);
         if stanza.content.len() > limit {
@@ -101,6 +106,23 @@ impl Receiver {
         Ok(())
     }
 
+    /// Handles a stanza with an invalid address or attribute. Its sender's address may be the invalid part, so a component gets the error
+    /// at its domain, and another server gets none.
+    pub(super) fn receive_rejected(&mut self, negotiated: &NegotiatedStream, rejected: RejectedStanza) {
+        self.drop_stanza();
+        let peer = negotiated.queue_jid.domain();
+        if !negotiated.is_component() {
+            return tracing::debug!(peer, error = %rejected.error, "dropped a malformed stanza");
+        }
+        tracing::warn!(component = peer, error = %rejected.error, "refused a component's stanza");
+        let component = Jid::from(negotiated.queue_jid.clone());
+        let mut stanza = Envelope::new(rejected.kind).with_to(rejected.to.unwrap_or_else(|| component.clone()));
+        stanza.id = rejected.id;
+        if let Some(error) = stanza.with_from(component).error(&rejected.error) {
+            self.push(None, error);
+        }
+    }
+
     /// Counts a stanza that is dropped without an answer.
     pub(super) fn drop_stanza(&mut self) {
         self.stanzas_read += 1;
@@ -110,7 +132,7 @@ impl Receiver {
     /// Sends an error to whoever waits for the stanza's outcome: the requester for an IQ response, and otherwise the sender.
     fn refuse(&mut self, stanza: &Envelope, text: &str) {
         let from = stanza.from.as_ref().map(Jid::as_str);
-        tracing::warn!(from, reason = text, "refused a peer's stanza; see federation.stanza");
+        tracing::warn!(from, reason = text, "refused a peer's stanza");
         self.drop_stanza();
         let mut refused = Envelope::new(stanza.kind);
         refused.id = stanza.id.clone();
@@ -175,7 +197,7 @@ fn check_addresses(
         stanza.from.get_or_insert_with(|| negotiated.queue_jid.clone().into());
     }
     let (Some(from), Some(to)) = (stanza.from.clone(), &stanza.to) else {
-        return Err(StreamCondition::ImproperAddressing.into());
+        return Err(CloseCause::refused(StreamCondition::ImproperAddressing, "a stanza lacks `from` or `to`"));
     };
     if !negotiated.authenticated_domains.iter().any(|domain| domain == from.domain()) {
         tracing::warn!(peer = negotiated.queue_jid.domain(), %from, "closing a stream that has sent a stanza from another domain");

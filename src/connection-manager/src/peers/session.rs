@@ -308,10 +308,16 @@ impl Session {
                 tracing::warn!(peer = self.negotiated.queue_jid.domain(), %error, "dropped a stanza without valid addresses");
                 self.receiver.drop_stanza();
             }
-            // Drop the stanza without an error reply, because the sender's address may be the malformed part.
             Scanned::Item(Item::Rejected(rejected)) if is_authenticated => {
-                tracing::debug!(peer = self.negotiated.queue_jid.domain(), error = %rejected.error, "dropped a malformed stanza");
-                self.receiver.drop_stanza();
+                self.receiver.receive_rejected(&self.negotiated, rejected)
+            }
+            // Libraries that are made for clients put their own namespace on a component's stanzas.
+            Scanned::Item(Item::Element(element))
+                if self.negotiated.is_component() && element.namespace() == ns::CLIENT =>
+            {
+                let stanza = Envelope::read_standalone(&element.to_bytes(""));
+                let stanza = stanza.map_err(|error| CloseCause::Refused(error.into()))?;
+                self.receiver.receive(&self.context, &self.negotiated, stanza)?
             }
             Scanned::Item(Item::Element(element)) => return self.handle_element(&element),
             _ => return Err(StreamCondition::NotAuthorized.into()),

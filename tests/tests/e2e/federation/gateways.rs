@@ -129,6 +129,23 @@ async fn check_oversized_stanzas(access: &Endpoints, gateway: &mut Gateway) {
     assert_eq!(romeo.expect_stanza(&["<body"]).await.attribute("id"), Some("next"));
 }
 
+async fn check_odd_stanzas(access: &Endpoints, gateway: &mut Gateway) {
+    let mut romeo = log_in(access).await;
+    let to = romeo.full_jid.clone();
+    for (addresses, condition) in [
+        (format!("from='a b@{COMPONENT_DOMAIN}' to='{to}'"), "<jid-malformed"),
+        (format!("to='a b@{DOMAIN}'"), "<jid-malformed"),
+        (String::new(), "<bad-request"),
+    ] {
+        gateway.send(&format!("<message id='odd' {addresses}/>")).await;
+        assert!(gateway.expect("id='odd'", "</message>").await.contains(condition), "{addresses}");
+    }
+    gateway
+        .send(&format!("<message xmlns='jabber:client' to='{to}'><body>from a client library</body></message>"))
+        .await;
+    romeo.expect_stanza(&["<body>from a client library"]).await;
+}
+
 async fn check_block_list(access: &Endpoints, gateway: &mut Gateway) {
     let status = async || ctl_json(access, &format!("blocklist list {DOMAIN}")).await["items"][0].take();
     gateway.serve_list(10_000).await;
@@ -150,6 +167,7 @@ async fn check_gateway(access: &Endpoints, listen: SocketAddr) {
     let mut gateway = Gateway::connect(listen).await;
     check_contacts(access, &mut gateway).await;
     check_forwarded_error(&mut gateway).await;
+    check_odd_stanzas(access, &mut gateway).await;
     let slot = gateway.request("get", &format!("upload.{DOMAIN}"), UPLOAD_REQUEST).await;
     assert!(slot.contains("<put url='https://files.example/"), "{slot}");
     check_oversized_stanzas(access, &mut gateway).await;
