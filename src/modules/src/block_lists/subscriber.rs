@@ -20,6 +20,8 @@ use crate::entity::payload_of;
 
 const FETCH_INTERVAL_MS: u64 = 3_600_000;
 const RETRY_INTERVAL_MS: u64 = 60_000;
+/// Connection managers can learn of a new list a few seconds after the routers. Until then they refuse its large response.
+const SETTINGS_DELAY_MS: u64 = 5_000;
 const ENTRIES_MAX: usize = 100_000;
 const PAGE_SIZE: usize = 250;
 /// The requests of a fetch, in order. Some services would create a further subscription for each `subscribe`.
@@ -145,8 +147,10 @@ impl Subscriber {
             ("items", Some(error)) => {
                 self.fetches().remove(&source.name());
                 if is_too_large {
-                    let retry_at = Some(context.now().0 + FETCH_INTERVAL_MS);
-                    source.save(context, Status { retry_at, ..source.status(context).await? }, None).await?;
+                    let status = source.status(context).await?;
+                    let is_repeated = status.problem.as_ref() == Some(&error);
+                    let delay = if is_repeated { FETCH_INTERVAL_MS } else { SETTINGS_DELAY_MS };
+                    source.save(context, Status { retry_at: Some(context.now().0 + delay), ..status }, None).await?;
                 }
                 report(context, source, error).await?;
             }
@@ -198,9 +202,12 @@ impl Subscriber {
 }
 
 fn is_due(status: &Status, now: u64) -> bool {
+    if let Some(retry_at) = status.retry_at {
+        return now >= retry_at;
+    }
     let has_succeeded = status.fetched_at >= status.attempted_at;
     let interval = if has_succeeded { FETCH_INTERVAL_MS } else { RETRY_INTERVAL_MS };
-    now.abs_diff(status.attempted_at) > interval && status.retry_at.is_none_or(|retry_at| now >= retry_at)
+    now.abs_diff(status.attempted_at) > interval
 }
 
 /// Applies `<items/>`, `<purge/>` or `<delete/>`.
