@@ -6,15 +6,16 @@ use std::time::Duration;
 
 use vesta_engine::module::Module;
 use vesta_modules::xep0280_carbons;
-use vesta_wire::SessionId;
-use vesta_wire::attach::ResumptionDigest;
+use vesta_wire::attach::{ResumptionDigest, ToManager};
+use vesta_wire::{SessionId, StreamId};
 use vesta_xmpp::{BareJid, Envelope};
 
 use super::manager::{
-    FakeManager, SECRET_DIGEST, chat_message_xml, cluster_and_manager_with, is_message, numbered_ids,
+    FakeManager, SECRET_DIGEST, bind_frame, chat_message_xml, cluster_and_manager_with, is_message, numbered_ids,
 };
 use super::module::offline_module;
 use super::test_cluster::{ROUTER_NAMES, TestCluster, shard_of_account};
+use crate::shard::state::SESSIONS_PER_ACCOUNT_MAX;
 
 /// Sets up Juliet with offline messages but no archive. Her phone has lost its connection before receiving the messages `ids`.
 async fn setup_unacked_phone(ids: &[&str]) -> (FakeManager, BareJid, SessionId, SessionId) {
@@ -292,4 +293,26 @@ async fn undelivered_message_reaches_a_session_that_received_many_newer_ones() {
     replace_leader(&it.cluster, &mut it.manager, &it.juliet).await;
     it.manager.send_xml(it.desktop_session, "<presence/>");
     it.manager.receive_until(it.desktop_session, is_offline_message).await;
+}
+
+/// P1: a client that keeps crashing can still log in, and gets the messages of the session that has made room.
+#[tokio::test(start_paused = true)]
+async fn oldest_detached_session_makes_room_at_the_limit() {
+    let (mut manager, juliet, _, phone) = setup_unacked_phone(&["1"]).await;
+    let tablet = manager.bind_as(&juliet, None).await;
+    manager.enable_resumption(tablet, SECRET_DIGEST).await;
+    for _ in 2..SESSIONS_PER_ACCOUNT_MAX {
+        manager.bind_as(&juliet, None).await;
+    }
+    let refusal = manager.request(&juliet, |request| bind_frame(request, &juliet, None, StreamId(1_000))).await;
+    assert!(matches!(refusal, ToManager::Bound { result: Err(_), .. }), "{refusal:?}");
+
+    for session in [phone, tablet] {
+        manager.lose_connection(session);
+        manager.process_frames_until_idle(Duration::from_secs(2)).await;
+    }
+    let laptop = manager.log_in(&juliet, "laptop").await;
+    manager.expect_messages(laptop, &["1"]).await;
+    assert!(manager.resume(&juliet, phone.number, SECRET_DIGEST, 0).await.is_err());
+    manager.expect_resumed(&juliet, tablet, 0).await;
 }

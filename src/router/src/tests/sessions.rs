@@ -365,6 +365,22 @@ async fn session_closed_while_its_manager_is_disconnected_closes_on_reconnect() 
 }
 
 #[tokio::test(start_paused = true)]
+async fn stream_is_closed_although_the_sweep_finds_its_ended_session_first() {
+    let (cluster, mut manager) = cluster_with_accounts().await;
+    let session = manager.bind_available(&juliet(), "balcony").await;
+    let leader = cluster.shard_leader(FIRST_ROUTER, session.shard);
+    let key = SessionKey { number: session.number, epoch: 1 };
+    leader.state.propose(Command::End { key }).await.expect("the leader has a quorum");
+    leader.clean_up_ended_sessions();
+    leader.wait_until_idle().await;
+
+    leader.handle_departed_session(key, Some(StreamCondition::UndefinedCondition.into()));
+    assert_eq!(manager.wait_closed(session).await, StreamCondition::UndefinedCondition);
+    manager.process_frames_until_idle(Duration::from_secs(5)).await;
+    assert!(leader.state.read(|state| state.departed_session(key).is_none()));
+}
+
+#[tokio::test(start_paused = true)]
 async fn session_of_an_account_that_the_database_has_lost_ends() {
     let cluster = TestCluster::single_router().await;
     let mut manager = FakeManager::attach(&cluster, "cm-1").await;

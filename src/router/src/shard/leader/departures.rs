@@ -1,12 +1,15 @@
 //! Handles ended (departed) sessions. Each stays in the replicated state until its contacts have been notified.
 
 use std::collections::BTreeMap;
+use std::collections::hash_map::Entry;
 use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use vesta_common::logins::SESSION_LIMIT_TEXT;
 use vesta_engine::SessionKey;
 use vesta_engine::feed::FeedMarks;
+use vesta_engine::ports::OutcomeUnknown;
 use vesta_wire::Epoch;
 use vesta_xmpp::hash::HashMap;
 use vesta_xmpp::stream_error::StreamCondition;
@@ -24,6 +27,16 @@ const FORGET_DELAY: Duration = Duration::from_secs(2);
 #[derive(Debug, Default)]
 pub(super) struct DepartedSessionTracker(Mutex<HashMap<SessionKey, bool>>);
 
+impl DepartedSessionTracker {
+    /// Starts tracking a session. Returns `false` if it is tracked already.
+    fn start(&self, key: SessionKey) -> bool {
+        let mut sessions = self.0.lock();
+        let Entry::Vacant(entry) = sessions.entry(key) else { return false };
+        entry.insert(false);
+        true
+    }
+}
+
 /// The high-water marks of the departed sessions whose end the modules have yet to see, by session number.
 #[derive(Debug, Default)]
 pub(super) struct FinalMarks(Mutex<BTreeMap<u64, FeedMarks>>);
@@ -39,7 +52,11 @@ impl ShardLeader {
     pub fn handle_departed_session(self: &Arc<Self>, key: SessionKey, error: Option<StreamError>) {
         let departed = self.state.read(|state| state.departed_session(key).cloned());
         let Some(DepartedSession { mut record, was_replaced }) = departed else { return };
-        if self.departures.0.lock().insert(key, false).is_some() {
+        if !self.departures.start(key) {
+            // The sweep can find the session between the commit of its end and this call, and has no error to close the stream with.
+            if let (Some(link), Some(error)) = (self.router.managers.link(&record.manager, self.shard), error) {
+                link.close_session(self.shard, key, error);
+            }
             return;
         }
         let account = record.session.jid.to_bare();
@@ -58,6 +75,26 @@ impl ShardLeader {
             link.close_session(self.shard, key, error);
         }
         self.submit_or_refuse(&account, AccountEvent::SessionDeparted { session: record.session, undelivered });
+    }
+
+    /// Ends the account's session that has been detached for longest. A hibernating one is chosen last, because its device is expected
+    /// back. Returns `false` if no session is detached.
+    pub(super) async fn end_oldest_detached_session(
+        self: &Arc<Self>,
+        account: &BareJid,
+    ) -> Result<bool, OutcomeUnknown> {
+        let detached: Vec<_> = self.state.read(|state| {
+            state
+                .records_of_account(account)
+                .filter_map(|record| Some((record.session.key, record.resumption_if_detached()?.detached_at)))
+                .collect()
+        });
+        let oldest = detached.into_iter().min_by_key(|(key, since)| (self.delivery.is_hibernating(*key), *since));
+        let Some((key, _)) = oldest else { return Ok(false) };
+        self.state.propose(Command::End { key }).await?;
+        let error = StreamError::new(StreamCondition::ResourceConstraint).with_text(SESSION_LIMIT_TEXT);
+        self.handle_departed_session(key, Some(error));
+        Ok(true)
     }
 
     /// Ends the detached sessions that have queued messages, and waits until those are stored as offline messages.

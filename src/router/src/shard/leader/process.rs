@@ -357,7 +357,7 @@ async fn process_bind(
         session_number_floor,
         login_data: leader.router.replicable_login(details.login_description),
     };
-    match leader.state.propose(command).await {
+    match propose_bind(leader, &account.jid, command).await {
         Ok(Outcome::Bound { session: key, replaced_session }) => {
             leader.delivery.on_bound(key, manager.clone());
             if let Some(replaced_session) = replaced_session {
@@ -379,6 +379,16 @@ async fn process_bind(
         Ok(_) => Err(refused(Condition::ResourceConstraint, vesta_common::logins::SESSION_LIMIT_TEXT)),
         Err(OutcomeUnknown) => Ok(None),
     }
+}
+
+/// Proposes a `Bind` command. At the account's limit, a detached session makes room, so that a client that keeps crashing is not locked
+/// out by its own sessions.
+async fn propose_bind(leader: &Arc<ShardLeader>, account: &BareJid, bind: Command) -> Result<Outcome, OutcomeUnknown> {
+    let outcome = leader.state.propose(bind.clone()).await?;
+    if outcome == Outcome::TooManySessions && leader.end_oldest_detached_session(account).await? {
+        return leader.state.propose(bind).await;
+    }
+    Ok(outcome)
 }
 
 /// Ends the session of a stream that has ended.
