@@ -35,6 +35,9 @@ pub(crate) async fn handle_available(
     deliver(context, &available_sessions(context), stanza);
     if may_be_initial {
         send_initial_state(context, &updated_session).await?;
+        if available_sessions(context).len() == 1 {
+            pending::repeat_unanswered_requests(context);
+        }
     }
     let hooks = context.hooks;
     let mut event = SessionAvailable { session: updated_session, previous_priority: session.priority() };

@@ -1,7 +1,11 @@
-//! Selects the pending subscription requests that a resource receives after its initial presence (RFC 6121 §3.1.3).
+//! Repeats pending subscription requests after a resource's initial presence: the user's own (RFC 6121 §3.1.2), and the contacts' (§3.1.3).
 
-use vesta_xmpp::{Envelope, Flags};
+use std::sync::Arc;
 
+use vesta_xmpp::{Envelope, Flags, PresenceType, StanzaType};
+
+use crate::api::hooks::Context;
+use crate::data::host::DomainKind;
 use crate::data::roster::Roster;
 
 /// The maximum total size of the subscription requests that a resource gets when it becomes available.
@@ -24,6 +28,17 @@ pub(crate) fn pending_subscription_requests(roster: &Roster) -> Vec<Envelope> {
         requests.push(request);
     }
     requests
+}
+
+/// Sends the user's unanswered requests to other servers again, because those may have lost them.
+pub(super) fn repeat_unanswered_requests(context: &Context<'_>) {
+    let request = Envelope::new(StanzaType::Presence(PresenceType::Subscribe)).with_from(context.account.jid.clone());
+    let items = context.account.last_known_roster().into_iter().flat_map(Roster::items);
+    for contact in items.filter(|item| item.pending_out).map(|item| &item.contact) {
+        if context.domain_kind(contact.domain()) == Some(DomainKind::Remote) && context.may_send(&request, contact) {
+            context.ports.route_client_stanza(Arc::new(request.clone().with_to(contact.to_bare())));
+        }
+    }
 }
 
 pub(crate) fn without_content(request: &Envelope) -> Envelope {

@@ -176,6 +176,22 @@ fn probes_are_answered_for_subscribers_only() {
     }
 }
 
+/// RFC 6121 §3.1.2.
+#[test]
+fn unanswered_request_to_another_server_is_repeated_when_the_user_comes_online() {
+    let world = World::new(Vec::new());
+    world.add_remote_domain("capulet.example");
+    let romeo = world.connect_available("romeo@example.net/orchard");
+    romeo.sends("<presence type='subscribe' to='nurse@capulet.example'/>");
+    romeo.sends("<presence type='unavailable'/>");
+    world.forget_received();
+
+    romeo.sends("<presence/>");
+    world.remote_receives(&format!("<presence type='subscribe' from='{ROMEO}' to='nurse@capulet.example'/>"));
+    world.connect("romeo@example.net/garden").sends("<presence/>");
+    assert!(world.take_sent_to_remote().is_none());
+}
+
 #[test]
 fn unauthorized_remote_probe_is_answered_with_unsubscribed() {
     let world = World::new(Vec::new());
