@@ -127,6 +127,8 @@ pub(crate) async fn serve_dial_requests(shared: Arc<ManagerState>) {
                     drop(steps);
                     Box::pin(session::run(context, xml, negotiated, None)).await
                 }
+                // The peer has not failed. The router asks another manager when this one's link closes.
+                Err(_) if shared.peers.stop.is_cancelled() => {}
                 Err(error) => {
                     let connection_log = ConnectionLog::failed(&steps, &error.to_notice());
                     let call = PeerCall::Failed { connection_log, is_permanent: error.is_permanent() };

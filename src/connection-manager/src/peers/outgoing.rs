@@ -8,7 +8,7 @@ use vesta_xmpp::{BareJid, Element, ns};
 
 use super::session::{BIDI_FEATURE_NAMESPACE, BIDI_NAMESPACE, MESSAGE_IDS_NAMESPACE, NegotiatedStream};
 use super::xml::{CloseCause, XmlStream};
-use super::{PeerContext, dialback, dns, tls};
+use super::{NEGOTIATION_TIMEOUT, PeerContext, dialback, dns, tls};
 
 /// An encrypted stream on which this side has not authenticated yet.
 pub(super) struct EncryptedStream {
@@ -96,7 +96,10 @@ pub(super) async fn open_encrypted_stream(
         ),
     };
     let mut errors: Vec<CloseCause> = Vec::new();
-    for route in routes {
+    let mut routes = routes.into_iter().peekable();
+    while let Some(route) = routes.next() {
+        // A silent server must leave time for the other routes. The last one has the rest of the negotiation's time.
+        let time_limit = if routes.peek().is_some() { NEGOTIATION_TIMEOUT / 4 } else { NEGOTIATION_TIMEOUT };
         steps.extend(errors.last().map(|error| format!("trying the next record, because {error}").into()));
         let attempt = async {
             let addresses = match route.host.parse() {
@@ -109,7 +112,7 @@ pub(super) async fn open_encrypted_stream(
                 false => notice!("peer-connected-starttls", "connected to {address}, for STARTTLS", address),
             });
             let secured = tokio::time::timeout(
-                super::NEGOTIATION_TIMEOUT / 4,
+                time_limit,
                 negotiate_tls(context, XmlStream::new(socket), (local, remote), route.is_direct_tls, steps),
             );
             secured.await.unwrap_or_else(|_| Err(CloseCause::Lost(format!("{address} does not answer").into())))

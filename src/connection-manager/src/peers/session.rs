@@ -507,8 +507,9 @@ impl Session {
         if self.negotiated.is_sending {
             let is_rejected =
                 matches!(&cause, CloseCause::PeerError(error) if error.condition == StreamCondition::PolicyViolation);
+            let is_outgoing = !self.negotiated.is_incoming && !self.negotiated.is_component();
             let call = match self.sender.poll_request.lease {
-                0 if !self.negotiated.is_incoming && !self.negotiated.is_component() => PeerCall::Failed {
+                0 if is_outgoing && !self.context.shared.peers.stop.is_cancelled() => PeerCall::Failed {
                     connection_log: ConnectionLog::failed(&self.negotiated.negotiation_log.steps(), &cause.to_notice()),
                     is_permanent: false,
                 },

@@ -13,8 +13,10 @@ use vesta_wire::attach::ToManager;
 use vesta_wire::levels;
 use vesta_wire::peers::{ConnectionLog, PeerReply, QueuePoll, QueuedStanza};
 use vesta_xmpp::hash::digest128;
+use vesta_xmpp::payload::muc::status::Status;
+use vesta_xmpp::payload::muc::user::User;
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{BareJid, Envelope, MessageType, StanzaError, StanzaType};
+use vesta_xmpp::{BareJid, Envelope, MessageType, PresenceType, StanzaError, StanzaType};
 
 use super::PeerQueueLeader;
 use super::journal::{CompletedWrite, Journal};
@@ -35,6 +37,8 @@ const RETRY_DELAY_MAX: Duration = Duration::from_secs(120);
 const RETRY_DELAY_MAX_WITH_TRAFFIC: Duration = Duration::from_secs(2);
 /// How long a component's instances have to reconnect, after the last one was lost or the leader has changed.
 const COMPONENT_GRACE: Duration = Duration::from_secs(3);
+/// How long attempts to connect must have failed before the stanzas that are not stored bounce. It covers a restart of the peer.
+const OUTAGE_GRACE: Duration = Duration::from_secs(10);
 const COMPONENT_INSTANCES_MAX: usize = 256;
 /// How long a stanza that is queued only in memory may wait for a stream before it is bounced.
 const UNSTORED_STANZA_TIMEOUT_MS: u64 = 120_000;
@@ -79,6 +83,8 @@ struct QueueTask {
     wants_dial: bool,
     /// Consecutive connection attempts after which the peer acknowledged nothing.
     consecutive_failures: u32,
+    /// When the first attempt failed, of those since the last stream.
+    unreachable_since: Option<Instant>,
     /// When the last attempt failed or the last stream ended.
     disconnected_at: Instant,
     retry_at: Instant,
@@ -107,6 +113,7 @@ pub(super) async fn run(
         pending_dial: None,
         wants_dial: false,
         consecutive_failures: 0,
+        unreachable_since: None,
         retry_at: now,
         bounce_queued_before: 0,
         last_active_at: now,
@@ -173,7 +180,8 @@ impl QueueTask {
             && clock::monotonic_now() > self.disconnected_at + COMPONENT_GRACE
     }
 
-    /// Whether a stanza is queued durably. Room messages are not: rooms keep their own history, and a late copy would lack context.
+    /// Whether a stanza is queued durably. Room messages are not: rooms keep their own history, and a late copy would lack context. An
+    /// occupant who has missed some is removed, and learns of it when the peer is back.
     fn should_store(&self, stanza: &Envelope) -> bool {
         let is_from_service = || {
             stanza.from.as_ref().is_some_and(|it| {
@@ -185,6 +193,15 @@ impl QueueTask {
             // The error may report that the database is down. A component must get it before the answers to its later requests.
             StanzaType::Message(MessageType::Error) if self.is_component() => false,
             StanzaType::Message(kind) => kind != MessageType::Headline && !stanza.is_ephemeral(),
+            StanzaType::Presence(
+                PresenceType::Subscribe
+                | PresenceType::Subscribed
+                | PresenceType::Unsubscribe
+                | PresenceType::Unsubscribed,
+            ) => !self.is_component(),
+            StanzaType::Presence(PresenceType::Unavailable) => {
+                self.streams.is_empty() && is_from_service() && is_removal_after_error(stanza)
+            }
             StanzaType::Presence(_) | StanzaType::Iq(_) => false,
         }
     }
@@ -351,6 +368,7 @@ impl QueueTask {
         });
         (self.connection_trace, self.pending_dial, self.wants_dial, self.bounce_queued_before) =
             (connection_log, None, false, 0);
+        self.unreachable_since = None;
         caller.reply(PeerReply { lease, ..PeerReply::default() });
     }
 
@@ -384,9 +402,11 @@ impl QueueTask {
         }
         (self.connection_trace, self.pending_dial, self.wants_dial) = (steps, None, false);
         self.back_off();
+        let now = clock::monotonic_now();
+        let unreachable_since = *self.unreachable_since.get_or_insert(now);
         if is_permanent {
             self.bounce_queued_before = clock::now().0 + 1;
-        } else {
+        } else if now >= unreachable_since + OUTAGE_GRACE {
             self.bounce(&unreachable_error(), |item| item.queued_stanza.position == 0);
         }
     }
@@ -467,11 +487,9 @@ impl QueueTask {
     }
 
     fn dial(&mut self, now: Instant) {
-        if self
-            .pending_dial
-            .take_if(|(manager, since, _)| manager.is_closed() || now > *since + STREAM_TIMEOUT)
-            .is_some()
-        {
+        // A manager that has gone says nothing about the peer, so another one is asked at once.
+        self.pending_dial.take_if(|(manager, ..)| manager.is_closed());
+        if self.pending_dial.take_if(|(_, since, _)| now > *since + STREAM_TIMEOUT).is_some() {
             self.back_off();
         }
         let is_needed = self.wants_dial
@@ -521,6 +539,14 @@ impl QueueTask {
             connection_trace: self.connection_trace.clone(),
         }
     }
+}
+
+/// Whether a presence tells an occupant that the room has removed it because it was unreachable (XEP-0045 §11.1).
+fn is_removal_after_error(presence: &Envelope) -> bool {
+    let user = presence.to_element().ok().and_then(|presence| User::from_stanza(&presence));
+    user.is_some_and(|user| {
+        user.statuses.contains(&Status::OwnPresence) && user.statuses.contains(&Status::Unreachable)
+    })
 }
 
 fn component_absent_error() -> StanzaError {

@@ -6,6 +6,7 @@ mod dns;
 mod faults;
 mod gateways;
 mod interop;
+mod outages;
 mod peer;
 mod piggybacking;
 mod servers;
