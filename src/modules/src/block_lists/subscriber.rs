@@ -169,7 +169,11 @@ impl Subscriber {
         let known = fetch.entries.len();
         page.child(ns::PUBSUB, "items").inspect(|items| apply(items, &mut fetch.entries));
         let last = page.child(ns::RSM, "set").and_then(|it| it.child(ns::RSM, "last"));
-        if let Some(last) = last.filter(|_| (known + 1..=ENTRIES_MAX).contains(&fetch.entries.len())) {
+        let has_new_entries = fetch.entries.len() > known;
+        if let Some(last) = last
+            && has_new_entries
+            && fetch.entries.len() <= ENTRIES_MAX
+        {
             self.fetches().insert(source.name(), fetch);
             request(context, source, "items", Some(last.text()));
             return Ok(());

@@ -42,7 +42,8 @@ impl VCardExtension for Groups {
         if context.session.is_some() || !context.supports_group_signals() {
             return Ok(());
         }
-        let (member, name) = (Jid::from(context.account.jid.clone()), full_name(saved.public));
+        let member = Jid::from(context.account.jid.clone());
+        let name = full_name(saved.public);
         for header in self.cache.current(context).await?.query(context, |it| it.headers_of(&member)).await? {
             if let Some(group) = group_address(&context.host.domain, Some(&header.name))
                 && context.store().data(&group, &member_key(&member)).await?.is_some_and(|stored| stored != name)
