@@ -46,7 +46,7 @@ use crate::{Epoch, ManagerName, NodeId, Sequence, SessionId, ShardId, StreamId, 
 /// The version of the protocol between nodes and of the Raft log format. A node omits whatever a peer's older version does not support.
 /// Raft logs and snapshots must be readable by all routers, so they use a version only once the `meta` Raft group records that no router is
 /// older (the feature level). [`crate::levels`] lists what each version has added.
-pub const PROTOCOL_VERSION: u32 = 10;
+pub const PROTOCOL_VERSION: u32 = 11;
 /// The oldest supported version, which is that of release 0.1.0. Nodes with an older version are refused.
 pub const OLDEST_SUPPORTED_VERSION: u32 = 5;
 

@@ -61,3 +61,7 @@ pub const WORKER_CLAIMS: u32 = 10;
 pub const SECOND_FACTOR_AND_TIMED_LOCKS: u32 = 10;
 /// A back end's token can have scopes.
 pub const TOKEN_SCOPES: u32 = 10;
+/// A new leader reads the room messages that a hibernating session lacks from the rooms' stores.
+pub const CATCH_UP_ON_RESUMPTION: u32 = 10;
+/// A new leader continues the backlogs of sessions and peers that are behind.
+pub const BACKLOGS: u32 = 11;

@@ -7,7 +7,8 @@
 use std::sync::Arc;
 
 use vesta_notice::{Notice, notice};
-use vesta_xmpp::Envelope;
+use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::{Envelope, IqType, StanzaError, StanzaType};
 
 use crate::forward::IngressId;
 use crate::{Epoch, Sequence, SessionId, ShardId};
@@ -71,6 +72,22 @@ pub struct QueuePoll {
     pub is_closed: bool,
     /// Whether the peer has ended the stream because of a policy violation.
     pub is_rejected: bool,
+    /// Whether the stream takes no stanzas yet, and only reports that it is alive.
+    pub is_busy: bool,
+}
+
+/// The error for a stanza that exceeds the peer's size limit. It is for whoever waits for the outcome: the requester if the stanza is a
+/// result, and otherwise its sender.
+pub fn size_limit_error(stanza: &Envelope) -> Option<Envelope> {
+    let error = StanzaError::new(Condition::PolicyViolation);
+    if stanza.kind != StanzaType::Iq(IqType::Result) {
+        return stanza.error(&error.with_text("The stanza exceeds the remote server's size limit."));
+    }
+    let mut request = Envelope::new(StanzaType::Iq(IqType::Get));
+    request.id = stanza.id.clone();
+    request.from = stanza.to.clone();
+    request.to = stanza.from.clone();
+    request.error(&error.with_text("The response exceeds your server's size limit. Ask for less at a time."))
 }
 
 /// The steps of an attempt to connect. They stay encoded, because every poll carries them.

@@ -260,6 +260,22 @@ impl Handle {
         client_end
     }
 
+    /// Makes `dialer` open all streams to other servers.
+    #[cfg(feature = "testing")]
+    pub fn dial_peers_in_memory(&self, dialer: Arc<dyn crate::peers::in_memory::InMemoryDialer>) {
+        self.shared.peers.in_memory_dialer.get_or_init(|| dialer);
+    }
+
+    /// Serves a stream that a simulated server or component has opened for the queue `queue_jid`.
+    #[cfg(feature = "testing")]
+    pub fn accept_peer_in_memory(
+        &self,
+        queue_jid: vesta_xmpp::BareJid,
+        stream: crate::peers::in_memory::InMemoryStream,
+    ) {
+        crate::peers::in_memory::accept(&self.shared, queue_jid, stream);
+    }
+
     /// Visits every session, for tests.
     #[cfg(test)]
     pub(crate) fn for_each_session(&self, visit: impl FnMut(&Arc<crate::uplink::session::Session>)) {

@@ -12,8 +12,8 @@ use vesta_common::address::is_public;
 use vesta_dns::{LookupError, Resolver, ServiceRecords, Target};
 use vesta_notice::{Notice, notice};
 
-use super::Route;
 use super::xml::CloseCause;
+use super::{Route, limit_unsent_bytes};
 pub use crate::tls::names::domain_to_ascii;
 
 const DNS_RECORDS_MAX: usize = 8;
@@ -80,6 +80,7 @@ pub(super) async fn connect(
         match outcome {
             Ok(socket) => {
                 socket.set_nodelay(true)?;
+                limit_unsent_bytes(&socket)?;
                 socket2::SockRef::from(&socket).set_tcp_user_timeout(Some(Duration::from_secs(60)))?;
                 return Ok((socket, address));
             }

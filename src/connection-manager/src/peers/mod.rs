@@ -11,6 +11,8 @@
 mod component;
 mod dialback;
 pub mod dns;
+#[cfg(feature = "testing")]
+pub mod in_memory;
 mod incoming;
 mod outgoing;
 mod receiver;
@@ -25,6 +27,7 @@ use std::time::Duration;
 
 use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout};
+use vesta_notice::Notice;
 use vesta_wire::peers::{ConnectionLog, PeerCall};
 use vesta_xmpp::{BareJid, Jid};
 
@@ -78,6 +81,12 @@ fn queue_address(local: &str, remote: &str) -> Result<BareJid, CloseCause> {
     address.ok_or_else(|| vesta_xmpp::stream_error::StreamCondition::HostUnknown.into())
 }
 
+/// Keeps the kernel from buffering minutes of a slow peer's stanzas. They would count as delivered, and hide the peer's progress.
+fn limit_unsent_bytes(socket: &TcpStream) -> std::io::Result<()> {
+    const UNSENT_BYTES_MAX: u32 = 64 << 10;
+    socket2::SockRef::from(socket).set_tcp_notsent_lowat(UNSENT_BYTES_MAX)
+}
+
 pub(crate) fn accept(shared: &Arc<ManagerState>, socket: TcpStream, address: IpAddr, kind: ListenerKind) {
     let is_component = matches!(kind, ListenerKind::Component | ListenerKind::ComponentTls);
     let label = if is_component { TransportLabel::Component } else { TransportLabel::Federation };
@@ -86,6 +95,9 @@ pub(crate) fn accept(shared: &Arc<ManagerState>, socket: TcpStream, address: IpA
     else {
         return;
     };
+    if let Err(error) = limit_unsent_bytes(&socket) {
+        return tracing::debug!(%address, %error, "a peer's connection has ended before its stream began");
+    }
     shared.peers.tasks.spawn(async move {
         let mut xml = XmlStream::new(socket);
         let negotiation = async {
@@ -108,6 +120,18 @@ pub(crate) fn accept(shared: &Arc<ManagerState>, socket: TcpStream, address: IpA
     });
 }
 
+async fn connect(
+    context: &PeerContext,
+    queue_jid: &BareJid,
+    steps: &mut Vec<Notice>,
+) -> Result<(XmlStream, session::NegotiatedStream), CloseCause> {
+    #[cfg(feature = "testing")]
+    if let Some(dialer) = context.shared.peers.in_memory_dialer.get() {
+        return in_memory::connect(&**dialer, queue_jid).await;
+    }
+    outgoing::connect(context, queue_jid, steps).await
+}
+
 /// Opens outgoing streams to other servers when a router requests them.
 pub(crate) async fn serve_dial_requests(shared: Arc<ManagerState>) {
     let mut requests = shared.uplink.dial_requests();
@@ -116,10 +140,9 @@ pub(crate) async fn serve_dial_requests(shared: Arc<ManagerState>) {
         shared.clone().peers.tasks.spawn(async move {
             let mut steps = vec![];
             let outcome = match PeerContext::new(&shared) {
-                Some(context) => context
-                    .negotiate(outgoing::connect(&context, &queue_jid, &mut steps))
-                    .await
-                    .map(|stream| (context, stream)),
+                Some(context) => {
+                    context.negotiate(connect(&context, &queue_jid, &mut steps)).await.map(|stream| (context, stream))
+                }
                 None => Err(CloseCause::Lost("federation is not configured at this connection manager".into())),
             };
             match outcome {

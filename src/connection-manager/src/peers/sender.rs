@@ -1,29 +1,59 @@
 //! The outbound direction of a peer stream: writes batches of stanzas from the peer's queue at the router, and tracks which batches the
 //! peer has acknowledged.
 
-use std::collections::VecDeque;
+use std::collections::{HashSet, VecDeque};
 use std::io::Write;
 use std::sync::Arc;
+use std::time::Duration;
 
 use vesta_wire::peers::{PeerReply, QueuePoll};
 use vesta_xmpp::stream_error::StreamCondition;
-use vesta_xmpp::{Envelope, management};
+use vesta_xmpp::{Envelope, StanzaType, management};
 
 use super::session::{MESSAGE_IDS_NAMESPACE, NegotiatedStream};
 
-/// No further batch is fetched while this many stanzas are unacknowledged.
-const UNACKED_STANZAS_MAX: u64 = 1_024;
+/// No further batch is fetched while this many bytes are unacknowledged. They may be repeated if the stream breaks.
+const UNACKED_BYTES_MAX: usize = 256 << 10;
+/// The slowest peer whose large stanzas do not time out, in bytes per second.
+const RATE_MIN: usize = 1_000;
+/// The most ids in one generation of [`WrittenIds`] (P7).
+const IDS_PER_GENERATION_MAX: usize = 32_768;
+
+/// The ids of the stanzas that were written recently. A new shard leader sends those again whose acks it has not learned.
+#[derive(Default)]
+struct WrittenIds {
+    current: HashSet<u64>,
+    previous: HashSet<u64>,
+}
+
+impl WrittenIds {
+    /// Returns whether the id is new.
+    fn insert(&mut self, id: u128) -> bool {
+        if self.current.len() >= IDS_PER_GENERATION_MAX {
+            self.start_generation();
+        }
+        !self.previous.contains(&(id as u64)) && self.current.insert(id as u64)
+    }
+
+    fn start_generation(&mut self) {
+        self.previous = std::mem::take(&mut self.current);
+    }
+}
+
+struct UnackedBatch {
+    number: u64,
+    /// The value of `stanzas_sent` after the batch was written.
+    stanzas_sent: u64,
+    bytes: usize,
+}
 
 pub(super) struct Sender {
     pub(super) poll_request: QueuePoll,
     /// Stanzas that were written since stream management began, and those that the peer has acknowledged.
     stanzas_sent: u64,
     stanzas_acknowledged: u64,
-    /// Each unacknowledged batch's number, with the value of `stanzas_sent` after it was written.
-    unacked_batches: VecDeque<(u64, u64)>,
-    /// The queue position of the last stored message written to the peer. It detects duplicates: a new shard leader resends a message whose
-    /// ack has not reached the database.
-    last_written_position: u64,
+    unacked_batches: VecDeque<UnackedBatch>,
+    written_ids: WrittenIds,
 }
 
 impl Sender {
@@ -33,7 +63,7 @@ impl Sender {
             stanzas_sent: 0,
             stanzas_acknowledged: 0,
             unacked_batches: VecDeque::new(),
-            last_written_position: 0,
+            written_ids: WrittenIds::default(),
         }
     }
 
@@ -42,48 +72,69 @@ impl Sender {
     }
 
     pub(super) fn has_capacity(&self) -> bool {
-        self.unacked_count() < UNACKED_STANZAS_MAX
+        self.unacked_batches.iter().map(|batch| batch.bytes).sum::<usize>() < UNACKED_BYTES_MAX
     }
 
-    /// Writes a batch of stanzas. Returns those that exceed the peer's stanza size limit.
+    /// How long a slow peer needs for the next batch.
+    pub(super) fn time_to_next_ack(&self) -> Duration {
+        let bytes = self.unacked_batches.iter().map(|batch| batch.bytes).find(|bytes| *bytes > 0).unwrap_or(0);
+        Duration::from_secs((bytes / RATE_MIN) as u64)
+    }
+
+    /// Forgets the ids that were written before the previous call, unless the peer has yet to acknowledge stanzas.
+    pub(super) fn forget_old_ids(&mut self) {
+        if self.unacked_count() == 0 {
+            self.written_ids.start_generation();
+        }
+    }
+
+    /// Writes a batch of stanzas. Returns those that exceed `stanza_bytes_max`.
     pub(super) fn write(
         &mut self,
         reply: PeerReply,
         negotiated: &NegotiatedStream,
+        stanza_bytes_max: usize,
         has_stream_management: bool,
         out: &mut Vec<u8>,
     ) -> Vec<Arc<Envelope>> {
         if reply.lease != self.poll_request.lease {
-            (self.poll_request.lease, self.poll_request.last_acked_batch) = (reply.lease, 0);
-            self.unacked_batches.clear();
+            self.poll_request.lease = reply.lease;
+            self.poll_request.last_acked_batch = 0;
+            // These batches still occupy the stream, but their numbers have lost their meaning.
+            self.unacked_batches.iter_mut().for_each(|batch| batch.number = 0);
         }
         self.poll_request.last_received_batch = reply.batch_number;
-        let (mut too_large, is_empty) = (Vec::new(), reply.stanzas.is_empty());
+        if reply.stanzas.is_empty() {
+            return Vec::new();
+        }
+        let batch_start = out.len();
+        let mut too_large = Vec::new();
         for queued in reply.stanzas {
-            // Skip messages that were already written. Components are exempt: one instance takes over the older messages of an instance
-            // that disconnects.
-            if !negotiated.is_component() && (1..=self.last_written_position).contains(&queued.position) {
+            if queued.id.is_some_and(|id| !self.written_ids.insert(id)) {
                 continue;
             }
-            self.last_written_position = self.last_written_position.max(queued.position);
             let start = out.len();
-            if let Some(id) = queued.id.filter(|_| negotiated.has_message_ids) {
+            let takes_id = negotiated.has_message_ids && matches!(queued.stanza.kind, StanzaType::Message(_));
+            if let Some(id) = queued.id.filter(|_| takes_id) {
                 write!(out, "<id xmlns='{MESSAGE_IDS_NAMESPACE}' value='{id:x}'/>")
                     .expect("writing to a vector cannot fail");
             }
             queued.stanza.write(out, None);
-            if negotiated.peer_stanza_bytes_max.is_some_and(|limit| out.len() - start > limit) {
+            if out.len() - start > stanza_bytes_max {
                 out.truncate(start);
                 too_large.push(queued.stanza);
             } else {
                 self.stanzas_sent += 1;
             }
         }
-        if !is_empty {
-            self.unacked_batches.push_back((reply.batch_number, self.stanzas_sent));
-            if has_stream_management {
-                management::write_request(out);
-            }
+        let bytes = out.len() - batch_start;
+        self.unacked_batches.push_back(UnackedBatch {
+            number: reply.batch_number,
+            stanzas_sent: self.stanzas_sent,
+            bytes,
+        });
+        if has_stream_management {
+            management::write_request(out);
         }
         self.acknowledge_up_to(self.stanzas_acknowledged);
         too_large
@@ -112,8 +163,8 @@ impl Sender {
 
     fn acknowledge_up_to(&mut self, count: u64) {
         self.stanzas_acknowledged = count;
-        while let Some((batch, _)) = self.unacked_batches.pop_front_if(|(_, sent)| *sent <= count) {
-            self.poll_request.last_acked_batch = batch;
+        while let Some(batch) = self.unacked_batches.pop_front_if(|batch| batch.stanzas_sent <= count) {
+            self.poll_request.last_acked_batch = batch.number;
         }
     }
 }
@@ -130,7 +181,7 @@ mod tests {
         let (mut sender, mut out) = (Sender::new(QueuePoll::default()), Vec::new());
         let negotiated = NegotiatedStream::new(BareJid::parse("a.example@b.example").unwrap(), "certificate");
         let queued = |position| QueuedStanza {
-            id: None,
+            id: Some(u128::from(position)),
             position,
             stanza: Envelope::new(StanzaType::Message(MessageType::Chat)).into(),
         };
@@ -139,6 +190,7 @@ mod tests {
             sender.write(
                 PeerReply { lease, batch_number: 1, stanzas, authentication_key: String::new() },
                 &negotiated,
+                usize::MAX,
                 true,
                 &mut out,
             );

@@ -9,7 +9,7 @@ use futures_util::future::{BoxFuture, OptionFuture};
 use futures_util::stream::FuturesUnordered;
 use tokio::time::{Instant, sleep_until};
 use vesta_common::rate::Bucket;
-use vesta_wire::peers::{ConnectionLog, PeerCall, PeerReply, QueuePoll};
+use vesta_wire::peers::{ConnectionLog, PeerCall, PeerReply, QueuePoll, size_limit_error};
 use vesta_xmpp::management::{self, Command};
 use vesta_xmpp::scan::{Item, Scanned};
 use vesta_xmpp::stanza_error::Condition;
@@ -37,6 +37,12 @@ const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(120);
 const PROGRESS_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long the peer has to send its end tag after this side's.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
+/// The same while the peer has yet to take stanzas, which the next stream would repeat.
+const CLOSE_TIMEOUT_WITH_BACKLOG: Duration = Duration::from_secs(10);
+/// How often the ids of written stanzas age. It exceeds the time that a shard is without a leader.
+const ID_GENERATION_INTERVAL: Duration = Duration::from_secs(120);
+/// The size limit of Prosody and ejabberd, which end the stream over a larger stanza and may not announce that.
+const ASSUMED_STANZA_BYTES_MAX: usize = 512 << 10;
 /// Per-stream limits on authenticated domains and on dialback requests in progress.
 const AUTHENTICATED_DOMAINS_MAX: usize = 64;
 const PENDING_DIALBACKS_MAX: usize = 32;
@@ -112,6 +118,8 @@ struct Session {
     last_stanza_at: Instant,
     last_progress_at: Instant,
     pinged_at: Instant,
+    polled_at: Instant,
+    ids_aged_at: Instant,
     /// The deadline for the peer's end tag. Set once this side has sent its own.
     closes_at: Option<Instant>,
 }
@@ -151,6 +159,8 @@ pub(super) async fn run(
         last_stanza_at: now,
         last_progress_at: now,
         pinged_at: now,
+        polled_at: now,
+        ids_aged_at: now,
         closes_at: None,
     };
     let Err(cause) = session.serve().await;
@@ -254,12 +264,14 @@ impl Session {
             self.last_progress_at = Instant::now();
         }
         let is_ready = self.negotiated.is_sending && !self.negotiated.awaits_sm_enabled && self.closes_at.is_none();
-        if is_ready && self.pending_poll.is_none() && self.xml.output.is_empty() && self.sender.has_capacity() {
-            let (uplink, queue_jid, poll) = (
-                self.context.shared.uplink.clone(),
-                self.negotiated.queue_jid.clone(),
-                self.sender.poll_request.clone(),
-            );
+        let is_busy = !self.xml.output.is_empty() || !self.sender.has_capacity();
+        // The router gives the queue to another stream if this one does not poll.
+        let is_due = !is_busy || Instant::now() >= self.polled_at + TIMEOUT_CHECK_INTERVAL;
+        if is_ready && is_due && self.pending_poll.is_none() {
+            self.polled_at = Instant::now();
+            let uplink = self.context.shared.uplink.clone();
+            let queue_jid = self.negotiated.queue_jid.clone();
+            let poll = QueuePoll { is_busy, ..self.sender.poll_request.clone() };
             self.pending_poll = Some(Box::pin(async move {
                 uplink.call_peer_queue(&queue_jid, NEGOTIATION_TIMEOUT, |_| PeerCall::Poll(poll.clone())).await
             }));
@@ -287,12 +299,21 @@ impl Session {
         if !reply.stanzas.is_empty() {
             self.last_stanza_at = Instant::now();
         }
-        for stanza in self.sender.write(reply, &self.negotiated, self.has_stream_management, &mut self.xml.output) {
-            let error = StanzaError::new(Condition::PolicyViolation)
-                .with_text("The stanza exceeds the remote server's size limit.");
-            stanza.error(&error).into_iter().for_each(|error| self.receiver.push(None, error));
+        let bytes_max = self.peer_stanza_bytes_max();
+        let output = &mut self.xml.output;
+        for stanza in self.sender.write(reply, &self.negotiated, bytes_max, self.has_stream_management, output) {
+            size_limit_error(&stanza).into_iter().for_each(|error| self.receiver.push(None, error));
         }
         Ok(())
+    }
+
+    /// An operator who has raised this server's limit is assumed to have peers that take as much.
+    fn peer_stanza_bytes_max(&self) -> usize {
+        match self.negotiated.peer_stanza_bytes_max {
+            Some(announced) => announced,
+            None if self.negotiated.is_component() => usize::MAX,
+            None => ASSUMED_STANZA_BYTES_MAX.max(self.context.config.stanza_bytes_max),
+        }
     }
 
     fn handle_item(&mut self, scanned: Scanned) -> Result<(), CloseCause> {
@@ -462,6 +483,10 @@ impl Session {
     fn check_timeouts(&mut self) -> Result<(), CloseCause> {
         let now = Instant::now();
         self.follow_configuration()?;
+        if now >= self.ids_aged_at + ID_GENERATION_INTERVAL {
+            self.ids_aged_at = now;
+            self.sender.forget_old_ids();
+        }
         let is_anonymous = self.is_unauthenticated();
         let idle_timeout = if is_anonymous { 2 * NEGOTIATION_TIMEOUT } else { self.context.config.idle_timeout };
         let is_denied =
@@ -469,7 +494,7 @@ impl Session {
         match self.closes_at {
             Some(deadline) if now >= deadline => return Err(CloseCause::Closed),
             Some(_) => {}
-            None if now > self.last_progress_at + PROGRESS_TIMEOUT => {
+            None if now > self.last_progress_at + PROGRESS_TIMEOUT + self.sender.time_to_next_ack() => {
                 return Err(StreamCondition::ConnectionTimeout.into());
             }
             None if !self.negotiated.is_component() && (is_denied || now > self.last_stanza_at + idle_timeout) => {
@@ -493,7 +518,9 @@ impl Session {
             management::write_answer(&mut self.xml.output, self.receiver.handled_count());
         }
         self.xml.write_end(&CloseCause::Closed);
-        (self.closes_at, self.pending_poll) = (Some(Instant::now() + CLOSE_TIMEOUT), None);
+        let timeout = if self.sender.unacked_count() > 0 { CLOSE_TIMEOUT_WITH_BACKLOG } else { CLOSE_TIMEOUT };
+        self.closes_at = Some(Instant::now() + timeout);
+        self.pending_poll = None;
     }
 
     async fn finish(mut self, cause: CloseCause) {

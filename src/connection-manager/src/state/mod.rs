@@ -1,6 +1,6 @@
 //! The state that a manager's connections and tasks share.
 
-mod peers;
+pub(crate) mod peers;
 pub(crate) mod shared_state;
 
 use std::collections::BTreeMap;

@@ -15,6 +15,23 @@ use crate::config::peers::PeersConfig;
 /// Maximum number of concurrent outgoing connection attempts.
 const CONCURRENT_DIALS_MAX: usize = 512;
 
+/// The manager's end of a stream with a simulated peer.
+#[cfg(feature = "testing")]
+#[derive(Debug)]
+pub struct InMemoryStream {
+    /// The connection.
+    pub io: tokio::io::DuplexStream,
+    /// Whether the peer supports XEP-0198.
+    pub has_stream_management: bool,
+}
+
+/// Connects to simulated peers.
+#[cfg(feature = "testing")]
+pub trait InMemoryDialer: std::fmt::Debug + Send + Sync {
+    /// Opens a stream for a queue. `None` if its peer is down.
+    fn dial(&self, queue_jid: &vesta_xmpp::BareJid) -> Option<InMemoryStream>;
+}
+
 #[derive(Debug)]
 pub(crate) struct Peers {
     pub(crate) config: ArcSwapOption<PeersConfig>,
@@ -22,12 +39,22 @@ pub(crate) struct Peers {
     pub(crate) dial_permits: Semaphore,
     pub(crate) stop: CancellationToken,
     pub(crate) tasks: TaskTracker,
+    #[cfg(feature = "testing")]
+    pub(crate) in_memory_dialer: std::sync::OnceLock<Arc<dyn InMemoryDialer>>,
 }
 
 impl Peers {
     pub(crate) fn new(config: &Config) -> Self {
         let (config, (resolver, stop, tasks)) = (ArcSwapOption::from_pointee(config.peers.clone()), Default::default());
-        Self { config, resolver, dial_permits: Semaphore::new(CONCURRENT_DIALS_MAX), stop, tasks }
+        Self {
+            config,
+            resolver,
+            dial_permits: Semaphore::new(CONCURRENT_DIALS_MAX),
+            stop,
+            tasks,
+            #[cfg(feature = "testing")]
+            in_memory_dialer: Default::default(),
+        }
     }
 
     /// Reloads the policy from `config`. The listeners do not change.
@@ -45,7 +72,7 @@ impl Peers {
         }
         self.stop.cancel();
         self.tasks.close();
-        if timeout(Duration::from_secs(5), self.tasks.wait()).await.is_err() {
+        if timeout(Duration::from_secs(13), self.tasks.wait()).await.is_err() {
             tracing::warn!(
                 "some streams with other servers did not close in time; their unacknowledged stanzas may be repeated"
             );

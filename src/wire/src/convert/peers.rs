@@ -21,6 +21,7 @@ pub(super) fn call_to_proto(request: RequestId, queue: &BareJid, call: PeerCall)
             notices: poll.connection_log.notices.to_string(),
             closed: poll.is_closed,
             rejected: poll.is_rejected,
+            busy: poll.is_busy,
         }),
         PeerCall::Failed { connection_log: ConnectionLog { text, notices }, is_permanent: permanent } => {
             Call::Failed(peer_call::Failed { steps: text.to_string(), notices: notices.to_string(), permanent })
@@ -47,6 +48,7 @@ pub(super) fn call_from_proto(frame: proto::PeerCall) -> Result<ToRouter, Malfor
             connection_log: ConnectionLog { text: poll.steps.into(), notices: poll.notices.into() },
             is_closed: poll.closed,
             is_rejected: poll.rejected,
+            is_busy: poll.busy,
         }),
         Call::Failed(failed) => {
             let connection_log = ConnectionLog { text: failed.steps.into(), notices: failed.notices.into() };
