@@ -86,7 +86,7 @@ impl Context<'_> {
             ("retracts", element.as_ref().and_then(retraction::target).map(str::to_owned)),
         ];
         let (time, id) = match entry {
-            Some(entry) => (entry.id.arrival_time(), entry.id.to_string()),
+            Some(entry) => (entry.id.arrival_time().min(self.now()), entry.id.to_string()),
             None => (self.now(), self.random_id()),
         };
         observer.observe_message(MessageEvent {

@@ -19,6 +19,7 @@ use super::hooks::{AccountError, Context, IqAnswer};
 pub use crate::data::entity::{Outgoing, RecordChange};
 use crate::data::message_store::StoredId;
 use crate::data::ports::OutcomeUnknown;
+use crate::data::replay::Replay;
 use crate::data::session::SessionKey;
 use crate::data::store::{Change, Credentials, StoreError};
 
@@ -57,8 +58,15 @@ pub trait Service: Send + Sync + 'static {
         false
     }
 
+    /// Lets a recipient that is behind read an entity's messages from the store, so that they need not be queued. The filter must remove
+    /// whatever the `stored_form` of [`Context::store_and_send`] has added. Return one only if each stored message is for all of the
+    /// entity's recipients at that time.
+    fn replay(&self) -> Option<Replay> {
+        None
+    }
+
     /// Delivers the stored messages that a session lacks between its newest one, `after`, and the entity's `groupchat` message `next`. Runs
-    /// in the context of the session's account.
+    /// in the context of the session's account. It is not called for a service with a [`Service::replay`].
     ///
     /// # Errors
     /// The store failed. `next` is held back and tried again.

@@ -1,4 +1,5 @@
-//! The parts of a stored message that only audited reads by administrators see: its author in a room, and its content before a retraction.
+//! The parts of a stored message that clients do not see: its author in a room and its content before a retraction, which are for audited
+//! reads by administrators, and an arrival time that its id does not tell.
 //!
 //! They are children of the stored stanza, so they expire and are erased with it. [`StoredMessage::read`](super::message_store::StoredMessage::read)
 //! removes them.
@@ -8,6 +9,8 @@ use std::sync::Arc;
 use vesta_xmpp::{Element, Envelope, Flags, ns};
 
 use super::account_id::AccountId;
+use super::message_store::StoredId;
+use super::time::Timestamp;
 
 /// The namespace of those children.
 pub const NAMESPACE: &str = "urn:vesta:audit";
@@ -27,6 +30,28 @@ pub(crate) fn take_author(message: &mut Arc<Envelope>) -> Option<AccountId> {
     message.flags.has(Flags::MUC_USER).then_some(())?;
     let found = author(&message.to_element().ok()?)?;
     Arc::make_mut(message).remove_children(|namespace, _| namespace == NAMESPACE).ok().map(|_| found)
+}
+
+/// Names the arrival time of a message whose id is dated later.
+pub(crate) fn add_arrival_time(message: &mut Envelope, time: Timestamp) {
+    message.append(&Element::new(NAMESPACE, "arrived").with("at", time.0.to_string()));
+}
+
+/// The time from [`add_arrival_time`]. The last one counts, because the sender may have included another.
+fn named_arrival_time(message: &Element) -> Option<Timestamp> {
+    let arrived = message.children().filter(|it| it.is(NAMESPACE, "arrived")).last()?;
+    arrived.attribute("at")?.parse().ok().map(Timestamp)
+}
+
+/// Like [`named_arrival_time`], for a message's stored form.
+pub(crate) fn stored_arrival_time(stored: &[u8]) -> Option<Timestamp> {
+    memchr::memmem::find(stored, b"arrived")?;
+    named_arrival_time(&Element::parse(stored).ok()?)
+}
+
+/// When the stored message with this id arrived.
+pub fn arrival_time(id: StoredId, message: &Element) -> Timestamp {
+    named_arrival_time(message).unwrap_or(id.arrival_time())
 }
 
 /// The child of a tombstone that keeps the content of `message`.

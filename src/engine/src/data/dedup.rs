@@ -123,8 +123,9 @@ impl DedupTable {
 /// The deduplication keys of a message.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct DedupHashes {
-    /// The key derived from the ingress id, which identifies the client frame that brought the message in.
-    pub(crate) ingress_id_hash: Option<DedupHash>,
+    /// The key that the server gives all copies of a message. It derives from the ingress id or, for a room's private message, from the
+    /// recipient's account and the origin id.
+    pub(crate) server_key: Option<DedupHash>,
     /// The key derived from the sender's origin id.
     pub(crate) origin_id_hash: Option<DedupHash>,
 }
@@ -138,7 +139,7 @@ pub(crate) struct AccountDedup<'a> {
 
 impl AccountDedup<'_> {
     fn key_hashes(self, hashes: DedupHashes) -> impl Iterator<Item = KeyHash> {
-        let hashes = [hashes.ingress_id_hash, hashes.origin_id_hash].into_iter().flatten();
+        let hashes = [hashes.server_key, hashes.origin_id_hash].into_iter().flatten();
         hashes.map(move |hash| self.table.hash_key((self.account, hash)))
     }
 
@@ -158,7 +159,7 @@ impl AccountDedup<'_> {
         since: Timestamp,
     ) {
         for (id, ingress, origin) in stored.iter().filter(|(id, ..)| *id >= StoredId::first_at_or_after(since)) {
-            for key in self.key_hashes(DedupHashes { ingress_id_hash: *ingress, origin_id_hash: *origin }) {
+            for key in self.key_hashes(DedupHashes { server_key: *ingress, origin_id_hash: *origin }) {
                 let mut keys = self.table.keys();
                 if keys.get(key).is_none() {
                     keys.insert(key, id.0 | FROM_PREVIOUS_LEADER_BIT);
@@ -237,7 +238,7 @@ mod tests {
 
     fn hashes(ingress: u128, origin: u128) -> DedupHashes {
         let hash = |number| (number != 0).then_some(DedupHash(number));
-        DedupHashes { ingress_id_hash: hash(ingress), origin_id_hash: hash(origin) }
+        DedupHashes { server_key: hash(ingress), origin_id_hash: hash(origin) }
     }
 
     fn jid(jid: &str) -> BareJid {

@@ -2,7 +2,8 @@
 //! no message is stored twice.
 //!
 //! An entry's id is its arrival time, made unique and increasing. Paging by time is therefore the same as paging by id, and a clock that
-//! goes backwards cannot place a new entry before one that was already read.
+//! goes backwards cannot place a new entry before one that was already read. After a clock was ahead, the ids stay ahead until the time
+//! has caught up, so those entries [name their arrival time](super::audit::arrival_time).
 
 use std::fmt;
 
@@ -57,16 +58,19 @@ impl StoredId {
     /// Adds the entry's arrival time (XEP-0203) to a message that is delivered late to `owner`, unless it already has a delay stamp from
     /// the owner's domain.
     pub fn add_delay_stamp(self, stanza: &mut Envelope, owner: &BareJid, reason: Option<&str>) {
-        let domain: Jid = owner.to_domain().into();
-        let has_own_delay = |element: Element| {
-            element.children().filter_map(|child| Delay::parse(child).ok()).any(|it| it.from.as_ref() == Some(&domain))
-        };
-        if !(stanza.flags.has(Flags::DELAY) && stanza.to_element().is_ok_and(has_own_delay)) {
-            let stamp = DateTime::from_unix_ms(self.arrival_time().0);
-            let delay = Delay { from: Some(domain), stamp, reason: reason.map(Into::into) };
-            stanza.append(&delay.to_element());
-            stanza.flags.set(Flags::DELAY);
-        }
+        add_delay_stamp(self.arrival_time(), stanza, owner, reason);
+    }
+}
+
+pub(crate) fn add_delay_stamp(time: Timestamp, stanza: &mut Envelope, owner: &BareJid, reason: Option<&str>) {
+    let domain: Jid = owner.to_domain().into();
+    let has_own_delay = |element: Element| {
+        element.children().filter_map(|child| Delay::parse(child).ok()).any(|it| it.from.as_ref() == Some(&domain))
+    };
+    if !(stanza.flags.has(Flags::DELAY) && stanza.to_element().is_ok_and(has_own_delay)) {
+        let delay = Delay { from: Some(domain), stamp: DateTime::from_unix_ms(time.0), reason: reason.map(Into::into) };
+        stanza.append(&delay.to_element());
+        stanza.flags.set(Flags::DELAY);
     }
 }
 
@@ -190,6 +194,16 @@ pub struct StoredMessage {
 }
 
 impl StoredMessage {
+    /// When the message arrived. Unlike [`StoredId::arrival_time`], this is also right after a clock was ahead.
+    pub fn arrival_time(&self) -> Timestamp {
+        super::audit::stored_arrival_time(&self.stanza).unwrap_or(self.id.arrival_time())
+    }
+
+    /// Like [`StoredId::add_delay_stamp`], with [`StoredMessage::arrival_time`].
+    pub fn add_delay_stamp(&self, stanza: &mut Envelope, owner: &BareJid, reason: Option<&str>) {
+        add_delay_stamp(self.arrival_time(), stanza, owner, reason);
+    }
+
     /// The stanza as its owner may see it, with its archive id if it is archived (XEP-0313 §3.2). `None` if the stored bytes are not a
     /// stanza.
     pub fn read(&self, owner: &BareJid, ids: ArchiveIds) -> Option<Envelope> {

@@ -13,7 +13,7 @@
 //! | `inbox_index` | the order and the totals of an account's conversations |
 //! | `audit`, `retraction` | the parts of a stored message that only administrators see; the XML of retractions |
 //! | `catalog` | the sorted lists of a service's rooms or nodes |
-//! | `feed` | an entity's messages to subscribed accounts |
+//! | `feed`, `replay` | an entity's messages to subscribed accounts; those for a recipient that is behind |
 //! | `account_id`, `rename` | an account's permanent id; its change of name |
 //! | `submission` | messages that a command sends in the name of an account or a room |
 //! | `errors`, `secrets`, `time` | errors as senders see them; shared keys; timestamps |
@@ -42,6 +42,7 @@ pub mod ports;
 pub(crate) mod provider;
 pub mod push;
 pub mod rename;
+pub mod replay;
 mod retention;
 pub mod retraction;
 pub(crate) mod roster;

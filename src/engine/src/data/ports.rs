@@ -198,6 +198,16 @@ pub trait OfflinePorts {
     /// Whether one of these sessions is connected and has capacity for more messages.
     fn has_capacity(&self, recipients: &[SessionKey]) -> bool;
 
+    /// Whether these sessions are so far behind that a message for them must wait in the store.
+    fn are_behind(&self, _recipients: &[SessionKey]) -> bool {
+        false
+    }
+
+    /// Whether [`OfflinePorts::are_behind`] may hold for any session of the shard. It takes no lock.
+    fn has_slow_readers(&self) -> bool {
+        false
+    }
+
     /// Whether each message has reached the connection manager of at least one of its sessions. `delivered_to` lists the sessions per
     /// message. If they are all detached and no manager holds them, one of the `recipients` must be connected instead.
     async fn have_taken(&self, recipients: &[SessionKey], delivered_to: &[Vec<SessionKey>]) -> bool;

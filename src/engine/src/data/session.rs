@@ -96,6 +96,8 @@ impl Slot {
     pub const WAKEABLE_BY_PUSH: Slot = Slot(198);
     /// Set, with any value, if the client fetches offline messages itself. No session of the account is then sent them (XEP-0013).
     pub const FETCHES_OFFLINE_MESSAGES: Slot = Slot(13);
+    /// Set by the router while the session is behind, so that the next leader continues to deliver its backlog.
+    pub const BEHIND: Slot = Slot(0);
     /// The maximum size of a value that a module keeps with a session. Every router of the shard holds the value for as long as the session
     /// lasts.
     pub const BYTES_MAX: usize = 256;

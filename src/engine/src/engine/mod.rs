@@ -1,6 +1,7 @@
 //! The engine's entry points, one for each kind of account event.
 
 mod administration;
+mod replay;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -289,6 +290,12 @@ impl Engine {
             hosted.service.fill_gap(&context, session, after, next).await?;
         }
         Ok(())
+    }
+
+    /// Whether a message to an available session waits in the account's store while the session is behind.
+    pub fn may_wait_in_store(&self, account: &BareJid, stanza: &Envelope) -> bool {
+        let hooks = self.hooks(account.domain());
+        hooks.is_some_and(|hooks| routing::decide::may_wait_in_store(hooks, self.routes(), stanza))
     }
 
     /// Whether any module has a hook for [`Engine::handle_activity_change`].

@@ -358,17 +358,17 @@ impl World {
                 });
                 continue;
             };
-            self.ports.state().ingress_id_hash = None;
+            self.ports.state().server_key = None;
             match event {
                 Event::Inbound(stanza, ingress) => {
                     let to = self.ports.engine.recipient(&stanza).expect("a routed stanza has an address").to_bare();
-                    self.ports.state().ingress_id_hash = ingress;
+                    self.ports.state().server_key = ingress;
                     self.with_account(&to, |engine, account, ports| {
                         expect_ready(engine.handle_inbound(account, stanza, ports))
                     });
                 }
                 Event::WriteCompleted(account, continuation, ingress, outcome) => {
-                    self.ports.state().ingress_id_hash = ingress;
+                    self.ports.state().server_key = ingress;
                     self.with_account(&account, |engine, account, ports| {
                         expect_ready(engine.handle_write_completed(account, continuation, outcome, ports));
                     });
@@ -442,7 +442,7 @@ impl Actor<'_> {
     fn send_frame(&self, stanza: Envelope, key: DedupHash) {
         let session = self.session().expect("the session has not ended");
         let stanza = Arc::new(stanza.with_from(session.jid.clone()));
-        self.world.ports.state().ingress_id_hash = Some(key);
+        self.world.ports.state().server_key = Some(key);
         self.world.ports.state().is_client_frame = true;
         self.world.with_account(&session.jid.to_bare(), |engine, account, ports| {
             expect_ready(engine.handle_outbound(account, &session, stanza, ports));

@@ -68,7 +68,7 @@ pub(super) struct State {
     /// Whether some routers are too old for feeds.
     pub(super) lacks_feeds: bool,
     /// The deduplication key of the current event's stanza.
-    pub(super) ingress_id_hash: Option<DedupHash>,
+    pub(super) server_key: Option<DedupHash>,
     /// Whether the current event is a client's stanza. As on a router, only stanzas that such an event routes have an ingress id, which
     /// identifies retransmissions.
     pub(super) is_client_frame: bool,
@@ -276,7 +276,7 @@ impl RoutingPorts for WorldPorts {
         assert!(self.domain_kind(&domain).is_some(), "routed to nowhere: {domain}");
         let mut state = self.state();
         if state.routes.is_local(&domain) {
-            let ingress = state.ingress_id_hash.filter(|_| state.is_client_frame);
+            let ingress = state.server_key.filter(|_| state.is_client_frame);
             state.events.push_back(Event::Inbound(stanza, ingress));
         } else {
             state.sent_to_remote.push_back(Arc::unwrap_or_clone(stanza));
@@ -338,12 +338,12 @@ impl RoutingPorts for WorldPorts {
     }
 
     fn ingress(&self) -> Option<DedupHash> {
-        self.state().ingress_id_hash
+        self.state().server_key
     }
 
     fn later_ingress_keys(&self) -> Vec<DedupHash> {
         let state = self.state();
-        let mut frames = state.frame_keys.iter().skip_while(|(_, key)| Some(*key) != state.ingress_id_hash);
+        let mut frames = state.frame_keys.iter().skip_while(|(_, key)| Some(*key) != state.server_key);
         let sender = frames.next().map(|(session, _)| *session);
         frames.filter(|(session, _)| Some(*session) == sender).map(|(_, key)| *key).collect()
     }

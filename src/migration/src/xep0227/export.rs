@@ -269,7 +269,7 @@ impl Exporter<'_> {
         let mut stanza = parse(owner, &message.stanza)?;
         stanza.retain_children(|it| with_audit_data || it.namespace() != audit::NAMESPACE);
         let delay = Element::new(ns::DELAY, "delay")
-            .with("stamp", DateTime::from_unix_ms(message.id.arrival_time().0).to_string());
+            .with("stamp", DateTime::from_unix_ms(message.arrival_time().0).to_string());
         let forwarded = Element::new(ns::FORWARD, "forwarded").with_child(delay).with_child(stanza);
         Ok(Element::new(ns::ARCHIVE, "result").with("id", message.id.to_string()).with_child(forwarded))
     }

@@ -140,12 +140,14 @@ async fn read_page(call: &CommandContext, mut archive: Archive<'_>, paging: &Pag
         let (sender, nick) = (archive.sender(first).await?, archive.nick(first).map(str::to_owned));
         let origin_id = sender_assigned_ids(first).next().map(str::to_owned);
         let deleted = first.child(ns::RETRACTION, "retracted").is_some() && first.child(ns::CLIENT, "body").is_none();
-        let mut edits = Vec::from_iter(
-            versions.into_iter().map(|(id, it)| Version { time: Time(id.arrival_time().0), content: Content::of(it) }),
-        );
+        let sent_at = vesta_engine::audit::arrival_time(first_id, first);
+        let mut edits = Vec::from_iter(versions.into_iter().map(|(id, it)| Version {
+            time: Time(vesta_engine::audit::arrival_time(id, &it).0),
+            content: Content::of(it),
+        }));
         page.items.extend(edits.pop().map(|Version { time, content }| Message {
             id,
-            time: Time(first_id.arrival_time().0),
+            time: Time(sent_at.0),
             from: sender.sender,
             from_removed: sender.sender_removed,
             nick,

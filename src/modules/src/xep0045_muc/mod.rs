@@ -11,7 +11,6 @@
 //! | `room` | the rules, without I/O: the state changes and effects of a stanza |
 //! | `service` | loads rooms, passes stanzas to them, and applies the effects |
 //! | [`mucsub`] | subscriptions, by which users take part without joining |
-//! | `catch_up` | delivers the messages that an occupant has missed |
 //! | [`administration`] | the commands of `vesta ctl`, REST and the console; export and erasure |
 //! | `settings` | the configuration |
 //! | `defaults` | the configuration with which a service's new rooms start |
@@ -24,7 +23,6 @@
 //! process that leads them, and a single process ends all sessions when it stops.
 
 pub mod administration;
-mod catch_up;
 mod defaults;
 mod directory;
 mod kept_archives;

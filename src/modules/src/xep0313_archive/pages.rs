@@ -397,7 +397,7 @@ pub(crate) fn result_message(
 }
 
 fn archived_at(message: &StoredMessage) -> DateTime {
-    DateTime::from_unix_ms(message.id.arrival_time().0)
+    DateTime::from_unix_ms(message.arrival_time().0)
 }
 
 pub(crate) fn unfiltered_query() -> StoredQuery {

@@ -67,7 +67,8 @@ fn entry_message(context: &Context<'_>, ids: ArchiveIds, query_id: Option<&str>,
         .with_children(entry.title.as_ref().map(|it| Element::new("urn:vesta:inbox:0", "title").with_text(it)))
         .write(&mut content, ns::CLIENT);
     if let Some((id, stanza)) = entry.last_message {
-        let delay = Some(Delay { from: None, stamp: DateTime::from_unix_ms(id.arrival_time().0), reason: None });
+        let arrived_at = id.arrival_time().min(context.now());
+        let delay = Some(Delay { from: None, stamp: DateTime::from_unix_ms(arrived_at.0), reason: None });
         let forwarded = Forwarded { delay, stanza };
         ArchiveResult { query_id: query_id.map(Into::into), id: format_id(id), forwarded }.write(&mut content);
     }

@@ -150,7 +150,7 @@ fn message_row(archive: &str, id: StoredId, stored: &[u8]) -> Message {
         (from, _) => (!from.is_empty() && stanza.child(ns::OCCUPANT_ID, "occupant-id").is_none()).then_some(from),
     };
     Message {
-        time: Time(id.arrival_time().0),
+        time: Time(audit::arrival_time(id, &stanza).0),
         from: attribute_or_empty(&stanza, "from"),
         to: stanza.attribute("to").unwrap_or(archive).into(),
         body: audit::body(&stanza).unwrap_or_default(),

@@ -220,6 +220,12 @@ pub(crate) async fn continue_after_write(
         (AfterWriteStep::EntityStanzasQueued { outgoing, .. }, _) => entity::send_outgoing(context, &outgoing),
         (AfterWriteStep::FeedQueued { feed, .. }, _) => feed::send(context, &feed),
         (AfterWriteStep::EntityMessageStored { outgoing, feed, .. }, Ok(())) => {
+            // The message names its predecessor, which recipients then read from the store, even if it has bounced.
+            if context.account.message_store.repairs.is_some()
+                && let Err(error) = Box::pin(repair::delete_bounced(context)).await
+            {
+                tracing::warn!(entity = %context.account.jid, %error, "cannot delete bounced messages yet; check the database");
+            }
             entity::send_outgoing(context, &[outgoing]);
             if let Some(feed) = feed {
                 feed::send(context, &feed);

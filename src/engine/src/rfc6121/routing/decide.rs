@@ -3,11 +3,13 @@
 use std::sync::Arc;
 
 use vesta_xmpp::payload::stanza_id::StanzaId;
-use vesta_xmpp::{Envelope, Jid, MessageType, StanzaError, StanzaType};
+use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::{Envelope, Flags, Jid, MessageType, StanzaError, StanzaType};
 
 use super::rules;
 use super::rules::{AddressMatch, DeliveryAction};
-use crate::api::hooks::{Context, Flow, UndeliverableMessage};
+use crate::api::hooks::{Context, Flow, Hooks, UndeliverableMessage};
+use crate::data::host::{DomainKind, RouteTable};
 use crate::data::message_store::StoredId;
 use crate::data::ports::Sessions;
 use crate::data::session::Session;
@@ -145,14 +147,40 @@ pub(super) enum OfflineDecision {
     Unhandled,
     /// The message is refused, and must not be stored.
     Refused(StanzaError),
+    /// The recipient is online, but too many messages already wait for it.
+    BacklogFull(StanzaError),
 }
 
-/// Runs the `undeliverable_message` hook for a message that no session accepts.
+/// The most messages that wait in the store for sessions that are behind (P7).
+const BACKLOG_MESSAGES_MAX: u64 = 100_000;
+
+/// Whether a message waits in the account's store while its sessions are behind. Any other stanza stays in their outboxes.
+pub(crate) fn may_wait_in_store(hooks: &Hooks, routes: &RouteTable, stanza: &Envelope) -> bool {
+    let is_from_service = |from: &Jid| routes.kind(from.domain()) == Some(DomainKind::Service);
+    let is_lasting = match stanza.kind {
+        StanzaType::Message(MessageType::Chat | MessageType::Normal) => !stanza.is_ephemeral(),
+        // A node has no use for a bounce, and its subscriber would not learn of the gap.
+        StanzaType::Message(MessageType::Headline) => stanza.from.as_ref().is_some_and(is_from_service),
+        _ => false,
+    };
+    // Without a module for offline messages, nothing is flushed.
+    is_lasting && !stanza.flags.has(Flags::NO_STORE) && !hooks.undeliverable_message.is_empty()
+}
+
+/// Decides about a message that no session takes now. The `undeliverable_message` hook runs unless the recipient is online.
 pub(super) async fn decide_offline(
     context: &mut Context<'_>,
     stanza: &Arc<Envelope>,
     account_exists: bool,
 ) -> OfflineDecision {
+    let is_online = recipient_state(context, stanza) == RecipientState::AcceptsMessages;
+    if is_online && may_wait_in_store(context.hooks, context.routes, stanza) {
+        if context.account.message_store.offline_count() < BACKLOG_MESSAGES_MAX {
+            return OfflineDecision::StoreOffline;
+        }
+        let text = "The recipient has not read its earlier messages yet. Try again later.";
+        return OfflineDecision::BacklogFull(StanzaError::new(Condition::ResourceConstraint).with_text(text));
+    }
     // This function also runs for the unacked messages of a removed account's sessions.
     let account_exists = account_exists && !context.account.is_known_missing();
     let mut event = UndeliverableMessage { stanza: stanza.clone(), account_exists, waits: false };

@@ -9,7 +9,7 @@ use super::copy;
 use super::decide::select_recipients;
 use super::rules::DeliveryAction;
 use crate::api::hooks::Context;
-use crate::data::message_store::{StoredId, attach_stanza_id};
+use crate::data::message_store::{StoredId, add_delay_stamp, attach_stanza_id};
 use crate::data::session::{Session, SessionKey};
 use crate::data::writes::StoredEntry;
 
@@ -45,8 +45,8 @@ pub(crate) fn reply(context: &Context<'_>, answer: Envelope) {
 /// Adds a delay stamp to a stored message that is delivered late (XEP-0198 §4).
 pub(super) fn with_delay_stamp(context: &Context<'_>, mut stanza: Arc<Envelope>) -> Arc<Envelope> {
     if stanza.stored_id() > 0 && !stanza.flags.has(Flags::SESSION_COPY) {
-        let stored_id = StoredId(stanza.stored_id());
-        stored_id.add_delay_stamp(Arc::make_mut(&mut stanza), &context.account.jid, None);
+        let arrival_time = StoredId(stanza.stored_id()).arrival_time().min(context.now());
+        add_delay_stamp(arrival_time, Arc::make_mut(&mut stanza), &context.account.jid, None);
     }
     stanza
 }

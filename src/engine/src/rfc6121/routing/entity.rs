@@ -91,6 +91,14 @@ impl Context<'_> {
         send_outgoing(self, &outgoing);
     }
 
+    /// Deletes the messages that have bounced although their write may have succeeded. Call it before reading the entity's newest messages.
+    ///
+    /// # Errors
+    /// The store failed.
+    pub async fn delete_bounced_messages(&mut self) -> Result<(), StoreError> {
+        Box::pin(super::repair::delete_bounced(self)).await
+    }
+
     /// Stores a message of the current service entity, such as a room, and sends it once it is durable, after all stanzas sent so far.
     /// `cause` is the stanza that triggered it. `stored_form` is the message plus data that only readers of the store may see. Returns the
     /// message as sent, with its id, or `None` if `cause` is a duplicate.

@@ -8,13 +8,13 @@ use crate::data::host::DomainKind;
 use crate::data::message_store::DedupHash;
 
 pub(super) fn dedup_keys(context: &Context<'_>, stanza: &Envelope) -> DedupHashes {
-    DedupHashes { ingress_id_hash: context.ports.ingress(), origin_id_hash: direct_message_key(context, stanza) }
+    DedupHashes { server_key: context.ports.ingress(), origin_id_hash: direct_message_key(context, stanza) }
 }
 
 /// The deduplication keys of a message from a service entity, such as a room. They are the keys of the stanza that caused it, whatever that
 /// stanza's type.
 pub(super) fn entity_message_dedup_keys(context: &Context<'_>, cause: &Envelope) -> DedupHashes {
-    DedupHashes { ingress_id_hash: context.ports.ingress(), origin_id_hash: origin_key(context, cause, Jid::as_str) }
+    DedupHashes { server_key: context.ports.ingress(), origin_id_hash: origin_key(context, cause, Jid::as_str) }
 }
 
 /// The key by which a client's retransmission of a `chat` or `normal` message is recognised, also from a new session.

@@ -11,10 +11,11 @@ use super::decide::{
 };
 use super::deliver::{bounce, deliver, deliver_to_recipients, reply, with_stanza_id};
 use super::keys::{direct_message_key, private_message_key};
+use super::placement::{EarlierMessages, Placement, Situation};
 use super::rules::DeliveryAction;
 use super::store::{
-    NewEntry, account_dedup_table, append_indexed, has_earlier_message_without_id, is_duplicate, must_queue,
-    queue_behind_writes, redeliver, with_origin_key,
+    NewEntry, account_dedup_table, append_indexed, earlier_messages, is_duplicate, queue_behind_writes, redeliver,
+    with_origin_key,
 };
 use super::{copy, offline, rules, store};
 use crate::api::hooks::{Context, Flow, InboundMessage, OutboundMessage};
@@ -24,6 +25,7 @@ use crate::data::dedup::DedupHashes;
 use crate::data::host::DomainKind;
 use crate::data::message_store::StoredId;
 use crate::data::ports::Sessions;
+use crate::data::store::StoreError;
 use crate::data::writes::{AfterWriteStep, MessageDirection, StoredEntry};
 
 /// Routes a message from a client. A message without `to` is for the sender's own account (RFC 6120 §10.3.1).
@@ -135,7 +137,7 @@ pub(crate) async fn handle_inbound(context: &mut Context<'_>, mut stanza: Arc<En
     }
 }
 
-/// Stores an accepted message if it is archived or offline, and otherwise delivers it. [`deliver_after_write`] continues after the write.
+/// Takes an accepted message to its [placement](super::placement). [`deliver_after_write`] continues after the write.
 ///
 /// # Errors
 /// The error for the sender. Nothing has been stored or delivered.
@@ -147,73 +149,90 @@ async fn store_or_deliver(
     recipient_state: RecipientState,
 ) -> Result<(), StanzaError> {
     context.limits().check_message_size(&stanza)?;
-    let mut dedup_hashes = DedupHashes { ingress_id_hash: None, origin_id_hash: direct_message_key(context, &stanza) };
+    let Some(dedup_hashes) = keys_if_new(context, &stanza, is_archived, recipient_state).await? else { return Ok(()) };
+    let situation = examine(context, &stanza, is_archived, recipient_state).await?;
+    let placement = match situation.place() {
+        Some(placement) => placement,
+        None => situation.place_undeliverable(decide_offline(context, &stanza, true).await),
+    };
+    match placement {
+        Placement::Deliver => {
+            account_dedup_table(context).insert(StoredId(0), dedup_hashes);
+            context.emit_received_message(&stanza, None);
+            deliver_to_recipients(context, &with_origin_key(stanza, dedup_hashes)).await;
+            Ok(())
+        }
+        Placement::QueueBehindWrites => {
+            queue_behind_writes(context, stanza);
+            Ok(())
+        }
+        Placement::Archive | Placement::StoreOffline => {
+            let is_offline = placement == Placement::StoreOffline;
+            let new = NewEntry { direction: MessageDirection::In, dedup_hashes, is_archived, is_offline };
+            let step =
+                |entry| AfterWriteStep::Received { stanza: stanza.clone(), entry, was_unacked_at_session_end: false };
+            let mut stored = stanza.clone();
+            if let Some(author) = author {
+                audit::add_author(Arc::make_mut(&mut stored), &author);
+            }
+            append_indexed(context, &stored, stanza.from.as_ref(), new, step).await
+        }
+        Placement::Drop => Ok(()),
+        Placement::Refuse(error) => Err(error),
+    }
+}
+
+/// The deduplication keys of a new message. A copy of an earlier message is handled here, and gets `None`.
+async fn keys_if_new(
+    context: &mut Context<'_>,
+    stanza: &Arc<Envelope>,
+    is_archived: bool,
+    recipient_state: RecipientState,
+) -> Result<Option<DedupHashes>, StanzaError> {
+    let mut keys = DedupHashes { server_key: None, origin_id_hash: direct_message_key(context, stanza) };
     if is_archived
         || recipient_state != RecipientState::AcceptsMessages
+        || offline::are_recipients_behind(context, stanza)
         || offline::has_recent_offline_messages(context).await?
     {
         context.account.load_message_store(context.ports).await?;
-        dedup_hashes.ingress_id_hash = context.ports.ingress();
+        keys.server_key = context.ports.ingress();
     }
-    if is_duplicate(context, &stanza, dedup_hashes, is_archived) {
-        return Ok(());
+    if is_duplicate(context, stanza, keys, is_archived) {
+        return Ok(None);
     }
-    if is_archived && let Some(shared_key) = private_message_key(context, &stanza) {
-        if let Some(first_copy_id) =
-            account_dedup_table(context).find(DedupHashes { ingress_id_hash: Some(shared_key), origin_id_hash: None })
-        {
+    if !is_archived {
+        return Ok(Some(keys));
+    }
+    if let Some(shared_key) = private_message_key(context, stanza) {
+        let shared = DedupHashes { server_key: Some(shared_key), origin_id_hash: None };
+        if let Some(first_copy_id) = account_dedup_table(context).find(shared) {
             // The copy for another device has already been stored.
-            account_dedup_table(context).insert(first_copy_id, dedup_hashes);
+            account_dedup_table(context).insert(first_copy_id, keys);
             let step = |stanza, entry| AfterWriteStep::Received { stanza, entry, was_unacked_at_session_end: false };
-            redeliver(context, &stanza, MessageDirection::In, first_copy_id, step);
-            return Ok(());
+            redeliver(context, stanza, MessageDirection::In, first_copy_id, step);
+            return Ok(None);
         }
-        // A room's stanzas have no ingress id (the id of a client's frame), so that field is free. Store the key that all copies share in
-        // it, where a new leader finds it.
-        dedup_hashes.ingress_id_hash = Some(shared_key);
+        keys.server_key = Some(shared_key);
     }
-    if is_archived {
-        store::check_retransmission_order(context, &stanza)?;
-    }
-    // The order check also flushes older offline messages to a resource without presence, which must happen right before delivery. So
-    // postpone the check if this message must first wait for a write.
-    let defer_order_check =
-        recipient_state == RecipientState::Connected && (is_archived || must_queue(context, &stanza));
-    let is_deliverable = recipient_state != RecipientState::NoSession
-        && (defer_order_check || !offline::would_be_out_of_order(context, &stanza, recipient_state).await?);
-    if !is_archived
-        && must_queue(context, &stanza)
-        && (is_deliverable || has_earlier_message_without_id(context, &stanza))
-    {
-        queue_behind_writes(context, stanza);
-        return Ok(());
-    }
-    let is_offline = match is_deliverable {
-        true => false,
-        false => match decide_offline(context, &stanza, true).await {
-            OfflineDecision::StoreOffline => true,
-            // The recipient is online, so the message is delivered out of order instead of being lost.
-            _ if recipient_state == RecipientState::AcceptsMessages => false,
-            OfflineDecision::Dropped | OfflineDecision::Unhandled if is_archived => false,
-            OfflineDecision::Dropped => return Ok(()),
-            OfflineDecision::Unhandled => return Err(Condition::ServiceUnavailable.into()),
-            OfflineDecision::Refused(error) => return Err(error),
-        },
+    store::check_retransmission_order(context, stanza)?;
+    Ok(Some(keys))
+}
+
+async fn examine(
+    context: &mut Context<'_>,
+    stanza: &Envelope,
+    is_archived: bool,
+    recipient: RecipientState,
+) -> Result<Situation, StoreError> {
+    let waits_for_write = || is_archived || earlier_messages(context, stanza) != EarlierMessages::Complete;
+    let must_wait_in_store = match recipient {
+        RecipientState::NoSession => false,
+        // The check also flushes older offline messages to a resource without presence, which must happen right before the delivery.
+        RecipientState::Connected if waits_for_write() => false,
+        _ => offline::must_wait_in_store(context, stanza, recipient).await?,
     };
-    if is_archived || is_offline {
-        let new = NewEntry { direction: MessageDirection::In, dedup_hashes, is_archived, is_offline };
-        let step =
-            |entry| AfterWriteStep::Received { stanza: stanza.clone(), entry, was_unacked_at_session_end: false };
-        let mut stored = stanza.clone();
-        if let Some(author) = author {
-            audit::add_author(Arc::make_mut(&mut stored), &author);
-        }
-        return append_indexed(context, &stored, stanza.from.as_ref(), new, step).await;
-    }
-    account_dedup_table(context).insert(StoredId(0), dedup_hashes);
-    context.emit_received_message(&stanza, None);
-    deliver_to_recipients(context, &with_origin_key(stanza, dedup_hashes)).await;
-    Ok(())
+    Ok(Situation { is_archived, recipient, must_wait_in_store, earlier: earlier_messages(context, stanza) })
 }
 
 /// Delivers a message that has become durable, unless it was stored offline.
@@ -237,7 +256,13 @@ pub(crate) async fn deliver_after_write(
             offline::return_to_offline_storage(context, &stanza).await;
         }
     }
-    copy::notify_stored_offline(context, stanza).await;
+    if !offline::are_recipients_behind(context, &stanza) {
+        return copy::notify_stored_offline(context, stanza).await;
+    }
+    // The recipient is online, and its other devices need not wait for their copies.
+    let (_, targets) = select_recipients(context, &stanza);
+    copy::notify_delivered(context, stanza.clone(), targets).await;
+    copy::notify_watchers(context, &stanza).await;
 }
 
 /// Delivers an unstored message that was queued behind its sender's earlier ones, or stores it offline.
@@ -273,6 +298,6 @@ async fn handle_missing_account(context: &mut Context<'_>, stanza: Arc<Envelope>
     match decide_offline(context, &stanza, false).await {
         OfflineDecision::StoreOffline | OfflineDecision::Dropped => {}
         OfflineDecision::Unhandled => bounce(context, &stanza, &Condition::ServiceUnavailable.into()),
-        OfflineDecision::Refused(error) => bounce(context, &stanza, &error),
+        OfflineDecision::Refused(error) | OfflineDecision::BacklogFull(error) => bounce(context, &stanza, &error),
     }
 }

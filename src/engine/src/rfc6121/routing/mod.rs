@@ -3,7 +3,7 @@
 //! | stage | files | does |
 //! |---|---|---|
 //! | filter | `size`, `filter` | checks the size, and applies the account's filters |
-//! | decide | `decide`, `rules` | selects the sessions by RFC 6121 §8.5 |
+//! | decide | `decide`, `rules`, `placement` | selects the sessions by RFC 6121 §8.5, and whether to store the message |
 //! | store | `store`, `offline`, `keys` | deduplicates, and writes to the archive or offline storage |
 //! | deliver | `deliver`, `withdrawn` | fills the sessions' outboxes, and finds their deleted messages |
 //! | copy | `copy` | lets modules copy it to other sessions |
@@ -22,6 +22,7 @@ pub(crate) mod iq;
 mod keys;
 pub(crate) mod message;
 pub(crate) mod offline;
+mod placement;
 pub(crate) mod repair;
 pub(crate) mod rules;
 pub(crate) mod size;

@@ -1,4 +1,5 @@
-//! Stores and flushes offline messages (XEP-0160), and keeps newer messages from being delivered before them (P3).
+//! Stores and flushes offline messages (XEP-0160), and keeps newer messages from being delivered before them (P3). Messages for sessions
+//! that are behind wait in the same way.
 //!
 //! | risk of reordering | remedy |
 //! |---|---|
@@ -19,7 +20,9 @@ use std::sync::Arc;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Envelope, Flags, Jid, MessageType, StanzaError, StanzaType};
 
-use super::decide::{OfflineDecision, RecipientState, decide_offline, is_archived, recipient_state, select_recipients};
+use super::decide::{
+    OfflineDecision, RecipientState, decide_offline, is_archived, may_wait_in_store, recipient_state, select_recipients,
+};
 use super::deliver::{bounce, deliver, deliver_to_recipients, with_delay_stamp};
 use super::keys::{dedup_keys, direct_message_key};
 use super::rules::DeliveryAction;
@@ -35,15 +38,42 @@ const PAGE_SIZE: u32 = OFFLINE_FLUSH_MESSAGES_MAX;
 /// The size in bytes at which a page is truncated.
 const PAGE_BYTES_MAX: usize = 512 * 1024;
 
-/// Whether a message would be delivered before offline messages of the same sender (P3), and so must be stored behind them. For a resource
-/// without presence, this first [flushes](flush_for_resource) the offline messages that must precede it.
-pub(super) async fn would_be_out_of_order(
+/// Whether a message must wait in the store, because its sessions are behind or it would overtake its sender's offline messages.
+pub(super) async fn must_wait_in_store(
     context: &mut Context<'_>,
     stanza: &Envelope,
     recipient_state: RecipientState,
 ) -> Result<bool, StoreError> {
-    // Other message types are never stored offline (RFC 6121 §8.5.2.2.1).
-    let may_be_stored_offline = matches!(stanza.kind, StanzaType::Message(MessageType::Chat | MessageType::Normal));
+    if recipient_state == RecipientState::AcceptsMessages && are_recipients_behind(context, stanza) {
+        context.account.load_message_store(context.ports).await?;
+        flush_later(context, Vec::new());
+        return Ok(true);
+    }
+    would_be_out_of_order(context, stanza, recipient_state).await
+}
+
+pub(super) fn are_recipients_behind(context: &Context<'_>, stanza: &Envelope) -> bool {
+    if !context.ports.has_slow_readers() || !may_wait_in_store(context.hooks, context.routes, stanza) {
+        return false;
+    }
+    let recipients: Vec<_> = select_recipients(context, stanza).1.iter().map(|session| session.key).collect();
+    context.ports.are_behind(&recipients) && !is_flush_suspended(context)
+}
+
+/// Whether a message would be delivered before offline messages of the same sender (P3). For a resource without presence, this first
+/// [flushes](flush_for_resource) the offline messages that must precede it.
+async fn would_be_out_of_order(
+    context: &mut Context<'_>,
+    stanza: &Envelope,
+    recipient_state: RecipientState,
+) -> Result<bool, StoreError> {
+    let may_be_stored_offline = match stanza.kind {
+        StanzaType::Message(MessageType::Chat | MessageType::Normal) => true,
+        _ => {
+            recipient_state == RecipientState::AcceptsMessages
+                && may_wait_in_store(context.hooks, context.routes, stanza)
+        }
+    };
     if recipient_state == RecipientState::AcceptsMessages && has_recent_offline_messages(context).await? {
         schedule_flush(context);
     }
@@ -201,7 +231,7 @@ impl Context<'_> {
             tracing::error!(account = %self.account.jid, id = %message.id, "skipping a corrupt offline message; check the database");
             return None;
         };
-        message.id.add_delay_stamp(&mut stanza, &self.account.jid, Some("Offline Storage"));
+        message.add_delay_stamp(&mut stanza, &self.account.jid, Some("Offline Storage"));
         Some(stanza)
     }
 }
@@ -213,21 +243,21 @@ fn flush_later(context: &mut Context<'_>, recipients_by_message: Vec<Vec<Session
     }
 }
 
-/// Whether a message that is about to be delivered must wait behind its sender's offline messages ([`would_be_out_of_order`]). Returns
-/// `true` if the store query fails.
+/// Whether a message that is about to be delivered [must wait](must_wait_in_store). Returns `true` if the store query fails.
 pub(super) async fn must_wait_for_offline_flush(context: &mut Context<'_>, stanza: &Envelope) -> bool {
     // Fast path: no offline messages. The count is already loaded, because the message had to wait for a write.
-    if context.account.message_store.offline_count() == 0 {
+    if context.account.message_store.offline_count() == 0 && !context.ports.has_slow_readers() {
         return false;
     }
     let recipient_state = recipient_state(context, stanza);
-    would_be_out_of_order(context, stanza, recipient_state).await.unwrap_or(true)
+    must_wait_in_store(context, stanza, recipient_state).await.unwrap_or(true)
 }
 
 /// Stores an accepted, unarchived message offline if that is allowed. `is_returned` is set if a session ended without acking the message.
 pub(super) async fn store_unarchived(context: &mut Context<'_>, stanza: &Arc<Envelope>, is_returned: bool) {
     let outcome = match decide_offline(context, stanza, true).await {
         OfflineDecision::StoreOffline => append_offline(context, stanza, is_returned).await,
+        OfflineDecision::BacklogFull(error) => Err(error),
         // The message cannot be stored offline, so it is delivered out of order.
         _ if recipient_state(context, stanza) == RecipientState::AcceptsMessages => {
             deliver_to_recipients(context, stanza).await;
@@ -266,7 +296,7 @@ pub(super) async fn return_to_offline_storage(context: &mut Context<'_>, stanza:
             context.account.load_message_store(context.ports).await.err().map(StanzaError::from)
         }
         OfflineDecision::Refused(error) => Some(error),
-        OfflineDecision::Dropped | OfflineDecision::Unhandled => return false,
+        OfflineDecision::Dropped | OfflineDecision::Unhandled | OfflineDecision::BacklogFull(_) => return false,
     };
     if let Some(error) = refused {
         if !is_archived(context, stanza) {
@@ -500,7 +530,7 @@ pub(super) async fn reroute_undelivered(context: &mut Context<'_>, stanza: Arc<E
         return; // The copy was meant for a session that has ended.
     }
     let recipient_state = RecipientState::from_sessions(&targets);
-    let must_wait = would_be_out_of_order(context, &stanza, recipient_state).await.unwrap_or(true);
+    let must_wait = must_wait_in_store(context, &stanza, recipient_state).await.unwrap_or(true);
     match action {
         DeliveryAction::ToResource | DeliveryAction::ToAllEligibleResources if !must_wait => {
             deliver(context, &targets, with_delay_stamp(context, stanza));

@@ -85,6 +85,20 @@ pub(super) fn delete_later(context: &mut Context<'_>, id: StoredId, error: &Stor
     }
 }
 
+/// Deletes the entries of bounced messages now. An entity calls it before it, or one of its recipients, reads past them.
+pub(crate) async fn delete_bounced(context: &mut Context<'_>) -> Result<(), StoreError> {
+    let ids = context.account.message_store.repairs.as_ref().map(|it| it.bounced_ids.clone()).unwrap_or_default();
+    if ids.is_empty() {
+        return Ok(());
+    }
+    context.remove_from_indexes(&ids).await?;
+    context.store().log_delete(&context.account.jid, &ids).await?;
+    if let Some(repairs) = &mut context.account.message_store.repairs {
+        repairs.bounced_ids.clear();
+    }
+    Ok(())
+}
+
 fn add(context: &mut Context<'_>, bytes: usize, update: impl FnOnce(&mut Repairs)) {
     let is_first = context.account.message_store.repairs.is_none();
     let started_at = context.now();
@@ -147,6 +161,7 @@ pub(crate) async fn finish_attempt(context: &mut Context<'_>, written: &[Change]
     if is_done && has_deferred && context.account.load_message_store(context.ports).await.is_ok() {
         store_deferred_copies(context).await;
     }
+    let are_deleted = is_done && delete_bounced(context).await.is_ok();
     let Some(mut repairs) = context.account.message_store.repairs.take() else { return };
     if is_done && repairs.changes.starts_with(written) {
         for change in repairs.changes.drain(..written.len()) {
@@ -156,10 +171,7 @@ pub(crate) async fn finish_attempt(context: &mut Context<'_>, written: &[Change]
                 _ => {}
             }
         }
-        is_done = repairs.bounced_ids.is_empty()
-            || (context.remove_from_indexes(&repairs.bounced_ids).await.is_ok()
-                && context.store().log_delete(&context.account.jid, &repairs.bounced_ids).await.is_ok());
-        repairs.bounced_ids.retain(|_| !is_done);
+        is_done = are_deleted;
         while is_done && let Some(entry) = repairs.unindexed.front() {
             is_done = context.restore_in_indexes(entry).await.is_ok();
             repairs.unindexed.pop_front_if(|_| is_done);

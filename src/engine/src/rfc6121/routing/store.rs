@@ -15,12 +15,18 @@ use vesta_xmpp::{Envelope, Flags, Jid, MessageType, StanzaError, StanzaType, ns}
 
 use super::deliver::bounce;
 use super::keys::{dedup_keys, private_message_key};
+use super::placement::EarlierMessages;
 use super::{copy, repair};
 use crate::api::hooks::{ArchivedMessage, Context, Direction};
+use crate::data::audit;
 use crate::data::dedup::{AccountDedup, DedupHashes};
 use crate::data::message_store::{DedupHash, MessageEntry, StoredId};
 use crate::data::store::{Change, StoreError};
+use crate::data::time::Timestamp;
 use crate::data::writes::{AfterWriteStep, MessageDirection, OfflineState, StoredEntry, WriteContinuation};
+
+/// How far an id's time may be ahead of the clock and still serve as the message's arrival time.
+const CLOCK_SKEW_TOLERANCE_MS: u64 = 2_000;
 
 /// Stores a client's message before it is routed. Returns `false` if it was refused and bounced.
 pub(super) async fn store_outbound(context: &mut Context<'_>, stanza: &Arc<Envelope>, archived: bool) -> bool {
@@ -70,7 +76,7 @@ async fn try_store_outbound(context: &mut Context<'_>, stanza: &Arc<Envelope>) -
 /// bounced, which leaves no deduplication key. The store's state must be loaded.
 pub(super) fn check_retransmission_order(context: &Context<'_>, stanza: &Envelope) -> Result<(), StanzaError> {
     let is_stored = |key| {
-        let keys = DedupHashes { ingress_id_hash: Some(key), origin_id_hash: None };
+        let keys = DedupHashes { server_key: Some(key), origin_id_hash: None };
         account_dedup_table(context).find(keys).is_some_and(|id| id != StoredId(0))
     };
     if stanza.flags.has(Flags::MAYBE_APPLIED) && context.ports.later_ingress_keys().into_iter().any(is_stored) {
@@ -124,9 +130,14 @@ pub(crate) fn must_queue(context: &Context<'_>, stanza: &Envelope) -> bool {
             || answers_pending_message())
 }
 
-/// Whether an earlier message from the same sender is queued without a stored id. It gets one if it is later stored offline.
-pub(super) fn has_earlier_message_without_id(context: &Context<'_>, stanza: &Envelope) -> bool {
-    stanza.from.as_ref().is_some_and(|from| context.account.message_store.has_queued_stanza_without_id(from))
+pub(super) fn earlier_messages(context: &Context<'_>, stanza: &Envelope) -> EarlierMessages {
+    if !must_queue(context, stanza) {
+        return EarlierMessages::Complete;
+    }
+    if stanza.from.as_ref().is_some_and(|from| context.account.message_store.has_queued_stanza_without_id(from)) {
+        return EarlierMessages::QueuedWithoutId;
+    }
+    EarlierMessages::BeingStored
 }
 
 /// Queues a stanza that is not stored itself behind the account's pending writes, to preserve order.
@@ -284,8 +295,9 @@ fn submit_entry(
         record_offline_message(context, stanza);
     }
     account_dedup_table(context).insert(id, dedup_hashes);
-    let DedupHashes { ingress_id_hash: ingress, origin_id_hash: origin } = dedup_hashes;
-    let entry = MessageEntry { id, peer, ingress, origin, archived, waiting: is_offline, stanza: serialize(stanza) };
+    let DedupHashes { server_key: ingress, origin_id_hash: origin } = dedup_hashes;
+    let stored = serialize_with_arrival_time(stanza, id, context.now());
+    let entry = MessageEntry { id, peer, ingress, origin, archived, waiting: is_offline, stanza: stored };
     let from = stanza.from.clone().map(|from| (from, direction));
     let offline_state = if is_offline { OfflineState::Offline } else { OfflineState::NotOffline };
     let mut changes = vec![Change::Log(entry)];
@@ -302,7 +314,7 @@ pub(crate) fn handle_write_failure(
 ) {
     account_dedup_table(context).forget(entry.id, dedup_keys(context, stanza));
     account_dedup_table(context)
-        .forget(entry.id, DedupHashes { ingress_id_hash: private_message_key(context, stanza), origin_id_hash: None });
+        .forget(entry.id, DedupHashes { server_key: private_message_key(context, stanza), origin_id_hash: None });
     context.discard_indexes();
     repair::delete_later(context, entry.id, &error);
     if error != StoreError::Fenced {
@@ -316,6 +328,17 @@ pub(super) fn serialize(stanza: &Envelope) -> Bytes {
     stanza.write_standalone(&mut bytes);
     // Drop the spare capacity, as `Envelope::append` does.
     bytes.into_boxed_slice().into()
+}
+
+/// The stored form of a new message. It names the arrival time if the id is dated later, or if the sender has forged that element.
+fn serialize_with_arrival_time(stanza: &Envelope, id: StoredId, now: Timestamp) -> Bytes {
+    let stored = serialize(stanza);
+    if id.arrival_time().0 <= now.0 + CLOCK_SKEW_TOLERANCE_MS && audit::stored_arrival_time(&stored).is_none() {
+        return stored;
+    }
+    let mut dated = stanza.clone();
+    audit::add_arrival_time(&mut dated, now);
+    serialize(&dated)
 }
 
 /// The deduplication keys of the account's recent messages.

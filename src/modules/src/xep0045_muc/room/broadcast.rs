@@ -139,8 +139,7 @@ impl Room {
         match self.occupant_by_nick(nick) {
             Some(own) if own.address == requester.address => {
                 self.send_self_presence(own, &PresenceUpdate::available(own), vec![session.clone()], &mut effects);
-                // A session that lacks the newest message also gets those before it.
-                self.history.in_flight_messages().last().into_iter().for_each(|it| effects.send_to(session, it));
+                self.send_newest_message(session, &mut effects);
             }
             Some(other) if self.is_visible(other) => {
                 let with_real_jid = self.sees_real_jids(requester);
@@ -153,6 +152,15 @@ impl Room {
             }
         }
         Ok(effects)
+    }
+
+    /// Retransmits the newest archived message to an occupant. If it lacks that one, it also gets those before it.
+    pub(crate) fn send_newest_message(&self, session: &Jid, effects: &mut Effects) {
+        if self.occupant(session).is_some()
+            && let Some(newest) = self.history.in_flight_messages().last()
+        {
+            effects.send_to(session, newest);
+        }
     }
 
     /// The occupants whose presence is broadcast, up to the number that a joining user receives.

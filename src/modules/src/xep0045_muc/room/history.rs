@@ -186,7 +186,7 @@ fn removal_id(at: Timestamp, message: &Envelope) -> String {
 
 /// A copy of `message` with a delay stamp (XEP-0203).
 pub(super) fn with_delay(message: &Envelope, room: &BareJid, at: Timestamp) -> Envelope {
-    let mut message = Envelope { logged: 0, ..message.clone() };
+    let mut message = Envelope { logged: 0, postmark: Default::default(), ..message.clone() };
     if !has_room_delay(&message, room) {
         let delay = Delay { from: Some(room.clone().into()), stamp: DateTime::from_unix_ms(at.0), reason: None };
         message.append(&delay.to_element());

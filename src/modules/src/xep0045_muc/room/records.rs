@@ -158,7 +158,7 @@ impl Room {
                 message.parse_with_size_limit(jid, room.archive_ids, engine_limits).and_then(without_muc_user)
             {
                 let author = Element::parse(&message.stanza).ok().and_then(|it| vesta_engine::audit::author(&it));
-                room.add_to_history(Arc::new(stanza), message.id.arrival_time(), author);
+                room.add_to_history(Arc::new(stanza), message.arrival_time(), author);
             }
         }
         Some(room)

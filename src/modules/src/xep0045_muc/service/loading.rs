@@ -209,6 +209,7 @@ impl MucService {
         }
         // Load the message store's state first, so that the reads below see every message that an earlier leader has stored.
         context.load_message_store().await?;
+        context.delete_bounced_messages().await?;
         let (store, jid) = (context.store(), &context.account.jid);
         let data = store.all_data(jid).await?;
         if data.iter().any(|(key, _)| key == KEPT_ARCHIVE_KEY) {

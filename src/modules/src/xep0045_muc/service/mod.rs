@@ -34,14 +34,14 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use vesta_engine::hooks::{AccountError, Context, IqAnswer};
-use vesta_engine::message_store::StoredId;
+use vesta_engine::replay::Replay;
 use vesta_engine::service::{Service, is_service_itself};
 use vesta_engine::shard_request::Encoded;
-use vesta_engine::{SessionKey, StoreError};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Envelope, IqType, Jid, StanzaType};
 
 use self::effects::{apply_effects, send_answer};
+use crate::xep0045_muc::messages::without_muc_user;
 use crate::xep0045_muc::mucsub::ended;
 use crate::xep0045_muc::requests::{DefaultsSaved, EndedRequest, OccupantCount, RemovalRequest, RoomRequest};
 use crate::xep0045_muc::room::Effects;
@@ -109,14 +109,8 @@ impl Service for MucService {
         apply_effects(self, context, room, stanza, effects).await.and(answer)
     }
 
-    async fn fill_gap(
-        &self,
-        context: &Context<'_>,
-        session: SessionKey,
-        after: StoredId,
-        next: &Envelope,
-    ) -> Result<(), StoreError> {
-        crate::xep0045_muc::catch_up::fill_gap(context, session, after, next).await
+    fn replay(&self) -> Option<Replay> {
+        Some(Replay { filter: without_muc_user, module: "muc" })
     }
 
     async fn account_removed(&self, context: &Context<'_>, domain: &str) -> Result<(), AccountError> {

@@ -180,6 +180,10 @@ async fn handle_presence(
         (PresenceType::Probe, None) => {
             let mut effects = Effects::default();
             room.send_avatar_hash(from, &mut effects);
+            // A router asks on behalf of an occupant that may lack messages.
+            if stanza.flags.has(Flags::MAYBE_APPLIED) {
+                room.send_newest_message(from, &mut effects);
+            }
             Ok(effects)
         }
         (PresenceType::Error, _) => Ok(remove_if_unreachable(room, from, stanza)),

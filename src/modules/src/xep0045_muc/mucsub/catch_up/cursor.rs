@@ -19,7 +19,7 @@ pub(super) struct Cursor {
     /// The session needs no message up to this id.
     pub(super) id: StoredId,
     /// Whether the current backlog has been cut to the limit.
-    is_backlog_bounded: bool,
+    pub(super) is_backlog_bounded: bool,
     /// Whether the account may have an ended subscription, with a notice or messages that are not in the room's store.
     pub(super) may_have_ended: bool,
 }
@@ -27,6 +27,11 @@ pub(super) struct Cursor {
 impl Cursor {
     pub(super) fn new(id: StoredId, may_have_ended: bool) -> Self {
         Self { id, may_have_ended, is_backlog_bounded: false }
+    }
+
+    /// The cursor of a session that has fallen behind. Unlike a login's backlog, its messages are not limited.
+    pub(super) fn continuing(id: StoredId) -> Self {
+        Self { id, may_have_ended: true, is_backlog_bounded: true }
     }
 
     /// Delivers the next messages below `before` while the session has capacity. Returns whether none is left.

@@ -73,9 +73,11 @@ impl Progress {
             let positions = positions::load(context).await?;
             for room in SubscribedRoom::load_all_with_ended(context).await? {
                 if !self.pending_rooms.contains(&room.jid) {
-                    let id =
-                        self.known_id(&marks, &room.jid).unwrap_or_else(|| self.first_id(session, &room, &positions));
-                    self.cursors.insert(room.jid.clone(), Cursor::new(id, room.ended_id.is_some()));
+                    let cursor = match self.known_id(&marks, &room.jid) {
+                        Some(known) => Cursor { may_have_ended: room.ended_id.is_some(), ..Cursor::continuing(known) },
+                        None => Cursor::new(self.first_id(session, &room, &positions), room.ended_id.is_some()),
+                    };
+                    self.cursors.insert(room.jid.clone(), cursor);
                     self.pending_rooms.insert(room.jid);
                 }
             }
@@ -116,8 +118,8 @@ impl Progress {
                 None => return Ok(true),
             },
         };
-        if known < needed {
-            self.cursors.insert(room.clone(), Cursor::new(known, true));
+        if known < needed || !context.has_capacity(session.key) {
+            self.cursors.insert(room.clone(), Cursor::continuing(known));
             self.pending_rooms.insert(room.clone());
             let before = Some(StoredId(needed.0 + 1));
             if !(context.has_capacity(session.key) && self.deliver_page(context, session, &room, before).await?) {
