@@ -44,11 +44,14 @@ pub struct QueueLimits {
     pub stalled_backlog: usize,
     /// The stanzas that a service entity may have in progress. It is below the 100 messages that a room's new leader repeats.
     pub entity_credits: usize,
+    /// The number of unconfirmed stanzas from which a session or a peer is behind.
+    pub send_window: usize,
 }
 
 impl QueueLimits {
     /// The limits of a real router.
-    pub const DEFAULT: Self = Self { pending_stanzas: 65_536, stalled_backlog: 1_000, entity_credits: 96 };
+    pub const DEFAULT: Self =
+        Self { pending_stanzas: 65_536, stalled_backlog: 1_000, entity_credits: 96, send_window: 2_000 };
 }
 
 impl RouterConfig {

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use futures_util::future::BoxFuture;
 use tokio::sync::mpsc;
 use vesta_engine::StoreError;
 use vesta_engine::message_store::{DedupHash, MessageEntry, StoredId, StoredMessage, StoredQuery, View};
@@ -79,6 +80,19 @@ impl Journal {
             message_count,
             usage: QueueUsage::default(),
         }
+    }
+
+    pub(super) fn placeholder_account(&self) -> &BareJid {
+        &self.placeholder_account
+    }
+
+    /// Writes values of the placeholder account, which must exist.
+    pub(super) fn write(&self, changes: Vec<Change>) -> BoxFuture<'static, Result<(), StoreError>> {
+        let leader = self.leader.clone();
+        let account = self.placeholder_account.clone();
+        Box::pin(
+            async move { leader.peer_queues().router.store.write(leader.peer_queues().fence, &account, changes).await },
+        )
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -195,7 +209,7 @@ impl Journal {
             if self.unread_after.is_none() && window.has_capacity() {
                 let queued_stanza =
                     QueuedStanza { id: Some(id), position: self.last_id.0, stanza: routed_stanza.stanza.clone() };
-                window.push(WindowEntry { queued_stanza, queued_at: now, state: State::Writing });
+                window.push(WindowEntry::new(queued_stanza, now, State::Writing));
             } else {
                 self.unread_after.get_or_insert(before);
             }
@@ -229,7 +243,7 @@ impl Journal {
                 continue;
             };
             let queued_stanza = QueuedStanza { id: Some(id), position: entry.id.0, stanza: Arc::new(stanza) };
-            window.push(WindowEntry { queued_stanza, queued_at: entry.id.arrival_time(), state: State::Ready });
+            window.push(WindowEntry::new(queued_stanza, entry.id.arrival_time(), State::Ready));
         }
         if self.unread_after == Some(self.last_id) || (page.len() < PAGE_SIZE as usize && self.pending_writes == 0) {
             self.unread_after = None;

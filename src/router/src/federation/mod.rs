@@ -5,14 +5,20 @@
 //! |---|---|
 //! | `window` | the stanzas in memory, and the stream that each was sent on |
 //! | `journal` | the messages in the database (P1) |
+//! | `backlogs` | what a peer that is behind has yet to get, and its positions in rooms |
 //! | `index` | the keys by which a new leader finds its stored queues |
 //! | `usage` | each sender's share of a queue |
 //! | `task` | a queue's task: connecting, batches, timeouts and bounces |
+//! | `enqueue` | how that task takes a stanza in |
+//! | `positions` | how it stores positions and delivers backlogs |
 //! | `keys` | dialback keys and component handshakes |
 
+mod backlogs;
+mod enqueue;
 mod index;
 mod journal;
 mod keys;
+mod positions;
 mod task;
 mod usage;
 mod window;
@@ -30,6 +36,7 @@ use tokio_util::sync::CancellationToken;
 use vesta_common::pool::{Budget, Permit, Pool};
 use vesta_engine::dedup::DedupTable;
 use vesta_engine::message_store::DedupHash;
+use vesta_engine::replay::{IdRange, Page};
 use vesta_engine::{Fence, StoreError, Timestamp};
 use vesta_wire::attach::{RequestId, ToManager};
 use vesta_wire::forward::IngressId;
@@ -105,6 +112,8 @@ pub trait PeerQueueLeader: Send + Sync {
     fn dedup_key_of(&self, ingress: IngressId) -> DedupHash;
     /// Waits until none of an earlier leader's writes can still reach the database.
     fn await_earlier_writes(&self) -> BoxFuture<'_, Result<(), StoreError>>;
+    /// Reads a room's stored messages.
+    fn read_page(self: Arc<Self>, room: &BareJid, range: IdRange) -> BoxFuture<'_, Result<Page, StoreError>>;
     /// Submits a stanza to its queue again after a delay, or forwards it to the next leader if this leadership ends first.
     fn retry_later(self: Arc<Self>, queue_jid: &BareJid, routed: RoutedStanza);
     /// Forwards a stanza to the next leader, because this leadership has ended.

@@ -4,28 +4,28 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use futures_util::future::OptionFuture;
 use parking_lot::Mutex;
 use tokio::sync::mpsc;
 use vesta_common::backoff;
 use vesta_common::pool::Permit;
-use vesta_engine::{DomainKind, StoreError};
+use vesta_engine::message_store::StoredId;
 use vesta_wire::attach::ToManager;
 use vesta_wire::levels;
-use vesta_wire::peers::{ConnectionLog, PeerReply, QueuePoll, QueuedStanza};
+use vesta_wire::peers::{ConnectionLog, PeerReply, QueuePoll, QueuedStanza, size_limit_error};
 use vesta_xmpp::hash::digest128;
-use vesta_xmpp::payload::muc::status::Status;
-use vesta_xmpp::payload::muc::user::User;
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{BareJid, Envelope, MessageType, PresenceType, StanzaError, StanzaType};
+use vesta_xmpp::{BareJid, Envelope, StanzaError};
 
-use super::PeerQueueLeader;
-use super::journal::{CompletedWrite, Journal};
-use super::usage::QueueSize;
+use super::backlogs::{PeerBacklogs, route_of};
+use super::journal::Journal;
+use super::positions::StoredPositions;
 use super::window::{SendWindow, State, WindowEntry};
-use super::{PeerStatus, PendingManagerCall};
+use super::{PeerQueueLeader, PeerStatus, PendingManagerCall};
 use crate::clock;
-use crate::routing::RoutedStanza;
+use crate::routing::backlog::is_removal_from_room;
 use crate::routing::managers::ManagerHandle;
+use crate::routing::{RoutedStanza, RouterCore};
 
 /// How long a manager's poll waits for stanzas. The wait is shorter while acks are outstanding, because the next poll carries them.
 const POLL_TIMEOUT: Duration = Duration::from_secs(20);
@@ -61,7 +61,7 @@ pub(super) enum Event {
     Wake,
 }
 
-struct Stream {
+pub(super) struct Stream {
     id: u64,
     lease: u64,
     /// The number of the last batch sent to this stream.
@@ -73,12 +73,20 @@ struct Stream {
     pending_poll: Option<PendingManagerCall>,
 }
 
-struct QueueTask {
-    leader: Arc<dyn PeerQueueLeader>,
-    queue_jid: BareJid,
-    window: SendWindow,
-    journal: Journal,
-    streams: Vec<Stream>,
+pub(super) struct QueueTask {
+    pub(super) leader: Arc<dyn PeerQueueLeader>,
+    pub(super) queue_jid: BareJid,
+    pub(super) window: SendWindow,
+    pub(super) journal: Journal,
+    pub(super) backlogs: PeerBacklogs,
+    pub(super) positions: StoredPositions,
+    /// Whether an earlier leader has left data of this queue in the database.
+    pub(super) has_stored_queue: bool,
+    /// Whether the managers take stanzas too slowly for their senders to wait.
+    pub(super) is_stalled: bool,
+    /// The stanzas that have bounced, but must wait in the journal instead.
+    to_store: Vec<Arc<Envelope>>,
+    pub(super) streams: Vec<Stream>,
     pending_dial: Option<(Arc<ManagerHandle>, Instant, Permit<String>)>,
     wants_dial: bool,
     /// Consecutive connection attempts after which the peer acknowledged nothing.
@@ -109,6 +117,11 @@ pub(super) async fn run(
         leader: leader.clone(),
         queue_jid,
         window: SendWindow::default(),
+        backlogs: PeerBacklogs::default(),
+        positions: StoredPositions::new(now),
+        has_stored_queue: false,
+        is_stalled: false,
+        to_store: Vec::new(),
         streams: Vec::new(),
         pending_dial: None,
         wants_dial: false,
@@ -122,13 +135,13 @@ pub(super) async fn run(
         connection_trace: ConnectionLog::default(),
     };
     while !leader.peer_queues().leadership_ended.is_cancelled() {
-        let is_quiet =
-            task.window.oldest_queued_at().is_none() && task.journal.is_empty() && task.pending_dial.is_none();
+        let is_quiet = task.is_empty() && task.pending_dial.is_none();
         let (mut new_events, mut written) = (Vec::new(), Vec::new());
         tokio::select! {
             biased;
             () = leader.peer_queues().leadership_ended.cancelled() => break,
             _ = completions.recv_many(&mut written, 1024) => {}
+            Some(outcome) = OptionFuture::from(task.positions.write.as_mut()) => task.finish_saving(outcome),
             _ = events.recv_many(&mut new_events, 1024) => {}
             () = tokio::time::sleep(if is_quiet { POLL_TIMEOUT / 2 } else { TICK_INTERVAL }) => {}
         }
@@ -138,7 +151,7 @@ pub(super) async fn run(
         }
         Box::pin(task.drive_queue()).await;
         *status.lock() = task.status();
-        let is_idle = task.streams.is_empty() && task.journal.is_empty() && task.window.oldest_queued_at().is_none();
+        let is_idle = task.streams.is_empty() && task.is_empty();
         if is_idle
             && clock::monotonic_now() > task.last_active_at + IDLE_TIMEOUT
             && task.journal.remove_placeholder_account().await.is_ok()
@@ -160,50 +173,43 @@ pub(super) async fn run(
     {
         task.handle_completed_writes(vec![written]);
     }
+    task.report_unsent();
     while let Some(event) = events.recv().await {
         leader.reject_event(*event);
     }
 }
 
-fn random_u128() -> u128 {
+pub(super) fn random_u128() -> u128 {
     digest128(&[clock::random_id().as_bytes()])
 }
 
 impl QueueTask {
-    fn is_component(&self) -> bool {
+    pub(super) fn is_component(&self) -> bool {
         self.queue_jid.local().is_none()
     }
 
-    fn is_absent_component(&self) -> bool {
+    pub(super) fn is_absent_component(&self) -> bool {
         self.is_component()
             && self.streams.is_empty()
             && clock::monotonic_now() > self.disconnected_at + COMPONENT_GRACE
     }
 
-    /// Whether a stanza is queued durably. Room messages are not: rooms keep their own history, and a late copy would lack context. An
-    /// occupant who has missed some is removed, and learns of it when the peer is back.
-    fn should_store(&self, stanza: &Envelope) -> bool {
-        let is_from_service = || {
-            stanza.from.as_ref().is_some_and(|it| {
-                self.leader.peer_queues().router.engine().routes().kind(it.domain()) == Some(DomainKind::Service)
-            })
-        };
-        match stanza.kind {
-            StanzaType::Message(MessageType::Groupchat) if is_from_service() => false,
-            // The error may report that the database is down. A component must get it before the answers to its later requests.
-            StanzaType::Message(MessageType::Error) if self.is_component() => false,
-            StanzaType::Message(kind) => kind != MessageType::Headline && !stanza.is_ephemeral(),
-            StanzaType::Presence(
-                PresenceType::Subscribe
-                | PresenceType::Subscribed
-                | PresenceType::Unsubscribe
-                | PresenceType::Unsubscribed,
-            ) => !self.is_component(),
-            StanzaType::Presence(PresenceType::Unavailable) => {
-                self.streams.is_empty() && is_from_service() && is_removal_after_error(stanza)
-            }
-            StanzaType::Presence(_) | StanzaType::Iq(_) => false,
-        }
+    pub(super) fn router(&self) -> &Arc<RouterCore> {
+        &self.leader.peer_queues().router
+    }
+
+    /// Whether attempts to connect have failed for so long that only the journal keeps stanzas.
+    pub(super) fn is_unreachable(&self) -> bool {
+        self.unreachable_since.is_some_and(|since| clock::monotonic_now() >= since + OUTAGE_GRACE)
+    }
+
+    fn is_empty(&self) -> bool {
+        let has_unsaved_positions = self.backlogs.has_changed_positions() && self.stores_positions();
+        self.window.oldest_queued_at().is_none()
+            && self.journal.is_empty()
+            && self.backlogs.is_empty()
+            && !self.positions.has_work()
+            && !has_unsaved_positions
     }
 
     async fn handle(&mut self, event: Event) {
@@ -221,105 +227,13 @@ impl QueueTask {
             Event::StanzasReceived(authentication) => self.incoming_auth_method = Some(authentication),
             Event::Dial => (self.wants_dial, self.retry_at) = (self.streams.is_empty(), now),
             Event::Wake => {
+                self.has_stored_queue = true;
                 if let Err(error) = Box::pin(self.journal.update_key()).await {
                     tracing::debug!(queue = %self.queue_jid, %error, "cannot index a peer's queue; the next leader will");
                 }
             }
             Event::DialFailed { .. } => {}
         }
-    }
-
-    async fn enqueue(&mut self, routed: RoutedStanza) {
-        let is_stored = self.should_store(&routed.stanza);
-        if self.is_absent_component() {
-            return self.refuse(routed, &component_absent_error());
-        }
-        if is_stored && let Err(error) = Box::pin(self.journal.load_and_create_account()).await {
-            return self.handle_store_error(routed, error);
-        }
-        self.push(routed, is_stored);
-    }
-
-    fn push(&mut self, routed: RoutedStanza, is_stored: bool) {
-        let dedup_key = routed.ingress.map(|it| self.leader.dedup_key_of(it).0);
-        if !if is_stored {
-            self.has_storage_capacity(&routed.stanza)
-        } else {
-            self.window.has_capacity_for_unstored(&routed.stanza)
-        } {
-            crate::metrics::queues::PEER_QUEUE.record_overflow();
-            return self.refuse(
-                routed,
-                &StanzaError::new(Condition::ResourceConstraint).with_text("The queue for the remote server is full."),
-            );
-        }
-        let RoutedStanza { stanza, .. } = &routed;
-        // A retransmitted frame may produce different stanzas than the original, so the id includes the recipient.
-        let id = |dedup_key: u128| {
-            digest128(&[&dedup_key.to_be_bytes(), stanza.to.as_ref().map_or("", |to| to.as_str()).as_bytes()])
-        };
-        if !is_stored {
-            let id = matches!(stanza.kind, StanzaType::Message(_)).then(|| dedup_key.map_or_else(random_u128, id));
-            self.window.push(WindowEntry {
-                queued_stanza: QueuedStanza { id, position: 0, stanza: routed.stanza },
-                queued_at: clock::now(),
-                state: State::Ready,
-            });
-            return routed.guard.mark_done();
-        }
-        let id = dedup_key.map_or_else(random_u128, id);
-        self.journal.append(routed, id, &mut self.window);
-    }
-
-    fn has_storage_capacity(&self, stanza: &Envelope) -> bool {
-        let engine = self.leader.peer_queues().router.engine();
-        let limit = QueueSize {
-            stanza_count: engine.settings().peers.queue_messages,
-            bytes: engine.limits().peer_queue_bytes_max,
-        };
-        self.journal.message_count < limit.stanza_count && self.journal.usage.has_capacity_for(stanza, limit)
-    }
-
-    fn refuse(&self, routed: RoutedStanza, error: &StanzaError) {
-        self.leader.peer_queues().router.metrics.peers.count_stanzas("bounced", 1);
-        self.leader.peer_queues().router.fail_stanza(routed, error);
-    }
-
-    fn handle_store_error(&mut self, routed: RoutedStanza, error: StoreError) {
-        match error {
-            // The stanza is dropped unacknowledged, so the sending router retransmits it to the next leader.
-            StoreError::Fenced if routed.guard.will_be_retransmitted() => {}
-            StoreError::Fenced => self.leader.clone().retry_later(&self.queue_jid, routed),
-            // An error cannot be bounced, and without it the remote sender would take its message for delivered (P1).
-            _ if routed.stanza.kind == StanzaType::Message(MessageType::Error) => self.push(routed, false),
-            error => self.refuse(routed, &error.into()),
-        }
-    }
-
-    fn handle_completed_writes(&mut self, writes: impl IntoIterator<Item = Box<CompletedWrite>>) {
-        let mut durable = None;
-        for CompletedWrite { routed_stanza, id, position, outcome } in writes.into_iter().map(|it| *it) {
-            self.journal.pending_writes -= 1;
-            match (outcome, position) {
-                (Ok(()), None) if !self.journal.contains(id) => {
-                    self.refuse(routed_stanza, &Condition::ResourceConstraint.into())
-                }
-                (Ok(()), _) => {
-                    durable = position.or(durable);
-                    routed_stanza.guard.mark_done();
-                }
-                (Err(error), _) => {
-                    if let Some(position) = position {
-                        self.journal.set_stored(id, false);
-                        self.journal.message_count = self.journal.message_count.saturating_sub(1);
-                        self.journal.usage.remove(&routed_stanza.stanza);
-                        self.window.remove_matching(|item| item.queued_stanza.position == position);
-                    }
-                    self.handle_store_error(routed_stanza, error);
-                }
-            }
-        }
-        durable.into_iter().for_each(|position| self.window.mark_written(position));
     }
 
     fn handle_poll(&mut self, caller: PendingManagerCall, poll: QueuePoll) {
@@ -332,12 +246,19 @@ impl QueueTask {
                 (stream.last_acked_batch, self.consecutive_failures) = (poll.last_acked_batch, 0);
                 let is_done = |it: &WindowEntry| matches!(it.state, State::Sent { stream_id: stream, batch_number: batch } if stream == poll.stream_id && batch <= poll.last_acked_batch);
                 let sent = self.remove_matching(is_done);
-                self.leader.peer_queues().router.metrics.peers.count_stanzas("sent", sent.len());
+                self.confirm_room_messages(&sent);
+                self.router().metrics.peers.count_stanzas("sent", sent.len());
             }
             if is_current && has_received_all_batches && !poll.is_closed {
+                self.window.release_received(poll.stream_id);
                 let stream = &mut self.streams[at];
-                (stream.polled_at, stream.manager, stream.pending_poll) =
-                    (clock::monotonic_now(), caller.manager.clone(), Some(caller));
+                stream.polled_at = clock::monotonic_now();
+                stream.manager = caller.manager.clone();
+                if poll.is_busy {
+                    let batch_number = stream.last_sent_batch;
+                    return caller.reply(PeerReply { lease: stream.lease, batch_number, ..PeerReply::default() });
+                }
+                stream.pending_poll = Some(caller);
                 return;
             }
             // The stream has ended, or a reply to one of its polls was lost. In the second case the stream gets a new lease on the queue,
@@ -346,9 +267,11 @@ impl QueueTask {
             // RFC 6120 §13.12: every server accepts stanzas of 10,000 bytes. If the peer has ended the stream over a larger stanza, sending
             // that stanza again would end each new stream too.
             if let Some(oversized) = largest.filter(|it| poll.is_rejected && it.stanza.estimated_size() > 10_000) {
-                let error = StanzaError::new(Condition::PolicyViolation)
-                    .with_text("The stanza exceeds the remote server's size limit.");
-                self.bounce(&error, |item| Arc::ptr_eq(&item.queued_stanza.stanza, &oversized.stanza));
+                self.remove_matching(|item| Arc::ptr_eq(&item.queued_stanza.stanza, &oversized.stanza));
+                self.router().metrics.peers.count_stanzas("bounced", 1);
+                if let Some(error) = size_limit_error(&oversized.stanza) {
+                    self.router().send_generated(Arc::new(error));
+                }
             }
         }
         if poll.is_closed || self.streams.len() >= if self.is_component() { COMPONENT_INSTANCES_MAX } else { 1 } {
@@ -370,6 +293,14 @@ impl QueueTask {
             (connection_log, None, false, 0);
         self.unreachable_since = None;
         caller.reply(PeerReply { lease, ..PeerReply::default() });
+    }
+
+    fn confirm_room_messages(&mut self, sent: &[QueuedStanza]) {
+        for stanza in sent.iter().map(|it| &it.stanza).filter(|stanza| stanza.stored_id() > 0) {
+            if let Some(route) = route_of(stanza) {
+                self.backlogs.confirm(&route, StoredId(stanza.stored_id()));
+            }
+        }
     }
 
     fn drop_stream(&mut self, at: usize) -> Option<QueuedStanza> {
@@ -402,12 +333,13 @@ impl QueueTask {
         }
         (self.connection_trace, self.pending_dial, self.wants_dial) = (steps, None, false);
         self.back_off();
-        let now = clock::monotonic_now();
-        let unreachable_since = *self.unreachable_since.get_or_insert(now);
+        self.unreachable_since.get_or_insert_with(clock::monotonic_now);
         if is_permanent {
             self.bounce_queued_before = clock::now().0 + 1;
-        } else if now >= unreachable_since + OUTAGE_GRACE {
+            self.bounce_backlogs(&Condition::RemoteServerNotFound.into());
+        } else if self.is_unreachable() {
             self.bounce(&unreachable_error(), |item| item.queued_stanza.position == 0);
+            self.bounce_backlogs(&unreachable_error());
         }
     }
 
@@ -421,13 +353,31 @@ impl QueueTask {
 
     fn bounce(&mut self, error: &StanzaError, mut is_bounced: impl FnMut(&WindowEntry) -> bool) {
         let stanzas = self.remove_matching(|item| item.state == State::Ready && is_bounced(item));
-        self.leader.peer_queues().router.metrics.peers.count_stanzas("bounced", stanzas.len());
-        stanzas.iter().for_each(|it| self.leader.peer_queues().router.bounce(&it.stanza, error));
+        for queued in stanzas {
+            match queued.position {
+                0 => self.bounce_stanza(&queued.stanza, error),
+                _ => self.send_bounce(&queued.stanza, error),
+            }
+        }
+    }
+
+    /// Bounces a stanza that was only in memory. An occupant's removal is kept instead, because the room has forgotten that occupant.
+    pub(super) fn bounce_stanza(&mut self, stanza: &Arc<Envelope>, error: &StanzaError) {
+        if self.should_store(stanza) && is_removal_from_room(stanza) {
+            self.to_store.push(stanza.clone());
+        } else {
+            self.send_bounce(stanza, error);
+        }
+    }
+
+    fn send_bounce(&self, stanza: &Envelope, error: &StanzaError) {
+        self.router().metrics.peers.count_stanzas("bounced", 1);
+        self.router().bounce(stanza, error);
     }
 
     async fn drive_queue(&mut self) {
         let now = clock::monotonic_now();
-        if !self.leader.peer_queues().router.store.is_away()
+        if !self.router().store.is_away()
             && let Err(error) = self.journal.fill_window(&mut self.window).await
         {
             tracing::debug!(queue = %self.queue_jid, %error, "cannot read a peer's queue; retrying");
@@ -436,7 +386,15 @@ impl QueueTask {
         if now >= self.ticked_at + TICK_INTERVAL {
             self.ticked_at = now;
             self.expire_stanzas();
+            self.is_stalled = self.window.release_overdue(now) || (self.is_stalled && self.window.has_unsent());
         }
+        for stanza in std::mem::take(&mut self.to_store) {
+            self.enqueue(RoutedStanza::untracked(stanza)).await;
+        }
+        if let Err(error) = self.advance_backlogs().await {
+            tracing::debug!(queue = %self.queue_jid, %error, "cannot read a peer's backlog; retrying");
+        }
+        self.save_positions(now).await;
         // Rendezvous hashing keeps a sender's stanzas going to the same instance of a component while other instances connect and
         // disconnect.
         let ids: Vec<_> = self.streams.iter().map(|stream| stream.id).collect();
@@ -465,10 +423,7 @@ impl QueueTask {
     }
 
     fn expire_stanzas(&mut self) {
-        let (now, timeout) = (
-            clock::now().0,
-            self.leader.peer_queues().router.engine().settings().peers.queue_timeout.as_millis() as u64,
-        );
+        let (now, timeout) = (clock::now().0, self.router().engine().settings().peers.queue_timeout.as_millis() as u64);
         let (error, refused_until) = match self.bounce_queued_before {
             _ if self.is_absent_component() => (component_absent_error(), u64::MAX),
             until if self.window.oldest_queued_at().is_some_and(|oldest| oldest.0 < until) => {
@@ -476,6 +431,9 @@ impl QueueTask {
             }
             _ => (unreachable_error(), 0),
         };
+        if self.is_absent_component() {
+            self.bounce_backlogs(&error);
+        }
         let (has_stream, mut remaining) = (!self.streams.is_empty(), BOUNCES_PER_TICK_MAX);
         self.bounce(&error, |item| {
             let timeout = if item.queued_stanza.position > 0 { timeout } else { UNSTORED_STANZA_TIMEOUT_MS };
@@ -502,16 +460,15 @@ impl QueueTask {
         {
             return;
         }
-        let mut managers = self.leader.peer_queues().router.managers.links();
+        let mut managers = self.router().managers.links();
         managers.retain(|manager| manager.protocol_version >= levels::PEER_CALLS && !manager.is_closed());
         // Count the connection attempt against the quota of any one sender with queued stanzas. If none has quota left, the next tick
         // retries.
         let senders = self.journal.usage.senders().chain(self.window.unstored_usage.senders()).cloned().map(Some);
         let mut quota_keys = self.wants_dial.then_some(None).into_iter().chain(senders).peekable();
         let permit = match quota_keys.peek() {
-            Some(_) => quota_keys
-                .find_map(|quota_key| self.leader.peer_queues().router.peer_dial_permits.try_take(quota_key, 1)),
-            None => self.leader.peer_queues().router.peer_dial_permits.try_take(None, 1),
+            Some(_) => quota_keys.find_map(|quota_key| self.router().peer_dial_permits.try_take(quota_key, 1)),
+            None => self.router().peer_dial_permits.try_take(None, 1),
         };
         if let Some((manager, permit)) =
             managers.get((random_u128() % managers.len().max(1) as u128) as usize).zip(permit)
@@ -541,15 +498,7 @@ impl QueueTask {
     }
 }
 
-/// Whether a presence tells an occupant that the room has removed it because it was unreachable (XEP-0045 §11.1).
-fn is_removal_after_error(presence: &Envelope) -> bool {
-    let user = presence.to_element().ok().and_then(|presence| User::from_stanza(&presence));
-    user.is_some_and(|user| {
-        user.statuses.contains(&Status::OwnPresence) && user.statuses.contains(&Status::Unreachable)
-    })
-}
-
-fn component_absent_error() -> StanzaError {
+pub(super) fn component_absent_error() -> StanzaError {
     StanzaError::new(Condition::ServiceUnavailable).with_text("The component is not connected.")
 }
 

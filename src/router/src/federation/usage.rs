@@ -63,6 +63,10 @@ impl QueueUsage {
         }
     }
 
+    pub(super) fn has_sender_of(&self, stanza: &Envelope) -> bool {
+        self.size_by_sender.contains_key(sender(stanza))
+    }
+
     pub(super) fn senders(&self) -> impl Iterator<Item = &String> {
         self.size_by_sender.keys()
     }

@@ -1,6 +1,8 @@
 //! The in-memory front of a peer's queue: its stanzas in order, and the stream and batch in which each was sent.
 
 use std::collections::VecDeque;
+use std::sync::Arc;
+use std::time::Instant;
 
 use vesta_engine::Timestamp;
 use vesta_engine::message_store::StoredId;
@@ -8,12 +10,16 @@ use vesta_wire::peers::QueuedStanza;
 use vesta_xmpp::Envelope;
 
 use super::usage::{QueueSize, QueueUsage};
+use crate::routing::AckGuard;
 
 /// Limits for stored messages in memory, as (count, bytes). Further messages stay in the database until there is room.
 const STORED_STANZAS_AND_BYTES_MAX: (usize, usize) = (4_096, 2 << 20);
 /// Limits for stanzas that are not stored. Further stanzas are refused (P7).
 const UNSTORED_SIZE_MAX: QueueSize = QueueSize { stanza_count: 32_768, bytes: 16 << 20 };
-const BATCH_STANZAS_AND_BYTES_MAX: (usize, usize) = (512, 512 << 10);
+/// The bytes of unstored stanzas from which the peer is behind.
+const WINDOW_BYTES: usize = 2 << 20;
+/// The size at which a batch ends. A peer acknowledges whole batches, so a slow one needs small ones to show its progress.
+const BATCH_BYTES: usize = 48 << 10;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum State {
@@ -30,6 +36,20 @@ pub(super) struct WindowEntry {
     pub(super) queued_stanza: QueuedStanza,
     pub(super) queued_at: Timestamp,
     pub(super) state: State,
+    /// The sender that waits until a manager has the stanza, and until when it waits.
+    pub(super) sender: Option<(AckGuard, Instant)>,
+}
+
+impl WindowEntry {
+    pub(super) fn new(queued_stanza: QueuedStanza, queued_at: Timestamp, state: State) -> Self {
+        Self { queued_stanza, queued_at, state, sender: None }
+    }
+
+    fn release_sender(&mut self) {
+        if let Some((guard, _)) = self.sender.take() {
+            guard.mark_done();
+        }
+    }
 }
 
 /// The stanzas removed from the window, and the ranges of store positions that no longer contain a queued message.
@@ -62,6 +82,56 @@ impl SendWindow {
         self.unstored_usage.has_capacity_for(stanza, UNSTORED_SIZE_MAX)
     }
 
+    /// The number and the size of the unstored stanzas.
+    fn unstored(&self) -> (usize, usize) {
+        let QueueSize { stanza_count, bytes } = self.unstored_usage.total;
+        (stanza_count as usize, bytes as usize)
+    }
+
+    /// Whether the peer is behind. `send_window` is the number of stanzas from which it is.
+    pub(super) fn is_beyond(&self, send_window: usize) -> bool {
+        let (count, bytes) = self.unstored();
+        count >= send_window || bytes >= WINDOW_BYTES
+    }
+
+    /// Whether the peer has taken enough for another burst from its backlogs.
+    pub(super) fn has_capacity_for_burst(&self, send_window: usize) -> bool {
+        let (count, bytes) = self.unstored();
+        count < send_window / 4 && bytes < WINDOW_BYTES / 4
+    }
+
+    /// The (count, bytes) that such a burst may still have. It leaves half of the window to other stanzas.
+    pub(super) fn space_for_burst(&self, send_window: usize) -> Option<(usize, usize)> {
+        let (count, bytes) = self.unstored();
+        let has_space = count < send_window / 2 && bytes < WINDOW_BYTES / 2;
+        has_space.then(|| (send_window / 2 - count, WINDOW_BYTES / 2 - bytes))
+    }
+
+    /// Releases the senders of the stanzas that a stream's manager has.
+    pub(super) fn release_received(&mut self, stream: u64) {
+        let sent =
+            self.items.iter_mut().filter(|it| matches!(it.state, State::Sent { stream_id, .. } if stream_id == stream));
+        sent.for_each(WindowEntry::release_sender);
+    }
+
+    /// Releases the senders that have waited long enough. Returns whether there were any.
+    pub(super) fn release_overdue(&mut self, now: Instant) -> bool {
+        let overdue =
+            self.items.iter_mut().filter(|it| it.sender.as_ref().is_some_and(|(_, deadline)| now >= *deadline));
+        overdue.map(WindowEntry::release_sender).count() > 0
+    }
+
+    pub(super) fn has_unsent(&self) -> bool {
+        self.items.iter().rev().any(|it| !matches!(it.state, State::Sent { .. }))
+    }
+
+    /// Empties the window, and returns the stanzas that no manager, store or sender has.
+    pub(super) fn take_unsent(&mut self) -> Vec<Arc<Envelope>> {
+        let unsent = std::mem::take(self).items.into_iter().filter(|it| it.state == State::Ready);
+        let only_here = unsent.filter(|it| it.queued_stanza.position == 0 && it.sender.is_none());
+        only_here.map(|it| it.queued_stanza.stanza).collect()
+    }
+
     pub(super) fn push(&mut self, item: WindowEntry) {
         self.size_bytes += item.queued_stanza.stanza.estimated_size();
         if item.queued_stanza.position == 0 {
@@ -91,7 +161,7 @@ impl SendWindow {
             item.state = State::Sent { stream_id: stream, batch_number };
             bytes += item.queued_stanza.stanza.estimated_size();
             taken.push(item.queued_stanza.clone());
-            if taken.len() == BATCH_STANZAS_AND_BYTES_MAX.0 || bytes >= BATCH_STANZAS_AND_BYTES_MAX.1 {
+            if bytes >= BATCH_BYTES {
                 break;
             }
         }
@@ -113,7 +183,7 @@ impl SendWindow {
 
     pub(super) fn remove_matching(&mut self, mut is_removed: impl FnMut(&WindowEntry) -> bool) -> RemovedStanzas {
         let (mut removed, mut is_in_range) = (RemovedStanzas::default(), false);
-        self.items.retain(|item| {
+        self.items.retain_mut(|item| {
             let (should_remove, position) = (is_removed(item), StoredId(item.queued_stanza.position));
             if position.0 > 0 {
                 match removed.stored_id_ranges.last_mut() {
@@ -124,6 +194,7 @@ impl SendWindow {
                 is_in_range = should_remove;
             }
             if should_remove {
+                item.release_sender();
                 self.size_bytes -= item.queued_stanza.stanza.estimated_size();
                 if position.0 == 0 {
                     self.unstored_usage.remove(&item.queued_stanza.stanza);
@@ -149,11 +220,7 @@ mod tests {
         let mut window = SendWindow::default();
         for &(position, state) in items {
             let stanza = Envelope::new(StanzaType::Message(MessageType::Chat)).into();
-            window.push(WindowEntry {
-                queued_stanza: QueuedStanza { id: None, position, stanza },
-                queued_at: Timestamp(0),
-                state,
-            });
+            window.push(WindowEntry::new(QueuedStanza { id: None, position, stanza }, Timestamp(0), state));
         }
         window
     }

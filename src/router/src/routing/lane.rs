@@ -177,6 +177,12 @@ impl<T> Lane<T> {
         }
     }
 
+    /// The items that [`Lane::pending_count`] counts.
+    pub fn pending(&self) -> impl Iterator<Item = &T> {
+        let remote_in_flight = self.destination.node.map(|_| self.in_flight.values());
+        self.unsent().chain(remote_in_flight.into_iter().flatten())
+    }
+
     /// The number of items that are queued or in flight to other routers.
     pub fn pending_count(&self) -> usize {
         let remote_in_flight = if self.destination.node.is_some() { self.in_flight.len() } else { 0 };

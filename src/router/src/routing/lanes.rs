@@ -152,9 +152,13 @@ impl Lanes {
     }
 
     /// Whether a lane refuses new work. Each lane keeps its share of the capacity, so that one slow shard does not block the others.
+    /// Accepted work does not use up that share, because a room's burst is in every lane and its credits bound it.
     pub fn is_full(&self, shard: ShardId, shard_count: u32) -> bool {
-        self.pending_count() >= self.capacity
-            && self.with_lane(shard, |lane| lane.pending_count()) * shard_count as usize >= self.capacity
+        if self.pending_count() < self.capacity {
+            return false;
+        }
+        let share = self.capacity.div_ceil(shard_count as usize);
+        self.with_lane(shard, |lane| lane.pending().filter(|item| !item.is_accepted).take(share).count() == share)
     }
 
     /// Queues a stanza, or the parts of one broadcast. Each forwarding task sees its parts all at once.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use vesta_engine::message_store::DedupHash;
 use vesta_wire::forward::IngressId;
 use vesta_wire::high_water::BroadcastEntry;
-use vesta_xmpp::{DedupKey, Envelope, Flags};
+use vesta_xmpp::{DedupKey, Envelope, Flags, MessageType, StanzaType};
 
 /// The deduplication key of an ingress id. It omits the session's epoch, because a resumed session continues its sequence numbers.
 pub fn ingress_dedup_key(
@@ -30,7 +30,10 @@ pub enum MessageId {
 impl MessageId {
     /// The id of a message to an account. `None` for a broadcast, and for a message without an id.
     pub fn from_account_message(stanza: &Envelope) -> Option<Self> {
-        match stanza.account_stored_id() {
+        if stanza.kind == StanzaType::Message(MessageType::Groupchat) {
+            return None;
+        }
+        match stanza.stored_id() {
             0 => stanza.unstored_dedup_key().map(Self::Unstored),
             entry => Some(Self::Stored(entry)),
         }

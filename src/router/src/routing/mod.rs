@@ -7,11 +7,13 @@
 //! | `ack_guard`, `forward_replies` | tracks a frame until its work is done; acks it to the router that forwarded it |
 //! | `lanes`, `lane`, `queued` | the queues for other shards, their order and their timeouts |
 //! | `credits`, `stalled` | backpressure on rooms; the backlog for an unreachable shard |
+//! | `backlog` | the stanzas of one source for a recipient that is behind |
 //! | `in_doubt` | the outcome of messages that were in flight on a lost link |
 //! | `message_id`, `broadcast` | a message's deduplication id; a stanza for many sessions |
 //! | `managers`, `manager_registry` | the frames queued for connection managers; their links |
 
 mod ack_guard;
+pub mod backlog;
 mod broadcast;
 pub mod commands;
 mod core;

@@ -3,13 +3,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use vesta_engine::SessionKey;
 use vesta_engine::module::Module;
 use vesta_modules::xep0045_muc::{self, MucService};
 use vesta_modules::xep0357_push::Push;
 use vesta_wire::SessionId;
 use vesta_wire::erasure::ErasedStanzas;
 use vesta_xmpp::stream_error::StreamCondition;
-use vesta_xmpp::{BareJid, Envelope, IqType, PresenceType, StanzaType};
+use vesta_xmpp::{BareJid, Envelope, IqType, MessageType, PresenceType, StanzaType};
 
 use super::manager::{FakeManager, SECRET_DIGEST, is_message};
 use super::rooms::{configure_room, join_room, room_jid};
@@ -73,6 +74,12 @@ impl PushFixture {
         self.manager.receive_until(self.romeo, |stanza| stanza.kind == StanzaType::Iq(IqType::Set)).await;
     }
 
+    fn held_room_message_count(&self) -> usize {
+        let leader = self.cluster.shard_leader(ROUTER_NAMES[0], self.phone.shard);
+        let queued = leader.delivery.queued_stanzas(SessionKey { number: self.phone.number, epoch: 1 });
+        queued.iter().filter(|stanza| stanza.kind == StanzaType::Message(MessageType::Groupchat)).count()
+    }
+
     /// Resumes the phone's session at Romeo's manager, and returns the ids of the messages that it receives.
     async fn resume_and_collect_ids(&mut self, handled: u32) -> Vec<String> {
         let resumed = self.manager.resume(&self.juliet, self.phone.number, SECRET_DIGEST, handled).await;
@@ -101,7 +108,7 @@ async fn hibernating_session_gets_pushes_and_resumes_after_a_handover() {
     it.manager.hand_over(&shard_leader).await;
     it.run_for(PAST_RESUMPTION_TIMEOUT).await;
     it.assert_push_sent("last").await;
-    assert_eq!(it.resume_and_collect_ids(1).await, ["early", "late", "chat", "last"]);
+    assert_eq!(it.resume_and_collect_ids(1).await, ["chat", "early", "late", "last"]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -123,41 +130,43 @@ async fn hibernating_session_and_its_messages_survive_a_killed_leader() {
     assert_eq!(ids, ["chat", "first", "last"]);
 }
 
-/// The connection is lost silently, so the manager takes messages until the outbox is full.
+/// The connection is lost silently, so the manager takes messages until the session is behind.
 #[tokio::test(start_paused = true)]
-async fn busy_room_loses_its_oldest_messages_and_does_not_end_the_session() {
+async fn client_that_stops_reading_hibernates_and_loses_no_room_message() {
     let mut it = PushFixture::new().await;
-    it.send_groupchat("quiet", "quiet").await;
     it.manager.send_chat(it.romeo, &it.juliet, "chat");
-    for number in 0..2_500 {
-        it.send_groupchat("busy", &number.to_string()).await;
+    let sent = Vec::from_iter((0..2_500).map(|number| number.to_string()));
+    for id in &sent {
+        it.send_groupchat("busy", id).await;
     }
-    it.run_for(PAST_RESUMPTION_TIMEOUT).await;
+    it.phone_manager.set_unresponsive(it.phone, true);
+    it.run_for(Duration::from_secs(70)).await;
     assert_eq!(it.phone_manager.drop_session(it.phone), Some(StreamCondition::ConnectionTimeout));
+    assert_eq!(it.held_room_message_count(), 0);
 
     let ids = it.resume_and_collect_ids(0).await;
-    let oldest: usize = ids[2].parse().expect("a number");
-    assert!((1_300..=1_501).contains(&oldest), "{oldest}");
-    let newest = (oldest..2_500).map(|number| number.to_string());
-    assert_eq!(ids, ["quiet".to_owned(), "chat".to_owned()].into_iter().chain(newest).collect::<Vec<_>>());
-    assert_eq!(it.rooms_left, [room_jid("busy")], "the client must rejoin to find the gap");
+    assert_eq!((ids[0].as_str(), &ids[1..]), ("chat", &sent[..]));
+    assert_eq!(it.rooms_left, []);
 }
 
 #[tokio::test(start_paused = true)]
-async fn hibernating_session_drops_archived_room_messages_first() {
+async fn hibernating_session_holds_few_room_messages_and_learns_of_a_loss() {
     let mut it = PushFixture::new().await;
     let no_archive = "<field var='muc#roomconfig_enablearchiving'><value>0</value></field>";
     configure_room(&mut it.manager, it.romeo, &room_jid("quiet"), no_archive).await;
     it.phone_manager.lose_connection(it.phone);
     it.run_for(PAST_RESUMPTION_TIMEOUT).await;
-    for number in 0..1_400 {
+    let sent = Vec::from_iter((0..1_400).map(|number| number.to_string()));
+    for id in &sent {
         it.send_groupchat("quiet", "unarchived").await;
-        it.send_groupchat("busy", &number.to_string()).await;
+        it.send_groupchat("busy", id).await;
+        assert!(it.held_room_message_count() < 100);
     }
     it.phone_manager.drop_session(it.phone);
-    let ids = it.resume_and_collect_ids(0).await;
-    assert_eq!(ids.iter().filter(|id| *id == "unarchived").count(), 1_400);
-    assert!(ids.len() < 2_000 && ids.last().is_some_and(|id| id == "1399"));
+    let mut ids = it.resume_and_collect_ids(0).await;
+    ids.retain(|id| !id.is_empty());
+    assert_eq!(ids, sent);
+    assert_eq!(it.rooms_left, [room_jid("quiet")], "the client must rejoin the room that has no archive");
 }
 
 #[tokio::test(start_paused = true)]

@@ -256,13 +256,14 @@ async fn manager_restart_ends_its_old_sessions_immediately() {
 
 /// P7: the client's session ends, and none of its undelivered stanzas are lost.
 #[tokio::test(start_paused = true)]
-async fn full_outbox_ends_the_session_and_reroutes_its_undelivered_stanzas() {
+async fn session_of_a_client_that_stops_reading_ends_and_loses_no_message() {
     let (cluster, mut manager) = cluster_with_accounts().await;
     let balcony = manager.bind_available(&juliet(), "balcony").await;
     let orchard = manager.bind("romeo@example.com/orchard").await;
     manager.wait_all_accepted(balcony).await;
     manager.stop_reading(balcony);
-    let ids: Vec<String> = (0..=OUTBOX_STANZAS_MAX + 10).map(|number| number.to_string()).collect();
+    let window = crate::QueueLimits::DEFAULT.send_window;
+    let ids: Vec<String> = (0..window + 10).map(|number| number.to_string()).collect();
     for id in &ids {
         manager.send_chat(orchard, &juliet(), id);
         // Like a real manager, limit the unaccepted frames to a window.
@@ -273,7 +274,8 @@ async fn full_outbox_ends_the_session_and_reroutes_its_undelivered_stanzas() {
     assert_eq!(manager.wait_closed(balcony).await, StreamCondition::ResourceConstraint);
     manager.wait_all_accepted(orchard).await;
     manager.process_frames_until_idle(Duration::from_secs(2)).await;
-    assert_eq!(cluster.module.undelivered_ids(), ids);
+    assert_eq!(cluster.module.undelivered_ids(), ids[..window]);
+    assert_eq!(cluster.store.stored_messages(&juliet()).iter().filter(|entry| entry.waiting).count(), 10);
 }
 
 /// A leader ended a session and died before notifying anyone, or its proposal was applied after it had timed out.

@@ -438,4 +438,5 @@ thread_local! {
     pub(super) static QUEUE_LIMITS: Cell<QueueLimits> = const { Cell::new(QueueLimits::DEFAULT) };
 }
 
-pub(super) const TINY_QUEUES: QueueLimits = QueueLimits { pending_stanzas: 32, stalled_backlog: 16, entity_credits: 2 };
+pub(super) const TINY_QUEUES: QueueLimits =
+    QueueLimits { pending_stanzas: 32, stalled_backlog: 16, entity_credits: 2, ..QueueLimits::DEFAULT };

@@ -10,35 +10,13 @@ use vesta_wire::{Sequence, levels};
 use vesta_xmpp::{Envelope, Flags, MessageType};
 
 use super::ShardDelivery;
-use super::mailbox::Mailbox;
-
-impl Mailbox {
-    /// The session's newest message from a room, if it is known to lack others before the message `entry`, which follows `previous`.
-    fn gap_start(&self, entry: BroadcastEntry, previous: StoredId) -> Option<StoredId> {
-        self.inbox.as_ref()?;
-        self.high_water_marks.as_ref()?.newest_id(entry.sender_hash).map(StoredId).filter(|newest| *newest < previous)
-    }
-
-    /// Whether a room's message is left to the catch-up after the resumption, because an earlier leader's queue may be lost.
-    pub(super) fn defers_to_catch_up(&self, stanza: &Envelope, entry: BroadcastEntry) -> bool {
-        let has_omitted =
-            || self.outbox.omitted_room_messages(Sequence(0)).any(|it| it.sender_hash == entry.sender_hash);
-        self.catches_up_on_resumption
-            && direct_previous_id(stanza)
-                .is_some_and(|it| self.inbox.is_none() || self.gap_start(entry, it).is_some() || has_omitted())
-    }
-}
 
 impl ShardDelivery {
-    /// The sessions that need earlier messages before this one from a room, each with the newest message that it has.
-    pub fn gaps_before(&self, stanza: &Envelope, sessions: &[SessionKey]) -> Vec<(SessionKey, StoredId)> {
-        let Some(previous) = direct_previous_id(stanza) else { return Vec::new() };
-        let (entry, mailboxes) = (BroadcastEntry::from_envelope(stanza), self.mailboxes.lock());
-        let gap = |key: &SessionKey| {
-            let mailbox = mailboxes.as_ref()?.get(&key.number).filter(|it| !it.catches_up_on_resumption)?;
-            Some((*key, mailbox.gap_start(entry?, previous)?))
-        };
-        sessions.iter().filter_map(gap).collect()
+    /// The session's newest message from the sender of this `groupchat` message, if the session lacks others between the two.
+    pub fn gap_before(&self, key: SessionKey, stanza: &Envelope) -> Option<StoredId> {
+        let entry = BroadcastEntry::from_envelope(stanza)?;
+        let previous = direct_previous_id(stanza)?;
+        self.read_mailbox(key, |mailbox| mailbox.position_in(entry)).filter(|position| *position < previous)
     }
 
     /// Whether a stanza is a room's retransmission of a message that the session has.
@@ -56,18 +34,14 @@ impl ShardDelivery {
         self.read_mailbox(key, |mailbox| mailbox.inbox.is_some())
     }
 
-    /// Whether a session that has just been resumed must ask its rooms for their newest messages. Returns `true` only once.
-    pub fn take_pending_catch_up(&self, key: SessionKey) -> bool {
-        self.update_mailbox(key.number, |mailbox| std::mem::take(&mut mailbox.catches_up_on_resumption))
-    }
-
-    /// Whether a session is known to have every message that precedes a feed message. An announcement passes only if the session has the
-    /// announced message, so that the outbox skips it as a duplicate.
-    pub fn has_no_gap_before(&self, key: SessionKey, stanza: &Envelope) -> bool {
+    /// Whether a session keeps up, and is known to have every message that precedes a feed message. An announcement passes only if the
+    /// session has the announced message, so that the outbox skips it as a duplicate.
+    pub fn is_ready_for(&self, key: SessionKey, stanza: &Envelope) -> bool {
         let Some(entry) = BroadcastEntry::from_envelope(stanza) else { return true };
         let needed = if is_announcement(stanza) { entry.stored_id } else { previous_id(stanza).0 };
         self.read_mailbox(key, |mailbox| {
-            mailbox.high_water_marks.as_ref().is_some_and(|marks| marks.newest_id(entry.sender_hash) >= Some(needed))
+            let newest = mailbox.high_water_marks.as_ref().and_then(|marks| marks.newest_id(entry.sender_hash));
+            newest >= Some(needed) && !mailbox.is_behind(self.window)
         })
     }
 

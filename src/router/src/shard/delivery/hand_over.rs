@@ -27,6 +27,15 @@ pub struct MailboxSnapshot {
 }
 
 impl Mailbox {
+    /// Puts a hibernating session's held stanzas into its outbox, so that its snapshot has them. The next leader finds the positions itself.
+    fn prepare_snapshot(&mut self) {
+        let Some(backlogs) = self.backlogs.as_mut().filter(|_| self.hibernation.is_some()) else { return };
+        for backlog in backlogs.take_all().into_values() {
+            // A held message behind a range would hide that range from the high-water mark.
+            self.enqueue_all(backlog.stanzas().filter(|it| !backlog.has_range() || it.stored_id() == 0));
+        }
+    }
+
     fn snapshot(&self, key: SessionKey) -> Option<MailboxSnapshot> {
         let (inbox, (sent, confirmed)) = (self.inbox.as_ref()?, self.outbox.last_sent_and_confirmed()?);
         // Routing a hibernating session's queue again would be slow, and would repeat its push notifications.
@@ -51,8 +60,9 @@ impl ShardDelivery {
     pub fn close(&self, is_selected: impl Fn(SessionKey) -> bool) -> (Vec<OrphanedStanzas>, Vec<MailboxSnapshot>) {
         let sessions = self.mailboxes.lock().take().unwrap_or_default();
         let (mut all_orphaned, mut snapshots) = (Vec::new(), Vec::new());
-        for (number, mailbox) in sessions {
+        for (number, mut mailbox) in sessions {
             let key = SessionKey { number, epoch: mailbox.epoch.0 };
+            mailbox.prepare_snapshot();
             let snapshot = is_selected(key).then(|| mailbox.snapshot(key)).flatten();
             let orphaned = mailbox.into_orphaned_stanzas(number, snapshot.is_some());
             all_orphaned.extend(Some(orphaned).filter(|orphaned| !orphaned.stanzas.is_empty()));
@@ -86,7 +96,8 @@ impl ShardDelivery {
             ..
         } = progress;
         let mut released = ReleasedGuards::new();
-        if mailbox.inbox.is_none() {
+        let is_new = mailbox.inbox.is_none();
+        if is_new {
             released = self.attach(mailbox, key, None, progress);
             mailbox.outbox.restore(last, stanzas);
             released.extend(
@@ -104,10 +115,14 @@ impl ShardDelivery {
         let unaccepted_frames = finished
             .chain((inbound_accepted_up_to.0 + 1..).zip(unaccepted_frames))
             .map(|(sequence, frame)| (Sequence(sequence), frame));
-        let is_new = |(sequence, frame): &(Sequence, InboundEvent)| {
+        let is_unprocessed = |(sequence, frame): &(Sequence, InboundEvent)| {
             matches!(inbox.register_and_keep(*sequence, frame), FrameArrival::Next | FrameArrival::NextMaybeProcessed)
         };
-        let unaccepted_frames = unaccepted_frames.filter(is_new).collect();
+        let unaccepted_frames = unaccepted_frames.filter(is_unprocessed).collect();
+        if is_new && mailbox.hibernation.is_some() {
+            mailbox.backlogs_mut().mark_handed_over();
+            released.extend(self.empty_outbox_into_backlogs(key, mailbox));
+        }
         mailbox.notify_progress();
         drop(guard);
         complete_guards(released);

@@ -1,43 +1,29 @@
-//! The mailbox of a hibernating session. It has no link, ignores the old stream's frames, and thins its outbox (drops superseded presence
-//! and old room messages) instead of overflowing.
+//! The mailbox of a hibernating session. It has no link, ignores the old stream's frames, and is always [behind](super::deferral).
 
 use std::sync::Arc;
 
 use vesta_engine::SessionKey;
 use vesta_engine::message_store::StoredId;
-use vesta_wire::{Epoch, Sequence};
-use vesta_xmpp::{BareJid, Envelope, Flags};
+use vesta_engine::replay::IdRange;
+use vesta_wire::Epoch;
+use vesta_wire::high_water::BroadcastEntry;
+use vesta_xmpp::{Envelope, Flags};
 
+use super::backlogs::SessionBacklogs;
 use super::mailbox::{CheckpointState, Mailbox};
-use super::outbox::Outbox;
+use super::outbox::ReleasedGuards;
 use super::{SessionProgress, ShardDelivery, complete_guards};
-use crate::metrics::HIBERNATION_DROPS;
+use crate::routing::backlog::{Backlog, is_removal_from_room, is_room_traffic, is_state, is_stored_room_message};
 
 /// The size limit for the stanzas in a checkpoint. A session whose unacked messages to its account exceed it does not hibernate.
 const CHECKPOINT_BYTES_MAX: usize = 256 * 1024;
-/// The number of added stanzas after which nonessential ones are dropped from the outbox. A large stanza counts once more for each
-/// [`COMPACTION_UNIT_BYTES`] of its size.
-const STANZAS_PER_COMPACTION: usize = 128;
-const COMPACTION_UNIT_BYTES: usize = 4 * 1024;
+/// The most bytes of sent room traffic that stay in the outbox when the hibernation begins.
+const SENT_ROOM_BYTES_MAX: usize = 32 * 1024;
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Hibernation {
-    /// The number of stanzas added since nonessential ones were last dropped from the outbox, weighted by size.
-    added_since_compaction: u8,
     /// Whether the hibernation began under an earlier leader, whose queue may be lost.
     pub(super) is_inherited: bool,
-}
-
-impl Hibernation {
-    pub(super) fn compact_outbox_if_due(&mut self, outbox: &mut Outbox, stanza: &Envelope) {
-        let added = usize::from(self.added_since_compaction) + 1 + stanza.estimated_size() / COMPACTION_UNIT_BYTES;
-        if added < STANZAS_PER_COMPACTION && !outbox.is_full_for(stanza) {
-            self.added_since_compaction = added as u8;
-        } else {
-            self.added_since_compaction = 0;
-            HIBERNATION_DROPS.inc_by(outbox.drop_nonessential() as u64);
-        }
-    }
 }
 
 impl ShardDelivery {
@@ -59,17 +45,75 @@ impl ShardDelivery {
             mailbox.unlink_manager(self.id(key.number));
             mailbox.hibernation = Some(Hibernation::default());
             (mailbox.is_overflowing, mailbox.slow_reader_marker) = (false, None);
-            let released = mailbox.detach();
-            HIBERNATION_DROPS.inc_by(mailbox.outbox.drop_nonessential() as u64);
+            let mut released = mailbox.detach();
+            let buffered = mailbox.csi_buffer.as_mut().map(|buffer| buffer.take()).unwrap_or_default();
+            mailbox.enqueue_all(&buffered);
+            released.extend(self.empty_outbox_into_backlogs(key, mailbox));
             Some(released)
         });
         released.flatten().map(complete_guards).is_some()
     }
 
+    /// Moves a hibernating session's room traffic and unsent state from its outbox to the front of its backlogs.
+    pub(super) fn empty_outbox_into_backlogs(&self, key: SessionKey, mailbox: &mut Mailbox) -> ReleasedGuards {
+        let newer = mailbox.backlogs_mut().take_all();
+        let released = self.omit_sent_room_traffic(mailbox);
+        let is_deferrable = |it: &Envelope| (is_room_traffic(it) || is_state(it)) && !it.flags.has(Flags::FEED);
+        let unsent = mailbox.outbox.take_unsent(is_deferrable);
+        if let Some(marks) = &mut mailbox.high_water_marks {
+            let stored = unsent.iter().filter(|stanza| is_stored_room_message(stanza));
+            stored.filter_map(|stanza| BroadcastEntry::from_envelope(stanza)).for_each(|it| marks.rewind_before(it));
+        }
+        for stanza in unsent {
+            if !mailbox.try_defer(&stanza, BroadcastEntry::from_envelope(&stanza), self.window, &*self.sources) {
+                mailbox.enqueue_all([&stanza]);
+            }
+        }
+        let backlogs = mailbox.backlogs_mut();
+        for (source, backlog) in newer {
+            backlogs.update(&source, |older| older.append(backlog));
+        }
+        backlogs.limit_room_traffic();
+        self.watched_sessions.insert(key.number);
+        released
+    }
+
+    /// Replaces the sent room traffic with placeholders: the stored messages always, and the rest if it is too large.
+    fn omit_sent_room_traffic(&self, mailbox: &mut Mailbox) -> ReleasedGuards {
+        let can_be_read = |stanza: &Envelope| {
+            let is_replayed = stanza.from.as_ref().is_some_and(|from| self.sources.replays_messages(from.domain()));
+            is_stored_room_message(stanza) && is_replayed && self.sources.all_routers_catch_up()
+        };
+        let is_omittable =
+            |it: &Envelope| is_room_traffic(it) && !it.flags.has(Flags::FEED) && !is_removal_from_room(it);
+        let sent: Vec<_> = mailbox.outbox.sent_stanzas().filter(|it| is_omittable(it)).cloned().collect();
+        let unstored_bytes: usize = sent.iter().filter(|it| !can_be_read(it)).map(|it| it.estimated_size()).sum();
+        let keeps_unstored = unstored_bytes <= SENT_ROOM_BYTES_MAX;
+        let backlogs = mailbox.backlogs_mut();
+        for stanza in &sent {
+            let Some(room) = stanza.sender_bare_jid() else { continue };
+            if can_be_read(stanza) {
+                // The resumption moves the start to the client's last message.
+                let id = StoredId(stanza.stored_id());
+                let range = IdRange {
+                    after: backlogs.get(room.as_str()).and_then(Backlog::newest_id).unwrap_or(id),
+                    up_to: id,
+                };
+                backlogs.update(&room, |backlog| backlog.push_range(range));
+            } else if !keeps_unstored {
+                backlogs.drop_room(&room);
+            } else if !is_state(stanza) && !stanza.flags.has(Flags::JOIN_RESPONSE) {
+                // The checkpoint leaves the message out.
+                backlogs.mark_at_risk(&room);
+            }
+        }
+        mailbox.outbox.omit_sent(|it| !is_omittable(it) || (keeps_unstored && !can_be_read(it)))
+    }
+
     /// Registers a session that began to hibernate under an earlier leader, so that no sender waits for its manager.
     pub fn inherit_hibernating_session(&self, key: SessionKey) {
         if let Some(sessions) = self.mailboxes.lock().as_mut() {
-            let hibernation = Some(Hibernation { is_inherited: true, ..Hibernation::default() });
+            let hibernation = Some(Hibernation { is_inherited: true });
             let checkpoint = CheckpointState::Saved;
             sessions.insert(
                 key.number,
@@ -77,16 +121,11 @@ impl ShardDelivery {
                     hibernation,
                     checkpoint,
                     is_detached: true,
-                    catches_up_on_resumption: true,
+                    backlogs: Some(Box::new(SessionBacklogs::inherited(&[]))),
                     ..Mailbox::for_inherited_session(key)
                 },
             );
         }
-    }
-
-    /// See [`Outbox::take_rooms_with_gaps`].
-    pub fn take_rooms_with_gaps(&self, key: SessionKey, delivered: Sequence) -> Vec<BareJid> {
-        self.update_mailbox(key.number, |mailbox| mailbox.outbox.take_rooms_with_gaps(delivered))
     }
 
     pub fn is_hibernating(&self, key: SessionKey) -> bool {

@@ -5,52 +5,69 @@ use std::sync::Arc;
 
 use vesta_engine::SessionKey;
 use vesta_engine::host::matches_quota_key;
+use vesta_xmpp::Envelope;
 
 use super::ShardDelivery;
 use super::mailbox::Mailbox;
-use super::outbox::OUTBOX_BYTES_MAX;
+use super::outbox::SendWindow;
 
-/// The most bytes in all outboxes of one account. Beyond that, a session with a backlog ends when it gets another stanza.
-const ACCOUNT_OUTBOX_BYTES_MAX: usize = 4 * OUTBOX_BYTES_MAX;
-/// The outbox size from which a session counts as having a backlog. The account limit never ends a session below it.
-const BACKLOG_THRESHOLD_BYTES: usize = OUTBOX_BYTES_MAX / 8;
+/// The most bytes in all queues of one account. Beyond that, a session with a backlog ends when it gets another stanza.
+const ACCOUNT_OUTBOX_BYTES_MAX: usize = 16 << 20;
+/// The queue size from which a session counts as having a backlog. The account limit never ends a session below it.
+const BACKLOG_THRESHOLD_BYTES: usize = 512 << 10;
 
-/// Marks a session whose client has a large backlog but keeps confirming stanzas. Each such session holds a clone, so the reference count
-/// shows without a lock whether a shard has any.
+/// Marks a session whose outbox is beyond its window. Each such session holds a clone, so the reference count shows without a lock whether
+/// a shard has any.
 #[derive(Clone, Debug, Default)]
 pub(super) struct SlowReaderMarker(Arc<()>);
 
 impl Mailbox {
-    pub(super) fn has_backlog(&self) -> bool {
-        self.outbox.size_bytes() >= BACKLOG_THRESHOLD_BYTES
+    fn size_bytes(&self) -> usize {
+        self.outbox.size_bytes() + self.backlogs.as_ref().map_or(0, |backlogs| backlogs.size_bytes())
     }
 
-    /// Updates the slow-reader marker after the client has confirmed stanzas. A client that reads nothing is never marked, so its session
-    /// overflows and ends.
-    pub(super) fn update_slow_reader_marker(&mut self, marker: &SlowReaderMarker) {
-        self.slow_reader_marker = self.outbox.has_large_backlog().then(|| marker.clone());
+    pub(super) fn has_backlog(&self) -> bool {
+        self.size_bytes() >= BACKLOG_THRESHOLD_BYTES
+    }
+
+    fn is_slow_reader(&self, window: SendWindow) -> bool {
+        self.hibernation.is_none() && self.outbox.is_beyond(window)
     }
 }
 
 impl ShardDelivery {
+    /// Updates the marker after a change of the outbox. A slow reader is watched, so that its session ends if it stops reading.
+    pub(super) fn update_slow_reader_marker(&self, number: u64, mailbox: &mut Mailbox) {
+        if !mailbox.is_slow_reader(self.window) {
+            mailbox.slow_reader_marker = None;
+        } else if mailbox.slow_reader_marker.is_none() {
+            mailbox.slow_reader_marker = Some(self.slow_reader_marker.clone());
+            mailbox.backlogs_mut();
+            self.watched_sessions.insert(number);
+        }
+    }
+
     pub fn has_slow_readers(&self) -> bool {
         Arc::strong_count(&self.slow_reader_marker.0) > 1
     }
 
     pub fn is_slow_reader(&self, key: SessionKey) -> bool {
-        self.has_slow_readers() && self.read_mailbox(key, |mailbox| mailbox.slow_reader_marker.is_some())
+        self.has_slow_readers() && self.read_mailbox(key, |mailbox| mailbox.is_slow_reader(self.window))
     }
 
-    /// Whether a slow reader's outbox is nearly full, mostly with stanzas from one sender. `party` is that sender's key from
+    /// Whether a connected session's outbox is nearly full, mostly with stanzas from one sender. `party` is that sender's key from
     /// [`RouteTable::sender_quota_key`](vesta_engine::RouteTable::sender_quota_key).
     pub fn is_flooded_by(&self, key: SessionKey, party: &str) -> bool {
+        let is_from_party = |stanza: &Envelope| stanza.from.as_ref().is_some_and(|it| matches_quota_key(it, party));
         self.read_mailbox(key, |mailbox| {
-            mailbox.slow_reader_marker.is_some()
-                && !mailbox.is_detached
-                && mailbox
-                    .outbox
-                    .is_nearly_filled_by(|it| it.from.as_ref().is_some_and(|it| matches_quota_key(it, party)))
+            !mailbox.is_detached && mailbox.outbox.is_nearly_filled_by(self.window, is_from_party)
         })
+    }
+
+    /// Whether a connected session takes only the stanzas that cannot be refused.
+    pub fn is_nearly_full(&self, key: SessionKey) -> bool {
+        self.has_slow_readers()
+            && self.read_mailbox(key, |mailbox| !mailbox.is_detached && mailbox.outbox.is_nearly_full(self.window))
     }
 
     /// Marks a session as overflowing if the outboxes of its account together exceed [`ACCOUNT_OUTBOX_BYTES_MAX`]. Returns whether it must now
@@ -59,7 +76,7 @@ impl ShardDelivery {
         let mut guard = self.mailboxes.lock();
         let Some(sessions) = guard.as_mut() else { return false };
         let bytes: usize =
-            account_sessions.iter().filter_map(|it| sessions.get(&it.number)).map(|it| it.outbox.size_bytes()).sum();
+            account_sessions.iter().filter_map(|it| sessions.get(&it.number)).map(Mailbox::size_bytes).sum();
         bytes > ACCOUNT_OUTBOX_BYTES_MAX
             && sessions
                 .get_mut(&key.number)

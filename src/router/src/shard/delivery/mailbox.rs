@@ -8,6 +8,7 @@ use vesta_wire::high_water::{BroadcastEntry, HighWaterMarks, ReceivedMessages};
 use vesta_wire::{Epoch, Sequence, SessionId};
 use vesta_xmpp::{Envelope, Flags, MessageType, StanzaType};
 
+use super::backlogs::SessionBacklogs;
 use super::csi::CsiBuffer;
 use super::hibernation::Hibernation;
 use super::inbox::Inbox;
@@ -15,6 +16,7 @@ use super::limits::SlowReaderMarker;
 use super::outbox::{Outbox, ReleasedGuards};
 use super::{OrphanedStanzas, SessionProgress, UnconfirmedStanza};
 use crate::routing::AckGuard;
+use crate::routing::backlog::{is_room_traffic, is_state};
 use crate::routing::managers::ManagerHandle;
 
 /// Whether the shard holds a stream management checkpoint of the session.
@@ -45,8 +47,8 @@ pub(super) struct Mailbox {
     /// Whether the session is detached or being resumed. Cleared when a manager announces the session.
     pub(super) is_detached: bool,
     pub(super) hibernation: Option<Hibernation>,
-    /// Whether the session began to hibernate under an earlier leader, so that it may lack room messages.
-    pub(super) catches_up_on_resumption: bool,
+    /// Set while the session is behind.
+    pub(super) backlogs: Option<Box<SessionBacklogs>>,
     /// The stored messages that the manager had when it first announced the session here.
     pub(super) messages_received_at_announcement: ReceivedMessages,
     /// The id of the newest message that the session has received from each room or other broadcast source.
@@ -105,8 +107,11 @@ impl Mailbox {
             let is_groupchat = |it: &UnconfirmedStanza| it.stanza.kind == StanzaType::Message(MessageType::Groupchat);
             stanzas.retain(|it| it.guard.is_awaited() || !(has_snapshot || is_groupchat(it)));
         }
-        let csi_buffer = self.csi_buffer.map(|mut csi_buffer| csi_buffer.take()).unwrap_or_default();
-        stanzas.extend(csi_buffer.into_iter().map(|stanza| UnconfirmedStanza {
+        let mut buffered = self.csi_buffer.map(|mut csi_buffer| csi_buffer.take()).unwrap_or_default();
+        // The next leader refreshes the contacts' presence, but does not ask the rooms for all occupants.
+        let held = self.backlogs.iter().flat_map(|backlogs| backlogs.stanzas());
+        buffered.extend(held.filter(|it| is_room_traffic(it) && is_state(it)).cloned());
+        stanzas.extend(buffered.into_iter().map(|stanza| UnconfirmedStanza {
             stanza,
             guard: AckGuard::none(),
             other_recipient_count: 1,
@@ -161,8 +166,11 @@ impl Mailbox {
     }
 
     /// Adds stanzas that only this session gets to the outbox. An overflow is detected when the next stanza is added.
-    pub(super) fn enqueue_all(&mut self, stanzas: &[Arc<Envelope>]) {
+    pub(super) fn enqueue_all<'a>(&mut self, stanzas: impl IntoIterator<Item = &'a Arc<Envelope>>) {
         for stanza in stanzas {
+            if let Some(entry) = BroadcastEntry::from_envelope(stanza) {
+                self.advance_high_water_mark(stanza, entry);
+            }
             let _has_room = self.enqueue(stanza, 1);
         }
     }
@@ -207,9 +215,6 @@ impl Mailbox {
     /// Adds a stanza to the outbox. `others` is the number of other sessions that also get it. Returns `false` if the outbox overflowed and
     /// the session must end. Further stanzas are kept for rerouting, up to a hard limit.
     pub(super) fn enqueue(&mut self, stanza: &Arc<Envelope>, others: usize) -> bool {
-        if let Some(hibernation) = &mut self.hibernation {
-            hibernation.compact_outbox_if_due(&mut self.outbox, stanza);
-        }
         if !self.is_overflowing && self.outbox.push(stanza.clone(), others).is_ok() {
             return true;
         }

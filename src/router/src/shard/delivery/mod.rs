@@ -3,6 +3,7 @@
 //! | file | subject |
 //! |---|---|
 //! | `inbox`, `outbox`, `csi` | one session's queues; `mailbox` combines them |
+//! | `deferral`, `backlogs`, `catch_up` | which stanzas wait while a session is behind, where they wait, and their delivery |
 //! | `acceptance` | frames from managers, and their acknowledgement |
 //! | `limits` | limits on one sender's share of an outbox, and on one account's share of memory |
 //! | `feed` | a session's position in the feeds that its account subscribes to |
@@ -11,7 +12,10 @@
 //! | `withdrawal` | the removal of deleted and erased stanzas |
 
 mod acceptance;
+mod backlogs;
+mod catch_up;
 mod csi;
+mod deferral;
 mod feed;
 mod hand_over;
 mod hibernation;
@@ -40,6 +44,7 @@ use vesta_xmpp::Envelope;
 use vesta_xmpp::client_state::ClientState;
 use vesta_xmpp::hash::HashMap;
 
+use self::catch_up::WatchedSessions;
 use self::csi::CsiBuffer;
 use self::inbox::Inbox;
 use self::limits::SlowReaderMarker;
@@ -48,23 +53,27 @@ use self::outbox::{MapByMessagePointer, ReleasedGuards, is_to_bare_jid};
 use crate::routing::AckGuard;
 use crate::routing::managers::{InFlightStanza, ManagerHandle};
 
+pub use catch_up::{CatchUpAction, StepOutcome};
+pub use deferral::SourceInfo;
 pub use hand_over::MailboxSnapshot;
 pub use inbox::FrameArrival;
 #[cfg(test)]
 pub use outbox::OUTBOX_STANZAS_MAX;
-pub use outbox::{UnconfirmedStanza, is_rerouted_on_session_end};
+pub use outbox::{SendWindow, UnconfirmedStanza, is_rerouted_on_session_end};
 pub use resumption::DrainedSequences;
 
 /// The inbound and outbound queues (mailboxes) of a shard's sessions, for one leader's term.
-#[derive(Debug)]
 pub struct ShardDelivery {
     shard: ShardId,
     term: Term,
+    window: SendWindow,
+    sources: Arc<dyn SourceInfo>,
     /// Deduplicates stanzas that both an earlier leader and their sender retransmit.
     dedup_table: Arc<DedupTable>,
     /// The mailboxes by session number. `None` once the leadership has ended.
     mailboxes: Mutex<Option<HashMap<u64, Mailbox>>>,
     slow_reader_marker: SlowReaderMarker,
+    watched_sessions: WatchedSessions,
 }
 
 /// The leader's reply when a manager announces a session, that is, reports its sequence numbers to a new leader.
@@ -116,7 +125,7 @@ pub struct SessionProgress {
 /// The sessions that need follow-up work after a delivery, because stanzas are queued for them.
 #[derive(Debug, Default)]
 pub struct DeliveryFollowUp {
-    /// Sessions that must end because their outboxes are full.
+    /// Sessions that must end because their queues are full.
     pub overflowing_sessions: SmallVec<[SessionKey; 1]>,
     /// Sessions with a backlog, which must be checked with [`ShardDelivery::mark_overflowing_if_account_over_limit`].
     pub backlogged_sessions: SmallVec<[SessionKey; 1]>,
@@ -125,10 +134,19 @@ pub struct DeliveryFollowUp {
 }
 
 impl ShardDelivery {
-    pub fn new(shard: ShardId, term: Term, dedup_table: Arc<DedupTable>) -> Self {
+    pub fn new(
+        shard: ShardId,
+        term: Term,
+        dedup_table: Arc<DedupTable>,
+        window: SendWindow,
+        sources: Arc<dyn SourceInfo>,
+    ) -> Self {
         Self {
             shard,
             term,
+            window,
+            sources,
+            watched_sessions: WatchedSessions::default(),
             dedup_table,
             mailboxes: Mutex::new(Some(HashMap::default())),
             slow_reader_marker: SlowReaderMarker::default(),
@@ -218,6 +236,10 @@ impl ShardDelivery {
             .0
             .into_iter()
             .for_each(|entry| mailbox.high_water_marks.get_or_insert_default().record(entry));
+        if let (Some(backlogs), Some(marks), None) = (&mut mailbox.backlogs, &mailbox.high_water_marks, &mailbox.inbox)
+        {
+            backlogs.start_at(marks);
+        }
         // The link's writer is already draining this outbox.
         let is_queued = mailbox.is_lagging && link.as_ref().is_some_and(|link| mailbox.uses_link(link));
         released
@@ -225,6 +247,12 @@ impl ShardDelivery {
         mailbox.is_lagging = link.is_some() && mailbox.outbox.has_unsent() && !mailbox.is_overflowing;
         if let Some(link) = link.as_ref().filter(|_| mailbox.is_lagging && !is_queued) {
             link.mark_lagging(self.id(key.number));
+        }
+        if let Some(backlogs) = mailbox.backlogs.as_mut().filter(|_| link.is_some()) {
+            if mailbox.hibernation.is_some() {
+                backlogs.require_replication();
+            }
+            self.watched_sessions.insert(key.number);
         }
         if link.is_some() {
             mailbox.hibernation = None;
@@ -312,7 +340,7 @@ impl ShardDelivery {
     /// Whether a session has capacity for more offline messages.
     pub fn has_capacity(&self, key: SessionKey) -> bool {
         // Require a link, because otherwise only this leader would have the messages.
-        self.read_mailbox(key, |mailbox| mailbox.link.is_some() && mailbox.outbox.has_capacity())
+        self.read_mailbox(key, |mailbox| mailbox.link.is_some() && mailbox.outbox.has_capacity(self.window))
     }
 
     /// Unlinks a session whose stream has ended, so that further stanzas stay in its outbox.
@@ -356,6 +384,8 @@ impl ShardDelivery {
         let link = mailbox.unlink_manager(self.id(key.number));
         let mut undelivered = mailbox.outbox.into_unconfirmed();
         transfer_reroute_responsibility(&mut undelivered, others, sessions);
+        drop(guard);
+        complete_guards(mailbox.backlogs.map(|mut backlogs| backlogs.take_guards()).unwrap_or_default());
         EndedSession { accepted_up_to: mailbox.inbox.map(|inbox| inbox.accepted_up_to()), link, undelivered }
     }
 
@@ -367,11 +397,8 @@ impl ShardDelivery {
     /// Handles the manager's confirmation of the stanzas up to `sequence`.
     pub fn confirm_up_to(&self, number: u64, epoch: Epoch, sequence: Sequence) {
         let released = self.update_mailbox_in_epoch(number, epoch, |mailbox| {
-            let before = mailbox.outbox.size_bytes();
             let released = mailbox.outbox.confirm_up_to(sequence);
-            if mailbox.outbox.size_bytes() < before {
-                mailbox.update_slow_reader_marker(&self.slow_reader_marker);
-            }
+            self.update_slow_reader_marker(number, mailbox);
             released
         });
         complete_guards(released.unwrap_or_default());

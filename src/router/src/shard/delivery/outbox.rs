@@ -5,9 +5,9 @@
 //!
 //! Until a manager has a stanza, its [`AckGuard`] stays here, so that the sender retransmits it if this leader is lost.
 
+mod placeholders;
 #[cfg(test)]
 mod tests;
-mod thinning;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -17,16 +17,19 @@ use vesta_wire::Sequence;
 use vesta_wire::high_water::{BroadcastEntry, HighWaterMarks, ReceivedMessages};
 use vesta_xmpp::{DedupKey, Envelope, Flags, MessageType, StanzaType};
 
-pub(super) use self::thinning::is_placeholder;
+pub(super) use self::placeholders::is_placeholder;
 use crate::routing::{AckGuard, MessageId};
 
-/// The most stanzas in an outbox (P7). A client that is further behind loses its session, and its stanzas are rerouted.
-pub const OUTBOX_STANZAS_MAX: usize = 2_000;
-const _: () = assert!(OUTBOX_STANZAS_MAX >= 2 * crate::config::QueueLimits::DEFAULT.stalled_backlog);
+/// The most stanzas in an outbox (P7). Only those that can be neither deferred nor refused get this far, and the session then ends.
+pub const OUTBOX_STANZAS_MAX: usize = 10_000;
 /// The most bytes in an outbox, as measured by [`Envelope::estimated_size`].
-pub const OUTBOX_BYTES_MAX: usize = 4 * 1024 * 1024;
-/// The most stanzas in an outbox when [bulk stanzas](is_bulk) are included. Those may also take a further `OUTBOX_BYTES_MAX` bytes.
-const STANZAS_INCLUDING_BULK_MAX: usize = 5 * OUTBOX_STANZAS_MAX;
+pub const OUTBOX_BYTES_MAX: usize = 8 << 20;
+/// The bytes from which a session is behind. The limits for refusals stay below the 4 MiB that a manager buffers for a client.
+const WINDOW_BYTES: usize = 2 << 20;
+
+/// The number of unconfirmed stanzas from which a session is behind.
+#[derive(Clone, Copy, Debug)]
+pub struct SendWindow(pub usize);
 
 /// The outbox is full, and its session must end.
 #[derive(Debug, PartialEq, Eq)]
@@ -54,20 +57,10 @@ pub fn is_to_bare_jid(stanza: &Envelope) -> bool {
     is_rerouted_on_session_end(stanza) && stanza.to.as_ref().is_some_and(|to| to.resource().is_none())
 }
 
-/// Whether a stanza arrives in large bursts: offline messages, a group's presence, or the occupant lists of many group chats.
-fn is_bulk(stanza: &Envelope) -> bool {
-    let is_presence = matches!(stanza.kind, StanzaType::Presence(_));
-    stanza.flags.has(Flags::DELAY)
-        || stanza.flags.has(Flags::BULK)
-        || (is_presence && stanza.flags.has(Flags::MUC_USER))
-}
-
 /// The size of an outbox's stanzas.
 #[derive(Clone, Copy, Debug, Default)]
 struct OutboxUsage {
     total_bytes: usize,
-    bulk_stanzas: usize,
-    bulk_bytes: usize,
     /// The number of placeholders for dropped stanzas. They count only towards the hard limit.
     placeholder_count: usize,
 }
@@ -75,25 +68,17 @@ struct OutboxUsage {
 impl OutboxUsage {
     fn add(&mut self, stanza: &Envelope) {
         if is_placeholder(stanza) {
-            return self.placeholder_count += 1;
-        }
-        let weight = stanza.estimated_size();
-        self.total_bytes += weight;
-        if is_bulk(stanza) {
-            self.bulk_stanzas += 1;
-            self.bulk_bytes += weight;
+            self.placeholder_count += 1;
+        } else {
+            self.total_bytes += stanza.estimated_size();
         }
     }
 
     fn remove(&mut self, stanza: &Envelope) {
         if is_placeholder(stanza) {
-            return self.placeholder_count -= 1;
-        }
-        let weight = stanza.estimated_size();
-        self.total_bytes -= weight;
-        if is_bulk(stanza) {
-            self.bulk_stanzas -= 1;
-            self.bulk_bytes -= weight;
+            self.placeholder_count -= 1;
+        } else {
+            self.total_bytes -= stanza.estimated_size();
         }
     }
 }
@@ -115,12 +100,11 @@ pub struct Outbox {
     delivered_up_to: u64,
     /// The ids of the stored messages that this outbox has ever held, or that the manager announced.
     seen_messages: ReceivedMessages,
-    gaps: Option<Box<thinning::RoomGaps>>,
 }
 
 impl Outbox {
     pub fn queue_level(&self) -> vesta_telemetry::QueueLevel {
-        vesta_telemetry::QueueLevel::new(self.stanzas.len() - self.usage.placeholder_count, OUTBOX_STANZAS_MAX)
+        vesta_telemetry::QueueLevel::new(self.stanza_count(), OUTBOX_STANZAS_MAX)
     }
 
     /// The outbox of a new session.
@@ -143,46 +127,51 @@ impl Outbox {
         Ok(())
     }
 
-    pub fn is_full_for(&self, stanza: &Envelope) -> bool {
-        let OutboxUsage { bulk_stanzas, bulk_bytes, placeholder_count, .. } = self.usage;
-        let (stanzas, bytes) =
-            (self.stanzas.len() - placeholder_count, self.usage.total_bytes + stanza.estimated_size());
-        // One stanza of any size is allowed. Otherwise a stanza of the largest configurable size would end every session.
-        let is_full_without_bulk = stanzas - bulk_stanzas >= OUTBOX_STANZAS_MAX
-            || (bytes - bulk_bytes > OUTBOX_BYTES_MAX && !self.is_under_half_byte_limit());
-        is_full_without_bulk || stanzas >= STANZAS_INCLUDING_BULK_MAX || bytes > 2 * OUTBOX_BYTES_MAX
+    fn is_full_for(&self, stanza: &Envelope) -> bool {
+        self.stanza_count() >= OUTBOX_STANZAS_MAX || self.size_bytes() + stanza.estimated_size() > OUTBOX_BYTES_MAX
     }
 
-    fn is_under_half_byte_limit(&self) -> bool {
-        self.usage.total_bytes < OUTBOX_BYTES_MAX / 2
+    pub fn stanza_count(&self) -> usize {
+        self.stanzas.len() - self.usage.placeholder_count
     }
 
     pub fn size_bytes(&self) -> usize {
         self.usage.total_bytes
     }
 
-    /// Whether the outbox holds more unconfirmed stanzas than one sender can have in flight.
-    pub fn has_large_backlog(&self) -> bool {
-        self.stanzas.len() >= OUTBOX_STANZAS_MAX * 3 / 8 || self.usage.total_bytes >= OUTBOX_BYTES_MAX * 3 / 8
+    /// The last stanza that the client is known to have.
+    pub fn last_confirmed(&self) -> Sequence {
+        Sequence(self.delivered_up_to)
     }
 
-    /// Whether the outbox is close to a limit, and the selected stanzas are at least half of its load. The remaining capacity is reserved
-    /// for their sender's in-flight stanzas and for other senders.
-    pub fn is_nearly_filled_by(&self, is_selected: impl Fn(&Envelope) -> bool) -> bool {
+    /// Whether the client keeps up, so that a burst of stored messages may follow.
+    pub fn has_capacity(&self, window: SendWindow) -> bool {
+        !self.is_incomplete() && self.stanza_count() < window.0 / 4 && self.size_bytes() < WINDOW_BYTES / 2
+    }
+
+    /// Whether such a burst must end, so that other stanzas still fit into the window.
+    pub fn is_half_full(&self, window: SendWindow) -> bool {
+        self.is_incomplete() || self.stanza_count() >= window.0 / 2 || self.size_bytes() >= WINDOW_BYTES * 3 / 4
+    }
+
+    pub fn is_beyond(&self, window: SendWindow) -> bool {
+        self.stanza_count() >= window.0 || self.size_bytes() >= WINDOW_BYTES
+    }
+
+    /// Whether the outbox is far beyond its window, and the selected stanzas are at least half of its load. The remaining capacity is
+    /// reserved for other senders.
+    pub fn is_nearly_filled_by(&self, window: SendWindow, is_selected: impl Fn(&Envelope) -> bool) -> bool {
         let selected = || self.stanzas.iter().map(|it| &it.stanza).filter(|it| is_selected(it));
-        let (stanzas, bytes) = (self.stanzas.len(), self.usage.total_bytes);
-        let has_many = stanzas - self.usage.bulk_stanzas >= OUTBOX_STANZAS_MAX * 3 / 4
-            || stanzas >= STANZAS_INCLUDING_BULK_MAX * 3 / 4;
-        (has_many && 2 * selected().count() >= stanzas)
-            || (bytes >= OUTBOX_BYTES_MAX * 5 / 8
-                && 2 * selected().map(|it| it.estimated_size()).sum::<usize>() >= bytes)
+        if self.stanza_count() >= 3 * window.0 && 2 * selected().count() >= self.stanza_count() {
+            return true;
+        }
+        self.size_bytes() >= WINDOW_BYTES * 5 / 4
+            && 2 * selected().map(|it| it.estimated_size()).sum::<usize>() >= self.size_bytes()
     }
 
-    /// Whether the client keeps up, so that more offline messages may be sent.
-    pub fn has_capacity(&self) -> bool {
-        !self.is_incomplete()
-            && self.stanzas.len() < OUTBOX_STANZAS_MAX / 4
-            && self.usage.total_bytes < OUTBOX_BYTES_MAX / 4
+    /// Whether the remaining capacity is reserved for stanzas that cannot be refused.
+    pub fn is_nearly_full(&self, window: SendWindow) -> bool {
+        self.stanza_count() >= 4 * window.0 || self.size_bytes() >= WINDOW_BYTES * 7 / 4
     }
 
     /// Appends beyond the limit, up to a hard one, so that an overflowed session's stanzas can be rerouted.
@@ -195,8 +184,8 @@ impl Outbox {
     }
 
     fn would_exceed_hard_limit(&self, stanzas: usize, bytes: usize) -> bool {
-        self.stanzas.len() + stanzas > STANZAS_INCLUDING_BULK_MAX + OUTBOX_STANZAS_MAX
-            || self.usage.total_bytes + bytes > 3 * OUTBOX_BYTES_MAX
+        self.stanzas.len() + stanzas > OUTBOX_STANZAS_MAX * 6 / 5
+            || self.size_bytes() + bytes > OUTBOX_BYTES_MAX * 3 / 2
     }
 
     fn append(&mut self, stanza: Arc<Envelope>, other_recipient_count: usize) {
@@ -445,6 +434,21 @@ impl Outbox {
 
     pub fn unsent_stanzas(&self) -> impl Iterator<Item = &Arc<Envelope>> {
         self.stanzas.iter().skip(self.sent_count).map(|it| &it.stanza)
+    }
+
+    /// Removes the unsent stanzas that match `is_taken` and that no sender waits for.
+    pub fn take_unsent(&mut self, is_taken: impl Fn(&Envelope) -> bool) -> Vec<Arc<Envelope>> {
+        let mut taken = Vec::new();
+        for unsent in self.stanzas.split_off(self.sent_count) {
+            if unsent.guard.is_awaited() || !is_taken(&unsent.stanza) {
+                self.stanzas.push_back(unsent);
+                continue;
+            }
+            self.usage.remove(&unsent.stanza);
+            taken.push(unsent.stanza);
+        }
+        self.stanzas.shrink_to_fit();
+        taken
     }
 
     /// Drops the sent stanzas and the sequence numbers, so that the manager's newer state can replace them.

@@ -123,8 +123,11 @@ impl ShardDelivery {
         mailbox.is_unresponsive = false;
         if let Some(marks) = &mut mailbox.high_water_marks {
             mailbox.outbox.omitted_room_messages(delivered).for_each(|it| marks.rewind_before(it));
+            if let Some(backlogs) = mailbox.backlogs.as_mut().filter(|_| mailbox.hibernation.is_some()) {
+                backlogs.start_at(marks);
+            }
         }
-        let missed = mailbox.end_csi_buffering() || mailbox.hibernation.is_some_and(|it| it.is_inherited);
+        let missed = mailbox.end_csi_buffering();
         let progress = SessionProgress {
             outbound_received_up_to: delivered,
             outbound_delivered_up_to: delivered,

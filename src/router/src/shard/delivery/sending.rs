@@ -60,14 +60,20 @@ impl ShardDelivery {
                 }
                 continue;
             }
-            if mailbox.csi_buffer.as_mut().is_some_and(|csi_buffer| csi_buffer.try_buffer(stanza)) {
+            let uses_csi_buffer = mailbox.csi_buffer.is_some() && !mailbox.is_deferring(self.window);
+            if uses_csi_buffer && mailbox.csi_buffer.as_mut().is_some_and(|csi_buffer| csi_buffer.try_buffer(stanza)) {
                 continue;
             }
             mailbox.flush_csi_buffer(self.id(key.number));
             if mailbox.has_backlog() {
                 backlogged.backlogged_sessions.push(*key);
             }
-            if !mailbox.enqueue(stanza, targets.len() - 1) {
+            if self.try_defer(*key, mailbox, outgoing, &mut backlogged) {
+                continue;
+            }
+            let has_room = mailbox.enqueue(stanza, targets.len() - 1);
+            self.update_slow_reader_marker(key.number, mailbox);
+            if !has_room {
                 // The outbox keeps the stanza beyond its limit, and the session may hibernate with it.
                 if let Some(entry) = outgoing.broadcast_entry {
                     mailbox.advance_high_water_mark(stanza, entry);
@@ -93,6 +99,31 @@ impl ShardDelivery {
         Some(backlogged)
     }
 
+    /// Leaves a stanza to the session's backlogs if it must wait. Returns whether it does.
+    fn try_defer(
+        &self,
+        key: SessionKey,
+        mailbox: &mut Mailbox,
+        outgoing: OutgoingStanza<'_>,
+        follow_up: &mut DeliveryFollowUp,
+    ) -> bool {
+        let is_deferred = mailbox.try_defer(outgoing.stanza, outgoing.broadcast_entry, self.window, &*self.sources);
+        let is_connected = mailbox.is_connected();
+        let Some(backlogs) = &mut mailbox.backlogs else { return false };
+        if is_deferred {
+            backlogs.hold_until_replicated(outgoing.guard);
+        }
+        if is_connected || !backlogs.is_replicated() {
+            self.watched_sessions.insert(key.number);
+        }
+        if backlogs.is_full() && !std::mem::replace(&mut mailbox.is_overflowing, true) {
+            follow_up.overflowing_sessions.push(key);
+        }
+        // The state that precedes the stanza may have entered the outbox.
+        mailbox.start_draining(self.id(key.number));
+        is_deferred
+    }
+
     /// Whether a session skips a stanza, as a duplicate or as a late broadcast from an earlier leader.
     fn should_skip(&self, number: u64, mailbox: &mut Mailbox, outgoing: OutgoingStanza<'_>) -> bool {
         let OutgoingStanza { stanza, broadcast_entry, .. } = outgoing;
@@ -106,9 +137,7 @@ impl ShardDelivery {
         if stanza.flags.has(Flags::JOIN_RESPONSE) {
             return false;
         }
-        if broadcast_entry
-            .is_some_and(|entry| mailbox.is_late_broadcast(stanza, entry) || mailbox.defers_to_catch_up(stanza, entry))
-        {
+        if broadcast_entry.is_some_and(|entry| mailbox.is_late_broadcast(stanza, entry)) {
             return true;
         }
         let is_retransmitted = stanza.flags.has(Flags::MAYBE_DELIVERED);
@@ -148,6 +177,7 @@ impl ShardDelivery {
         let Some(message) = outgoing
             .broadcast_entry
             .map(MessageId::Broadcast)
+            .or_else(|| outgoing.stanza.unstored_dedup_key().map(MessageId::Unstored))
             .or_else(|| MessageId::from_account_message(outgoing.stanza))
         else {
             return;

@@ -13,8 +13,23 @@ use super::*;
 const SESSION_KEY: SessionKey = SessionKey { number: 1, epoch: 1 };
 const OTHER_KEY: SessionKey = SessionKey { number: 2, epoch: 1 };
 
+const WINDOW: usize = 2_000;
+
+/// Sources without a store.
+struct UnstoredSources;
+
+impl SourceInfo for UnstoredSources {
+    fn replays_messages(&self, _: &str) -> bool {
+        false
+    }
+
+    fn all_routers_catch_up(&self) -> bool {
+        true
+    }
+}
+
 fn new_delivery(term: u64) -> ShardDelivery {
-    ShardDelivery::new(ShardId(0), Term(term), Arc::default())
+    ShardDelivery::new(ShardId(0), Term(term), Arc::default(), SendWindow(WINDOW), Arc::new(UnstoredSources))
 }
 
 /// A shard whose only session is bound over a link with room for `capacity` frames.
@@ -561,12 +576,15 @@ fn flood_protection_applies_only_to_slow_readers_and_their_dominant_sender() {
     let (delivery, _link, _receiver) = bound_session(OUTBOX_STANZAS_MAX);
     let from = |sender| Arc::new(Envelope::clone(&message("a")).with_from(Jid::parse(sender).expect("a JID")));
     delivery.deliver(&[SESSION_KEY], &from("nurse@example.com/hall"), &AckGuard::none());
-    for _ in 0..OUTBOX_STANZAS_MAX * 4 / 5 {
-        delivery.deliver(&[SESSION_KEY], &from("tybalt@example.com/street"), &AckGuard::none());
-    }
+    let send_from_tybalt = |count| {
+        for _ in 0..count {
+            delivery.deliver(&[SESSION_KEY], &from("tybalt@example.com/street"), &AckGuard::none());
+        }
+    };
     let floods = || ["tybalt@example.com", "nurse@example.com"].map(|party| delivery.is_flooded_by(SESSION_KEY, party));
-    assert_eq!((delivery.has_slow_readers(), floods()), (false, [false, false]));
-    delivery.confirm_up_to(SESSION_KEY.number, Epoch(SESSION_KEY.epoch), Sequence(1));
+    send_from_tybalt(WINDOW);
+    assert_eq!((delivery.has_slow_readers(), floods()), (true, [false, false]));
+    send_from_tybalt(2 * WINDOW);
     assert_eq!((delivery.has_slow_readers(), floods()), (true, [true, false]));
     delivery.confirm_up_to(SESSION_KEY.number, Epoch(SESSION_KEY.epoch), Sequence(OUTBOX_STANZAS_MAX as u64 / 2));
     assert_eq!((delivery.has_slow_readers(), floods()), (false, [false, false]));

@@ -23,11 +23,12 @@ impl ShardDelivery {
         }
     }
 
-    /// The stanzas in a session's outbox and CSI buffer.
+    /// The stanzas in a session's outbox, CSI buffer and backlogs.
     pub fn queued_stanzas(&self, key: SessionKey) -> Vec<Arc<Envelope>> {
         self.read_mailbox(key, |mailbox| {
             let buffered = mailbox.csi_buffer.iter().flat_map(|it| &it.stanzas);
-            mailbox.outbox.stanzas_after(Sequence(0)).chain(buffered).cloned().collect()
+            let held = mailbox.backlogs.iter().flat_map(|it| it.stanzas());
+            mailbox.outbox.stanzas_after(Sequence(0)).chain(buffered).chain(held).cloned().collect()
         })
     }
 
@@ -40,6 +41,11 @@ impl ShardDelivery {
             if let Some(buffer) = &mut mailbox.csi_buffer {
                 erased.apply(&mut buffer.stanzas);
                 buffer.stanzas.retain(|it| !is_placeholder(it));
+            }
+            if let Some(backlogs) = &mut mailbox.backlogs {
+                let replacement = |stanza: Arc<Envelope>| Some(erased.replacement(&stanza).unwrap_or(stanza));
+                backlogs
+                    .update_all(|_, backlog| backlog.replace(|it| replacement(it).filter(|it| !is_placeholder(it))));
             }
             mailbox.outbox.replace(|it| erased.replacement(it))
         }));

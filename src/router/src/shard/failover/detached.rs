@@ -223,7 +223,6 @@ impl Failover {
             Ok(_) => {
                 self.clear_detached(account, key);
                 self.report_activity(key, Activity::Resumed);
-                self.catch_up_with_rooms(key);
             }
             Err(_) => self.enqueue_later(account, FailoverEvent::Attach(key)),
         }

@@ -1,12 +1,12 @@
 //! Sessions that stay resumable for days, because a module has set [`Slot::WAKEABLE_BY_PUSH`].
 //!
-//! Such a session hibernates when an ordinary one would end: when its resumption time is over, or when its outbox is full. The shard
+//! Such a session hibernates when an ordinary one would end: when its resumption time is over, or when its client stops reading. The shard
 //! then replicates its [checkpoint](super::checkpoint), and its manager drops it. So it costs no periodic work, and outlives any
 //! number of managers and leaders. New stanzas queue at the leader, and messages to the account are
 //! [replicated](super::archived) as they come.
 //!
-//! Room traffic is not replicated, because that would take a Raft round per sleeping occupant. Under a new leader, the session reads it
-//! from the rooms' stores when it resumes.
+//! Room traffic is not replicated, because that would take a Raft round per sleeping occupant. The session holds its position
+//! in each room, and reads the messages from the rooms' stores when it resumes.
 //!
 //! The wall clock ends hibernation, because a timer that restarts with each leader might never reach three days.
 

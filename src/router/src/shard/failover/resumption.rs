@@ -20,8 +20,8 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::time::timeout;
+use vesta_engine::SessionKey;
 use vesta_engine::hooks::Activity;
-use vesta_engine::{DomainKind, SessionKey};
 use vesta_wire::attach::{
     BoundSession, RESUMED_ELSEWHERE_TEXT, RequestId, ResumedSession, ResumptionDigest, ToManager,
 };
@@ -29,7 +29,7 @@ use vesta_wire::{Epoch, Sequence, SessionId, StreamId};
 use vesta_xmpp::management::{Counters, HandledCountTooHigh, Refusal};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::stream_error::StreamCondition;
-use vesta_xmpp::{BareJid, Envelope, FullJid, MessageType, StanzaType, StreamError};
+use vesta_xmpp::{BareJid, FullJid, StreamError};
 
 use super::{Failover, FailoverEvent};
 use crate::clock;
@@ -356,18 +356,6 @@ impl Failover {
         if self.delivery.attach_resumed(key, resume.manager.clone(), resume.attempt_number, last_delivered) {
             self.refresh_presence(key);
         }
-        self.catch_up_with_rooms(key);
-        self.leave_rooms_with_gaps(key, last_delivered);
-    }
-
-    /// Bounces a message of each room whose messages the session's queue has dropped. The room then removes the occupant (XEP-0045 §18.1.2).
-    fn leave_rooms_with_gaps(&self, key: SessionKey, delivered: Sequence) {
-        let Some(session) = self.state.session(key) else { return };
-        for room in self.delivery.take_rooms_with_gaps(key, delivered) {
-            let dropped =
-                Envelope::new(StanzaType::Message(MessageType::Groupchat)).with_from(room).with_to(session.jid.clone());
-            self.router.bounce(&dropped, &Condition::RecipientUnavailable.into());
-        }
     }
 
     fn bound_session(&self, key: SessionKey, jid: FullJid) -> BoundSession {
@@ -379,17 +367,6 @@ impl Failover {
         if let Some(link) = self.router.managers.link(&old_record.manager, self.state.shard) {
             let conflict = StreamError::new(StreamCondition::Conflict).with_text(RESUMED_ELSEWHERE_TEXT);
             link.close_session(self.state.shard, old_record.session.key, conflict);
-        }
-    }
-
-    /// Probes the session's own address in each room, if it may lack messages. A room answers with its newest one, which reveals the gap.
-    pub(super) fn catch_up_with_rooms(&self, key: SessionKey) {
-        let Some(session) = self.state.session(key).filter(|_| self.delivery.take_pending_catch_up(key)) else {
-            return;
-        };
-        let engine = self.router.engine();
-        for to in session.directed.iter().filter(|to| engine.routes().kind(to.domain()) == Some(DomainKind::Service)) {
-            self.router.send_presence_probe(session.jid.clone(), to.clone());
         }
     }
 

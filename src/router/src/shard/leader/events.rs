@@ -12,7 +12,6 @@ use vesta_wire::attach::{EndReason, InboundEvent};
 use vesta_wire::forward::IngressId;
 use vesta_wire::{Epoch, Sequence};
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{BareJid, Envelope, Jid, MessageType, StanzaType, StreamError};
 
 use super::process::process_event;
@@ -137,21 +136,8 @@ impl ShardLeader {
         }
         let over_account_limit =
             backlogged.backlogged_sessions.into_iter().filter(|key| self.exceeds_account_outbox_limit(*key));
-        for key in backlogged
-            .overflowing_sessions
-            .into_iter()
-            .chain(over_account_limit)
-            .filter(|key| !self.failover.begin_hibernation(*key))
-        {
-            let error = StreamError::new(StreamCondition::ResourceConstraint).with_text("The client reads too slowly.");
-            self.router.metrics.count_outbox_overflow();
-            // The session may have ended meanwhile.
-            if let Some(account) = self.state.account_of(key) {
-                self.submit_or_refuse(
-                    &account,
-                    AccountEvent::Close { session_number: key.number, epoch: Epoch(key.epoch), error },
-                );
-            }
+        for key in backlogged.overflowing_sessions.into_iter().chain(over_account_limit) {
+            self.give_up_on(key);
         }
         true
     }

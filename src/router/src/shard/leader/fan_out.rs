@@ -119,20 +119,17 @@ impl ShardLeader {
     ) -> Result<(), NotLeading> {
         let mut direct: SmallVec<[SessionKey; 16]> = SmallVec::new();
         let mut queued: SmallVec<[Jid; 4]> = SmallVec::new();
+        let needs_gap_check = self.needs_gap_check(stanza);
         for (recipient, targets) in recipients.iter().zip(self.delivery_targets(stanza, recipients)) {
             match targets {
                 DeliveryTargets::None => {}
+                _ if needs_gap_check => queued.push(recipient.clone()),
                 _ if !recipient.is_full() && self.is_catching_up(recipient) => queued.push(recipient.clone()),
                 DeliveryTargets::Sessions(keys) if self.may_bypass_queue(recipient, &keys, stanza) => {
                     direct.extend(keys)
                 }
                 DeliveryTargets::Sessions(_) | DeliveryTargets::Account => queued.push(recipient.clone()),
             }
-        }
-        for (key, _) in self.delivery.gaps_before(stanza, &direct) {
-            direct.retain(|it| *it != key);
-            queued
-                .extend(self.state.read(|state| Some(state.record_by_number(key.number)?.session.jid.clone().into())));
         }
         if !self.deliver(&direct, stanza, guard) {
             return Err(NotLeading);
@@ -146,15 +143,21 @@ impl ShardLeader {
         Ok(())
     }
 
-    /// Delivers the messages that a session lacks before this one from a room.
+    /// Whether a stanza is a stored message of a service that fills gaps itself, because its messages cannot be replayed.
+    pub(super) fn needs_gap_check(&self, stanza: &Envelope) -> bool {
+        direct_previous_id(stanza).is_some()
+            && stanza.from.as_ref().is_some_and(|from| !self.router.engine().replays_messages(from.domain()))
+    }
+
+    /// Has that service deliver the messages that a session lacks before this one.
     pub(super) async fn fill_gap(
         self: &Arc<Self>,
         account: &mut Account,
         stanza: &Envelope,
         ports: &ShardPorts<'_>,
     ) -> Result<(), StoreError> {
-        let session = self.sessions_of(stanza.to.as_slice()).pop().flatten();
-        let Some((key, after)) = self.delivery.gaps_before(stanza, session.as_slice()).pop() else { return Ok(()) };
+        let Some(key) = self.sessions_of(stanza.to.as_slice()).pop().flatten() else { return Ok(()) };
+        let Some(after) = self.delivery.gap_before(key, stanza) else { return Ok(()) };
         self.router.engine().fill_gap(account, key, after, stanza, ports).await
     }
 
@@ -187,7 +190,7 @@ impl ShardLeader {
         if self.ends_uncommitted_presence(recipient, stanza) {
             return false;
         }
-        // A notification for a slow client goes through the queue, where its sender's share of the outbox is checked.
+        // A notification for a slow client goes through the queue, where it is stored or refused.
         let is_notification = stanza.kind == StanzaType::Message(MessageType::Headline);
         if is_notification && sessions.iter().any(|key| self.delivery.is_slow_reader(*key)) {
             return false;

@@ -87,7 +87,7 @@ impl ShardLeader {
     fn may_deliver_directly(&self, session: &Session, stanza: &Envelope) -> bool {
         let engine = self.router.engine();
         self.queues.may_bypass_queue(session.jid.bare_str(), |account| engine.admits_broadcast(account, stanza))
-            && self.delivery.has_no_gap_before(session.key, stanza)
+            && self.delivery.is_ready_for(session.key, stanza)
     }
 
     fn notify_watchers(

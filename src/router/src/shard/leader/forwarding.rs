@@ -41,7 +41,10 @@ impl ShardLeader {
                 self.router.redirect_to_leader(self.shard, &resume.manager, resume.request)
             }
             // The next leader learns of these from the managers and from the replicated state.
-            AccountEvent::Unresponsive(_) | AccountEvent::Failover(_) | AccountEvent::LostSessionAnnounced { .. } => {}
+            AccountEvent::Unresponsive(_)
+            | AccountEvent::CatchUp(_)
+            | AccountEvent::Failover(_)
+            | AccountEvent::LostSessionAnnounced { .. } => {}
             // Watchers are notified on a best-effort basis.
             AccountEvent::FeedWatched { .. } => {}
             // The next leader looks for offline messages itself. Timers end with the leadership.

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use vesta_engine::Session;
 use vesta_engine::extension::Decision;
+use vesta_engine::feed::has_visible_content;
 use vesta_telemetry::Trace;
 use vesta_wire::attach::InboundEvent;
 use vesta_wire::forward::IngressId;
@@ -70,6 +71,8 @@ impl ShardLeader {
 pub(super) fn with_dedup_key(router: &RouterCore, mut stanza: Arc<Envelope>, ingress: IngressId) -> Arc<Envelope> {
     let needs_dedup = match stanza.kind {
         StanzaType::Message(MessageType::Chat | MessageType::Normal | MessageType::Headline) => !stanza.is_ephemeral(),
+        // A room without an archive passes the key on.
+        StanzaType::Message(MessageType::Groupchat) => has_visible_content(&stanza),
         StanzaType::Iq(IqType::Get | IqType::Set) => stanza.to.as_ref().is_some_and(Jid::is_full),
         _ => false,
     };

@@ -12,7 +12,7 @@
 //! | `session_changes`, `record_changes` | changes that take effect before their commit |
 //! | `writes`, `offline` | completed database writes; flushes of offline messages |
 //! | `fan_out`, `feed`, `departures` | broadcasts; messages to subscribers; ended sessions |
-//! | `outbox_limits` | refusals for senders who flood a session; the limit on an account's outboxes |
+//! | `catch_up`, `outbox_limits` | sessions that are behind: their backlogs, and backpressure on their senders |
 //! | `peer_calls` | stanzas from other servers and components |
 //! | `submissions` | messages from administration commands |
 //! | `withdrawn`, `erasure` | keeping deleted and erased stanzas from being sent |
@@ -21,6 +21,7 @@
 //! | `drain` | ending all sessions for resharding |
 
 mod arrivals;
+mod catch_up;
 mod departures;
 mod drain;
 mod erasure;
@@ -63,7 +64,7 @@ use crate::federation::PeerQueues;
 use crate::raft::Group;
 use crate::routing::RouterCore;
 use crate::routing::credits::Credits;
-use crate::shard::delivery::ShardDelivery;
+use crate::shard::delivery::{SendWindow, ShardDelivery};
 use crate::shard::failover::Failover;
 use crate::shard::state::{ReplicatedState, ShardMachine, session_number_offset};
 
@@ -132,7 +133,8 @@ impl ShardLeader {
             group,
             leadership_ended: CancellationToken::new(),
         });
-        let delivery = Arc::new(ShardDelivery::new(shard, state.term(), dedup_table.clone()));
+        let window = SendWindow(router.config.queue_limits.send_window);
+        let delivery = Arc::new(ShardDelivery::new(shard, state.term(), dedup_table.clone(), window, router.clone()));
         let (is_transferring, tasks, events_forwarded, sessions_handed_over) = Default::default();
         let (has_quorum_since, cancel) = (Mutex::new(clock::monotonic_now()), router.cancel.child_token());
         let leader = Arc::new_cyclic(|leader: &std::sync::Weak<Self>| Self {
@@ -170,6 +172,7 @@ impl ShardLeader {
         });
         leader.resize_cache(leader.router.config.cache_bytes / leader.router.shard_count().max(1) as usize);
         leader.failover.inherit_hibernating_sessions();
+        leader.start_catching_up();
         leader.failover.redeliver_all();
         if !leader.is_draining() {
             leader.flush_all_offline_messages();
@@ -223,6 +226,7 @@ impl ShardLeader {
         if is_transfer {
             self.failover.restore_inherited_sessions();
         }
+        self.leave_rooms_for_older_leader();
         self.state.leadership_ended.cancel();
         let is_resumable = |key| self.state.read(|state| state.record(key).is_some_and(|it| it.resumption.is_some()));
         let (all_orphaned, snapshots) = self.delivery.close(|key| is_transfer && is_resumable(key));

@@ -1,33 +1,96 @@
-//! Enforces the per-sender and per-account limits on outbox usage (P7).
+//! Slows and refuses the senders of stanzas that fill a session's outbox, and limits an account's outboxes together (P7).
 
-use vesta_engine::SessionKey;
+use std::sync::Arc;
+use std::time::Duration;
+
+use vesta_engine::{Session, SessionKey};
+use vesta_wire::Epoch;
+use vesta_wire::forward::IngressId;
+use vesta_wire::peers::PEER_SHARD;
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{BareJid, Envelope, Flags, StanzaError};
+use vesta_xmpp::stream_error::StreamCondition;
+use vesta_xmpp::{BareJid, Envelope, Flags, Jid, StanzaError, StreamError};
 
-use super::ShardLeader;
+use super::{AccountEvent, ShardLeader};
+use crate::routing::AckGuard;
+use crate::routing::backlog::{is_room_traffic, is_state};
+
+/// How long a sender's ack waits for a recipient that is behind. The limit keeps two such clients from waiting for each other.
+const ACK_DELAY_MAX: Duration = Duration::from_secs(5);
+const ACK_DELAY_STEP: Duration = Duration::from_millis(100);
 
 impl ShardLeader {
-    /// Refuses a stanza whose sender has nearly filled the outbox of one of the account's sessions.
-    pub(super) fn check_sender_outbox_limit(&self, account: &BareJid, stanza: &Envelope) -> Result<(), StanzaError> {
-        // A retransmitted stanza may have been delivered already, and a feed message cannot be bounced.
-        let is_exempt =
-            || [Flags::MAYBE_APPLIED, Flags::MAYBE_DELIVERED, Flags::FEED].iter().any(|it| stanza.flags.has(*it));
-        let Some(sender) = stanza.from.as_ref().filter(|_| self.delivery.has_slow_readers() && !is_exempt()) else {
-            return Ok(());
+    /// The sessions that are behind, and whose outboxes a stanza would enter all the same.
+    fn slow_recipients(&self, account: &BareJid, stanza: &Envelope) -> Vec<SessionKey> {
+        if !self.delivery.has_slow_readers() || is_state(stanza) || stanza.flags.has(Flags::BULK) {
+            return Vec::new();
+        }
+        let may_wait_in_store = self.router.engine().may_wait_in_store(account, stanza);
+        let sender = stanza.from.as_ref().map(Jid::bare_str);
+        let is_queued_for = |session: &Session| {
+            let is_addressed = stanza.to.as_ref().is_none_or(|to| !to.is_full() || *to == *session.jid);
+            let has_joined = || session.directed.iter().any(|to| Some(to.bare_str()) == sender);
+            let has_backlog = is_room_traffic(stanza) && (stanza.flags.has(Flags::FEED) || has_joined());
+            is_addressed && !has_backlog && !(may_wait_in_store && session.accepts_messages())
         };
-        let party = self.router.engine().routes().sender_quota_key(sender);
-        // Skips sessions that have joined the sending room, because the room would remove an occupant that returns an error.
-        let sessions: Vec<_> = self.state.read(|state| {
-            let sessions = state.records_of_account(account).map(|it| &it.session);
-            let not_joined = sessions.filter(|it| !it.directed.iter().any(|to| to.bare_str() == sender.bare_str()));
-            not_joined.map(|it| it.key).collect()
+        let mut sessions: Vec<_> = self.state.read(|state| {
+            let sessions = state.records_of_account(account).map(|record| &record.session);
+            sessions.filter(|session| is_queued_for(session)).map(|session| session.key).collect()
         });
-        if !sessions.into_iter().any(|key| self.delivery.is_flooded_by(key, party)) {
+        sessions.retain(|key| self.delivery.is_slow_reader(*key));
+        sessions
+    }
+
+    /// Applies backpressure to a stanza for sessions that are behind.
+    ///
+    /// # Errors
+    /// The stanza must be refused, because an outbox is nearly full.
+    pub(super) fn slow_sender(
+        self: &Arc<Self>,
+        account: &BareJid,
+        stanza: &Envelope,
+        ingress: Option<IngressId>,
+        guard: &AckGuard,
+    ) -> Result<(), StanzaError> {
+        // A retransmitted stanza may have been delivered already.
+        if stanza.flags.has(Flags::MAYBE_APPLIED) || stanza.flags.has(Flags::MAYBE_DELIVERED) {
             return Ok(());
         }
-        crate::metrics::queues::OUTBOX_QUEUE.record_overflow();
-        Err(StanzaError::new(Condition::ResourceConstraint)
-            .with_text("The recipient has not read your earlier stanzas yet. Try again later."))
+        let sessions = self.slow_recipients(account, stanza);
+        let Some(sender) = stanza.from.as_ref().filter(|_| !sessions.is_empty()) else { return Ok(()) };
+        let engine = self.router.engine();
+        let party = engine.routes().sender_quota_key(sender);
+        // A response cannot be bounced, so it is dropped only as part of a flood.
+        let is_request = stanza.kind.may_be_answered();
+        let is_refused_by = |key: &SessionKey| {
+            self.delivery.is_flooded_by(*key, party) || (is_request && self.delivery.is_nearly_full(*key))
+        };
+        if sessions.iter().any(is_refused_by) {
+            crate::metrics::queues::OUTBOX_QUEUE.record_overflow();
+            return Err(StanzaError::new(Condition::ResourceConstraint)
+                .with_text("The recipient has not read its earlier stanzas yet. Try again later."));
+        }
+        // A peer's stream and a congested router's lanes also carry the stanzas of other senders.
+        let is_from_client = ingress.is_some_and(|ingress| ingress.session.shard != PEER_SHARD);
+        if is_request && is_from_client && guard.is_awaited() && !guard.is_from_congested_router() {
+            self.delay_ack(sessions, guard.clone_for_routing());
+        }
+        Ok(())
+    }
+
+    /// Keeps a frame unacknowledged while these sessions are behind. Its sender's window then fills, and its manager reads more slowly.
+    fn delay_ack(self: &Arc<Self>, sessions: Vec<SessionKey>, guard: AckGuard) {
+        let leader = self.clone();
+        self.spawn(async move {
+            let caught_up = async {
+                while sessions.iter().any(|key| leader.delivery.is_slow_reader(*key)) {
+                    tokio::time::sleep(ACK_DELAY_STEP).await;
+                }
+            };
+            // Either way, the sender may continue.
+            let _ = tokio::time::timeout(ACK_DELAY_MAX, caught_up).await;
+            guard.mark_done();
+        });
     }
 
     /// Whether a session must end, because its account's sessions together have too many unconfirmed stanzas.
@@ -36,5 +99,19 @@ impl ShardLeader {
         let sessions: Vec<_> =
             self.state.read(|state| state.records_of_account(&account).map(|it| it.session.key).collect());
         sessions.len() > 1 && self.delivery.mark_overflowing_if_account_over_limit(key, &sessions)
+    }
+
+    /// Ends the stream of a client that does not take its stanzas. Its session hibernates if it can, and otherwise ends.
+    pub(super) fn give_up_on(self: &Arc<Self>, key: SessionKey) {
+        if self.failover.begin_hibernation(key) {
+            return;
+        }
+        let error = StreamError::new(StreamCondition::ResourceConstraint).with_text("The client reads too slowly.");
+        self.router.metrics.count_outbox_overflow();
+        // The session may have ended meanwhile.
+        if let Some(account) = self.state.account_of(key) {
+            let close = AccountEvent::Close { session_number: key.number, epoch: Epoch(key.epoch), error };
+            self.submit_or_refuse(&account, close);
+        }
     }
 }

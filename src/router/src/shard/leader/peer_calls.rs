@@ -7,6 +7,7 @@ use futures_util::future::BoxFuture;
 use tokio::sync::oneshot;
 use vesta_engine::extension::Decision;
 use vesta_engine::message_store::DedupHash;
+use vesta_engine::replay::{IdRange, Page};
 use vesta_engine::{DomainKind, StoreError};
 use vesta_wire::forward::IngressId;
 use vesta_wire::peers::{PeerCall, PeerReply};
@@ -36,6 +37,10 @@ impl PeerQueueLeader for ShardLeader {
 
     fn await_earlier_writes(&self) -> BoxFuture<'_, Result<(), StoreError>> {
         Box::pin(self.fence_earlier_leaders())
+    }
+
+    fn read_page(self: Arc<Self>, room: &BareJid, range: IdRange) -> BoxFuture<'_, Result<Page, StoreError>> {
+        Box::pin(async move { ShardLeader::read_page(&self, room, range).await })
     }
 
     fn retry_later(self: Arc<Self>, queue: &BareJid, arrived: RoutedStanza) {

@@ -421,6 +421,18 @@ impl OfflinePorts for ShardPorts<'_> {
     fn has_capacity(&self, sessions: &[SessionKey]) -> bool {
         let mut attached = sessions.iter().filter(|session| !self.leader.state.is_detached(**session));
         attached.any(|session| self.leader.delivery.has_capacity(*session))
+            && !sessions.iter().any(|session| self.leader.delivery.is_nearly_full(*session))
+    }
+
+    /// A slow device delays the account's other devices only when it would otherwise lose its session.
+    fn are_behind(&self, sessions: &[SessionKey]) -> bool {
+        let delivery = &self.leader.delivery;
+        let are_all_slow = !sessions.is_empty() && sessions.iter().all(|session| delivery.is_slow_reader(*session));
+        are_all_slow || sessions.iter().any(|session| delivery.is_nearly_full(*session))
+    }
+
+    fn has_slow_readers(&self) -> bool {
+        self.leader.delivery.has_slow_readers()
     }
 
     async fn have_taken(&self, sessions: &[SessionKey], recipients: &[Vec<SessionKey>]) -> bool {

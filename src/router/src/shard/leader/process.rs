@@ -9,7 +9,6 @@ use std::sync::Arc;
 use vesta_engine::dedup::KeyHash;
 use vesta_engine::engine::{AdminCommand, Undelivered};
 use vesta_engine::extension::EventKind;
-use vesta_engine::feed::direct_previous_id;
 use vesta_engine::login::CredentialGeneration;
 use vesta_engine::ports::{OutcomeUnknown, RoutingPorts, SessionPorts};
 use vesta_engine::submission::Step;
@@ -98,6 +97,7 @@ async fn process_control_event(leader: &Arc<ShardLeader>, account: &mut Account,
             engine.notify_feed_watchers(account, &stanza, &ShardPorts::new(leader)).await;
             permit.map_or_else(AckGuard::mark_done, drop);
         }
+        AccountEvent::CatchUp(number) => leader.catch_up(account, number).await,
         AccountEvent::Unresponsive(key) => {
             if let Some(session) = leader.state.session(key) {
                 engine.handle_unresponsive_client(account, &session, &ShardPorts::new(leader)).await;
@@ -270,11 +270,11 @@ async fn process_inbound(leader: &Arc<ShardLeader>, account: &mut Account, route
         ports.finish();
         return guard.mark_done();
     }
-    if let Err(error) = leader.check_sender_outbox_limit(&account.jid, &stanza) {
+    if let Err(error) = leader.slow_sender(&account.jid, &stanza, ingress, &guard) {
         ports.finish();
         return leader.router.fail_stanza(RoutedStanza { stanza, ingress, guard }, &error);
     }
-    if direct_previous_id(&stanza).is_some()
+    if leader.needs_gap_check(&stanza)
         && let Err(error) = Box::pin(leader.fill_gap(account, &stanza, &ports)).await
     {
         tracing::warn!(account = %account.jid, %error, "cannot read missed room messages; retrying. Check the database");

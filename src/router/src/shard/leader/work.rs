@@ -76,6 +76,8 @@ pub enum AccountEvent {
         session: Arc<Session>,
         manager: Arc<ManagerHandle>,
     },
+    /// The session with this number is behind, and its catch-up can continue.
+    CatchUp(u64),
     /// A flush of offline messages can continue.
     FlushOffline,
     /// A session's stream has ended at its manager, or its manager is lost.
@@ -137,6 +139,7 @@ impl AccountEvent {
             | AccountEvent::MakeResumable { .. }
             | AccountEvent::Failover(_)
             | AccountEvent::LostSessionAnnounced { .. }
+            | AccountEvent::CatchUp(_)
             | AccountEvent::FlushOffline
             | AccountEvent::Timer(_)
             | AccountEvent::Close { .. }

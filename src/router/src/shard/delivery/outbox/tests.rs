@@ -1,7 +1,5 @@
 //! Tests of a session's outbox.
 
-use vesta_xmpp::PresenceType;
-
 use super::super::tests::{envelopes, message, stored};
 use super::*;
 
@@ -114,36 +112,11 @@ fn stored_messages_count_as_received_up_to_the_clients_position() {
 fn full_outbox_returns_an_error_and_keeps_its_stanzas() {
     let mut outbox = outbox_with(&["a"; OUTBOX_STANZAS_MAX]);
     assert_eq!(outbox.push(message("b"), 0), Err(OutboxFull));
-    for _ in 0..STANZAS_INCLUDING_BULK_MAX {
+    for _ in 0..OUTBOX_STANZAS_MAX / 5 {
         outbox.push_over_limit(message("c"), 0).expect("the hard limit is not reached yet");
     }
     assert_eq!(outbox.push_over_limit(message("d"), 0), Err(OutboxFull));
-    assert_eq!(outbox.into_unconfirmed().len(), OUTBOX_STANZAS_MAX + STANZAS_INCLUDING_BULK_MAX);
-}
-
-/// A session is not closed again for an offline backlog that exceeds the outbox, or for rejoining many rooms with hundreds of occupants.
-#[test]
-fn offline_backlog_and_occupant_presence_leave_capacity_for_other_stanzas() {
-    let mut offline = Envelope::clone(&message("a"));
-    offline.flags.set(Flags::DELAY);
-    let mut occupant = Envelope::new(StanzaType::Presence(PresenceType::Available));
-    occupant.flags.set(Flags::MUC_USER);
-    occupant.content = vec![b'x'; 400].into();
-    for bulk in [Arc::new(offline), Arc::new(occupant)] {
-        let mut outbox = Outbox::for_new_session();
-        for _ in 0..STANZAS_INCLUDING_BULK_MAX - OUTBOX_STANZAS_MAX {
-            outbox.push(bulk.clone(), 0).expect("the outbox has capacity");
-        }
-        for _ in 0..OUTBOX_STANZAS_MAX {
-            outbox.push(message("b"), 0).expect("the outbox has capacity");
-        }
-        assert_eq!(outbox.push(bulk, 0), Err(OutboxFull));
-        assert_eq!(outbox.push(message("b"), 0), Err(OutboxFull));
-        // Acked stanzas free their space.
-        send_all(&mut outbox);
-        outbox.confirm_up_to(Sequence((STANZAS_INCLUDING_BULK_MAX - 1) as u64));
-        outbox.push(message("b"), 0).expect("the outbox has capacity");
-    }
+    assert_eq!(outbox.into_unconfirmed().len(), OUTBOX_STANZAS_MAX * 6 / 5);
 }
 
 #[test]

@@ -1,0 +1,262 @@
+//! A peer's [backlogs](crate::routing::backlog), and its users' positions in the rooms of this server.
+//!
+//! A room's position has one entry for each of the peer's occupants, because they join at different times. It is still stored as one value,
+//! and one read of the room's store serves all of them.
+
+#[cfg(test)]
+mod tests;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Bound;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use vesta_engine::feed::direct_previous_id;
+use vesta_engine::message_store::StoredId;
+use vesta_engine::replay::{IdRange, Page};
+use vesta_xmpp::{BareJid, Envelope, Jid, PresenceType, StanzaType};
+
+use crate::routing::backlog::{Backlog, is_room_traffic, is_state};
+
+/// The most bytes of stanzas in a peer's backlogs (P7).
+const HELD_BYTES_MAX: usize = 32 << 20;
+
+/// An occupant's place in a room's message store.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Position {
+    /// The newest message that is on its way, in the window or in the backlog.
+    queued: StoredId,
+    /// The newest message that the peer has.
+    confirmed: StoredId,
+}
+
+#[derive(Debug, Default)]
+struct RoomPosition {
+    by_occupant: BTreeMap<Jid, Position>,
+    /// Whether a position was used since the last [`PeerBacklogs::forget_idle_rooms`].
+    is_active: bool,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct PeerBacklogs {
+    /// By source and recipient.
+    backlogs: BTreeMap<BareJid, BTreeMap<Jid, Backlog>>,
+    held_bytes: usize,
+    /// The source that was last read from the store. The others get their turn first.
+    last_read: Option<BareJid>,
+    positions: BTreeMap<BareJid, RoomPosition>,
+    /// The rooms whose positions differ from the stored ones.
+    changed_rooms: BTreeSet<BareJid>,
+}
+
+/// The sender's bare JID and the recipient.
+pub(super) type Route = (BareJid, Jid);
+
+pub(super) fn route_of(stanza: &Envelope) -> Option<Route> {
+    Some((stanza.sender_bare_jid()?, stanza.to.clone()?))
+}
+
+/// What became of a stanza.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Placement {
+    /// It is due now.
+    Window,
+    /// A backlog covers it, or the peer has it already.
+    Backlog,
+    /// It must wait, but the backlogs are full.
+    Refused,
+}
+
+impl PeerBacklogs {
+    pub(super) fn is_empty(&self) -> bool {
+        self.backlogs.is_empty()
+    }
+
+    fn get(&self, (source, to): &Route) -> Option<&Backlog> {
+        self.backlogs.get(source)?.get(to)
+    }
+
+    fn update<R>(&mut self, (source, to): &Route, change: impl FnOnce(&mut Backlog) -> R) -> R {
+        let of_source = self.backlogs.entry(source.clone()).or_default();
+        let backlog = of_source.entry(to.clone()).or_default();
+        self.held_bytes -= backlog.size_bytes();
+        let result = change(backlog);
+        self.held_bytes += backlog.size_bytes();
+        if backlog.is_empty() {
+            of_source.remove(to);
+        }
+        if of_source.is_empty() {
+            self.backlogs.remove(source);
+        }
+        result
+    }
+
+    fn position_mut(&mut self, (room, occupant): &Route) -> Option<&mut Position> {
+        let room = self.positions.get_mut(room)?;
+        room.is_active = true;
+        room.by_occupant.get_mut(occupant)
+    }
+
+    pub(super) fn has_position(&mut self, route: &Route) -> bool {
+        self.position_mut(route).is_some()
+    }
+
+    /// Makes an occupant's messages begin after `id`, or continue there once it has those in its backlog.
+    pub(super) fn start_after(&mut self, route: &Route, id: StoredId) {
+        let (room, occupant) = route;
+        let room_position = self.positions.entry(room.clone()).or_default();
+        room_position.is_active = true;
+        let position = room_position.by_occupant.entry(occupant.clone());
+        position.or_insert(Position { queued: id, confirmed: id }).queued = id;
+        self.changed_rooms.insert(room.clone());
+    }
+
+    pub(super) fn remove_position(&mut self, (room, occupant): &Route) {
+        if self.positions.get_mut(room).is_some_and(|position| position.by_occupant.remove(occupant).is_some()) {
+            self.changed_rooms.insert(room.clone());
+        }
+    }
+
+    /// Records that the peer has a room's message, or the response to a join with the room's newest id.
+    pub(super) fn confirm(&mut self, route: &Route, id: StoredId) {
+        if let Some(position) = self.position_mut(route) {
+            position.confirmed = id;
+            self.changed_rooms.insert(route.0.clone());
+        }
+    }
+
+    /// Places a stored message for an occupant that has a position.
+    pub(super) fn place_stored(&mut self, route: &Route, message: &Envelope, is_behind: bool) -> Placement {
+        let id = StoredId(message.stored_id());
+        let has_backlog = self.get(route).is_some();
+        let Some(position) = self.position_mut(route) else { return Placement::Window };
+        if id <= position.queued {
+            return Placement::Backlog;
+        }
+        let after = std::mem::replace(&mut position.queued, id);
+        let has_gap = direct_previous_id(message).is_some_and(|previous| after < previous);
+        if !(is_behind || has_backlog || has_gap) {
+            return Placement::Window;
+        }
+        self.update(route, |backlog| backlog.push_range(IdRange { after, up_to: id }));
+        Placement::Backlog
+    }
+
+    /// Places a stanza that no store has. If it is due now, [`PeerBacklogs::take_preceding_state`] goes first.
+    pub(super) fn place_unstored(&mut self, route: &Route, stanza: &Arc<Envelope>, is_behind: bool) -> Placement {
+        let backlog = self.get(route);
+        let must_wait = if is_state(stanza) {
+            is_behind || backlog.is_some()
+        } else {
+            is_room_traffic(stanza) && backlog.is_some_and(Backlog::has_range)
+        };
+        if !must_wait {
+            return Placement::Window;
+        }
+        // An occupant is always told of its removal, which is the only presence here that is no state.
+        let is_removal = !is_state(stanza) && stanza.kind == StanzaType::Presence(PresenceType::Unavailable);
+        if self.held_bytes >= HELD_BYTES_MAX && !is_removal {
+            return Placement::Refused;
+        }
+        self.update(route, |backlog| backlog.push(stanza.clone()));
+        Placement::Backlog
+    }
+
+    pub(super) fn take_preceding_state(&mut self, route: &Route) -> Vec<Arc<Envelope>> {
+        if self.get(route).is_none_or(Backlog::has_range) {
+            return Vec::new();
+        }
+        self.update(route, std::mem::take).stanzas().cloned().collect()
+    }
+
+    /// The source whose turn it is, and the stored messages that its next recipient needs first.
+    pub(super) fn next_source(&mut self) -> Option<(BareJid, Option<IdRange>)> {
+        let after = self.last_read.as_ref().map_or(Bound::Unbounded, Bound::Excluded);
+        let later = self.backlogs.range::<BareJid, _>((after, Bound::Unbounded)).next();
+        let (source, backlogs) = later.or(self.backlogs.first_key_value())?;
+        let ranges = backlogs.values().filter_map(Backlog::range_to_read).filter(|range| !range.is_empty());
+        let range = ranges
+            .reduce(|one, other| IdRange { after: one.after.min(other.after), up_to: one.up_to.max(other.up_to) });
+        self.last_read = Some(source.clone());
+        Some((source.clone(), range))
+    }
+
+    /// Takes a source's stanzas that are held or in `page`, one for each recipient in turn, until they have about `limit` (count, bytes).
+    pub(super) fn take(&mut self, source: &BareJid, page: Option<&Page>, limit: (usize, usize)) -> Vec<Arc<Envelope>> {
+        let recipients = self.backlogs.get(source).into_iter().flat_map(BTreeMap::keys);
+        let mut routes: Vec<Route> = recipients.map(|to| (source.clone(), to.clone())).collect();
+        let (count_max, bytes_max) = limit;
+        let mut taken = Vec::new();
+        let mut bytes = 0;
+        while !routes.is_empty() && taken.len() < count_max && bytes < bytes_max {
+            routes.retain(|route| {
+                let Some(mut stanza) = self.update(route, |backlog| backlog.pop(page)) else { return false };
+                if stanza.to.is_none() {
+                    Arc::make_mut(&mut stanza).to = Some(route.1.clone());
+                }
+                bytes += stanza.estimated_size();
+                taken.push(stanza);
+                true
+            });
+        }
+        taken
+    }
+
+    pub(super) fn take_all(&mut self) -> impl Iterator<Item = (Route, Backlog)> + use<> {
+        self.held_bytes = 0;
+        std::mem::take(&mut self.backlogs).into_iter().flat_map(|(source, backlogs)| {
+            backlogs.into_iter().map(move |(to, backlog)| ((source.clone(), to), backlog))
+        })
+    }
+
+    /// Drops the positions that were not used since the last call.
+    pub(super) fn forget_idle_rooms(&mut self) {
+        self.positions.retain(|room, position| {
+            let is_confirmed = position.by_occupant.values().all(|it| it.confirmed >= it.queued);
+            let is_kept =
+                std::mem::take(&mut position.is_active) || (!is_confirmed && self.backlogs.contains_key(room));
+            if !is_kept {
+                self.changed_rooms.insert(room.clone());
+            }
+            is_kept
+        });
+    }
+
+    pub(super) fn has_changed_positions(&self) -> bool {
+        !self.changed_rooms.is_empty()
+    }
+
+    pub(super) fn mark_changed(&mut self, rooms: impl IntoIterator<Item = BareJid>) {
+        self.changed_rooms.extend(rooms);
+    }
+
+    /// The changed rooms with their stored values: one line of id and JID for each occupant. `None` if there is no occupant.
+    pub(super) fn take_changed_positions(&mut self) -> Vec<(BareJid, Option<Bytes>)> {
+        let encode = |position: &RoomPosition| {
+            let lines = position.by_occupant.iter().map(|(occupant, it)| format!("{} {occupant}\n", it.confirmed.0));
+            Bytes::from(lines.collect::<String>())
+        };
+        let changed = std::mem::take(&mut self.changed_rooms).into_iter().map(|room| {
+            let value = self.positions.get(&room).map(encode).filter(|value| !value.is_empty());
+            (room, value)
+        });
+        changed.collect()
+    }
+
+    /// Adds the positions that an earlier leader has stored, unless this one has newer ones.
+    pub(super) fn restore(&mut self, room: BareJid, value: &[u8]) {
+        let room_position = self.positions.entry(room).or_default();
+        room_position.is_active = true;
+        for line in String::from_utf8_lossy(value).lines() {
+            let Some((id, occupant)) = line.split_once(' ') else { continue };
+            let (Ok(id), Ok(occupant)) = (id.parse().map(StoredId), Jid::parse(occupant)) else { continue };
+            room_position.by_occupant.entry(occupant).or_insert(Position { queued: id, confirmed: id });
+        }
+    }
+
+    /// The occupants that do not have a room's message `id` on its way.
+    pub(super) fn occupants_before(&self, room: &BareJid, id: StoredId) -> impl Iterator<Item = &Jid> {
+        let positions = self.positions.get(room).into_iter().flat_map(|position| &position.by_occupant);
+        positions.filter(move |(_, position)| position.queued < id).map(|(occupant, _)| occupant)
+    }
+}

@@ -1,0 +1,253 @@
+//! Stores a peer's positions in this server's rooms, and delivers its backlogs.
+//!
+//! A position is saved at most once a second. The next leader continues from there, and the stream's manager skips the messages that it has
+//! written since. A position that is not used for some minutes is deleted, so that those of vanished occupants do not pile up.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use futures_util::future::BoxFuture;
+use vesta_engine::StoreError;
+use vesta_engine::message_store::{StoredId, StoredQuery, View};
+use vesta_engine::store::Change;
+use vesta_wire::levels;
+use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::{BareJid, Envelope, Jid, MessageType, StanzaError, StanzaType};
+
+use super::backlogs::Route;
+use super::task::QueueTask;
+use crate::routing::backlog::{is_removal_from_room, is_room_traffic, is_state};
+use crate::routing::{AckGuard, RoutedStanza};
+
+/// A position is kept for at least this long after its last use.
+pub(super) const POSITION_LIFETIME: Duration = Duration::from_secs(300);
+const SAVE_INTERVAL: Duration = Duration::from_secs(1);
+/// How long a room waits for the first save of a position.
+const SAVE_TIMEOUT: Duration = Duration::from_secs(1);
+const KEY_PREFIX: &str = "position:";
+/// The most sources that fill the window before the task handles its next events.
+const SOURCES_PER_TURN: usize = 256;
+
+/// The state of the stored positions.
+pub(super) struct StoredPositions {
+    is_loaded: bool,
+    /// The rooms whose positions an earlier leader has stored, and which may have newer messages.
+    unchecked_rooms: Vec<BareJid>,
+    /// The rooms with positions that have never been saved.
+    new_rooms: BTreeSet<BareJid>,
+    /// The senders that wait for the next save.
+    waiting: Vec<AckGuard>,
+    pub(super) write: Option<BoxFuture<'static, Result<(), StoreError>>>,
+    /// The rooms and the senders of that write.
+    writing: (Vec<BareJid>, Vec<AckGuard>),
+    saved_at: Instant,
+    expired_at: Instant,
+}
+
+impl StoredPositions {
+    pub(super) fn new(now: Instant) -> Self {
+        Self {
+            is_loaded: false,
+            unchecked_rooms: Vec::new(),
+            new_rooms: BTreeSet::new(),
+            waiting: Vec::new(),
+            write: None,
+            writing: Default::default(),
+            saved_at: now,
+            expired_at: now,
+        }
+    }
+
+    /// Notes that a room has a new position, of which the next leader would not know yet.
+    pub(super) fn mark_new(&mut self, (room, _): &Route) {
+        self.new_rooms.insert(room.clone());
+    }
+
+    /// Makes a stanza's sender wait until the room's new positions are saved, so that it would retransmit the stanza to the next leader.
+    pub(super) fn hold_while_new(&mut self, (room, _): &Route, guard: &AckGuard) {
+        if guard.is_awaited() && self.new_rooms.contains(room) {
+            self.waiting.push(guard.clone());
+        }
+    }
+
+    pub(super) fn has_work(&self) -> bool {
+        self.write.is_some() || !self.unchecked_rooms.is_empty()
+    }
+}
+
+impl QueueTask {
+    /// An older leader would not advance the positions, so that the next one would repeat its messages.
+    pub(super) fn stores_positions(&self) -> bool {
+        self.router().feature_level() >= levels::BACKLOGS
+    }
+
+    pub(super) async fn load_positions(&mut self) -> Result<(), StoreError> {
+        if self.positions.is_loaded || !self.stores_positions() {
+            return Ok(());
+        }
+        if self.router().store.is_away() {
+            return Err(StoreError::Unavailable("the most recent query failed".into()));
+        }
+        self.leader.await_earlier_writes().await?;
+        for (key, value) in self.router().store.all_data(self.journal.placeholder_account()).await? {
+            if let Some(room) = key.strip_prefix(KEY_PREFIX).and_then(|room| BareJid::parse(room).ok()) {
+                self.backlogs.restore(room.clone(), &value);
+                self.positions.unchecked_rooms.push(room);
+            }
+        }
+        self.positions.is_loaded = true;
+        Ok(())
+    }
+
+    /// Probes the rooms for the occupants that lack stored messages. A room answers with its newest one, if they are still its occupants.
+    async fn check_restored_rooms(&mut self) -> Result<(), StoreError> {
+        let query = StoredQuery {
+            view: View::Archived,
+            peer: None,
+            after: None,
+            before: None,
+            ids: None,
+            limit: 1,
+            backwards: true,
+        };
+        for _ in 0..SOURCES_PER_TURN {
+            let Some(room) = self.positions.unchecked_rooms.last() else { break };
+            let newest = self.router().store.log_page(room, &query).await?.pop().map_or(StoredId(0), |it| it.id);
+            for occupant in self.backlogs.occupants_before(room, newest) {
+                self.router().send_presence_probe(occupant.clone(), room.clone());
+            }
+            self.positions.unchecked_rooms.pop();
+        }
+        Ok(())
+    }
+
+    /// Moves stanzas from the backlogs into the window, if the peer has taken most of that.
+    pub(super) async fn advance_backlogs(&mut self) -> Result<(), StoreError> {
+        if !self.router().store.is_away() {
+            if self.has_stored_queue {
+                self.load_positions().await?;
+            }
+            self.check_restored_rooms().await?;
+        }
+        let send_window = self.router().config.queue_limits.send_window;
+        if !self.window.has_capacity_for_burst(send_window) {
+            return Ok(());
+        }
+        let mut outcome = Ok(());
+        for _ in 0..SOURCES_PER_TURN {
+            let Some(limit) = self.window.space_for_burst(send_window) else { break };
+            let Some((source, range)) = self.backlogs.next_source() else { break };
+            let mut page = None;
+            if let Some(range) = range.filter(|_| outcome.is_ok()) {
+                // After a failure, the held stanzas still go out.
+                match self.leader.clone().read_page(&source, range).await {
+                    Ok(read) => page = Some(read),
+                    Err(error) => outcome = Err(error),
+                }
+            }
+            for stanza in self.backlogs.take(&source, page.as_ref(), limit) {
+                self.push_to_window(RoutedStanza::untracked(stanza));
+            }
+        }
+        outcome
+    }
+
+    /// Starts to save the changed positions, if that is due.
+    pub(super) async fn save_positions(&mut self, now: Instant) {
+        if now >= self.positions.expired_at + POSITION_LIFETIME {
+            self.positions.expired_at = now;
+            self.backlogs.forget_idle_rooms();
+        }
+        let is_slow = self.positions.write.is_some() && now >= self.positions.saved_at + SAVE_TIMEOUT;
+        if is_slow || !self.stores_positions() || !self.positions.is_loaded || self.router().store.is_away() {
+            self.positions.writing.1.drain(..).for_each(AckGuard::mark_done);
+            self.positions.waiting.drain(..).for_each(AckGuard::mark_done);
+            return;
+        }
+        let is_due = !self.positions.new_rooms.is_empty()
+            || (self.backlogs.has_changed_positions() && now >= self.positions.saved_at + SAVE_INTERVAL);
+        if !is_due || self.positions.write.is_some() {
+            return;
+        }
+        self.positions.saved_at = now;
+        self.positions.new_rooms.clear();
+        let changed = self.backlogs.take_changed_positions();
+        let rooms = changed.iter().map(|(room, _)| room.clone()).collect();
+        self.positions.writing = (rooms, std::mem::take(&mut self.positions.waiting));
+        if let Err(error) = self.journal.load_and_create_account().await {
+            return self.finish_saving(Err(error));
+        }
+        let changes = changed.into_iter().map(|(room, value)| {
+            let key = format!("{KEY_PREFIX}{room}");
+            match value {
+                Some(value) => Change::DataPut { key, value },
+                None => Change::DataRemove { key },
+            }
+        });
+        self.positions.write = Some(self.journal.write(changes.collect()));
+    }
+
+    pub(super) fn finish_saving(&mut self, outcome: Result<(), StoreError>) {
+        self.positions.write = None;
+        let (rooms, guards) = std::mem::take(&mut self.positions.writing);
+        if let Err(error) = &outcome {
+            tracing::debug!(queue = %self.queue_jid, %error, "cannot save a peer's positions; retrying");
+            self.backlogs.mark_changed(rooms);
+        }
+        // Dropping the guards makes the senders retransmit to the newer leader.
+        if outcome != Err(StoreError::Fenced) {
+            guards.into_iter().for_each(AckGuard::mark_done);
+        }
+    }
+
+    /// Gives up the backlogs. The rooms remove their occupants, and the senders of presence get errors.
+    pub(super) fn bounce_backlogs(&mut self, error: &StanzaError) {
+        for (route, backlog) in self.backlogs.take_all() {
+            if backlog.has_range() {
+                self.leave_room(&route);
+            }
+            for stanza in backlog.stanzas() {
+                self.bounce_stanza(stanza, error);
+            }
+        }
+    }
+
+    /// Makes a room remove an occupant that lacks some of its stanzas (XEP-0045 §18.1.2).
+    fn leave_room(&self, (room, occupant): &Route) {
+        let missed = Envelope::new(StanzaType::Message(MessageType::Groupchat));
+        let missed = missed.with_from(room.clone()).with_to(occupant.clone());
+        self.router().bounce(&missed, &Condition::RecipientUnavailable.into());
+    }
+
+    /// Tells the senders of the stanzas that end with this leadership, and that nobody would retransmit.
+    pub(super) fn report_unsent(&mut self) {
+        let mut unsent = self.window.take_unsent();
+        for (route, backlog) in self.backlogs.take_all() {
+            if backlog.has_range() && !self.stores_positions() {
+                self.leave_room(&route);
+            }
+            unsent.extend(backlog.stanzas().cloned());
+        }
+        unsent.retain(|stanza| !self.has_durable_position(stanza));
+        let mut probes = BTreeSet::<(Jid, Jid)>::new();
+        for stanza in unsent {
+            let Some((from, to)) = stanza.from.clone().zip(stanza.to.clone()) else { continue };
+            match stanza.kind {
+                // A newer presence may overtake this one, so its sender is asked for the current one.
+                StanzaType::Presence(_) if is_state(&stanza) => {
+                    let from = if is_room_traffic(&stanza) { from } else { from.to_bare().into() };
+                    probes.insert((to, from));
+                }
+                _ if is_state(&stanza) => {}
+                _ if is_room_traffic(&stanza) && self.is_from_service(&stanza) && !is_removal_from_room(&stanza) => {
+                    self.leave_room(&(from.to_bare(), to));
+                }
+                _ => self.leader.forward_to_next_leader(RoutedStanza::untracked(Arc::clone(&stanza))),
+            }
+        }
+        for (from, to) in probes {
+            self.router().send_presence_probe(from, to);
+        }
+    }
+}

@@ -1,0 +1,238 @@
+//! The stanzas of one source that a recipient has yet to get, because it is behind.
+//!
+//! Sessions, other servers and components all use this queue, so a stanza's fate depends on its class and not on its recipient:
+//!
+//! | class | the backlog holds |
+//! |---|---|
+//! | a message in its source's store | a range of ids, which is read when the recipient has capacity |
+//! | [state](is_state) | the newest stanza of each sender |
+//! | any other stanza | the stanza |
+
+#[cfg(test)]
+mod tests;
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use vesta_engine::message_store::StoredId;
+use vesta_engine::replay::{IdRange, Page};
+use vesta_xmpp::hash::HashSet;
+use vesta_xmpp::payload::muc::status::Status;
+use vesta_xmpp::payload::muc::user::User;
+use vesta_xmpp::{Envelope, Flags, MessageType, PresenceType, StanzaType};
+
+/// A backlog of up to this many entries is compacted after each addition, and a longer one whenever it has doubled.
+const EAGER_COMPACTION_ENTRIES_MAX: usize = 16;
+
+#[derive(Debug)]
+enum Entry {
+    Stored(IdRange),
+    Stanza(Arc<Envelope>),
+}
+
+#[derive(Debug, Default)]
+pub struct Backlog {
+    entries: VecDeque<Entry>,
+    /// The size of the held stanzas.
+    bytes: usize,
+    range_count: usize,
+    /// The id of the newest stored message that was added.
+    newest_id: Option<StoredId>,
+    length_after_compaction: usize,
+}
+
+/// Whether a stanza is a message or presence that a room has sent to its occupants or subscribers.
+pub fn is_room_traffic(stanza: &Envelope) -> bool {
+    match stanza.kind {
+        StanzaType::Message(kind) => kind == MessageType::Groupchat,
+        StanzaType::Presence(_) => stanza.is_ephemeral() && stanza.flags.has(Flags::MUC_USER),
+        StanzaType::Iq(_) => false,
+    }
+}
+
+/// Whether a stanza is a message for occupants that their room has stored.
+pub fn is_stored_room_message(stanza: &Envelope) -> bool {
+    let is_groupchat = stanza.kind == StanzaType::Message(MessageType::Groupchat);
+    let is_ordinary = !stanza.flags.has(Flags::FEED) && !stanza.flags.has(Flags::SESSION_COPY);
+    is_groupchat && is_ordinary && stanza.stored_id() > 0
+}
+
+/// Whether the sender's next stanza of the same kind supersedes this one: presence, a chat state, or a read marker in a room.
+pub fn is_state(stanza: &Envelope) -> bool {
+    if stanza.flags.has(Flags::JOIN_RESPONSE) || stanza.stored_id() > 0 {
+        return false;
+    }
+    if stanza.is_ephemeral() {
+        return !is_removal_from_room(stanza);
+    }
+    let has_content = [Flags::BODY, Flags::SUBJECT, Flags::VISIBLE_CONTENT].into_iter().any(|it| stanza.flags.has(it));
+    is_room_traffic(stanza) && stanza.flags.has(Flags::MARKER) && !has_content
+}
+
+/// Whether a stanza tells its recipient that it is no longer in a room (XEP-0045 §7.14).
+pub fn is_removal_from_room(stanza: &Envelope) -> bool {
+    if stanza.kind != StanzaType::Presence(PresenceType::Unavailable) {
+        return false;
+    }
+    // Avoids parsing the departures of other occupants.
+    if !stanza.content.windows(3).any(|bytes| bytes == b"110") {
+        return false;
+    }
+    let user = stanza.to_element().ok().and_then(|presence| User::from_stanza(&presence));
+    user.is_some_and(|user| user.statuses.contains(&Status::OwnPresence))
+}
+
+impl Backlog {
+    pub fn is_empty(&self) -> bool {
+        self.entries.is_empty()
+    }
+
+    pub fn len(&self) -> usize {
+        self.entries.len()
+    }
+
+    pub fn size_bytes(&self) -> usize {
+        self.bytes
+    }
+
+    pub fn has_range(&self) -> bool {
+        self.range_count > 0
+    }
+
+    pub fn newest_id(&self) -> Option<StoredId> {
+        self.newest_id
+    }
+
+    /// The held stanzas, oldest first.
+    pub fn stanzas(&self) -> impl Iterator<Item = &Arc<Envelope>> {
+        self.entries.iter().filter_map(|entry| match entry {
+            Entry::Stanza(stanza) => Some(stanza),
+            Entry::Stored(_) => None,
+        })
+    }
+
+    pub fn push_range(&mut self, range: IdRange) {
+        self.newest_id = Some(range.up_to);
+        if let Some(Entry::Stored(last)) = self.entries.back_mut()
+            && last.up_to >= range.after
+        {
+            last.up_to = last.up_to.max(range.up_to);
+            return;
+        }
+        self.range_count += 1;
+        self.push_entry(Entry::Stored(range));
+    }
+
+    pub fn push(&mut self, stanza: Arc<Envelope>) {
+        self.hold(stanza);
+        if self.len() <= EAGER_COMPACTION_ENTRIES_MAX || self.len() >= 2 * self.length_after_compaction {
+            self.compact();
+        }
+    }
+
+    fn hold(&mut self, stanza: Arc<Envelope>) {
+        if stanza.stored_id() > 0 {
+            self.newest_id = Some(StoredId(stanza.stored_id()));
+        }
+        self.bytes += stanza.estimated_size();
+        self.push_entry(Entry::Stanza(stanza));
+    }
+
+    fn push_entry(&mut self, entry: Entry) {
+        // Most backlogs of a sleeping phone never get a second entry.
+        if self.entries.capacity() == 0 {
+            self.entries.reserve_exact(1);
+        }
+        self.entries.push_back(entry);
+    }
+
+    /// Adds the entries of a backlog that is newer than this one.
+    pub fn append(&mut self, newer: Backlog) {
+        for entry in newer.entries {
+            match entry {
+                Entry::Stored(range) => self.push_range(range),
+                Entry::Stanza(stanza) => self.hold(stanza),
+            }
+        }
+    }
+
+    /// Drops the state that newer stanzas supersede.
+    pub fn compact(&mut self) {
+        let mut seen = HashSet::default();
+        let mut superseded = Vec::new();
+        for entry in self.entries.iter().rev() {
+            let Entry::Stanza(stanza) = entry else { continue };
+            let is_presence = matches!(stanza.kind, StanzaType::Presence(_));
+            let kind = (is_presence, stanza.flags.has(Flags::MARKER));
+            superseded.push(is_state(stanza) && !seen.insert((&stanza.from, kind)));
+        }
+        if superseded.contains(&true) {
+            self.replace(|stanza| if superseded.pop() == Some(true) { None } else { Some(stanza) });
+        }
+        self.length_after_compaction = self.len();
+    }
+
+    /// Replaces or drops each held stanza, oldest first. Ranges that become adjacent are joined.
+    pub fn replace(&mut self, mut replacement: impl FnMut(Arc<Envelope>) -> Option<Arc<Envelope>>) {
+        let old = std::mem::take(self);
+        for entry in old.entries {
+            match entry {
+                Entry::Stored(range) => self.push_range(range),
+                Entry::Stanza(stanza) => replacement(stanza).into_iter().for_each(|stanza| self.hold(stanza)),
+            }
+        }
+        self.length_after_compaction = self.len();
+    }
+
+    /// Makes the stored messages continue after `position`, which is the newest one that the recipient turns out to have.
+    pub fn start_at(&mut self, position: StoredId) {
+        for (index, entry) in self.entries.iter_mut().enumerate() {
+            match entry {
+                Entry::Stored(range) => {
+                    range.after = position;
+                    return;
+                }
+                Entry::Stanza(stanza) if is_stored_room_message(stanza) => {
+                    let range = IdRange { after: position, up_to: StoredId(stanza.stored_id() - 1) };
+                    self.entries.insert(index, Entry::Stored(range));
+                    self.range_count += 1;
+                    return;
+                }
+                // The response to a join sets a new position.
+                Entry::Stanza(stanza) if stanza.stored_id() > 0 => return,
+                Entry::Stanza(_) => {}
+            }
+        }
+    }
+
+    /// The ids to read, if a range comes next. They extend to the newest message, so that one page can serve several ranges.
+    pub fn range_to_read(&self) -> Option<IdRange> {
+        let Entry::Stored(next) = self.entries.front()? else { return None };
+        let up_to = self.newest_id.map_or(next.up_to, |newest| newest.max(next.up_to));
+        Some(IdRange { after: next.after, up_to })
+    }
+
+    /// Takes the next stanza. `None` if the backlog is empty, or if its next message is not in `page`.
+    pub fn pop(&mut self, page: Option<&Page>) -> Option<Arc<Envelope>> {
+        while let Entry::Stored(range) = self.entries.front_mut()? {
+            if range.is_empty() {
+                self.entries.pop_front();
+                self.range_count -= 1;
+                continue;
+            }
+            let page = page.filter(|page| page.continues_after(range.after))?;
+            let next = page.message_after(range.after);
+            match next.filter(|message| message.stored_id() <= range.up_to.0) {
+                Some(message) => {
+                    range.after = StoredId(message.stored_id());
+                    return Some(message.clone());
+                }
+                None => range.after = range.up_to.min(page.range.up_to),
+            }
+        }
+        let Entry::Stanza(stanza) = self.entries.pop_front()? else { return None };
+        self.bytes -= stanza.estimated_size();
+        self.length_after_compaction = self.length_after_compaction.min(self.len());
+        Some(stanza)
+    }
+}

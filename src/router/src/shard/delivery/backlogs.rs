@@ -1,0 +1,296 @@
+//! The [backlogs](crate::routing::backlog) of one session that is behind, by source.
+//!
+//! They are only in this leader's memory. So the session's replicated record says that they exist, and names the rooms whose messages no
+//! store has ([`Slot::BEHIND`](vesta_engine::Slot::BEHIND)). The next leader finds the positions again from the session's high-water
+//! marks, refreshes presence, and has the session removed from those rooms, so that its client rejoins.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Bound;
+use std::sync::Arc;
+use std::time::Instant;
+
+use bytes::Bytes;
+use vesta_engine::feed::FeedMarks;
+use vesta_engine::message_store::StoredId;
+use vesta_engine::replay::{IdRange, Page};
+use vesta_wire::Sequence;
+use vesta_wire::high_water::HighWaterMarks;
+use vesta_xmpp::{BareJid, Envelope, StanzaType};
+
+use super::outbox::ReleasedGuards;
+use crate::metrics::HIBERNATION_DROPS;
+use crate::routing::AckGuard;
+use crate::routing::backlog::{Backlog, is_removal_from_room, is_room_traffic, is_state};
+
+/// The most entries and bytes in a session's backlogs (P7). Beyond that, the session ends.
+const ENTRIES_MAX: usize = 100_000;
+const BYTES_MAX: usize = 16 << 20;
+/// The most bytes of room traffic that a hibernating session holds.
+const HIBERNATING_ROOM_BYTES_MAX: usize = 16 << 10;
+/// Marks a room in the replicated record whose stanzas are dropped, and not just held.
+const DROPPED_PREFIX: char = '/';
+
+/// Why a room must remove the session, now or after a leader change.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Loss {
+    /// Only this leader has some of the room's messages.
+    IfLeaderFails,
+    /// Only the previous leader had some, and it has not handed them over.
+    WithPreviousLeader,
+    Dropped,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct SessionBacklogs {
+    by_source: BTreeMap<BareJid, Backlog>,
+    entry_count: usize,
+    bytes: usize,
+    /// The source that was last read from the store. The others get their turn first.
+    last_read: Option<BareJid>,
+    losses: BTreeMap<BareJid, Loss>,
+    /// The bytes of room traffic, as last counted, plus those added since.
+    room_bytes_at_most: usize,
+    /// Whether the session was behind under an earlier leader, and has not asked its rooms and contacts yet.
+    pub(super) is_inherited: bool,
+    /// Rises whenever the replicated record may need a change.
+    version: u32,
+    replicated_version: Option<u32>,
+    /// The senders that wait until the replicated record is up to date.
+    guards: ReleasedGuards,
+    pub(super) is_step_queued: bool,
+    /// The last stanza that the client has confirmed, and since when it has confirmed no other although it is behind.
+    pub(super) stalled_since: Option<(Sequence, Instant)>,
+    /// Since when the client has kept up.
+    pub(super) caught_up_since: Option<Instant>,
+}
+
+/// The next thing to do for a session that has capacity.
+pub(super) enum Next {
+    Deliver(Arc<Envelope>),
+    Read(BareJid, IdRange),
+    Done,
+}
+
+impl SessionBacklogs {
+    /// The state of a session that was behind under an earlier leader. `record` is from [`SessionBacklogs::record`].
+    pub(super) fn inherited(record: &[u8]) -> Self {
+        let mut backlogs = Self { is_inherited: true, ..Self::default() };
+        for line in String::from_utf8_lossy(record).lines() {
+            let (room, loss) = match line.strip_prefix(DROPPED_PREFIX) {
+                Some(room) => (room, Loss::Dropped),
+                None => (line, Loss::WithPreviousLeader),
+            };
+            backlogs.losses.extend(BareJid::parse(room).ok().map(|room| (room, loss)));
+        }
+        backlogs.replicated_version = Some(backlogs.version);
+        backlogs
+    }
+
+    /// The value for the replicated record, with its version: one line for each joined room that a new leader must leave.
+    pub(super) fn record(&self, is_joined: impl Fn(&BareJid) -> bool) -> (Bytes, u32) {
+        let mut lines = String::new();
+        for (room, loss) in self.losses.iter().filter(|(room, _)| is_joined(room)) {
+            if *loss > Loss::IfLeaderFails {
+                lines.push(DROPPED_PREFIX);
+            }
+            lines.push_str(room.as_str());
+            lines.push('\n');
+        }
+        (lines.into(), self.version)
+    }
+
+    pub(super) fn is_replicated(&self) -> bool {
+        self.replicated_version == Some(self.version)
+    }
+
+    pub(super) fn require_replication(&mut self) {
+        self.version += 1;
+    }
+
+    pub(super) fn mark_replicated(&mut self, version: u32) -> ReleasedGuards {
+        self.replicated_version = Some(version);
+        if self.is_replicated() { self.take_guards() } else { ReleasedGuards::new() }
+    }
+
+    /// Makes a stanza's sender wait until a new leader would learn that the session lacks the stanza.
+    pub(super) fn hold_until_replicated(&mut self, guard: &AckGuard) {
+        if guard.is_awaited() && !self.is_replicated() {
+            self.guards.push(guard.clone());
+        }
+    }
+
+    pub(super) fn has_waiting_senders(&self) -> bool {
+        !self.guards.is_empty()
+    }
+
+    pub(super) fn take_guards(&mut self) -> ReleasedGuards {
+        std::mem::take(&mut self.guards)
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.by_source.is_empty() && self.losses.is_empty()
+    }
+
+    pub(super) fn is_full(&self) -> bool {
+        self.entry_count > ENTRIES_MAX || self.bytes > BYTES_MAX
+    }
+
+    pub(super) fn size_bytes(&self) -> usize {
+        self.bytes
+    }
+
+    pub(super) fn get(&self, source: &str) -> Option<&Backlog> {
+        self.by_source.get(source)
+    }
+
+    pub(super) fn stanzas(&self) -> impl Iterator<Item = &Arc<Envelope>> {
+        self.by_source.values().flat_map(Backlog::stanzas)
+    }
+
+    pub(super) fn update<R>(&mut self, source: &BareJid, change: impl FnOnce(&mut Backlog) -> R) -> R {
+        let backlog = self.by_source.entry(source.clone()).or_default();
+        self.entry_count -= backlog.len();
+        self.bytes -= backlog.size_bytes();
+        let result = change(backlog);
+        self.entry_count += backlog.len();
+        self.bytes += backlog.size_bytes();
+        if backlog.is_empty() {
+            self.by_source.remove(source);
+        }
+        result
+    }
+
+    pub(super) fn update_all(&mut self, mut change: impl FnMut(&BareJid, &mut Backlog)) {
+        for source in Vec::from_iter(self.by_source.keys().cloned()) {
+            self.update(&source, |backlog| change(&source, backlog));
+        }
+    }
+
+    pub(super) fn hold(&mut self, source: &BareJid, stanza: Arc<Envelope>) {
+        if is_room_traffic(&stanza) {
+            if self.losses.get(source) == Some(&Loss::Dropped) && !is_removal_from_room(&stanza) {
+                HIBERNATION_DROPS.inc();
+                return;
+            }
+            self.room_bytes_at_most += stanza.estimated_size();
+            if !is_state(&stanza) {
+                self.mark_at_risk(source);
+            }
+        }
+        self.update(source, |backlog| backlog.push(stanza));
+    }
+
+    /// Notes that only this leader has some of a room's messages.
+    pub(super) fn mark_at_risk(&mut self, room: &BareJid) {
+        self.raise_loss(room, Loss::IfLeaderFails);
+    }
+
+    /// Drops a room's held stanzas, and those that follow until the room has removed the session. Its stored messages are still delivered.
+    pub(super) fn drop_room(&mut self, room: &BareJid) {
+        self.retain(room, is_removal_from_room);
+        self.raise_loss(room, Loss::Dropped);
+    }
+
+    fn raise_loss(&mut self, room: &BareJid, loss: Loss) {
+        if self.losses.get(room).is_none_or(|known| *known < loss) {
+            self.losses.insert(room.clone(), loss);
+            self.require_replication();
+        }
+    }
+
+    fn retain(&mut self, source: &BareJid, is_kept: impl Fn(&Envelope) -> bool) {
+        self.update(source, |backlog| {
+            let count = backlog.stanzas().count();
+            backlog.replace(|stanza| is_kept(&stanza).then_some(stanza));
+            HIBERNATION_DROPS.inc_by((count - backlog.stanzas().count()) as u64);
+        });
+    }
+
+    /// Keeps a hibernating session's room traffic within its limit. The room with the most loses its read markers first, and then the rest.
+    pub(super) fn limit_room_traffic(&mut self) {
+        let droppable_bytes = |backlog: &Backlog| -> usize {
+            let droppable = backlog.stanzas().filter(|it| is_room_traffic(it) && !is_removal_from_room(it));
+            droppable.map(|it| it.estimated_size()).sum()
+        };
+        let is_marker = |stanza: &Envelope| is_state(stanza) && matches!(stanza.kind, StanzaType::Message(_));
+        while self.room_bytes_at_most > HIBERNATING_ROOM_BYTES_MAX {
+            self.update_all(|_, backlog| backlog.compact());
+            self.room_bytes_at_most = self.by_source.values().map(droppable_bytes).sum();
+            // The margin keeps the next stanzas from causing another count.
+            if self.room_bytes_at_most <= HIBERNATING_ROOM_BYTES_MAX * 3 / 4 {
+                return;
+            }
+            let largest = self.by_source.iter().max_by_key(|(_, backlog)| droppable_bytes(backlog));
+            let Some((room, backlog)) = largest else { return };
+            let has_markers = backlog.stanzas().any(|it| is_marker(it));
+            let room = room.clone();
+            if has_markers {
+                self.retain(&room, |stanza| !is_marker(stanza));
+            } else {
+                self.drop_room(&room);
+            }
+        }
+    }
+
+    /// Notes that the previous leader has handed its held stanzas over.
+    pub(super) fn mark_handed_over(&mut self) {
+        let handed_over = self.losses.values_mut().filter(|loss| **loss == Loss::WithPreviousLeader);
+        handed_over.for_each(|loss| *loss = Loss::IfLeaderFails);
+    }
+
+    /// Takes all backlogs out, and leaves the rest of the state.
+    pub(super) fn take_all(&mut self) -> BTreeMap<BareJid, Backlog> {
+        self.entry_count = 0;
+        self.bytes = 0;
+        std::mem::take(&mut self.by_source)
+    }
+
+    /// Makes each room's messages continue after the newest one that the session has.
+    pub(super) fn start_at(&mut self, marks: &HighWaterMarks) {
+        self.update_all(|source, backlog| {
+            if let Some(position) = marks.newest_id(FeedMarks::direct_key(source)) {
+                backlog.start_at(StoredId(position));
+            }
+        });
+    }
+
+    /// Takes the next stanza: from the source of `page` while that page lasts, and then from the others in turn.
+    pub(super) fn next(&mut self, page: &mut Option<(BareJid, Page)>) -> Next {
+        if let Some((source, messages)) = page
+            && let Some(stanza) = self.update(source, |backlog| backlog.pop(Some(messages)))
+        {
+            return Next::Deliver(stanza);
+        }
+        *page = None;
+        loop {
+            let after = self.last_read.as_ref().map_or(Bound::Unbounded, Bound::Excluded);
+            let later = self.by_source.range::<BareJid, _>((after, Bound::Unbounded)).next();
+            let Some(source) = later.or(self.by_source.first_key_value()).map(|(source, _)| source.clone()) else {
+                return Next::Done;
+            };
+            if let Some(stanza) = self.update(&source, |backlog| backlog.pop(None)) {
+                return Next::Deliver(stanza);
+            }
+            if let Some(range) = self.by_source.get(&source).and_then(Backlog::range_to_read) {
+                self.last_read = Some(source.clone());
+                return Next::Read(source, range);
+            }
+        }
+    }
+
+    /// Takes the rooms that must remove the session, now that it has all that is left of them.
+    pub(super) fn take_lost_rooms(&mut self) -> Vec<BareJid> {
+        let drained = self.losses.extract_if(.., |room, _| !self.by_source.contains_key(room));
+        let drained: Vec<_> = drained.collect();
+        if !drained.is_empty() {
+            self.require_replication();
+        }
+        drained.into_iter().filter(|(_, loss)| *loss > Loss::IfLeaderFails).map(|(room, _)| room).collect()
+    }
+
+    /// The rooms of which a leader that ignores the replicated record would lose stanzas.
+    pub(super) fn rooms_lost_without_record(&self, is_handed_over: bool) -> BTreeSet<BareJid> {
+        let lost = self.losses.iter().filter(|(_, loss)| !is_handed_over || **loss > Loss::IfLeaderFails);
+        lost.map(|(room, _)| room.clone()).collect()
+    }
+}

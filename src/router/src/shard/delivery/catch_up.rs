@@ -1,0 +1,204 @@
+//! Moves a session's backlogs into its outbox as fast as its client takes stanzas. The leader runs the [steps](CatchUpAction::Step).
+
+use std::collections::BTreeSet;
+use std::time::{Duration, Instant};
+
+use bytes::Bytes;
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+use vesta_engine::SessionKey;
+use vesta_engine::replay::{IdRange, Page};
+use vesta_wire::high_water::BroadcastEntry;
+use vesta_xmpp::BareJid;
+
+use super::backlogs::{Next, SessionBacklogs};
+use super::mailbox::Mailbox;
+use super::outbox::SendWindow;
+use super::{ShardDelivery, complete_guards};
+use crate::routing::backlog::is_stored_room_message;
+
+/// How long a client that is behind may confirm nothing while it leaves an ack request unanswered.
+const UNRESPONSIVE_STALL_TIMEOUT: Duration = Duration::from_secs(60);
+/// The same for any other client. Without stream management, only a completed write shows progress, and one write can be large.
+const STALL_TIMEOUT: Duration = Duration::from_secs(180);
+/// How long a client must keep up before its replicated record says so. That saves Raft entries while it alternates.
+const CAUGHT_UP_DELAY: Duration = Duration::from_secs(5);
+
+/// The numbers of the sessions whose backlogs may need an action.
+#[derive(Debug, Default)]
+pub(super) struct WatchedSessions {
+    numbers: Mutex<BTreeSet<u64>>,
+    added: Notify,
+}
+
+impl WatchedSessions {
+    pub(super) fn insert(&self, number: u64) {
+        if self.numbers.lock().insert(number) {
+            self.added.notify_one();
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CatchUpAction {
+    /// The backlogs can advance, or the replicated record needs a change.
+    Step,
+    /// The client makes no progress.
+    GiveUp,
+}
+
+/// The end of a step.
+#[derive(Debug, Default)]
+pub struct StepOutcome {
+    /// The rooms that must remove the session, because it lacks some of their stanzas.
+    pub lost_rooms: Vec<BareJid>,
+    /// The value for [`Slot::BEHIND`](vesta_engine::Slot::BEHIND).
+    pub record: Option<Bytes>,
+    /// `None` if the session has caught up.
+    pub version: Option<u32>,
+}
+
+impl Mailbox {
+    pub(super) fn is_connected(&self) -> bool {
+        self.link.is_some() && !self.is_detached && self.resumption_fence.is_none()
+    }
+
+    fn next_action(&mut self, window: SendWindow, now: Instant) -> Option<CatchUpAction> {
+        let is_connected = self.is_connected();
+        let has_capacity = is_connected && self.outbox.has_capacity(window);
+        let confirmed = self.outbox.last_confirmed();
+        let backlogs = self.backlogs.as_mut().filter(|backlogs| !backlogs.is_step_queued)?;
+
+        let may_stall = is_connected && !has_capacity;
+        let stalled = backlogs.stalled_since.filter(|(sequence, _)| *sequence == confirmed);
+        backlogs.stalled_since = may_stall.then(|| stalled.unwrap_or((confirmed, now)));
+        let timeout = if self.is_unresponsive { UNRESPONSIVE_STALL_TIMEOUT } else { STALL_TIMEOUT };
+        if backlogs.stalled_since.take_if(|(_, since)| now >= *since + timeout).is_some() {
+            return Some(CatchUpAction::GiveUp);
+        }
+
+        let has_work = !backlogs.is_empty() || backlogs.is_inherited;
+        backlogs.caught_up_since = (has_capacity && !has_work).then(|| backlogs.caught_up_since.unwrap_or(now));
+        let is_due = (has_capacity && has_work) || has_kept_up(backlogs, now) || !backlogs.is_replicated();
+        backlogs.is_step_queued = is_due;
+        is_due.then_some(CatchUpAction::Step)
+    }
+}
+
+fn has_kept_up(backlogs: &SessionBacklogs, now: Instant) -> bool {
+    backlogs.is_empty() && backlogs.caught_up_since.is_some_and(|since| now >= since + CAUGHT_UP_DELAY)
+}
+
+impl ShardDelivery {
+    /// Registers a session that was behind under an earlier leader. `record` is from its [`StepOutcome`].
+    pub fn inherit_backlogs(&self, key: SessionKey, record: &[u8]) {
+        if let Some(sessions) = self.mailboxes.lock().as_mut() {
+            let mailbox = sessions.entry(key.number).or_insert_with(|| Mailbox::for_inherited_session(key));
+            mailbox.backlogs = Some(Box::new(SessionBacklogs::inherited(record)));
+        }
+    }
+
+    /// Waits until [`ShardDelivery::catch_up_actions`] may have something to do.
+    pub async fn wait_for_backlogs(&self) {
+        if self.watched_sessions.numbers.lock().is_empty() {
+            self.watched_sessions.added.notified().await;
+        }
+    }
+
+    /// Checks the sessions that are behind. One without a client is not checked again until it needs an action.
+    pub fn catch_up_actions(&self, now: Instant) -> Vec<(SessionKey, CatchUpAction)> {
+        let mut actions = Vec::new();
+        let mut sessions = self.mailboxes.lock();
+        self.watched_sessions.numbers.lock().retain(|number| {
+            let Some(mailbox) = sessions.as_mut().and_then(|sessions| sessions.get_mut(number)) else { return false };
+            let key = SessionKey { number: *number, epoch: mailbox.epoch.0 };
+            actions.extend(mailbox.next_action(self.window, now).map(|action| (key, action)));
+            mailbox.backlogs.as_ref().is_some_and(|backlogs| mailbox.is_connected() || !backlogs.is_replicated())
+        });
+        actions
+    }
+
+    /// Whether a connected session must ask its rooms and contacts for what an earlier leader held. Returns `true` only once.
+    pub fn take_inherited_flag(&self, key: SessionKey) -> bool {
+        self.update_mailbox(key.number, |mailbox| {
+            let is_connected = mailbox.is_connected();
+            mailbox.backlogs.as_mut().is_some_and(|backlogs| is_connected && std::mem::take(&mut backlogs.is_inherited))
+        })
+    }
+
+    /// Fills a session's outbox from its backlogs and `page`. Returns the messages to read next, if the session can take more.
+    pub fn advance_backlogs(&self, key: SessionKey, mut page: Option<(BareJid, Page)>) -> Option<(BareJid, IdRange)> {
+        self.update_mailbox(key.number, |mailbox| {
+            let mut to_read = None;
+            while mailbox.is_connected() && !mailbox.outbox.is_half_full(self.window) {
+                match mailbox.backlogs.as_mut()?.next(&mut page) {
+                    Next::Deliver(stanza) => {
+                        let entry = BroadcastEntry::from_envelope(&stanza);
+                        let is_duplicate = |entry| mailbox.is_late_broadcast(&stanza, entry);
+                        if !(is_stored_room_message(&stanza) && entry.is_some_and(is_duplicate)) {
+                            mailbox.enqueue_all([&stanza]);
+                        }
+                    }
+                    Next::Read(source, range) => {
+                        to_read = Some((source, range));
+                        break;
+                    }
+                    Next::Done => break,
+                }
+            }
+            mailbox.start_draining(self.id(key.number));
+            to_read
+        })
+    }
+
+    /// Ends a step. `has_record` says whether the replicated record shows the session as behind.
+    pub fn finish_step(
+        &self,
+        key: SessionKey,
+        has_record: bool,
+        is_joined: impl Fn(&BareJid) -> bool,
+        now: Instant,
+    ) -> StepOutcome {
+        self.update_mailbox(key.number, |mailbox| {
+            let is_connected = mailbox.is_connected();
+            let has_capacity = is_connected && mailbox.outbox.has_capacity(self.window);
+            let Some(backlogs) = &mut mailbox.backlogs else { return StepOutcome::default() };
+            let mut lost_rooms = if is_connected { backlogs.take_lost_rooms() } else { Vec::new() };
+            lost_rooms.retain(&is_joined);
+            let is_idle = backlogs.is_empty() && !backlogs.is_inherited && !backlogs.has_waiting_senders();
+            if is_idle && has_capacity && (!has_record || has_kept_up(backlogs, now)) {
+                mailbox.backlogs = None;
+                return StepOutcome { lost_rooms, ..StepOutcome::default() };
+            }
+            let (record, version) = backlogs.record(is_joined);
+            // Every leader assumes that a hibernating session is behind.
+            let is_implied = mailbox.hibernation.is_some() && record.is_empty() && !has_record;
+            StepOutcome { lost_rooms, record: (!is_implied).then_some(record), version: Some(version) }
+        })
+    }
+
+    /// Releases the senders that have waited for this version of the replicated record.
+    pub fn mark_record_replicated(&self, key: SessionKey, version: u32) {
+        complete_guards(self.update_mailbox(key.number, |mailbox| {
+            mailbox.backlogs.as_mut().map(|backlogs| backlogs.mark_replicated(version)).unwrap_or_default()
+        }));
+    }
+
+    pub fn allow_next_step(&self, key: SessionKey) {
+        self.update_mailbox(key.number, |mailbox| {
+            if let Some(backlogs) = &mut mailbox.backlogs {
+                backlogs.is_step_queued = false;
+            }
+        });
+    }
+
+    /// The rooms that sessions must leave now, because the next leader may not know the replicated record.
+    pub fn rooms_lost_without_record(&self) -> Vec<(SessionKey, BTreeSet<BareJid>)> {
+        let sessions = self.mailboxes.lock();
+        let lost = sessions.iter().flatten().filter_map(|(number, mailbox)| {
+            let rooms = mailbox.backlogs.as_ref()?.rooms_lost_without_record(mailbox.hibernation.is_some());
+            Some((SessionKey { number: *number, epoch: mailbox.epoch.0 }, rooms))
+        });
+        lost.collect()
+    }
+}

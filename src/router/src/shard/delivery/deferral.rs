@@ -1,0 +1,140 @@
+//! Decides whether a stanza enters a session's outbox now, or waits in its [backlogs](super::backlogs).
+
+use std::sync::Arc;
+
+use vesta_engine::feed::direct_previous_id;
+use vesta_engine::message_store::StoredId;
+use vesta_engine::replay::IdRange;
+use vesta_wire::high_water::BroadcastEntry;
+use vesta_xmpp::{Envelope, Flags, MessageType, StanzaType};
+
+use super::backlogs::SessionBacklogs;
+use super::mailbox::Mailbox;
+use super::outbox::SendWindow;
+use crate::routing::backlog::{Backlog, is_room_traffic, is_state, is_stored_room_message};
+
+/// A detached session is behind from this many unconfirmed stanzas on, so that a phone takes few of them into its hibernation.
+const DETACHED_WINDOW_STANZAS: usize = 32;
+
+/// What the delivery needs to know about the cluster.
+pub trait SourceInfo: Send + Sync {
+    /// Whether the messages of this domain's entities can be read from their stores.
+    fn replays_messages(&self, domain: &str) -> bool;
+    /// Whether every router would read them for a session that it inherits.
+    fn all_routers_catch_up(&self) -> bool;
+}
+
+#[derive(Debug, PartialEq, Eq)]
+enum Placement {
+    Outbox,
+    /// The session's position is behind this range of the source's store.
+    Position(IdRange),
+    Hold,
+    /// The backlog already covers the message.
+    Duplicate,
+    /// There is no space for a room's message, and no store has it.
+    Drop,
+}
+
+/// Whether a stanza is one of the last published items that a login brings from every contact.
+fn is_last_item(stanza: &Envelope) -> bool {
+    stanza.kind == StanzaType::Message(MessageType::Headline) && stanza.flags.has(Flags::BULK)
+}
+
+impl Mailbox {
+    pub(super) fn is_behind(&self, window: SendWindow) -> bool {
+        self.hibernation.is_some()
+            || self.outbox.is_beyond(window)
+            || (self.is_detached && self.outbox.stanza_count() >= DETACHED_WINDOW_STANZAS)
+    }
+
+    /// Whether stanzas may have to wait in the backlogs.
+    pub(super) fn is_deferring(&self, window: SendWindow) -> bool {
+        self.is_behind(window) || self.backlogs.as_ref().is_some_and(|backlogs| !backlogs.is_empty())
+    }
+
+    pub(super) fn backlogs_mut(&mut self) -> &mut SessionBacklogs {
+        self.backlogs.get_or_insert_default()
+    }
+
+    /// Puts a stanza into the backlogs if it must wait. Otherwise moves the state that precedes it into the outbox, and returns `false`.
+    pub(super) fn try_defer(
+        &mut self,
+        stanza: &Arc<Envelope>,
+        entry: Option<BroadcastEntry>,
+        window: SendWindow,
+        sources: &dyn SourceInfo,
+    ) -> bool {
+        let placement = self.placement(stanza, entry, window, sources);
+        if placement == Placement::Outbox && self.backlogs.is_none() {
+            return false;
+        }
+        let Some(source) = stanza.sender_bare_jid() else { return false };
+        let is_hibernating = self.hibernation.is_some();
+        let backlogs = self.backlogs_mut();
+        match placement {
+            Placement::Outbox => {
+                if backlogs.get(source.as_str()).is_some_and(|backlog| !backlog.has_range()) {
+                    let earlier = backlogs.update(&source, std::mem::take);
+                    self.enqueue_all(earlier.stanzas());
+                }
+                return false;
+            }
+            Placement::Position(range) => backlogs.update(&source, |backlog| backlog.push_range(range)),
+            Placement::Hold => backlogs.hold(&source, stanza.clone()),
+            Placement::Duplicate => {}
+            Placement::Drop => backlogs.drop_room(&source),
+        }
+        if is_hibernating {
+            backlogs.limit_room_traffic();
+        }
+        true
+    }
+
+    fn placement(
+        &self,
+        stanza: &Envelope,
+        entry: Option<BroadcastEntry>,
+        window: SendWindow,
+        sources: &dyn SourceInfo,
+    ) -> Placement {
+        let Some(from) = &stanza.from else { return Placement::Outbox };
+        let backlog = self.backlogs.as_ref().and_then(|backlogs| backlogs.get(from.bare_str()));
+        let has_range = backlog.is_some_and(Backlog::has_range);
+        let is_behind = self.is_behind(window);
+        if let Some(entry) = entry.filter(|_| is_stored_room_message(stanza)) {
+            let id = StoredId(entry.stored_id);
+            let previous = direct_previous_id(stanza);
+            let position = backlog.and_then(Backlog::newest_id).or_else(|| self.position_in(entry));
+            if backlog.is_some() && position >= Some(id) {
+                return Placement::Duplicate;
+            }
+            let has_gap = position.zip(previous).is_some_and(|(position, previous)| position < previous);
+            let may_have_gap = self.inbox.is_none() && previous.is_some();
+            let is_postponed = (is_behind || may_have_gap) && sources.all_routers_catch_up();
+            if (has_gap || has_range || is_postponed) && sources.replays_messages(from.domain()) {
+                let after = position.or(previous).unwrap_or(StoredId(id.0 - 1));
+                return Placement::Position(IdRange { after, up_to: id });
+            }
+        }
+        if is_state(stanza) || is_last_item(stanza) {
+            return if is_behind || backlog.is_some() { Placement::Hold } else { Placement::Outbox };
+        }
+        // A subscription's catch-up has its own position, and sends only while the session has capacity.
+        let is_stored_feed = stanza.flags.has(Flags::FEED) && stanza.stored_id() > 0;
+        if !is_room_traffic(stanza) || is_stored_feed {
+            return Placement::Outbox;
+        }
+        if self.hibernation.is_some() || has_range {
+            return Placement::Hold;
+        }
+        let is_message = matches!(stanza.kind, StanzaType::Message(_)) && !stanza.flags.has(Flags::JOIN_RESPONSE);
+        if is_message && self.outbox.is_nearly_full(window) { Placement::Drop } else { Placement::Outbox }
+    }
+
+    /// The session's newest message from the source of `entry`, if this leader knows it.
+    pub(super) fn position_in(&self, entry: BroadcastEntry) -> Option<StoredId> {
+        self.inbox.as_ref()?;
+        self.high_water_marks.as_ref()?.newest_id(entry.sender_hash).map(StoredId)
+    }
+}

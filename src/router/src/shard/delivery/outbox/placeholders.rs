@@ -1,0 +1,102 @@
+//! Replaces sent stanzas that a session's queue need not keep.
+//!
+//! A stanza that was sent leaves a *placeholder*, because the client's count (XEP-0198) may include it. The resumption removes the
+//! placeholders after that count. The placeholder of a stored room message names it, so that it can be read from the store.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use vesta_wire::Sequence;
+use vesta_wire::erasure::PLACEHOLDER_STANZA;
+use vesta_wire::high_water::BroadcastEntry;
+use vesta_xmpp::{DedupKey, Envelope, Flags, MessageType, StanzaType};
+
+use super::{Outbox, ReleasedGuards, is_rerouted_on_session_end};
+
+pub fn is_placeholder(stanza: &Envelope) -> bool {
+    stanza.kind == StanzaType::Message(MessageType::Headline) && stanza.from.is_none() && stanza.content.is_empty()
+}
+
+fn is_groupchat(stanza: &Envelope) -> bool {
+    stanza.kind == StanzaType::Message(MessageType::Groupchat)
+}
+
+/// Replaces the stanzas that are not kept with placeholders.
+fn with_placeholders(mut stanzas: Vec<Arc<Envelope>>, is_kept: impl Fn(&Envelope) -> bool) -> Vec<Arc<Envelope>> {
+    let mut joined_later = BTreeSet::new();
+    for stanza in stanzas.iter_mut().rev().filter(|it| !is_placeholder(it)) {
+        let entry = BroadcastEntry::from_envelope(stanza).filter(|_| !stanza.flags.has(Flags::FEED));
+        if stanza.flags.has(Flags::SESSION_COPY) {
+            joined_later.extend(entry.map(|entry| entry.sender_hash));
+        }
+        if is_kept(stanza) {
+            continue;
+        }
+        *stanza = match entry.filter(|entry| !joined_later.contains(&entry.sender_hash)) {
+            Some(BroadcastEntry { sender_hash, stored_id }) => {
+                let postmark = DedupKey { sender: sender_hash, sequence: 0, origin: stored_id };
+                Arc::new(Envelope { postmark, ..Envelope::clone(&PLACEHOLDER_STANZA) })
+            }
+            None => PLACEHOLDER_STANZA.clone(),
+        };
+    }
+    stanzas
+}
+
+impl Outbox {
+    /// Replaces the stanzas that have been deleted or redacted.
+    pub fn replace(&mut self, mut replacement: impl FnMut(&Arc<Envelope>) -> Option<Arc<Envelope>>) -> ReleasedGuards {
+        let mut released = Vec::new();
+        for it in &mut self.stanzas {
+            let Some(new) = replacement(&it.stanza) else { continue };
+            self.usage.remove(&it.stanza);
+            self.usage.add(&new);
+            released.extend(is_placeholder(&new).then(|| std::mem::take(&mut it.guard)));
+            it.stanza = new;
+        }
+        self.remove_unsent_placeholders();
+        released
+    }
+
+    /// Replaces the sent stanzas that are not kept with placeholders.
+    pub fn omit_sent(&mut self, is_kept: impl Fn(&Envelope) -> bool) -> ReleasedGuards {
+        let mut sent = with_placeholders(self.sent_stanzas().cloned().collect(), is_kept).into_iter();
+        self.replace(|old| sent.next().filter(|new| !Arc::ptr_eq(old, new)))
+    }
+
+    pub(super) fn remove_unsent_placeholders(&mut self) {
+        if self.usage.placeholder_count > 0 {
+            let count_before = self.stanzas.len();
+            let mut indices = 0..;
+            self.stanzas
+                .retain(|it| indices.next().is_some_and(|at| at < self.sent_count) || !is_placeholder(&it.stanza));
+            self.usage.placeholder_count -= count_before - self.stanzas.len();
+        }
+    }
+
+    /// The sent stanzas for a checkpoint of at most `bytes_max` bytes, with placeholders for the least important ones. `None` if even the
+    /// messages to the account exceed that size.
+    pub fn essential_sent_stanzas(&self, bytes_max: usize) -> Option<Vec<Arc<Envelope>>> {
+        let levels: [fn(&Envelope) -> bool; 3] = [
+            |stanza| !stanza.is_ephemeral() && (!is_groupchat(stanza) || stanza.flags.has(Flags::FEED)),
+            |stanza| !stanza.is_ephemeral() && !is_groupchat(stanza),
+            |stanza| {
+                !stanza.is_ephemeral() && is_rerouted_on_session_end(stanza) && !stanza.flags.has(Flags::SESSION_COPY)
+            },
+        ];
+        let bytes = |is_kept: fn(&Envelope) -> bool| -> usize {
+            self.sent_stanzas().filter(|it| is_kept(it) && !is_placeholder(it)).map(|it| it.estimated_size()).sum()
+        };
+        let is_kept = levels.into_iter().find(|level| bytes(*level) <= bytes_max)?;
+        Some(with_placeholders(self.sent_stanzas().cloned().collect(), is_kept))
+    }
+
+    /// The room messages after `delivered` that are left out. Their placeholders name them.
+    pub fn omitted_room_messages(&self, delivered: Sequence) -> impl Iterator<Item = BroadcastEntry> {
+        let placeholders =
+            self.stanzas_after(delivered).filter(|it| is_placeholder(it)).take(self.usage.placeholder_count);
+        placeholders
+            .filter(|it| it.dedup_key().origin > 0)
+            .map(|it| BroadcastEntry { sender_hash: it.dedup_key().sender, stored_id: it.dedup_key().origin })
+    }
+}

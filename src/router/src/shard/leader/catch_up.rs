@@ -1,0 +1,154 @@
+//! Delivers the backlogs of the sessions that are behind, and gives up on clients that make no progress.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use vesta_engine::replay::{IdRange, Page};
+use vesta_engine::{Account, DomainKind, Session, SessionChange, Slot, StoreError};
+use vesta_wire::levels;
+use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::{BareJid, Envelope, MessageType, StanzaType};
+
+use super::{AccountEvent, ShardLeader, ShardPorts};
+use crate::clock;
+use crate::routing::RouterCore;
+use crate::shard::delivery::{CatchUpAction, SourceInfo, StepOutcome};
+
+/// How often the sessions that are behind are checked.
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// The most pages that a session reads before its account's other events get a turn.
+const PAGES_PER_STEP: usize = 16;
+
+impl SourceInfo for RouterCore {
+    fn replays_messages(&self, domain: &str) -> bool {
+        self.engine().replays_messages(domain)
+    }
+
+    fn all_routers_catch_up(&self) -> bool {
+        self.feature_level() >= levels::CATCH_UP_ON_RESUMPTION
+    }
+}
+
+fn has_joined(session: &Session, room: &BareJid) -> bool {
+    session.directed.iter().any(|to| to.bare_str() == room.as_str())
+}
+
+impl ShardLeader {
+    /// Takes over the sessions that were behind under an earlier leader, and starts the task that serves all such sessions.
+    pub(super) fn start_catching_up(self: &Arc<Self>) {
+        let inherited: Vec<_> = self.state.read(|state| {
+            let sessions = state.all_records().map(|record| &record.session);
+            sessions.filter_map(|session| Some((session.key, session.slots.get(Slot::BEHIND)?.clone()))).collect()
+        });
+        for (key, record) in inherited {
+            self.delivery.inherit_backlogs(key, &record);
+        }
+        let leader = self.clone();
+        self.spawn(async move {
+            leader.state.leadership_ended.run_until_cancelled(leader.watch_backlogs()).await;
+        });
+    }
+
+    async fn watch_backlogs(self: &Arc<Self>) {
+        loop {
+            self.delivery.wait_for_backlogs().await;
+            for (key, action) in self.delivery.catch_up_actions(clock::monotonic_now()) {
+                match action {
+                    CatchUpAction::GiveUp => self.give_up_on(key),
+                    CatchUpAction::Step => {
+                        if let Some(session) = self.session_in_any_epoch(key.number) {
+                            self.submit_or_refuse(&session.jid, AccountEvent::CatchUp(key.number));
+                        }
+                    }
+                }
+            }
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+    }
+
+    fn session_in_any_epoch(&self, number: u64) -> Option<Arc<Session>> {
+        self.state.read(|state| state.record_by_number(number).map(|record| record.session.clone()))
+    }
+
+    /// Runs one step for the session with this number.
+    pub(super) async fn catch_up(self: &Arc<Self>, account: &mut Account, number: u64) {
+        let Some(session) = self.session_in_any_epoch(number) else { return };
+        let key = session.key;
+        if self.delivery.take_inherited_flag(key) {
+            self.ask_for_missed_stanzas(&session);
+        }
+        let read = self.deliver_pages(account, &session).await;
+
+        let replicated = session.slots.get(Slot::BEHIND);
+        let is_joined = |room: &BareJid| has_joined(&session, room);
+        let StepOutcome { lost_rooms, record, version } =
+            self.delivery.finish_step(key, replicated.is_some(), is_joined, clock::monotonic_now());
+        self.leave_rooms(&session, lost_rooms);
+        let is_replicated = record.as_ref() == replicated
+            || self.change_session(key, SessionChange::Slot(Slot::BEHIND, record), None).await.is_ok();
+        if is_replicated && let Some(version) = version {
+            self.delivery.mark_record_replicated(key, version);
+        }
+        if let Err(error) = &read {
+            // The store logs its own outages.
+            tracing::debug!(account = %account.jid, %error, "cannot read missed room messages; retrying");
+        }
+        if is_replicated && read.is_ok() {
+            self.delivery.allow_next_step(key);
+        } else {
+            self.retry(&account.jid, AccountEvent::CatchUp(number));
+        }
+    }
+
+    async fn deliver_pages(self: &Arc<Self>, account: &mut Account, session: &Session) -> Result<(), StoreError> {
+        let mut to_read = self.delivery.advance_backlogs(session.key, None);
+        for _ in 0..PAGES_PER_STEP {
+            let Some((room, range)) = to_read else { break };
+            let mut page = ShardLeader::read_page(self, &room, range).await?;
+            self.router.engine().filter_page(account, session, &mut page, &ShardPorts::new(self)).await?;
+            to_read = self.delivery.advance_backlogs(session.key, Some((room, page)));
+        }
+        Ok(())
+    }
+
+    pub(super) async fn read_page(self: &Arc<Self>, room: &BareJid, range: IdRange) -> Result<Page, StoreError> {
+        // A query would block the recipient's other stanzas until the database is back.
+        if self.router.store.is_away() {
+            return Err(StoreError::Unavailable("the most recent query failed".into()));
+        }
+        self.router.engine().read_page(room, range, &ShardPorts::new(self)).await
+    }
+
+    /// Probes the session's own address in each room. A room answers with its newest message, which reveals a gap.
+    fn ask_for_missed_stanzas(&self, session: &Session) {
+        let engine = self.router.engine();
+        for to in session.directed.iter().filter(|to| engine.routes().kind(to.domain()) == Some(DomainKind::Service)) {
+            self.router.send_presence_probe(session.jid.clone(), to.clone());
+        }
+        self.failover.refresh_presence(session.key);
+        // Lets the modules check the session's subscriptions.
+        self.failover.report_activity(session.key, self.failover.session_activity(session.key));
+    }
+
+    /// Bounces a message of each room, which then removes the session with status 333 (XEP-0045 §18.1.2).
+    fn leave_rooms(&self, session: &Session, rooms: impl IntoIterator<Item = BareJid>) {
+        for room in rooms {
+            let missed = Envelope::new(StanzaType::Message(MessageType::Groupchat));
+            let missed = missed.with_from(room).with_to(session.jid.clone());
+            self.router.bounce(&missed, &Condition::RecipientUnavailable.into());
+        }
+    }
+
+    /// Leaves the rooms whose stanzas end with this leadership, if the next leader may be too old to do that.
+    pub(super) fn leave_rooms_for_older_leader(&self) {
+        if self.router.feature_level() >= levels::BACKLOGS {
+            return;
+        }
+        for (key, mut rooms) in self.delivery.rooms_lost_without_record() {
+            if let Some(session) = self.state.session(key) {
+                rooms.retain(|room| has_joined(&session, room));
+                self.leave_rooms(&session, rooms);
+            }
+        }
+    }
+}
