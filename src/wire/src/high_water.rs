@@ -11,6 +11,7 @@
 use std::collections::VecDeque;
 
 use vesta_xmpp::hash::digest128;
+use vesta_xmpp::postmark::Postmark;
 use vesta_xmpp::{Envelope, Flags, MessageType, StanzaType};
 
 use crate::dedup_keys::DedupKeys;
@@ -165,7 +166,7 @@ impl ReceivedMessages {
 }
 
 /// How many rooms are remembered per session (P7), at 16 bytes each. The most recently active ones are kept.
-const TRACKED_ROOMS_MAX: usize = 2_048;
+const TRACKED_ROOMS_MAX: usize = 20_480;
 
 /// Identifies a broadcast message by its source, such as a room, and its id in that source's message store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -182,10 +183,9 @@ impl BroadcastEntry {
         if stanza.stored_id() == 0 || stanza.kind != StanzaType::Message(MessageType::Groupchat) {
             return None;
         }
-        let sender_hash = match stanza.flags.has(Flags::FEED) {
-            // A feed has a high-water mark of its own, and its messages carry the key.
-            true => stanza.dedup_key().sender,
-            false => digest128(&[stanza.from.as_ref()?.bare_str().as_bytes()]) as u64,
+        let sender_hash = match Postmark::of(stanza) {
+            Postmark::ForSubscribers { mark_key, .. } => mark_key,
+            _ => digest128(&[stanza.from.as_ref()?.bare_str().as_bytes()]) as u64,
         };
         Some(Self { sender_hash, stored_id: stanza.stored_id() })
     }

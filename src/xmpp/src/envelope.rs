@@ -295,7 +295,7 @@ pub struct Envelope {
     /// The stanza's id in the message store of the receiving session's account or, for `groupchat`, of its room. 0 if it is not stored.
     /// Ids only grow and entries arrive in order, so the highest id identifies all entries that a session has received from a store.
     pub logged: u64,
-    /// The deduplication key. Set by servers, never by the scanner. See [`Envelope::unstored_dedup_key`].
+    /// The encoded [`Postmark`](crate::postmark::Postmark), usually a deduplication key. Set by servers, never by the scanner.
     pub postmark: DedupKey,
     /// Other attributes of the start tag as written, each with a space before it: prefix declarations that the content
     /// needs, attributes in foreign namespaces. Mostly empty.

@@ -57,6 +57,7 @@ mod names;
 pub mod negotiation;
 pub mod ns;
 pub mod payload;
+pub mod postmark;
 #[cfg(feature = "sasl")]
 pub mod sasl;
 pub mod scan;

@@ -1,6 +1,7 @@
 //! An account's permanent id, which a rename keeps and no later account of the same name gets.
 
-use vesta_xmpp::{BareJid, DedupKey, Envelope};
+use vesta_xmpp::postmark::Postmark;
+use vesta_xmpp::{BareJid, Envelope};
 
 use super::time::Timestamp;
 
@@ -49,8 +50,8 @@ pub struct IdOwner {
     pub is_removed: bool,
 }
 
-/// The sender's id in a presence to a service, so that joining a room needs no query. It takes the place of the deduplication key, which
-/// presence does not use, no client can set, and no client sees. The default means that the id is unknown.
+/// The sender's id in a presence to a service, so that joining a room needs no query. No client can set or see it.
+/// The default means that the id is unknown.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct SenderStamp([u64; 2]);
 
@@ -66,15 +67,14 @@ impl SenderStamp {
     }
 
     pub(crate) fn apply(self, presence: &mut Envelope) {
-        presence.set_dedup_key(DedupKey { sender: self.0[0], sequence: 0, origin: self.0[1] });
+        Postmark::SenderAccount(self.0).attach_to(presence);
     }
 
     pub(crate) fn read(presence: &Envelope, account: &BareJid) -> Option<AccountId> {
-        let DedupKey { sender, origin, .. } = presence.dedup_key();
-        match Self([sender, origin]) {
-            Self([0, 0]) => None,
+        let Postmark::SenderAccount([high, low]) = Postmark::of(presence) else { return None };
+        match Self([high, low]) {
             Self::OWN_NAME => Some(AccountId::from_name(account)),
-            _ => Some(AccountId::from_number((u128::from(sender) << 64) | u128::from(origin))),
+            _ => Some(AccountId::from_number((u128::from(high) << 64) | u128::from(low))),
         }
     }
 }

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 
 use vesta_xmpp::hash::digest128;
+use vesta_xmpp::postmark::Postmark;
 use vesta_xmpp::{BareJid, DedupKey, Element, Envelope, Flags, Jid, MessageType, StanzaType, ns};
 
 use super::message_store::StoredId;
@@ -89,8 +90,12 @@ impl Publication<'_> {
             return None;
         }
         let mut stanza = feed_message(source, inner, (self.wrap)(inner));
-        let (key, origin) = (stanza.dedup_key(), self.author.as_ref().map_or(0, address_hash));
-        stanza.set_dedup_key(DedupKey { sequence: previous.map_or(key.sequence, |it| it.0), origin, ..key });
+        let postmark = Postmark::ForSubscribers {
+            mark_key: !address_hash(source),
+            previous_id: previous.unwrap_or(previous_id(&stanza)).0,
+            author_hash: self.author.as_ref().map_or(0, address_hash),
+        };
+        postmark.attach_to(&mut stanza);
         Some(Box::new(FeedBroadcast { stanza: Arc::new(stanza), subscribers: self.subscribers, except: self.except }))
     }
 }
@@ -158,9 +163,6 @@ fn address_hash(address: &BareJid) -> u64 {
 }
 
 /// Makes a feed message of `wrapper`. Filters, CSI and watchers see the sender and the content flags of `inner`.
-///
-/// The message needs no deduplication key, so that field holds the key of the feed's high-water mark (`sender`), the [previous
-/// id](previous_id) (`sequence`) and a hash of the author (`origin`).
 pub(crate) fn feed_message(source: &BareJid, inner: &Envelope, wrapper: Envelope) -> Envelope {
     let content_flags = Flags::BODY
         | Flags::SUBJECT
@@ -172,33 +174,38 @@ pub(crate) fn feed_message(source: &BareJid, inner: &Envelope, wrapper: Envelope
         | Flags::OTHER;
     let presence_flag = if matches!(inner.kind, StanzaType::Presence(_)) { Flags::MUC_USER } else { Flags(0) };
     let from = inner.from.clone().filter(|from| from.bare_str() == source.as_str());
-    Envelope {
+    let mut message = Envelope {
         kind: StanzaType::Message(MessageType::Groupchat),
         from: from.or_else(|| Some(source.clone().into())),
         to: None,
         flags: Flags(inner.flags.0 & content_flags.0) | presence_flag | Flags::FEED | Flags::TO_BARE,
         logged: inner.stored_id(),
-        postmark: DedupKey { sender: !address_hash(source), sequence: inner.stored_id().saturating_sub(1), origin: 0 },
         ..wrapper
-    }
+    };
+    let previous_id = inner.stored_id().saturating_sub(1);
+    Postmark::ForSubscribers { mark_key: !address_hash(source), previous_id, author_hash: 0 }.attach_to(&mut message);
+    message
 }
 
 /// An id such that the source has stored no message between it and this feed message.
 pub fn previous_id(stanza: &Envelope) -> StoredId {
-    StoredId(stanza.dedup_key().sequence)
+    match Postmark::of(stanza) {
+        Postmark::ForSubscribers { previous_id, .. } => StoredId(previous_id),
+        _ => StoredId(0),
+    }
 }
 
-/// Names the [previous id](previous_id) in a stored `groupchat` message for occupants. It takes the place of the deduplication key, whose
-/// `sequence` stays 0, so that no node takes it for a key.
+/// Names the [previous id](previous_id) in a stored `groupchat` message for occupants.
 pub fn set_direct_previous_id(stanza: &mut Envelope, previous: StoredId) {
-    stanza.set_dedup_key(DedupKey { sender: previous.0.max(1), sequence: 0, origin: 0 });
+    Postmark::ForOccupants { previous_id: previous.0.max(1) }.attach_to(stanza);
 }
 
 /// The id from [`set_direct_previous_id`], if the stanza has one.
 pub fn direct_previous_id(stanza: &Envelope) -> Option<StoredId> {
-    let DedupKey { sender, sequence, .. } = stanza.dedup_key();
-    let is_direct = stanza.kind == StanzaType::Message(MessageType::Groupchat) && !stanza.flags.has(Flags::FEED);
-    (is_direct && sequence == 0 && (1..stanza.stored_id()).contains(&sender)).then_some(StoredId(sender))
+    match Postmark::of(stanza) {
+        Postmark::ForOccupants { previous_id } => Some(StoredId(previous_id)),
+        _ => None,
+    }
 }
 
 /// Whether a feed message only announces the id of its source's newest message. No client gets an announcement.
@@ -213,7 +220,7 @@ pub fn wraps_presence(stanza: &Envelope) -> bool {
 
 /// Whether a stanza is a feed message that `account` wrote.
 pub fn is_authored_by(stanza: &Envelope, account: &BareJid) -> bool {
-    stanza.flags.has(Flags::FEED) && stanza.dedup_key().origin == address_hash(account)
+    matches!(Postmark::of(stanza), Postmark::ForSubscribers { author_hash, .. } if author_hash == address_hash(account))
 }
 
 /// Whether a feed message has content for the user, so that watchers see it.

@@ -9,7 +9,8 @@ use std::sync::Arc;
 use vesta_wire::Sequence;
 use vesta_wire::erasure::PLACEHOLDER_STANZA;
 use vesta_wire::high_water::BroadcastEntry;
-use vesta_xmpp::{DedupKey, Envelope, Flags, MessageType, StanzaType};
+use vesta_xmpp::postmark::Postmark;
+use vesta_xmpp::{Envelope, Flags, MessageType, StanzaType};
 
 use super::{Outbox, ReleasedGuards, is_rerouted_on_session_end};
 
@@ -34,8 +35,9 @@ fn with_placeholders(mut stanzas: Vec<Arc<Envelope>>, is_kept: impl Fn(&Envelope
         }
         *stanza = match entry.filter(|entry| !joined_later.contains(&entry.sender_hash)) {
             Some(BroadcastEntry { sender_hash, stored_id }) => {
-                let postmark = DedupKey { sender: sender_hash, sequence: 0, origin: stored_id };
-                Arc::new(Envelope { postmark, ..Envelope::clone(&PLACEHOLDER_STANZA) })
+                let mut placeholder = Envelope::clone(&PLACEHOLDER_STANZA);
+                Postmark::Omitted { source_hash: sender_hash, stored_id }.attach_to(&mut placeholder);
+                Arc::new(placeholder)
             }
             None => PLACEHOLDER_STANZA.clone(),
         };
@@ -95,8 +97,11 @@ impl Outbox {
     pub fn omitted_room_messages(&self, delivered: Sequence) -> impl Iterator<Item = BroadcastEntry> {
         let placeholders =
             self.stanzas_after(delivered).filter(|it| is_placeholder(it)).take(self.usage.placeholder_count);
-        placeholders
-            .filter(|it| it.dedup_key().origin > 0)
-            .map(|it| BroadcastEntry { sender_hash: it.dedup_key().sender, stored_id: it.dedup_key().origin })
+        placeholders.filter_map(|placeholder| match Postmark::of(placeholder) {
+            Postmark::Omitted { source_hash, stored_id } => {
+                Some(BroadcastEntry { sender_hash: source_hash, stored_id })
+            }
+            _ => None,
+        })
     }
 }
