@@ -13,6 +13,7 @@ extern crate vesta_notice;
 
 pub mod access_lists;
 mod account;
+pub mod account_limits;
 pub mod announcements;
 pub mod back_end;
 pub mod block_lists;
@@ -202,6 +203,8 @@ modules! {
         let channel_search = xep0433_channel_search::ChannelSearch { subdomains: config.muc.subdomains() };
         let archive = xep0313_archive::Archive::new(&config.archive)
             .with_extension(&xep0045_muc::mucsub::user_archive::SubscribedRooms);
+        let account_limits =
+            account_limits::Overrides { entries: config.account_limits.overrides.clone(), groups: groups.cache.clone() };
         let mut rooms = xep0045_muc::MucService::new(&config.muc, &config.archive)
             .with_groups(groups.cache.clone())
             .with_subscriptions(config.mucsub);
@@ -286,6 +289,8 @@ modules! {
     /// Addresses that are blocked or allowed for a whole domain.
     access_lists: access_lists::Config, access_lists::MANIFEST,
         config.access_lists.enabled => Arc::new(access_lists::AccessLists(config.access_lists.clone()));
+    /// Limits for single accounts and groups.
+    account_limits: account_limits::Config, account_limits::MANIFEST, config.account_limits.enabled => Arc::new(account_limits);
     /// Messages that an app's back end sends through the REST API.
     back_end: back_end::Config, back_end::MANIFEST, config.back_end.enabled => Arc::new(back_end::BackEnd);
     /// Groups shown in rosters.

@@ -5,6 +5,7 @@ mod administration;
 mod apps;
 mod backpressure;
 mod bookmarks;
+mod bots;
 mod bridges;
 mod citus;
 mod clients;

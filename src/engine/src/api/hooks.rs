@@ -20,6 +20,7 @@ use async_trait::async_trait;
 use vesta_xmpp::hash::HashMap;
 use vesta_xmpp::{BareJid, Element, IqType, StanzaError};
 
+pub use super::account_limits::{AccountLimits, LimitPolicy};
 pub use super::context::Context;
 pub use super::disco::{Disco, DiscoItem, DiscoNodes, Identity};
 pub use super::event::{
@@ -185,6 +186,7 @@ pub struct Hooks {
     pub(crate) reserved_domains: Vec<String>,
     pub(crate) filters: Vec<Arc<dyn Filter>>,
     address_policies: Vec<Arc<dyn AddressPolicy>>,
+    pub(crate) limit_policy: Option<Arc<dyn LimitPolicy>>,
     pub(crate) indexers: Vec<Arc<dyn Indexer>>,
     pub(crate) watchers: Vec<Arc<dyn Watcher>>,
     pub(crate) feed_reader: Option<Arc<dyn super::feed::FeedReader>>,
@@ -344,6 +346,11 @@ impl Hooks {
     /// Keeps the addresses that the policy does not admit from using the host's services.
     pub fn add_address_policy(&mut self, policy: Arc<dyn AddressPolicy>) {
         self.address_policies.push(policy);
+    }
+
+    /// Sets the source of the limits of single accounts.
+    pub fn set_limit_policy(&mut self, policy: Arc<dyn LimitPolicy>) {
+        self.limit_policy = Some(policy);
     }
 
     /// Whether every [`AddressPolicy`] admits the address.

@@ -13,6 +13,7 @@
 //! | `former_names` | the archive ids of a renamed account |
 
 pub mod account;
+mod account_limits;
 mod actor;
 pub(crate) mod contacts;
 mod context;

@@ -132,6 +132,11 @@ pub trait RoutingPorts {
         false
     }
 
+    /// Whether all routers accept sessions and directed presence beyond the general limits.
+    fn supports_account_limits(&self) -> bool {
+        true
+    }
+
     /// Sends a feed message to its subscribers. Called only if [`RoutingPorts::supports_feeds`].
     fn publish(&self, broadcast: &FeedBroadcast) {
         for stanza in broadcast.plain_copies(MessageType::Normal, broadcast.subscribers.as_slice()) {
@@ -200,6 +205,11 @@ pub trait OfflinePorts {
 
     /// Whether these sessions are so far behind that a message for them must wait in the store.
     fn are_behind(&self, _recipients: &[SessionKey]) -> bool {
+        false
+    }
+
+    /// Whether a session hibernates, so that only its leader's memory has its queue.
+    fn is_hibernating(&self, _session: SessionKey) -> bool {
         false
     }
 

@@ -50,12 +50,14 @@ pub struct Session {
     /// can find in the archive are not sent to it.
     pub reads_archive: Option<StoredId>,
     /// The entities outside the roster that got directed presence (RFC 6121 §4.6). They get unavailable presence when the session ends.
-    /// Bounded by [`DIRECTED_PRESENCE_RECIPIENTS_MAX`].
+    /// Bounded by [`DIRECTED_PRESENCE_RECIPIENTS_MAX`], or by the account's own limit.
     pub directed: BTreeSet<Jid>,
 }
 
-/// The maximum number of directed presence recipients per session.
+/// The maximum number of directed presence recipients per session, unless the account has a limit of its own.
 pub const DIRECTED_PRESENCE_RECIPIENTS_MAX: usize = 1000;
+/// The highest such limit.
+pub const DIRECTED_PRESENCE_RECIPIENTS_CEILING: usize = 10_000;
 
 /// An available presence.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -146,7 +148,7 @@ impl Session {
             SessionChange::Slot(slot, value) => self.slots.set(slot, value),
             SessionChange::ReadsArchive(newest) => self.reads_archive = self.reads_archive.max(Some(newest)),
             SessionChange::AddDirected(to) => {
-                if self.directed.len() < DIRECTED_PRESENCE_RECIPIENTS_MAX {
+                if self.directed.len() < DIRECTED_PRESENCE_RECIPIENTS_CEILING {
                     self.directed.insert(to);
                 }
             }

@@ -16,7 +16,7 @@ pub use self::administration::{AdminCommand, AdminError};
 use crate::api::account::Account;
 use crate::api::deployment::Deployment;
 use crate::api::hooks::{
-    Context, Direction, Hooks, IqRequest, Privilege, RuleSet, Scope, SessionActivity, SessionEnded,
+    AccountLimits, Context, Direction, Hooks, IqRequest, Privilege, RuleSet, Scope, SessionActivity, SessionEnded,
 };
 use crate::api::http;
 use crate::api::module::Module;
@@ -436,6 +436,17 @@ impl Engine {
         let mut context = self.deployment.context(account, None, ports).ok_or(AccessDenial::Removed)?;
         access_checks::check_bind(&self.deployment, &mut context, stream_generation, SessionLogin::parse(login).device)
             .await
+    }
+
+    /// The limits that an account has of its own.
+    ///
+    /// # Errors
+    /// The account's groups cannot be read.
+    pub async fn limits_of(&self, account: &mut Account, ports: &dyn Ports) -> Result<AccountLimits, StoreError> {
+        match self.deployment.context(account, None, ports) {
+            Some(context) => context.limits_of(&context.account.jid).await,
+            None => Ok(Default::default()),
+        }
     }
 
     /// Decides whether an authenticated stream may resume a session. The check can run outside the account's event queue, because a later

@@ -125,6 +125,7 @@ settings-section-rosters = Kontaktlisten
 settings-section-profiles = Profile und private Daten
 settings-section-spam = Spamschutz
 settings-section-access-lists = Zugriffslisten
+settings-section-account-limits = Limits einzelner Konten
 settings-section-peers = Andere Server
 settings-section-server-connections = Verbindungen von Server zu Server
 settings-section-web = Web-Zugang

@@ -123,6 +123,7 @@ settings-section-rosters = Contact lists
 settings-section-profiles = Profiles and private data
 settings-section-spam = Spam protection
 settings-section-access-lists = Access lists
+settings-section-account-limits = Limits of single accounts
 settings-section-peers = Other servers
 settings-section-server-connections = Server to server connections
 settings-section-web = Web listener

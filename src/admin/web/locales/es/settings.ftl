@@ -125,6 +125,7 @@ settings-section-rosters = Listas de contactos
 settings-section-profiles = Perfiles y datos privados
 settings-section-spam = Protección contra spam
 settings-section-access-lists = Listas de acceso
+settings-section-account-limits = Límites de cuentas concretas
 settings-section-peers = Otros servidores
 settings-section-server-connections = Conexiones de servidor a servidor
 settings-section-web = Acceso web

@@ -13,7 +13,7 @@ use crate::data::ports::Sessions;
 use crate::data::session::{DIRECTED_PRESENCE_RECIPIENTS_MAX, Session, SessionChange};
 use crate::rfc6121::routing::{Destination, destination};
 
-/// The maximum total size of one session's directed presence recipients. The list is replicated through Raft.
+/// The maximum total size of each thousand directed presence recipients that a session may have. The list is replicated through Raft.
 const RECIPIENT_JIDS_BYTES_MAX: usize = 128 << 10;
 
 /// Sends available presence to one recipient.
@@ -24,11 +24,7 @@ pub(super) async fn send_available(
     stanza: &Arc<Envelope>,
 ) -> Result<(), StanzaError> {
     if must_record_recipient(context, session, to).await {
-        let bytes: usize = session.directed.iter().chain([to]).map(|it| it.as_str().len()).sum();
-        if session.directed.len() >= DIRECTED_PRESENCE_RECIPIENTS_MAX || bytes > RECIPIENT_JIDS_BYTES_MAX {
-            return Err(StanzaError::new(Condition::PolicyViolation)
-                .with_text("You have sent directed presence to too many addresses."));
-        }
+        check_recipient_limit(context, session, to).await?;
         // Record the recipient before sending, so that every recipient later gets unavailable presence.
         let change = SessionChange::AddDirected(to.clone());
         context.ports.change(&context.account.jid, session.key, change).await?;
@@ -39,6 +35,17 @@ pub(super) async fn send_available(
     }
     route_outbound(context, stanza).await;
     Ok(())
+}
+
+async fn check_recipient_limit(context: &Context<'_>, session: &Session, to: &Jid) -> Result<(), StanzaError> {
+    let own_limit = context.limits_of(&context.account.jid).await?.joined_rooms;
+    let limit = own_limit.map_or(DIRECTED_PRESENCE_RECIPIENTS_MAX, |limit| limit as usize);
+    let bytes: usize = session.directed.iter().chain([to]).map(|it| it.as_str().len()).sum();
+    if session.directed.len() < limit && bytes <= RECIPIENT_JIDS_BYTES_MAX * limit.div_ceil(1_000) {
+        return Ok(());
+    }
+    let text = format!("You have sent directed presence to too many addresses. The limit is {limit}, including rooms.");
+    Err(StanzaError::new(Condition::PolicyViolation).with_text(text))
 }
 
 /// Sends unavailable presence to one recipient.

@@ -71,7 +71,8 @@ async fn check_new_subscriber(
         kind => room.check_subscriber_limit(&request.account, kind == Some(DomainKind::Remote))?,
     }
     let settings = room.subscribers.settings;
-    let mut limit = u64::from(settings.subscriptions_per_account);
+    let own_limit = context.limits_of(&request.account).await?.room_subscriptions;
+    let mut limit = u64::from(own_limit.unwrap_or(settings.subscriptions_per_account));
 
     if !request.is_own() && !is_imposed {
         consent::check(context, settings.subscribe_others, request).await?;

@@ -114,7 +114,8 @@ impl MucService {
 
     /// Checks that `creator` may create another room.
     async fn check_room_quota(&self, context: &Context<'_>, creator: &BareJid) -> Outcome {
-        let limit = self.config.limits.rooms_per_account as usize;
+        let own_limit = context.limits_of(creator).await?.created_rooms;
+        let limit = own_limit.unwrap_or(self.config.limits.rooms_per_account) as usize;
         let (key, domain, generation) = (creator_key(creator), context.account.jid.domain(), context.raft_generation());
         if limit == 0 {
             return Ok(());

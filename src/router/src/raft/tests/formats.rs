@@ -31,6 +31,7 @@ fn shard_commands() -> Vec<Command> {
     let next = SessionKey { number: 2, epoch: 1 };
     let manager = |name: &str| ManagerName { name: name.into(), incarnation: 0x0123_4567_89ab_cdef };
     let bind = |stream| Command::Bind {
+        sessions_max: None,
         login_data: Default::default(),
         jid: FullJid::parse("juliet@example.com/balcony").expect("a full JID"),
         manager: manager("cm-1"),

@@ -65,6 +65,7 @@ async fn snapshot_bytes_per_change(sessions: u64) -> u64 {
     let mut shard = ShardMachine::default();
     for number in 1..=sessions {
         shard.0.apply(Command::Bind {
+            sessions_max: None,
             jid: FullJid::from_prepared(&format!("user-{number}@example.com/phone")).unwrap(),
             manager: ManagerName { name: "cm-1".into(), incarnation: 1 },
             stream: StreamId(number),

@@ -163,6 +163,7 @@ mod tests {
         let mut last = None;
         for stream in 0..2 * SESSIONS_PER_PROPOSAL as u64 + 1 {
             let bound = surviving.apply(Command::Bind {
+                sessions_max: None,
                 login_data: Default::default(),
                 jid: FullJid::parse(&format!("user{stream}@example.com/phone")).expect("a full JID"),
                 manager: ManagerName { name: "cm-1".into(), incarnation: 7 },

@@ -78,21 +78,29 @@ impl ShardLeader {
     }
 
     /// Ends the account's session that has been detached for longest. A hibernating one is chosen last, because its device is expected
-    /// back. Returns `false` if no session is detached.
-    pub(super) async fn end_oldest_detached_session(
+    /// back. If none is detached and `may_be_connected`, ends the oldest session. Returns whether it has ended one.
+    pub(super) async fn evict_session(
         self: &Arc<Self>,
         account: &BareJid,
+        may_be_connected: bool,
     ) -> Result<bool, OutcomeUnknown> {
-        let detached: Vec<_> = self.state.read(|state| {
-            state
-                .records_of_account(account)
-                .filter_map(|record| Some((record.session.key, record.resumption_if_detached()?.detached_at)))
-                .collect()
+        let sessions: Vec<_> = self.state.read(|state| {
+            let records = state.records_of_account(account);
+            records.map(|it| (it.session.key, it.resumption_if_detached().and_then(|it| it.detached_at))).collect()
         });
-        let oldest = detached.into_iter().min_by_key(|(key, since)| (self.delivery.is_hibernating(*key), *since));
-        let Some((key, _)) = oldest else { return Ok(false) };
+        let detached = sessions.iter().filter(|(_, detached_at)| detached_at.is_some());
+        let oldest_detached = detached.min_by_key(|(key, since)| (self.delivery.is_hibernating(*key), *since));
+        let (key, error) = match (oldest_detached, sessions.iter().min()) {
+            (Some((key, _)), _) => {
+                (*key, StreamError::new(StreamCondition::ResourceConstraint).with_text(SESSION_LIMIT_TEXT))
+            }
+            (None, Some((key, _))) if may_be_connected => (
+                *key,
+                StreamError::new(StreamCondition::Conflict).with_text("A newer login has replaced this session."),
+            ),
+            (None, _) => return Ok(false),
+        };
         self.state.propose(Command::End { key }).await?;
-        let error = StreamError::new(StreamCondition::ResourceConstraint).with_text(SESSION_LIMIT_TEXT);
         self.handle_departed_session(key, Some(error));
         Ok(true)
     }

@@ -318,6 +318,10 @@ impl RoutingPorts for ShardPorts<'_> {
         self.leader.router.feature_level() >= levels::FEEDS
     }
 
+    fn supports_account_limits(&self) -> bool {
+        self.leader.router.feature_level() >= levels::ACCOUNT_LIMITS
+    }
+
     fn publish(&self, broadcast: &FeedBroadcast) {
         if !self.has_newer_leader.load(Ordering::Relaxed) {
             let term = self.leader.state.term();
@@ -429,6 +433,10 @@ impl OfflinePorts for ShardPorts<'_> {
         let delivery = &self.leader.delivery;
         let are_all_slow = !sessions.is_empty() && sessions.iter().all(|session| delivery.is_slow_reader(*session));
         are_all_slow || sessions.iter().any(|session| delivery.is_nearly_full(*session))
+    }
+
+    fn is_hibernating(&self, session: SessionKey) -> bool {
+        self.leader.delivery.is_hibernating(session)
     }
 
     fn has_slow_readers(&self) -> bool {

@@ -344,6 +344,7 @@ async fn process_bind(
         .engine()
         .check_bind(account, generation, &details.login_description, &ShardPorts::new(leader))
         .await?;
+    let limits = leader.router.engine().limits_of(account, &ShardPorts::new(leader)).await?;
     let resource = resource.unwrap_or_else(clock::random_id);
     let jid = account.jid.with_resource(&resource);
     let jid = jid.map_err(|error| refused(Condition::BadRequest, &error.to_string()))?;
@@ -356,8 +357,9 @@ async fn process_bind(
         bound_at,
         session_number_floor,
         login_data: leader.router.replicable_login(details.login_description),
+        sessions_max: limits.sessions,
     };
-    match propose_bind(leader, &account.jid, command).await {
+    match propose_bind(leader, &account.jid, command, limits.newest_login_wins == Some(true)).await {
         Ok(Outcome::Bound { session: key, replaced_session }) => {
             leader.delivery.on_bound(key, manager.clone());
             if let Some(replaced_session) = replaced_session {
@@ -383,12 +385,19 @@ async fn process_bind(
 
 /// Proposes a `Bind` command. At the account's limit, a detached session makes room, so that a client that keeps crashing is not locked
 /// out by its own sessions.
-async fn propose_bind(leader: &Arc<ShardLeader>, account: &BareJid, bind: Command) -> Result<Outcome, OutcomeUnknown> {
-    let outcome = leader.state.propose(bind.clone()).await?;
-    if outcome == Outcome::TooManySessions && leader.end_oldest_detached_session(account).await? {
-        return leader.state.propose(bind).await;
+async fn propose_bind(
+    leader: &Arc<ShardLeader>,
+    account: &BareJid,
+    bind: Command,
+    newest_login_wins: bool,
+) -> Result<Outcome, OutcomeUnknown> {
+    loop {
+        let outcome = leader.state.propose(bind.clone()).await?;
+        // An account has more than one session too many if its limit was lowered.
+        if outcome != Outcome::TooManySessions || !leader.evict_session(account, newest_login_wins).await? {
+            return Ok(outcome);
+        }
     }
-    Ok(outcome)
 }
 
 /// Ends the session of a stream that has ended.

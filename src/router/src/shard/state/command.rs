@@ -23,6 +23,8 @@ pub enum Command {
         session_number_floor: u64,
         /// The login details to save with the session. If empty, none are saved.
         login_data: Bytes,
+        /// The account's own limit of sessions. Needs feature level 11.
+        sessions_max: Option<u32>,
     },
     MakeResumable {
         key: SessionKey,
@@ -108,7 +110,7 @@ pub enum Outcome {
     Resumed {
         session: SessionKey,
     },
-    /// The account has [`SESSIONS_PER_ACCOUNT_MAX`](super::SESSIONS_PER_ACCOUNT_MAX) sessions.
+    /// The account has [`SESSIONS_PER_ACCOUNT_MAX`](super::SESSIONS_PER_ACCOUNT_MAX) sessions, or as many as its own limit allows.
     TooManySessions,
     Ended,
     Changed,

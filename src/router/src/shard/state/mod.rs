@@ -129,9 +129,10 @@ impl ShardState {
                 Outcome::Changed
             }
             Command::Bind { .. } if self.is_draining => Outcome::Unknown,
-            Command::Bind { jid, manager, stream, bound_at: at, session_number_floor, login_data } => {
+            Command::Bind { jid, manager, stream, bound_at: at, session_number_floor, login_data, sessions_max } => {
                 self.last_session_number = self.last_session_number.max(session_number_floor);
-                self.bind(jid, (manager, stream), at, &login_data)
+                let sessions_max = sessions_max.map_or(SESSIONS_PER_ACCOUNT_MAX, |limit| limit as usize);
+                self.bind(jid, (manager, stream), at, &login_data, sessions_max)
             }
             Command::MakeResumable { key, mut resumption } => self.update_record(key, |record| {
                 // Pending redeliveries may have been added since this was proposed.
@@ -302,6 +303,7 @@ impl ShardState {
         (manager, stream): (ManagerName, StreamId),
         at: Timestamp,
         login: &[u8],
+        sessions_max: usize,
     ) -> Outcome {
         let account = jid.to_bare();
         if let Some(record) = self.records_of_account(&account).find(|it| it.manager == manager && it.stream == stream)
@@ -310,7 +312,7 @@ impl ShardState {
         }
         let replaced_session =
             self.records_of_account(&account).find(|it| it.session.jid == jid).map(|it| it.session.key);
-        if replaced_session.is_none() && self.session_count(&account) >= SESSIONS_PER_ACCOUNT_MAX {
+        if replaced_session.is_none() && self.session_count(&account) >= sessions_max {
             return Outcome::TooManySessions;
         }
         if let Some(key) = replaced_session {

@@ -6,6 +6,7 @@ use super::*;
 
 fn bind(state: &mut ShardState, jid: &str, stream: u64) -> Outcome {
     state.apply(Command::Bind {
+        sessions_max: None,
         login_data: Default::default(),
         jid: FullJid::parse(jid).expect("a full JID"),
         manager: ManagerName { name: "cm-1".into(), incarnation: 7 },

@@ -26,6 +26,7 @@ const SECTIONS: &[(&str, &str, &[&str])] = &[
     ("contacts", "profiles", &[]),
     ("privacy", "spam", &[]),
     ("privacy", "access-lists", &[]),
+    ("privacy", "account-limits", &[]),
     ("federation", "peers", &["federation.allow", "federation.deny", "federation.dialback", "federation.certificate_"]),
     ("federation", "server-connections", &["federation."]),
     ("web", "web", &["web."]),

@@ -280,6 +280,8 @@ pub(super) struct BindMessage {
     pub(super) session_number_floor: u64,
     #[prost(bytes = "bytes", tag = "6")]
     pub(super) login_data: Bytes,
+    #[prost(uint32, optional, tag = "7")]
+    pub(super) sessions_max: Option<u32>,
 }
 
 #[derive(Clone, PartialEq, Message)]

@@ -43,13 +43,14 @@ impl From<prost::DecodeError> for CodecError {
 impl Command {
     pub fn encode(&self) -> Bytes {
         let kind = match self {
-            Command::Bind { jid, manager, stream, bound_at: at, session_number_floor, login_data } => {
+            Command::Bind { jid, manager, stream, bound_at: at, session_number_floor, login_data, sessions_max } => {
                 CommandKind::Bind(BindMessage {
                     jid: jid.to_string(),
                     manager: Some(manager.into()),
                     stream: stream.0,
                     bound_at_ms: at.0,
                     session_number_floor: *session_number_floor,
+                    sessions_max: *sessions_max,
                     login_data: login_data.clone(),
                 })
             }
@@ -131,6 +132,7 @@ impl Command {
                 stream: StreamId(bind.stream),
                 bound_at: Timestamp(bind.bound_at_ms),
                 session_number_floor: bind.session_number_floor,
+                sessions_max: bind.sessions_max,
                 login_data: bind.login_data,
             }),
             CommandKind::MakeResumable(message) => Ok(Command::MakeResumable {
@@ -357,6 +359,7 @@ mod tests {
                 stream: StreamId(5),
                 bound_at: Timestamp(1_700_000_000_000),
                 session_number_floor: 1 << 32,
+                sessions_max: None,
             },
             Command::MakeResumable {
                 key,
@@ -443,6 +446,7 @@ mod tests {
             stream: StreamId(6),
             bound_at,
             session_number_floor: 0,
+            sessions_max: None,
         };
         outcomes.push(state.apply(rebind));
         outcomes.push(state.apply(Command::End { key: SessionKey { number: 2, epoch: 1 } }));
