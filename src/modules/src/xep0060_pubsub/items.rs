@@ -190,6 +190,8 @@ impl Transaction<'_> {
         if self.node(name)?.options.is_enabled("persist_items") {
             self.retract_oldest(context, name, id).await?;
             self.store_item(context, name, &item).await?;
+        } else {
+            self.cache_unstored_item(name, item.clone())?;
         }
         context.count_event(if self.profile.is_pep { "pep" } else { "pubsub" }, "published", 1);
         let event = Element::new(ns::PUBSUB_EVENT, "items")

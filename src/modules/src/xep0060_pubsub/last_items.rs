@@ -1,7 +1,7 @@
 //! Sends a node's newest item to a new subscriber, or to a resource that has become available (§6.1.7).
 //!
 //! Every login asks each contact for the newest items of several nodes, so a node caches the finished notification until its items or
-//! options change.
+//! options change. For a node that stores no items, this cache is the only copy.
 
 use bytes::Bytes;
 use vesta_engine::hooks::Context;
@@ -78,18 +78,35 @@ impl Transaction<'_> {
         }
         context.count_event(module, "last_item_miss", 1);
         let item = self.newest_items(context, name, 1).await?.pop().map(|item| serialize_last_item(item, name, node));
-        let bytes = item.as_ref().map_or(0, |item| item.content.len());
-        let cached_bytes: usize = self.state.nodes.values().map(Node::last_item_bytes).sum();
-        if bytes <= LAST_ITEMS_CACHE_BYTES_MAX / 2 && cached_bytes + bytes <= LAST_ITEMS_CACHE_BYTES_MAX {
+        if self.fits_cache(item.as_ref().map_or(0, |item| item.content.len())) {
             self.node_mut(name)?.last_item = Some(item.clone());
         }
         Ok(item)
     }
 
+    fn fits_cache(&self, bytes: usize) -> bool {
+        let cached_bytes: usize = self.state.nodes.values().map(Node::last_item_bytes).sum();
+        bytes <= LAST_ITEMS_CACHE_BYTES_MAX / 2 && cached_bytes + bytes <= LAST_ITEMS_CACHE_BYTES_MAX
+    }
+
+    /// Remembers the newest item of a node that stores none.
+    pub(super) fn cache_unstored_item(&mut self, name: &str, item: Item) -> Result<(), Refusal> {
+        let node = self.node_mut(name)?;
+        node.last_item = None;
+        if node.options.get("send_last_published_item") != "never" {
+            let item = serialize_last_item(item, name, node);
+            if self.fits_cache(item.content.len()) {
+                self.node_mut(name)?.last_item = Some(Some(item));
+            }
+        }
+        Ok(())
+    }
+
     /// Drops the cached last items that this transaction makes out of date.
     pub(super) fn invalidate_last_items(&mut self) {
         for (name, node) in &mut self.state.nodes {
-            if self.has_node_changes || self.changed_item_nodes.contains(name) {
+            let is_stored = node.options.is_enabled("persist_items");
+            if (self.has_node_changes && is_stored) || self.changed_item_nodes.contains(name) {
                 node.last_item = None;
             }
         }

@@ -118,7 +118,9 @@ impl Transaction<'_> {
         let is_announced = options.is_enabled("notify_config");
         self.load_index(context, name).await?;
         self.has_node_changes = true;
-        self.node_mut(name)?.options = options;
+        let node = self.node_mut(name)?;
+        node.options = options;
+        node.last_item = None;
         self.keep_newest(name, max_items)?;
         if is_announced {
             let event = Element::new(ns::PUBSUB_EVENT, "configuration").with("node", name).with_children(values);

@@ -28,6 +28,7 @@ mod errors;
 mod items;
 mod last_items;
 mod lifecycle;
+mod logins;
 mod management;
 mod node;
 mod notifications;
@@ -46,7 +47,7 @@ mod transaction;
 
 use std::sync::Arc;
 
-use vesta_engine::hooks::{DiscoItem, Hooks, Privilege};
+use vesta_engine::hooks::{DiscoItem, Hooks, Order, Privilege};
 use vesta_engine::module::{Module, Spec, Status};
 use vesta_xmpp::{BareJid, Jid};
 
@@ -82,6 +83,7 @@ pub const SPEC: Spec = Spec {
 pub struct Pubsub {
     config: Config,
     profile: ServiceProfile,
+    node_check: Arc<logins::NodeCheck>,
 }
 
 impl Pubsub {
@@ -90,6 +92,7 @@ impl Pubsub {
         let administrators = config.administrators.iter().map(|it| it.0.clone()).collect();
         Self {
             config: config.clone(),
+            node_check: Arc::default(),
             profile: ServiceProfile { limits: config.limits, is_pep: false, administrators, presets: Vec::new() },
         }
     }
@@ -131,6 +134,8 @@ impl Module for Pubsub {
             name: Some("Publish-subscribe".into()),
         });
         register_stored_addresses(hooks);
+        let logins = logins::Logins { service: address.clone(), node_check: self.node_check.clone() };
+        hooks.session_available(Order::Copies, Arc::new(logins));
         self.profile
             .administrators
             .iter()

@@ -9,7 +9,7 @@ use vesta_engine::shard_request::Encoded;
 use vesta_engine::{DeliveryClass, StoreError};
 use vesta_xmpp::payload::disco::{Identity, Info, Item, Items};
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{BareJid, Element, Envelope, Flags, IqType, Jid, PresenceType, StanzaType, ns};
+use vesta_xmpp::{BareJid, DedupKey, Element, Envelope, Flags, IqType, Jid, PresenceType, StanzaType, ns};
 
 use super::directory::{ALL_NODES, NODES, PUBLIC_NODES, read_discoverable, title_of};
 use super::discovery::FEATURES;
@@ -81,6 +81,7 @@ impl Service for Pubsub {
         if matches!((stanza.kind, &outcome), (StanzaType::Iq(_), _) | (StanzaType::Message(_), Err(_))) {
             respond(context, &stanza, outcome);
         }
+        pass_on_dedup_key(&stanza, &mut notifications);
         send_notifications(context, &notifications);
     }
 
@@ -118,6 +119,15 @@ impl Service for Pubsub {
             }
         }
         Ok(())
+    }
+}
+
+/// Lets recipients recognise the notifications of a request that is retransmitted to a new leader (P2). They are numbered from the last,
+/// because the retransmission may find no old item to retract first.
+fn pass_on_dedup_key(request: &Envelope, notifications: &mut [Notification]) {
+    let Some(key) = request.unstored_dedup_key() else { return };
+    for (number, notification) in (1_u64..).zip(notifications.iter_mut().rev()) {
+        notification.message.set_dedup_key(DedupKey { sender: key.sender ^ number.reverse_bits(), ..key });
     }
 }
 
@@ -173,6 +183,7 @@ impl Pubsub {
             _ => nodes.handle_request(context, from, stanza).await,
         };
         if outcome.is_ok() && was_new && !nodes.state.nodes.is_empty() {
+            self.node_check.reset();
             outcome = self.check_may_create_node(context, from).await.and(outcome);
         } else if outcome.is_ok() && !was_member && nodes.has_member(from) {
             outcome = self.check_subscription_quota(context, from).await.and(outcome);
@@ -235,9 +246,11 @@ impl Pubsub {
                 self.list_nodes(context, from, &payload).await.map(Some)
             }
             (ns::PING, StanzaType::Iq(IqType::Get), _) => Ok(None),
-            (ns::PUBSUB, StanzaType::Iq(IqType::Get), Some(verb)) => {
-                Ok(Some(memberships_result(verb, &load_memberships(context, from).await?, context.now())))
-            }
+            (ns::PUBSUB, StanzaType::Iq(IqType::Get), Some(verb)) => Ok(Some(memberships_result(
+                verb,
+                &load_memberships(context, &context.account.jid, from).await?,
+                context.now(),
+            ))),
             // No nodes are stored under the service's own JID, so a transaction on that JID is empty. It correctly answers the remaining
             // requests, which name no node.
             (ns::PUBSUB | ns::PUBSUB_OWNER, StanzaType::Iq(_), _) => {
@@ -251,7 +264,7 @@ impl Pubsub {
     async fn list_nodes(&self, context: &Context<'_>, from: &Jid, query: &Element) -> Result<Element, Refusal> {
         let (service, sees_all) = (&context.account.jid, self.is_administrator(context, from));
         let paging = CatalogPaging::parse(query, if sees_all { ALL_NODES } else { PUBLIC_NODES })?;
-        let memberships = &if sees_all { Vec::new() } else { load_memberships(context, from).await? };
+        let memberships = &if sees_all { Vec::new() } else { load_memberships(context, service, from).await? };
         let read = |query| async move {
             match sees_all {
                 true => NODES.read(context.store(), service, &query, &|_| true).await,
@@ -285,15 +298,7 @@ impl Pubsub {
             *notifications = nodes.commit(context).await?;
             return Ok(());
         }
-        for (name, _) in
-            load_memberships(context, from).await?.iter().filter(|(_, member)| !member.subscriptions.is_empty())
-        {
-            let marker = Envelope::iq(IqType::Get, "", Some(&Available { node: name.clone() }.encode()));
-            let presence =
-                Envelope { kind: stanza.kind, id: None, flags: Flags::OTHER, ..marker }.with_from(from.clone());
-            context.send(DeliveryClass::BestEffort, presence, &[context.account.jid.clone().into()]);
-        }
-        Ok(())
+        Ok(forward_presence(context, &context.account.jid, from).await?)
     }
 
     async fn remove_account(
@@ -313,10 +318,26 @@ impl Pubsub {
     }
 }
 
+/// Tells each node to which `from` subscribes that it has become available.
+pub(super) async fn forward_presence(context: &Context<'_>, service: &BareJid, from: &Jid) -> Result<(), StoreError> {
+    let memberships = load_memberships(context, service, from).await?;
+    for (node, _) in memberships.into_iter().filter(|(_, member)| !member.subscriptions.is_empty()) {
+        let marker = Envelope::iq(IqType::Get, "", Some(&Available { node }.encode()));
+        let kind = StanzaType::Presence(PresenceType::Available);
+        let presence = Envelope { kind, id: None, flags: Flags::OTHER, ..marker }.with_from(from.clone());
+        context.send(DeliveryClass::BestEffort, presence, &[service.clone().into()]);
+    }
+    Ok(())
+}
+
 /// A JID's affiliations and subscriptions in all nodes of the service, by node name.
-async fn load_memberships(context: &Context<'_>, jid: &Jid) -> Result<Vec<(String, Member)>, StoreError> {
+async fn load_memberships(
+    context: &Context<'_>,
+    service: &BareJid,
+    jid: &Jid,
+) -> Result<Vec<(String, Member)>, StoreError> {
     let mut members = Vec::new();
-    for (_, value) in values_by_account(context, context.account.jid.domain(), &member_key(jid)).await? {
+    for (_, value) in values_by_account(context, service.domain(), &member_key(jid)).await? {
         members.extend(parse_stored_xml(&value)?.children().map(Member::parse).collect::<Result<Vec<_>, _>>()?);
     }
     members.sort_by(|one, other| one.0.cmp(&other.0));

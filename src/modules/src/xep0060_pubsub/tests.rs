@@ -389,3 +389,23 @@ fn a_full_node_rejects_or_retracts_as_configured() {
         assert_receives(&romeo, notifications);
     }
 }
+
+#[test]
+fn subscriber_gets_the_last_item_at_login_whether_or_not_the_node_stores_it() {
+    for persists in [0, 1] {
+        let world = world("");
+        let options = format!("persist_items={persists} send_last_published_item=on_sub_and_presence");
+        let [juliet, romeo] = set_up_node(&world, &options);
+        assert_iq_set_response(&juliet, &publish_xml("first"), IQ_RESULT_PATTERN);
+        send_iq(&romeo, "set", SERVICE, &wrap_in_pubsub(&subscribe_xml("romeo")));
+        assert_receives(&romeo, &[IQ_RESULT_PATTERN, "text-first"]);
+        romeo.disconnects();
+        assert_iq_set_response(&juliet, &publish_xml("second"), IQ_RESULT_PATTERN);
+
+        let romeo = world.connect("romeo@example.com/later");
+        romeo.sends("<presence/>");
+        assert_receives(&romeo, &["<presence", "text-second"]);
+        romeo.sends("<presence><show>away</show></presence>");
+        assert_receives(&romeo, &["<presence"]);
+    }
+}

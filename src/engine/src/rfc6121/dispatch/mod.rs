@@ -185,6 +185,9 @@ pub(crate) async fn continue_after_write(
             copy::notify_sent(context, stanza).await;
         }
         (AfterWriteStep::Received { stanza, entry, .. } | AfterWriteStep::Sent { stanza, entry }, Err(error)) => {
+            if error != StoreError::Fenced {
+                Box::pin(message::deliver_if_notification(context, &stanza)).await;
+            }
             store::handle_write_failure(context, &stanza, entry, error)
         }
         (AfterWriteStep::Repaired(changes), outcome) => {

@@ -23,6 +23,12 @@ pub(super) fn direct_message_key(context: &Context<'_>, stanza: &Envelope) -> Op
     is_direct.then(|| origin_key(context, stanza, Jid::as_str))?
 }
 
+/// The key of a service's notification. It comes by fan-out, and so has no ingress id.
+pub(super) fn notification_key(stanza: &Envelope) -> Option<DedupHash> {
+    let key = stanza.unstored_dedup_key().filter(|_| stanza.kind == StanzaType::Message(MessageType::Headline))?;
+    Some(DedupHash::ingress(0, 0, key.sender, key.sequence, 0))
+}
+
 /// The key that all copies of a room's private message share. A room sends one copy to each device behind a nickname.
 pub(super) fn private_message_key(context: &Context<'_>, stanza: &Envelope) -> Option<DedupHash> {
     let is_copy = is_from_occupant(context, stanza) && stanza.to.as_ref().is_some_and(Jid::is_full);

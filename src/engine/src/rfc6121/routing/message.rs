@@ -6,11 +6,11 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Envelope, Flags, MessageType, StanzaError, StanzaType};
 
 use super::decide::{
-    Destination, OfflineDecision, RecipientState, decide_offline, destination, match_address, resolve_as_bare,
-    select_recipients,
+    Destination, OfflineDecision, RecipientState, decide_offline, destination, match_address, may_wait_in_store,
+    resolve_as_bare, select_recipients,
 };
 use super::deliver::{bounce, deliver, deliver_to_recipients, reply, with_stanza_id};
-use super::keys::{direct_message_key, private_message_key};
+use super::keys::{direct_message_key, notification_key, private_message_key};
 use super::placement::{EarlierMessages, Placement, Situation};
 use super::rules::DeliveryAction;
 use super::store::{
@@ -127,13 +127,27 @@ pub(crate) async fn handle_inbound(context: &mut Context<'_>, mut stanza: Arc<En
     let hook_point = &context.hooks.inbound_message;
     let outcome = match hook_point.run(context, &mut event).await {
         Flow::Continue => {
-            store_or_deliver(context, event.stanza.clone(), author, event.archived, recipient_state).await
+            let outcome =
+                store_or_deliver(context, event.stanza.clone(), author, event.archived, recipient_state).await;
+            if outcome.is_err() {
+                Box::pin(deliver_if_notification(context, &event.stanza)).await;
+            }
+            outcome
         }
         Flow::Handled => Ok(()),
         Flow::Reject(error) => Err(error),
     };
     if let Err(error) = outcome {
         bounce(context, &event.stanza, &error);
+    }
+}
+
+/// Delivers a service's notification that could not be stored, even out of order. Its bounce would tell nobody.
+pub(crate) async fn deliver_if_notification(context: &mut Context<'_>, stanza: &Arc<Envelope>) {
+    if stanza.kind == StanzaType::Message(MessageType::Headline)
+        && may_wait_in_store(context.hooks, context.routes, stanza)
+    {
+        deliver_to_recipients(context, stanza).await;
     }
 }
 
@@ -196,7 +210,7 @@ async fn keys_if_new(
         || offline::has_recent_offline_messages(context).await?
     {
         context.account.load_message_store(context.ports).await?;
-        keys.server_key = context.ports.ingress();
+        keys.server_key = context.ports.ingress().or_else(|| notification_key(stanza));
     }
     if is_duplicate(context, stanza, keys, is_archived) {
         return Ok(None);

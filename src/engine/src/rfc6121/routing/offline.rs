@@ -53,11 +53,17 @@ pub(super) async fn must_wait_in_store(
 }
 
 pub(super) fn are_recipients_behind(context: &Context<'_>, stanza: &Envelope) -> bool {
-    if !context.ports.has_slow_readers() || !may_wait_in_store(context.hooks, context.routes, stanza) {
+    let is_notification = stanza.kind == StanzaType::Message(MessageType::Headline);
+    if !(is_notification || context.ports.has_slow_readers())
+        || !may_wait_in_store(context.hooks, context.routes, stanza)
+    {
         return false;
     }
     let recipients: Vec<_> = select_recipients(context, stanza).1.iter().map(|session| session.key).collect();
-    context.ports.are_behind(&recipients) && !is_flush_suspended(context)
+    // A hibernating session's chat is replicated, but its notifications are not.
+    let are_asleep =
+        is_notification && !recipients.is_empty() && recipients.iter().all(|key| context.ports.is_hibernating(*key));
+    (are_asleep || context.ports.are_behind(&recipients)) && !is_flush_suspended(context)
 }
 
 /// Whether a message would be delivered before offline messages of the same sender (P3). For a resource without presence, this first
@@ -246,7 +252,7 @@ fn flush_later(context: &mut Context<'_>, recipients_by_message: Vec<Vec<Session
 /// Whether a message that is about to be delivered [must wait](must_wait_in_store). Returns `true` if the store query fails.
 pub(super) async fn must_wait_for_offline_flush(context: &mut Context<'_>, stanza: &Envelope) -> bool {
     // Fast path: no offline messages. The count is already loaded, because the message had to wait for a write.
-    if context.account.message_store.offline_count() == 0 && !context.ports.has_slow_readers() {
+    if context.account.message_store.offline_count() == 0 && !are_recipients_behind(context, stanza) {
         return false;
     }
     let recipient_state = recipient_state(context, stanza);

@@ -190,9 +190,13 @@ impl ShardLeader {
         if self.ends_uncommitted_presence(recipient, stanza) {
             return false;
         }
-        // A notification for a slow client goes through the queue, where it is stored or refused.
+        // A notification for a client that is behind goes through the queue, where it is stored or refused.
         let is_notification = stanza.kind == StanzaType::Message(MessageType::Headline);
-        if is_notification && sessions.iter().any(|key| self.delivery.is_slow_reader(*key)) {
+        let may_be_stored = || self.router.engine().may_wait_in_store(&recipient.to_bare(), stanza);
+        let is_behind = |key: &SessionKey| {
+            self.delivery.is_slow_reader(*key) || (self.delivery.is_hibernating(*key) && may_be_stored())
+        };
+        if is_notification && sessions.iter().any(is_behind) {
             return false;
         }
         let (engine, mut is_watched) = (self.router.engine(), false);

@@ -9,7 +9,7 @@ use vesta_telemetry::Trace;
 use vesta_wire::attach::InboundEvent;
 use vesta_wire::forward::IngressId;
 use vesta_wire::{Epoch, Sequence, SessionId};
-use vesta_xmpp::{Envelope, Flags, IqType, Jid, MessageType, StanzaType};
+use vesta_xmpp::{Envelope, Flags, IqType, Jid, MessageType, StanzaType, ns};
 
 use super::{AccountEvent, ShardLeader};
 use crate::routing::AckGuard;
@@ -73,6 +73,8 @@ pub(super) fn with_dedup_key(router: &RouterCore, mut stanza: Arc<Envelope>, ing
         StanzaType::Message(MessageType::Chat | MessageType::Normal | MessageType::Headline) => !stanza.is_ephemeral(),
         // A room without an archive passes the key on.
         StanzaType::Message(MessageType::Groupchat) => has_visible_content(&stanza),
+        // A node passes the key on to its notifications.
+        StanzaType::Iq(IqType::Set) if stanza.payload.as_ref().is_some_and(|it| it.is(ns::PUBSUB, "pubsub")) => true,
         StanzaType::Iq(IqType::Get | IqType::Set) => stanza.to.as_ref().is_some_and(Jid::is_full),
         _ => false,
     };

@@ -1,0 +1,65 @@
+//! Passes a local user's initial presence to the service, whose nodes then send their last items (§6.1.7).
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use async_trait::async_trait;
+use vesta_engine::StoreError;
+use vesta_engine::hooks::{Context, Flow, Hook, SessionAvailable};
+use vesta_xmpp::BareJid;
+
+use super::node::NODES_KEY;
+use super::service::forward_presence;
+
+/// How long a service that has no nodes is assumed to stay so.
+const NODE_CHECK_INTERVAL_MS: u64 = 100;
+
+/// Spares the logins of a site without nodes their query.
+#[derive(Debug, Default)]
+pub(super) struct NodeCheck {
+    empty_until: AtomicU64,
+}
+
+impl NodeCheck {
+    pub(super) fn reset(&self) {
+        self.empty_until.store(0, Ordering::Relaxed);
+    }
+
+    async fn has_nodes(&self, context: &Context<'_>, service: &BareJid) -> Result<bool, StoreError> {
+        let now = context.now().0;
+        if (now + 1..=now + NODE_CHECK_INTERVAL_MS).contains(&self.empty_until.load(Ordering::Relaxed)) {
+            return Ok(false);
+        }
+        let has_nodes = context.store().catalog_size(service.domain(), NODES_KEY).await? > 0;
+        self.empty_until.store(if has_nodes { 0 } else { now + NODE_CHECK_INTERVAL_MS }, Ordering::Relaxed);
+        Ok(has_nodes)
+    }
+}
+
+pub(super) struct Logins {
+    pub(super) service: BareJid,
+    pub(super) node_check: Arc<NodeCheck>,
+}
+
+impl Logins {
+    async fn announce(&self, context: &Context<'_>, event: &SessionAvailable) -> Result<(), StoreError> {
+        if !context.store().is_away() && self.node_check.has_nodes(context, &self.service).await? {
+            forward_presence(context, &self.service, &event.session.jid).await?;
+        }
+        Ok(())
+    }
+}
+
+#[async_trait]
+impl Hook<SessionAvailable> for Logins {
+    fn applies(&self, event: &SessionAvailable) -> bool {
+        event.is_initial()
+    }
+
+    async fn on(&self, context: &mut Context<'_>, event: &mut SessionAvailable) -> Flow {
+        if let Err(error) = self.announce(context, event).await {
+            tracing::warn!(account = %context.account.jid, %error, "cannot request the last items of subscribed nodes; check the database");
+        }
+        Flow::Continue
+    }
+}
