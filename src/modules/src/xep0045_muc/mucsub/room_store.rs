@@ -20,7 +20,7 @@ pub(crate) struct SubscribedRoom {
     pub(crate) jid: BareJid,
     /// The subscriber may read only the messages with a greater id.
     pub(crate) since: StoredId,
-    nodes: Nodes,
+    pub(super) nodes: Nodes,
     /// The [last id](Period::last_id) of the account's ended subscriptions to the room, if those were loaded.
     pub(super) ended_id: Option<StoredId>,
 }

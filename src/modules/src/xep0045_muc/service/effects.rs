@@ -10,16 +10,18 @@ use std::sync::Arc;
 
 use vesta_engine::audit;
 use vesta_engine::hooks::Context;
-use vesta_engine::message_store::StoredQuery;
+use vesta_engine::message_store::{StoredId, StoredQuery};
 use vesta_engine::service::Outgoing;
+use vesta_engine::store::Change;
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{Envelope, StanzaError, ns};
+use vesta_xmpp::{Envelope, StanzaError, StanzaType, ns};
 
 use super::inbox;
 use super::module::MucService;
 use crate::xep0045_muc::messages::ARCHIVE_QUERY;
 use crate::xep0045_muc::mucsub::{self, delivery, ended};
 use crate::xep0045_muc::room::{AcceptedMessage, Effects, Retraction, Room};
+use crate::xep0045_muc::subscription::{CONFIG_CHANGED_KEY, Node};
 use crate::xep0313_archive::TemporaryRooms;
 
 /// The result of handling a stanza. An error is returned to the sender.
@@ -121,6 +123,14 @@ async fn commit_and_send(
 ) -> Result<bool, StanzaError> {
     if !effects.ended_subscriptions.is_empty() {
         Box::pin(ended::record(context, &mut effects)).await?;
+    }
+    if effects
+        .notifications
+        .iter()
+        .any(|it| it.node == Node::Config && matches!(it.stanza.kind, StanzaType::Message(_)))
+    {
+        let value = StoredId::first_at_or_after(context.now()).0.to_string().into();
+        effects.store_changes.push(Change::DataPut { key: CONFIG_CHANGED_KEY.into(), value });
     }
     if !effects.store_changes.is_empty() {
         if let Some(positions) = service.read_positions {

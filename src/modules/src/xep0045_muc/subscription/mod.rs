@@ -12,3 +12,6 @@ pub use stored::{KEY_PREFIX, Subscription, subscription_key, subscriptions_of};
 
 /// The module's name.
 pub const MODULE_NAME: &str = "mucsub";
+
+/// The key of a room's value with the time of its last event on the config node, as a message id.
+pub(crate) const CONFIG_CHANGED_KEY: &str = "mucsub-config-changed";

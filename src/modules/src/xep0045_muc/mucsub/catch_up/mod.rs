@@ -7,8 +7,10 @@
 //! |---|---|
 //! | `positions` | the account's stored position in each room |
 //! | `cursor` | reads one room for one session |
+//! | `config_changes` | reports the rooms whose configuration has changed |
 //! | `progress` | the rooms that a session is behind in |
 
+mod config_changes;
 mod cursor;
 mod positions;
 mod progress;
@@ -101,6 +103,7 @@ impl CatchUp {
         }
         let (rooms, sessions) = (SubscribedRoom::load_all_with_ended(context).await?, context.sessions());
         let positions = update_positions(context, state, &rooms, &sessions).await?;
+        Box::pin(config_changes::report(context, session, &rooms, &positions)).await?;
         let progress = self.progress(state, session);
         progress.start_at(rooms, &positions);
         progress.step(context, session).await

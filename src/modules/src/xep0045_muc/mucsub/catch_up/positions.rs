@@ -13,9 +13,13 @@ const STORAGE_KEY: &str = "mucsub-positions";
 
 pub(super) type Positions = BTreeMap<BareJid, StoredId>;
 
-/// A line that cannot be parsed is left out, so its room's messages are delivered again.
 pub(super) async fn load(context: &mut Context<'_>) -> Result<Positions, StoreError> {
-    let value = context.read_value(STORAGE_KEY).await?.unwrap_or_default();
+    load_from(context, STORAGE_KEY).await
+}
+
+/// A line that cannot be parsed is left out, so its room's messages are delivered again.
+pub(super) async fn load_from(context: &mut Context<'_>, key: &str) -> Result<Positions, StoreError> {
+    let value = context.read_value(key).await?.unwrap_or_default();
     let parse = |line: &str| {
         let (id, room) = line.split_once(' ')?;
         Some((BareJid::from_prepared(room).ok()?, StoredId(id.parse().ok()?)))
@@ -24,8 +28,12 @@ pub(super) async fn load(context: &mut Context<'_>) -> Result<Positions, StoreEr
 }
 
 pub(super) async fn save(context: &Context<'_>, positions: &Positions) -> Result<(), StoreError> {
+    save_as(context, STORAGE_KEY, positions).await
+}
+
+pub(super) async fn save_as(context: &Context<'_>, key: &str, positions: &Positions) -> Result<(), StoreError> {
     let lines = Vec::from_iter(positions.iter().map(|(room, id)| format!("{} {room}", id.0)));
-    let (key, value) = (STORAGE_KEY.to_owned(), lines.join("\n").into());
+    let (key, value) = (key.to_owned(), lines.join("\n").into());
     context
         .write(vec![if lines.is_empty() { Change::DataRemove { key } } else { Change::DataPut { key, value } }])
         .await

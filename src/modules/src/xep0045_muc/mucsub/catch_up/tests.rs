@@ -323,3 +323,29 @@ fn offline_subscriber_learns_that_a_moderator_has_unsubscribed_her() {
     let events = received(log_in(&world, "second"));
     assert_eq!(events.iter().filter(|it| it.attribute("from").is_some_and(|from| from.starts_with(COVEN))).count(), 1);
 }
+
+#[test]
+fn offline_subscriber_learns_once_that_the_title_has_changed() {
+    let world = world_with(Config::default());
+    let [hecate, juliet] = subscribers(&world);
+    let events = "<event node='urn:xmpp:mucsub:nodes:messages'/><event node='urn:xmpp:mucsub:nodes:config'/>";
+    request(juliet, COVEN, &format!("<subscribe xmlns='urn:xmpp:mucsub:0' nick='juliet'>{events}</subscribe>"));
+    juliet.disconnects();
+    for title in ["Coven", "Sisters", "Witches"] {
+        world.advance(10);
+        let form = crate::transcript::form_xml("muc#roomconfig_", &format!("roomname={title}"));
+        for room in [COVEN, HEATH] {
+            request(hecate, room, &format!("<query xmlns='{}'>{form}</query>", ns::MUC_OWNER));
+        }
+        if title == "Coven" {
+            continue;
+        }
+        for expected in [1, 0] {
+            let juliet = log_in(&world, "later");
+            let mut notices = crate::transcript::take_received_xml(&juliet);
+            notices.retain(|it| it.contains("nodes:config") && it.contains("code='104'"));
+            assert_eq!(notices.len(), expected, "{notices:?}");
+            juliet.disconnects();
+        }
+    }
+}
