@@ -19,7 +19,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tokio_util::sync::CancellationToken;
 use vesta_wire::ShardId;
 use vesta_wire::attach::EndReason;
@@ -45,6 +45,8 @@ const DISCONNECT_WAVES: u32 = 50;
 const DISCONNECT_TIME_FRACTION: f64 = 0.7;
 /// The fraction of the total time reserved for closing the remaining streams and the router links.
 const SHUTDOWN_TIME_FRACTION: f64 = 0.1;
+/// The time reserved for closing the streams with peers, up to a third of the total.
+const PEER_CLOSE_TIME: Duration = Duration::from_secs(12);
 /// How often to check whether the sessions have resumed elsewhere or ended.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
@@ -57,6 +59,8 @@ struct Schedule {
     wave_interval: Duration,
     /// The deadline for sessions to resume elsewhere.
     resume_deadline: Instant,
+    /// The latest time to begin closing the streams with peers. A slow one must first take what was written to it.
+    close_peers_at: Instant,
 }
 
 impl Schedule {
@@ -67,6 +71,7 @@ impl Schedule {
             accept_until,
             wave_interval: (resume_deadline - accept_until).mul_f64(DISCONNECT_TIME_FRACTION) / DISCONNECT_WAVES,
             resume_deadline,
+            close_peers_at: now + timing.timeout - PEER_CLOSE_TIME.min(timing.timeout / 3),
         }
     }
 }
@@ -104,7 +109,16 @@ pub(crate) async fn drain(shared: &Arc<ManagerState>, accepting: &CancellationTo
             sleep(POLL_INTERVAL).await;
         }
     };
-    let _ = timeout_at(schedule.resume_deadline, all_moved).await;
+    let close_peers = async {
+        sleep_until(schedule.close_peers_at).await;
+        shared.peers.stop.cancel();
+        sleep_until(schedule.resume_deadline).await;
+    };
+    tokio::select! {
+        biased;
+        () = all_moved => {}
+        () = close_peers => {}
+    }
     let left = disconnected.iter().filter(|session| !session.is_finished()).count();
     tracing::info!(asked = disconnected.len(), not_yet_back = left, "drain finished");
 }

@@ -24,7 +24,7 @@ use crate::routing::RoutedStanza;
 use crate::routing::backlog::{is_removal_from_room, is_room_traffic, is_stored_room_message};
 
 /// How long a sender waits until a manager has its unstored stanza. Until then, it would retransmit the stanza to a new leader.
-const HAND_OFF_TIMEOUT: Duration = Duration::from_millis(500);
+const HAND_OFF_TIMEOUT: Duration = Duration::from_millis(1_500);
 /// How long a client's ack waits for a peer that is behind, which slows that client.
 const ACK_DELAY_MAX: Duration = Duration::from_secs(5);
 
@@ -183,7 +183,8 @@ impl QueueTask {
 
     /// Until when the sender of an unstored stanza waits for a manager to take it. `None` if it does not wait.
     fn ack_deadline(&self, RoutedStanza { stanza, ingress, guard }: &RoutedStanza) -> Option<Instant> {
-        if !guard.is_awaited() || self.streams.is_empty() || self.has_durable_position(stanza) {
+        let has_no_stream = self.streams.is_empty() && !self.awaits_inherited_stream();
+        if !guard.is_awaited() || has_no_stream || self.has_durable_position(stanza) {
             return None;
         }
         let now = clock::monotonic_now();

@@ -35,8 +35,12 @@ const STREAM_TIMEOUT: Duration = Duration::from_secs(100);
 /// The longest delay between attempts to connect. New traffic shortens the delay to `RETRY_DELAY_MAX_WITH_TRAFFIC`.
 const RETRY_DELAY_MAX: Duration = Duration::from_secs(120);
 const RETRY_DELAY_MAX_WITH_TRAFFIC: Duration = Duration::from_secs(2);
+/// How long a new leader waits for the poll of an existing stream. Only that stream's manager knows which stanzas it has written.
+const INHERITED_STREAM_GRACE: Duration = Duration::from_secs(1);
+/// The same if the database shows that the queue was in use.
+const INHERITED_QUEUE_GRACE: Duration = Duration::from_secs(5);
 /// How long a component's instances have to reconnect, after the last one was lost or the leader has changed.
-const COMPONENT_GRACE: Duration = Duration::from_secs(3);
+const COMPONENT_GRACE: Duration = Duration::from_secs(5);
 /// How long attempts to connect must have failed before the stanzas that are not stored bounce. It covers a restart of the peer.
 const OUTAGE_GRACE: Duration = Duration::from_secs(10);
 const COMPONENT_INSTANCES_MAX: usize = 256;
@@ -198,6 +202,12 @@ impl QueueTask {
         &self.leader.peer_queues().router
     }
 
+    /// Whether a stream that the previous leader served may yet poll this one.
+    pub(super) fn awaits_inherited_stream(&self) -> bool {
+        let grace = if self.has_stored_queue { INHERITED_QUEUE_GRACE } else { INHERITED_STREAM_GRACE };
+        !self.router().config.is_single_node() && clock::monotonic_now() < self.leader.quorum_held_since() + grace
+    }
+
     /// Whether attempts to connect have failed for so long that only the journal keeps stanzas.
     pub(super) fn is_unreachable(&self) -> bool {
         self.unreachable_since.is_some_and(|since| clock::monotonic_now() >= since + OUTAGE_GRACE)
@@ -279,6 +289,7 @@ impl QueueTask {
         }
         let (lease, manager, polled_at) = (random_u128() as u64 | 1, caller.manager.clone(), clock::monotonic_now());
         let QueuePoll { stream_id: id, authentication_method: authentication, connection_log, .. } = poll;
+        tracing::debug!(queue = %self.queue_jid, stream = id, manager = %manager.name, "a stream has taken a peer's queue");
         self.streams.push(Stream {
             id,
             lease,
@@ -457,6 +468,7 @@ impl QueueTask {
             || !self.streams.is_empty()
             || self.pending_dial.is_some()
             || now < self.retry_at
+            || self.awaits_inherited_stream()
         {
             return;
         }

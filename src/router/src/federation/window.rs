@@ -1,6 +1,6 @@
 //! The in-memory front of a peer's queue: its stanzas in order, and the stream and batch in which each was sent.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -155,9 +155,21 @@ impl SendWindow {
         is_for_stream: impl Fn(&QueuedStanza) -> bool,
     ) -> Vec<QueuedStanza> {
         let (mut taken, mut bytes) = (Vec::new(), 0);
-        let ready =
-            self.items.iter_mut().take_while(|it| it.state != State::Writing).filter(|it| it.state == State::Ready);
-        for item in ready.filter(|it| is_for_stream(&it.queued_stanza)) {
+        // A sender's stanzas wait while another instance of a component may fail to take its earlier ones.
+        let mut senders_elsewhere = BTreeSet::new();
+        for item in self.items.iter_mut().take_while(|it| it.state != State::Writing) {
+            let sender = || item.queued_stanza.stanza.sender_bare_jid();
+            match item.state {
+                State::Sent { stream_id, .. } if stream_id != stream => {
+                    senders_elsewhere.insert(sender());
+                    continue;
+                }
+                State::Ready if is_for_stream(&item.queued_stanza) => {}
+                _ => continue,
+            }
+            if !senders_elsewhere.is_empty() && senders_elsewhere.contains(&sender()) {
+                continue;
+            }
             item.state = State::Sent { stream_id: stream, batch_number };
             bytes += item.queued_stanza.stanza.estimated_size();
             taken.push(item.queued_stanza.clone());
@@ -237,6 +249,14 @@ mod tests {
         assert_eq!(positions(window.take_batch(7, 2, |_| true)), [2, 0]);
         window.requeue_unacked(7);
         assert_eq!(positions(window.take_batch(8, 1, |_| true)), [1, 2, 0]);
+    }
+
+    #[test]
+    fn senders_stanzas_wait_for_its_earlier_ones_on_another_stream() {
+        let mut window = window(&[(1, State::Sent { stream_id: 7, batch_number: 1 }), (2, State::Ready)]);
+        assert!(window.take_batch(8, 1, |_| true).is_empty());
+        window.requeue_unacked(7);
+        assert_eq!(positions(window.take_batch(8, 1, |_| true)), [1, 2]);
     }
 
     #[test]

@@ -9,7 +9,7 @@ mod placeholders;
 #[cfg(test)]
 mod tests;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use vesta_engine::message_store::StoredId;
@@ -399,6 +399,7 @@ impl Outbox {
             return; // More stanzas than were ever sent: the manager is faulty.
         }
         self.first_sequence = Some(first - count);
+        self.drop_unsent_copies_of(&stanzas);
         self.sent_count += stanzas.len();
         stanzas.iter().for_each(|stanza| self.usage.add(stanza));
         // It is unknown which other sessions got the restored stanzas, so each session counts as their only recipient. Duplicates are
@@ -409,6 +410,15 @@ impl Outbox {
             other_recipient_count: 0,
         });
         restored.rev().for_each(|stanza| self.stanzas.push_front(stanza));
+    }
+
+    /// Drops the replicated copies of these unstored messages. They may be too old for the deduplication window.
+    fn drop_unsent_copies_of(&mut self, stanzas: &[Arc<Envelope>]) {
+        let key_of = |stanza: &Envelope| stanza.unstored_dedup_key().map(|key| (key.sender, key.sequence));
+        let keys: BTreeSet<_> = stanzas.iter().filter_map(|stanza| key_of(stanza)).collect();
+        if !keys.is_empty() {
+            self.take_unsent(|stanza| key_of(stanza).is_some_and(|key| keys.contains(&key)));
+        }
     }
 
     /// Like [`Outbox::restore`], but the stanzas may overlap with those that are here.
