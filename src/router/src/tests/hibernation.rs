@@ -84,8 +84,17 @@ impl PushFixture {
     async fn resume_and_collect_ids(&mut self, handled: u32) -> Vec<String> {
         let resumed = self.manager.resume(&self.juliet, self.phone.number, SECRET_DIGEST, handled).await;
         let (phone, _) = resumed.expect("the session is there");
-        self.manager.process_frames_until_idle(Duration::from_secs(2)).await;
-        let (messages, others): (Vec<_>, Vec<_>) = self.manager.take_inbox(phone).into_iter().partition(is_message);
+        let mut received = Vec::new();
+        loop {
+            self.manager.process_frames_until_idle(Duration::from_secs(2)).await;
+            let burst = self.manager.take_inbox(phone);
+            if burst.is_empty() {
+                break;
+            }
+            received.extend(burst);
+            self.manager.acknowledge_all(phone);
+        }
+        let (messages, others): (Vec<_>, Vec<_>) = received.into_iter().partition(is_message);
         let removals = others.iter().filter(|it| it.kind == StanzaType::Presence(PresenceType::Unavailable));
         self.rooms_left = removals.filter_map(Envelope::sender_bare_jid).collect();
         messages.into_iter().map(|it| it.id.unwrap_or_default().into()).collect()

@@ -18,7 +18,7 @@ use super::manager::{FakeManager, cluster_and_manager, is_from, is_unavailable};
 use super::module::PANIC_NAMESPACE;
 use super::test_cluster::{ROUTER_NAMES, TestCluster, shard_of_account};
 use crate::routing::{AckGuard, RoutedStanza};
-use crate::shard::delivery::{FrameArrival, OUTBOX_STANZAS_MAX, UnconfirmedStanza};
+use crate::shard::delivery::{FrameArrival, UnconfirmedStanza};
 use crate::shard::leader::{AccountEvent, QUEUED_EVENTS_PER_SENDER_MAX, ShardLeader};
 use crate::shard::state::Command;
 

@@ -1,13 +1,13 @@
 //! A test cluster in one process: routers, their shared store, and a simulated network that can be partitioned.
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
-use vesta_engine::engine::Settings;
+use vesta_engine::engine::{PeerSettings, Settings};
 use vesta_engine::message_store::{MessageEntry, StoredId};
 use vesta_engine::module::Module;
 use vesta_engine::roster::{RosterItem, Subscription};
@@ -223,7 +223,8 @@ impl TestCluster {
             kill_token: kill_token.clone(),
         });
         let host = || Host { domain: HOST_DOMAIN.to_owned() };
-        let engine = Engine::new(Settings::default(), [(host(), self.modules.clone())]);
+        let settings = Settings { peers: PEER_SETTINGS.with_borrow(Clone::clone), ..Settings::default() };
+        let engine = Engine::new(settings, [(host(), self.modules.clone())]);
         let router = Router::new(RouterParts {
             config: RouterConfig {
                 cache_bytes: 64 << 20,
@@ -436,6 +437,8 @@ pub(super) fn shard_of_account(account: &BareJid) -> ShardId {
 thread_local! {
     /// The limits of the routers that this test starts.
     pub(super) static QUEUE_LIMITS: Cell<QueueLimits> = const { Cell::new(QueueLimits::DEFAULT) };
+    /// Their settings for other servers and components.
+    pub(super) static PEER_SETTINGS: RefCell<PeerSettings> = RefCell::default();
 }
 
 pub(super) const TINY_QUEUES: QueueLimits =

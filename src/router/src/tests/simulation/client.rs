@@ -3,17 +3,16 @@
 
 use std::collections::VecDeque;
 
-use bytes::{Buf, BytesMut};
-use futures_util::FutureExt;
-use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream};
-use tokio::task::unconstrained;
+use tokio::io::DuplexStream;
 use vesta_engine::store::{Credentials, Verifier};
 use vesta_xmpp::management::{Command, ServerElement};
 use vesta_xmpp::negotiation::initiating::{Action, Config, Event, Initiating, Resumption};
 use vesta_xmpp::sasl::scram::Keys;
 use vesta_xmpp::sasl::{Hash, Mechanism};
-use vesta_xmpp::scan::{Item, Limits, Scanner};
+use vesta_xmpp::scan::Item;
 use vesta_xmpp::{BareJid, Envelope, Secret, ns};
+
+use super::pipe::XmlPipe;
 
 /// The resource that every client binds.
 pub(super) const RESOURCE: &str = "phone";
@@ -61,34 +60,16 @@ pub(super) struct Client {
     events: VecDeque<ClientEvent>,
     /// Whether the client answers ack requests, and sends none itself.
     acks_passively: bool,
+    /// The longest resumption time that the client asks for.
+    pub(super) resume_seconds_max: Option<u32>,
 }
 
 struct Connection {
     /// The index of the manager at the other end.
     manager_index: usize,
-    stream: DuplexStream,
-    input: BytesMut,
-    scanner: Scanner,
+    pipe: XmlPipe,
     /// The stream negotiation, until a session is bound or resumed.
     negotiation: Option<Initiating>,
-}
-
-impl Connection {
-    /// The next item, if one has arrived. A closed connection is reported as the end of the stream.
-    fn read(&mut self) -> Option<Item> {
-        loop {
-            let mut rest = &self.input[..];
-            let item = self.scanner.next(&mut rest).expect("the manager writes XMPP");
-            self.input.advance(self.input.len() - rest.len());
-            if item.is_some() {
-                return item;
-            }
-            self.input.reserve(4_096);
-            if !matches!(unconstrained(self.stream.read_buf(&mut self.input)).now_or_never()?, Ok(1..)) {
-                return Some(Item::Close);
-            }
-        }
-    }
 }
 
 /// The client's actions.
@@ -105,6 +86,7 @@ impl Client {
             unacked,
             events,
             acks_passively: false,
+            resume_seconds_max: None,
         }
     }
 
@@ -128,6 +110,11 @@ impl Client {
         self.is_ready() && self.unacked.is_empty()
     }
 
+    /// The number of stanzas that the server has yet to ack.
+    pub(super) fn unacked_count(&self) -> usize {
+        self.unacked.len()
+    }
+
     /// Begins to log in over a new connection.
     pub(super) fn connect(&mut self, manager_index: usize, stream: DuplexStream) {
         let config = Config {
@@ -137,8 +124,7 @@ impl Client {
             ..Config::new(self.account.clone(), Secret::from(PASSWORD))
         };
         let negotiation = Some(Initiating::new(config).with_resumption(self.resumption.clone()));
-        let (input, scanner) = (BytesMut::new(), Scanner::new(Limits::REPARSE));
-        self.connection = Some(Connection { manager_index, stream, input, scanner, negotiation });
+        self.connection = Some(Connection { manager_index, pipe: XmlPipe::new(stream), negotiation });
         self.negotiate(Event::Connected);
     }
 
@@ -198,9 +184,7 @@ impl Client {
     }
 
     fn write(&mut self, bytes: &[u8]) {
-        let stream = &mut self.connection.as_mut().expect("the client is connected").stream;
-        // Ignore write errors: the next read detects a connection that the manager has closed.
-        let _written = unconstrained(stream.write_all(bytes)).now_or_never().expect("the pipe's buffer is not full");
+        self.connection().pipe.write(bytes);
     }
 }
 
@@ -210,7 +194,7 @@ impl Client {
     pub(super) fn poll_event(&mut self) -> Option<ClientEvent> {
         while self.events.is_empty() {
             let connection = self.connection.as_mut()?;
-            match connection.read()? {
+            match connection.pipe.read()? {
                 Item::Close => self.drop_connection(),
                 item if connection.negotiation.is_some() => self.negotiate(Event::Item(item)),
                 Item::Stanza(stanza) => {
@@ -233,7 +217,7 @@ impl Client {
             match action {
                 Action::Send(bytes) => self.write(&bytes),
                 Action::StartTls => panic!("the simulation has no TLS"),
-                Action::Restart => self.connection().scanner = Scanner::new(Limits::REPARSE),
+                Action::Restart => self.connection().pipe.restart(),
                 Action::NotResumed(failed) => {
                     self.resumption = None;
                     self.ack_up_to(failed.handled.unwrap_or(self.acked_count));
@@ -241,7 +225,7 @@ impl Client {
                 Action::Established { .. } => {
                     self.connection().negotiation = None;
                     self.events.push_back(ClientEvent::Bound);
-                    self.send_command(&Command::Enable { resume: true, max: None });
+                    self.send_command(&Command::Enable { resume: true, max: self.resume_seconds_max });
                 }
                 Action::Resumed { handled, .. } => {
                     self.connection().negotiation = None;

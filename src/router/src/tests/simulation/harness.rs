@@ -85,13 +85,23 @@ impl<P: SimulatedUser> Harness<P> {
         bug: Option<InjectedBug>,
         resume_timeout: Duration,
     ) -> Self {
+        let managers = SimulatedManagers::new(cluster.network.clone(), resume_timeout);
+        Self::with_managers(cluster, seed, bug, managers)
+    }
+
+    /// Like [`Harness::new`], with a set of managers of which none has started.
+    pub(super) fn with_managers(
+        cluster: TestCluster,
+        seed: u64,
+        bug: Option<InjectedBug>,
+        mut managers: SimulatedManagers,
+    ) -> Self {
         let delay_rng = Mutex::new(Rng::new(seed, 4));
         let frame_delay = move || delay_rng.lock().frame_delay();
-        assert!(cluster.network.frame_delay.set(Box::new(frame_delay)).is_ok(), "the frame delay is set only once");
+        cluster.network.frame_delay.get_or_init(|| Box::new(frame_delay));
         if let Some(bug) = bug {
             bug.inject(&cluster);
         }
-        let mut managers = SimulatedManagers::new(cluster.network.clone(), resume_timeout);
         (0..MANAGER_COUNT).for_each(|_| managers.start());
         let (cluster, rng) = (Arc::new(cluster), Rng::new(seed, 0));
         Self {
@@ -104,16 +114,16 @@ impl<P: SimulatedUser> Harness<P> {
         }
     }
 
+    /// Creates an account with the clients' password.
+    pub(super) async fn create_account(&self, account: &BareJid) {
+        self.cluster.create_account(account).await;
+        self.cluster.store.set_credentials(TEST_FENCE, account, &client::credentials()).await.expect("the store works");
+    }
+
     /// Creates and logs in `count` more users.
     pub(super) async fn add_users(&mut self, count: u32) {
         for number in (self.users.len() as u32..).take(count as usize) {
-            let account = account(number);
-            self.cluster.create_account(&account).await;
-            self.cluster
-                .store
-                .set_credentials(TEST_FENCE, &account, &client::credentials())
-                .await
-                .expect("the store works");
+            self.create_account(&account(number)).await;
             self.users.push(P::new(number));
         }
         self.wait_until_acked().await;

@@ -7,6 +7,8 @@ use async_trait::async_trait;
 use tempfile::TempDir;
 use tokio::io::DuplexStream;
 use tokio::task::JoinSet;
+use vesta_connection_manager::peers::PeersConfig;
+use vesta_connection_manager::peers::in_memory::InMemoryDialer;
 use vesta_connection_manager::{Config, ConnectionManager, DrainTiming, Handle, Metrics};
 use vesta_wire::attach::RouterInfo;
 use vesta_wire::link::{AttachDialer, LinkError, ManagerLink};
@@ -27,13 +29,26 @@ pub(super) struct SimulatedManagers {
     certificate_directory: TempDir,
     /// How long a detached session stays resumable.
     resume_timeout: Duration,
+    peers: Option<(PeersConfig, Arc<dyn InMemoryDialer>)>,
 }
 
 impl SimulatedManagers {
     /// Creates an empty set of managers.
     pub(super) fn new(network: Arc<Network>, resume_timeout: Duration) -> Self {
         let certificate_directory = TempDir::new().expect("a directory");
-        Self { network, handles: Vec::new(), shutdown_tasks: JoinSet::new(), certificate_directory, resume_timeout }
+        Self {
+            network,
+            handles: Vec::new(),
+            shutdown_tasks: JoinSet::new(),
+            certificate_directory,
+            resume_timeout,
+            peers: None,
+        }
+    }
+
+    /// Lets the managers serve other servers and components.
+    pub(super) fn with_peers(self, config: PeersConfig, dialer: Arc<dyn InMemoryDialer>) -> Self {
+        Self { peers: Some((config, dialer)), ..self }
     }
 
     /// Starts another manager.
@@ -50,10 +65,17 @@ impl SimulatedManagers {
         // A reload would read the files on another thread, whose timing the seed does not control.
         config.tls.reload_interval = LONGER_THAN_ANY_RUN;
         config.resumption.timeout = self.resume_timeout;
+        config.peers = self.peers.as_ref().map(|(config, _)| config.clone());
         let dialer = Arc::new(Dialer { name, network: self.network.clone() });
-        self.handles.push(Some(
-            ConnectionManager::start(config, dialer, None, Metrics::default()).expect("the manager starts"),
-        ));
+        let handle = ConnectionManager::start(config, dialer, None, Metrics::default()).expect("the manager starts");
+        if let Some((_, dialer)) = &self.peers {
+            handle.dial_peers_in_memory(dialer.clone());
+        }
+        self.handles.push(Some(handle));
+    }
+
+    pub(super) fn handle(&self, number: usize) -> &Handle {
+        self.handles[number].as_ref().expect("the manager is running")
     }
 
     /// The numbers of the managers that accept connections.
@@ -63,7 +85,7 @@ impl SimulatedManagers {
 
     /// Opens a connection to a manager, and returns the client's end.
     pub(super) fn connect(&self, number: usize) -> DuplexStream {
-        self.handles[number].as_ref().expect("the manager is running").connect_in_memory()
+        self.handle(number).connect_in_memory()
     }
 
     /// Kills a manager and cuts it off from all routers. Its clients must stop reading.

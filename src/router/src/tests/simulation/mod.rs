@@ -9,11 +9,12 @@
 //! |---|---|
 //! | [`runs`] | one process per run, and the run's outcome |
 //! | [`rng`], [`os_random`] | seeded randomness, for our code and for libraries |
-//! | [`harness`], [`managers`], [`client`] | the setup of all scenarios: the real connection managers, and XMPP clients |
+//! | [`harness`], [`managers`], [`client`], [`pipe`] | the setup of all scenarios: the real connection managers, and XMPP clients |
 //! | [`accounts`], [`rooms`], [`chat_user`] | two scenarios with messages, and their simulated user |
 //! | [`contacts`], [`roster_user`] | a scenario with subscriptions, presence and IQs, and its simulated user |
 //! | [`phones`] | a scenario with sessions that hibernate, and managers that die during hand-overs |
 //! | [`subscribers`] | a scenario with rooms' subscribers, who log in and out (`subscriber_invariants`) |
+//! | [`contract`] | the table of recipients, sources and disturbances, with other servers and components |
 //! | [`costs`] | commits, syncs, batches and frames per operation, without faults |
 //! | [`nemesis`] | fault injection into routers, links, the database and the clock |
 //! | [`leaders`], [`log_durability`] | checks of leadership and of followers' logs |
@@ -33,6 +34,7 @@ mod bugs;
 mod chat_user;
 mod client;
 mod contacts;
+mod contract;
 mod costs;
 pub(super) mod epochs;
 mod harness;
@@ -45,6 +47,7 @@ mod nemesis;
 mod occupants;
 mod os_random;
 mod phones;
+mod pipe;
 mod rng;
 mod rooms;
 mod roster_user;
