@@ -193,3 +193,12 @@ pub async fn stop_and_verify(mut workload: WorkloadClients) -> Summary {
 pub async fn assert_stops_cleanly(process: &mut Process) {
     assert_eq!(process.terminate().await.code(), Some(0), "{}", process.read_log());
 }
+
+/// Whether a build of the server knows the keys in `configuration`.
+pub async fn accepts_configuration(program: impl AsRef<std::ffi::OsStr>, configuration: &str) -> bool {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, configuration).unwrap();
+    let mut check = tokio::process::Command::new(program);
+    check.env_clear().args(["config", "check", "--config"]).arg(file.path());
+    check.output().await.unwrap().status.success()
+}

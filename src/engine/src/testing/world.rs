@@ -247,6 +247,11 @@ impl World {
         }
     }
 
+    /// Sets the clock back, as when a wrong one is corrected.
+    pub fn set_clock_back(&self, milliseconds: u64) {
+        self.ports.state().now.0 -= milliseconds;
+    }
+
     /// From now on, offline messages are flushed to clients only when they have read everything else.
     pub fn simulate_slow_clients(&self) {
         self.ports.state().has_slow_clients = true;

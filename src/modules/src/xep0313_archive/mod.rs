@@ -11,6 +11,8 @@
 //! Room messages are not stored in users' archives (§5.1.1 leaves this open). Rooms archive them, and use the same paging code.
 //! `xep0045_muc/mucsub/user_archive` can merge them into the results of a user's query.
 
+#[cfg(test)]
+mod clock_tests;
 pub(crate) mod pages;
 pub(crate) mod preferences;
 mod rules;

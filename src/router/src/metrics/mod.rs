@@ -175,7 +175,7 @@ impl RouterMetrics {
         self.peers.register_fields(registry);
         let registry = registry.sub_registry_with_prefix("vesta_router");
         self.register_fields(registry);
-        let help = "Superseded presence and old room messages dropped from hibernating sessions";
+        let help = "Room presence and unarchived room messages dropped for sessions that are behind";
         registry.register("stanzas_thinned", help, HIBERNATION_DROPS.clone());
         let help = "Recipients of one broadcast message";
         registry.register("message_fan_out_recipients", help, self.fan_out.message.clone());

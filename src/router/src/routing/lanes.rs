@@ -367,6 +367,19 @@ mod tests {
 
     use super::*;
 
+    #[test]
+    fn accepted_burst_in_every_lane_leaves_space_for_other_stanzas() {
+        let lanes = Lanes::new(16);
+        for shard in (0..4).cycle().take(64).map(ShardId) {
+            let routed =
+                RoutedStanza::untracked(Arc::new(Envelope::new(StanzaType::Presence(PresenceType::Available))));
+            let mut item = QueuedForward::new(ForwardItem::Single(routed));
+            item.is_accepted = true;
+            lanes.push([(shard, item)]);
+        }
+        assert!(!lanes.is_full(ShardId(0), 4));
+    }
+
     /// If the probe were dropped, a contact that went offline would appear online forever.
     #[test]
     fn deferred_presence_probe_is_released_once_the_backlog_shrinks() {

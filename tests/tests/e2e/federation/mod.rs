@@ -10,6 +10,7 @@ mod outages;
 mod peer;
 mod piggybacking;
 mod servers;
+mod upgrade;
 pub mod user;
 
 use std::net::SocketAddr;

@@ -52,7 +52,7 @@ const LIMITS_TESTED_ELSEWHERE: &[(&str, &str)] = &[
     ),
     (
         "room messages for a [hibernating session](../features/mobile.md#sleeping-phones)",
-        "busy_room_loses_its_oldest_messages",
+        "hibernating_session_holds_few_room_messages",
     ),
     ("a response to a request", "large_iq_result_is_delivered"),
     (
@@ -94,6 +94,8 @@ const LIMITS_TESTED_ELSEWHERE: &[(&str, &str)] = &[
     ("`limits.bytes_per_second`", "client_over_its_stanza_rate_is_throttled_without_an_error"),
     ("`limits.send_buffer`", "t61_a_client_that_does_not_read"),
     ("unacknowledged stanzas", "a_full_outbox_ends_its_session_once"),
+    ("a client that is behind and acknowledges nothing", "session_of_a_client_that_stops_reading_ends"),
+    ("messages that wait for a client that is behind", "message_that_cannot_wait_is_delivered_or_refused"),
     ("sessions", "an_account_has_a_bounded_number_of_sessions"),
     ("stanzas that wait for one account or room", "full_queue_refuses_only_refusable_events"),
     ("stanzas that wait for a plug-in", "party_that_takes_its_whole_share"),

@@ -275,15 +275,7 @@ async fn room_membership_survives_a_rolling_upgrade() {
     const ROOM: &str = "sales@rooms.vesta.example";
     let previous = std::env::var_os("VESTA_PREVIOUS_BINARY").expect("VESTA_PREVIOUS_BINARY names an older build");
     let directory = tempfile::tempdir().unwrap();
-    let probe = directory.path().join("probe.toml");
-    std::fs::write(&probe, "[authentication.ldap]").unwrap();
-    let check = tokio::process::Command::new(&previous)
-        .env_clear()
-        .args(["config", "check", "--config"])
-        .arg(probe)
-        .output()
-        .await;
-    if !check.unwrap().status.success() {
+    if !crate::fixtures::accepts_configuration(&previous, "[authentication.ldap]").await {
         return println!("the older build has no LDAP provider");
     }
     let (ca, sales) = (Ca::new(directory.path(), "ca"), group_ldif("Sales", ["uid=ann", "uid=ben", "uid=cleo"]));

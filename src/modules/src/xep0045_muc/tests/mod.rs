@@ -462,6 +462,24 @@ fn message_that_cannot_be_stored_is_bounced_and_not_broadcast() {
     assert!(crone.take_received().is_some(), "the retry is not dropped as a duplicate");
 }
 
+#[test]
+fn bounced_message_whose_commit_succeeded_reaches_nobody() {
+    let world = world();
+    let (crone, [hag]) = room_with_occupants(&world, &[], [THIRD_WITCH]);
+    let late = world.connect_available("hecate@example.com/broom");
+    world.pause_store_writes();
+    send_groupchat(&hag, "bounced");
+    world.store().lose_responses();
+    world.resume_store_writes();
+    assert!(hag.take_received().is_some_and(|answer| answer.kind.is_error()));
+    send_groupchat(&hag, "next");
+    join(&late, "hecate");
+    for occupant in [hag, crone, late] {
+        let received = crate::transcript::take_received_xml(&occupant).concat();
+        assert!(received.contains(">next<") && !received.contains(">bounced<"), "{received}");
+    }
+}
+
 /// §6: discovery lists the service and its public rooms.
 #[test]
 fn rooms_are_found_by_discovery() {
