@@ -227,14 +227,24 @@ impl Message {
     }
 }
 
+/// A room stamps its history with its own address (XEP-0045 §7.2.14). A server stamps a new message that has waited with its domain.
+fn is_room_history(stanza: &Envelope) -> bool {
+    let is_from_room = |delay: Delay| !delay.from.is_some_and(|from| from.is_domain());
+    let has_room_stamp = |message: Element| message.children().filter_map(|it| Delay::parse(it).ok()).any(is_from_room);
+    stanza.kind == StanzaType::Message(MessageType::Groupchat)
+        && stanza.flags.has(Flags::DELAY)
+        && stanza.to_element().is_ok_and(has_room_stamp)
+}
+
 impl Client {
     /// Subscribes to the messages that a bot should act on: all of [`Client::messages`] except room history, echoes of this client's own
-    /// messages, and [automatic replies](Message::automatic_reply). Offline messages count as new.
+    /// messages, and [automatic replies](Message::automatic_reply). Offline and other delayed messages count as new.
     pub fn new_messages(&self) -> Subscription<Message> {
         let observe = |stanza: &Envelope, is_own: bool, subscriber: &SubscriptionSender<Message>| {
-            let is_history =
-                stanza.kind == StanzaType::Message(MessageType::Groupchat) && stanza.flags.has(Flags::DELAY);
-            if !is_own && !is_history && parse_message_with_namespace(stanza, AUTOMATIC_REPLY_NAMESPACE).is_none() {
+            if !is_own
+                && !is_room_history(stanza)
+                && parse_message_with_namespace(stanza, AUTOMATIC_REPLY_NAMESPACE).is_none()
+            {
                 Message::parse(stanza).into_iter().for_each(|it| subscriber.push(it));
             }
         };

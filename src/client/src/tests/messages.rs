@@ -136,8 +136,11 @@ async fn new_messages_excludes_history_echoes_and_automatic_replies() {
         ("chat", own.as_str(), ""),
         ("chat", "bot@b/x", "<automatic xmlns='urn:vesta:automatic'/>"),
         ("chat", "offline@b/x", delay),
+        ("groupchat", "room@b/late", &delay.replace("stamp", "from='b' stamp")),
     ] {
         server.send(&format!("<message type='{kind}' from='{from}'><body>.</body>{extra}</message>")).await;
     }
-    assert_eq!(messages.next().await.expect("a message").from.as_str(), "offline@b/x");
+    for expected in ["offline@b/x", "room@b/late"] {
+        assert_eq!(messages.next().await.expect("a message").from.as_str(), expected);
+    }
 }

@@ -28,6 +28,7 @@ fn messages_get_the_right_time_once_the_clock_is_corrected() {
     world.set_clock_back(NINE_HOURS_MS);
     send("after");
     world.forget_caches();
+    send("latest");
     world.forget_received();
 
     let juliet = world.connect("juliet@example.com/balcony");
@@ -35,8 +36,12 @@ fn messages_get_the_right_time_once_the_clock_is_corrected() {
     let mut readings = vec![take_received_xml(&juliet)];
     romeo.sends(&join);
     readings.push(take_received_xml(&romeo));
+    let now = format!("<field var='end'><value>{}</value></field>", stamp_of(&readings[0], "after"));
+    let form_type = "<field var='FORM_TYPE' type='hidden'><value>urn:xmpp:mam:2</value></field>";
+    let query =
+        format!("<query xmlns='urn:xmpp:mam:2'><x xmlns='jabber:x:data' type='submit'>{form_type}{now}</x></query>");
     for archive in ["romeo@example.com", ROOM] {
-        send_iq(&romeo, "set", archive, "<query xmlns='urn:xmpp:mam:2'/>");
+        send_iq(&romeo, "set", archive, &query);
         readings.push(take_received_xml(&romeo));
     }
     for stanzas in readings {

@@ -29,6 +29,8 @@ pub(crate) const PAGE_BYTES_MAX: usize = 512 * 1024;
 
 /// The maximum number of message ids in one query.
 const QUERY_IDS_MAX: usize = 500;
+/// A query whose end is at most this long ago asks for the messages up to the present.
+const RECENT_END_MS: u64 = 300_000;
 
 /// The disco feature for full-text search (XEP-0431).
 pub(super) const FULL_TEXT_FEATURE: &str = "urn:xmpp:fulltext:0";
@@ -232,11 +234,14 @@ impl QueryHandler {
             [&after_ids[..], &before_ids, &query.ids.iter().map(Some).collect::<Vec<_>>()].concat();
         let id = |id: Option<&String>| context.parse_archive_id(ids, id?);
         self.check_ids_exist(context, requested_ids.into_iter().filter(Option::is_some).map(id)).await?;
+        // A query up to the present must find the newest messages, even if their ids are dated later.
+        let recently = DateTime::from_unix_ms(context.now().0.saturating_sub(RECENT_END_MS));
+        let end = query.end.filter(|end| *end < recently || !context.are_message_ids_ahead());
         Ok(StoredQuery {
             view: View::Archived,
             peer: query.with.clone(),
             after: after_ids.into_iter().filter_map(id).chain(query.start.and_then(last_id_before)).max(),
-            before: before_ids.into_iter().filter_map(id).chain(query.end.and_then(first_id_after)).min(),
+            before: before_ids.into_iter().filter_map(id).chain(end.and_then(first_id_after)).min(),
             ids: (!query.ids.is_empty()).then(|| query.ids.iter().map(Some).filter_map(id).collect()),
             limit: paging.max.unwrap_or(self.page_size_default).min(self.page_size_max),
             backwards: matches!(paging.position, Position::Last | Position::Before(_)),

@@ -330,10 +330,21 @@ pub(super) fn serialize(stanza: &Envelope) -> Bytes {
     bytes.into_boxed_slice().into()
 }
 
+impl Context<'_> {
+    /// Whether new messages get ids that are dated in the future, because a router's clock was ahead.
+    pub fn are_message_ids_ahead(&self) -> bool {
+        is_dated_ahead(self.account.message_store.last_assigned_id(), self.now())
+    }
+}
+
+fn is_dated_ahead(id: StoredId, now: Timestamp) -> bool {
+    id.arrival_time().0 > now.0 + CLOCK_SKEW_TOLERANCE_MS
+}
+
 /// The stored form of a new message. It names the arrival time if the id is dated later, or if the sender has forged that element.
 fn serialize_with_arrival_time(stanza: &Envelope, id: StoredId, now: Timestamp) -> Bytes {
     let stored = serialize(stanza);
-    if id.arrival_time().0 <= now.0 + CLOCK_SKEW_TOLERANCE_MS && audit::stored_arrival_time(&stored).is_none() {
+    if !is_dated_ahead(id, now) && audit::stored_arrival_time(&stored).is_none() {
         return stored;
     }
     let mut dated = stanza.clone();
