@@ -140,6 +140,8 @@ pub(crate) struct MessageStoreCache {
     last_write_number: u64,
     /// Whether a flush of offline messages is in progress.
     is_flushing: bool,
+    /// Whether the offline messages include some for sessions that were behind.
+    pub(crate) has_backlog: bool,
     pub(crate) repairs: Option<Box<Repairs>>,
 }
 
@@ -399,6 +401,7 @@ impl MessageStoreCache {
 
     pub(crate) fn end_flush(&mut self) {
         self.is_flushing = false;
+        self.has_backlog &= self.offline_count() > 0;
     }
 
     /// Increments or decrements the number of offline messages.

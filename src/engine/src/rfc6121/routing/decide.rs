@@ -174,10 +174,13 @@ pub(super) async fn decide_offline(
     account_exists: bool,
 ) -> OfflineDecision {
     let is_online = recipient_state(context, stanza) == RecipientState::AcceptsMessages;
-    if is_online && may_wait_in_store(context.hooks, context.routes, stanza) {
-        if context.account.message_store.offline_count() < BACKLOG_MESSAGES_MAX {
-            return OfflineDecision::StoreOffline;
-        }
+    let may_wait = is_online && may_wait_in_store(context.hooks, context.routes, stanza);
+    if may_wait && context.account.message_store.offline_count() < BACKLOG_MESSAGES_MAX {
+        return OfflineDecision::StoreOffline;
+    }
+    // A message with the hint `no-store` can neither join its sender's earlier ones in the store, nor overtake them.
+    let would_overtake = is_online && context.account.message_store.has_backlog && stanza.flags.has(Flags::BODY);
+    if may_wait || would_overtake {
         let text = "The recipient has not read its earlier messages yet. Try again later.";
         return OfflineDecision::BacklogFull(StanzaError::new(Condition::ResourceConstraint).with_text(text));
     }

@@ -46,6 +46,7 @@ pub(super) async fn must_wait_in_store(
 ) -> Result<bool, StoreError> {
     if recipient_state == RecipientState::AcceptsMessages && are_recipients_behind(context, stanza) {
         context.account.load_message_store(context.ports).await?;
+        context.account.message_store.has_backlog = true;
         flush_later(context, Vec::new());
         return Ok(true);
     }
