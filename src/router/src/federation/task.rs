@@ -332,8 +332,10 @@ impl QueueTask {
 
     fn back_off(&mut self) {
         self.disconnected_at = clock::monotonic_now();
-        self.retry_at =
-            self.disconnected_at + backoff::delay(TICK_INTERVAL, RETRY_DELAY_MAX, self.consecutive_failures);
+        // Traffic causes many attempts in a short outage, and their number must not delay the next one.
+        let outage = self.unreachable_since.map_or(RETRY_DELAY_MAX, |since| self.disconnected_at - since);
+        let delay_max = (outage / 2).clamp(RETRY_DELAY_MAX_WITH_TRAFFIC, RETRY_DELAY_MAX);
+        self.retry_at = self.disconnected_at + backoff::delay(TICK_INTERVAL, delay_max, self.consecutive_failures);
         self.consecutive_failures += 1;
     }
 
