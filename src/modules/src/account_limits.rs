@@ -36,14 +36,14 @@ impl Default for Config {
     }
 }
 
-/// The limits of some accounts. Without `accounts` and `groups`, they apply to all.
+/// The limits of some accounts. Without the keys `accounts` and `groups`, they apply to all.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Override {
     /// Accounts, such as `["bot@example.com"]`.
-    pub accounts: Vec<Account>,
+    pub accounts: Option<Vec<Account>>,
     /// Groups of the virtual host whose members get these limits.
-    pub groups: Vec<String>,
+    pub groups: Option<Vec<String>>,
     /// Most sessions, from 1 to 1000. Replaces 64.
     pub sessions: Option<Count<SESSIONS_CEILING>>,
     /// At that limit, a login ends the oldest session instead of being refused.
@@ -99,12 +99,15 @@ impl Module for Overrides {
 
 impl Overrides {
     async fn applies(&self, context: &Context<'_>, entry: &Override, account: &BareJid) -> Result<bool, StoreError> {
-        let is_for_all = entry.accounts.is_empty() && entry.groups.is_empty();
-        if (is_for_all && account.domain() == context.host.domain) || entry.accounts.iter().any(|it| it.0 == *account) {
+        let is_for_all = entry.accounts.is_none() && entry.groups.is_none();
+        if (is_for_all && account.domain() == context.host.domain)
+            || entry.accounts.iter().flatten().any(|it| it.0 == *account)
+        {
             return Ok(true);
         }
         // While the groups module is disabled, nobody keeps the groups current.
-        Ok(context.hooks.has_module("groups") && self.groups.is_in_any(context, account, &entry.groups).await?)
+        let groups = entry.groups.as_deref().unwrap_or_default();
+        Ok(context.hooks.has_module("groups") && self.groups.is_in_any(context, account, groups).await?)
     }
 }
 

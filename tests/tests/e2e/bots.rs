@@ -1,7 +1,5 @@
 //! Tests busy accounts: their own limits, and bursts that exceed what they read.
 
-use std::time::Duration;
-
 use vesta_tests::deployment::{DOMAIN, SingleServer};
 use vesta_tests::player::TestClient;
 use vesta_xmpp::{Element, ns};
@@ -19,7 +17,8 @@ async fn log_in(server: &SingleServer, name: &str, resource: &str) -> TestClient
 #[tokio::test]
 async fn accounts_and_groups_have_their_own_limit_of_sessions() {
     let server = start_server(&format!(
-        "[[modules.account_limits.overrides]]\naccounts = ['kiosk@{DOMAIN}']\nnewest_login_wins = true\n\
+        "[[modules.account_limits.overrides]]\naccounts = []\nsessions = 2\n\
+         [[modules.account_limits.overrides]]\naccounts = ['kiosk@{DOMAIN}']\nnewest_login_wins = true\n\
          [[modules.account_limits.overrides]]\naccounts = ['kiosk@{DOMAIN}']\ngroups = ['Single']\nsessions = 1\n\
          [[modules.account_limits.overrides]]\nsessions = 70"
     ))
@@ -73,8 +72,10 @@ async fn burst_for_a_bot_that_has_not_acknowledged_yet_arrives_whole_and_in_orde
     for number in 0..COUNT {
         romeo.send(&format!("<message type='chat' to='bot@{DOMAIN}'><body>{number}</body></message>")).await;
     }
-    romeo.ping().await;
-    tokio::time::sleep(Duration::from_secs(1)).await;
+    let hint = "<no-store xmlns='urn:xmpp:hints'/>";
+    romeo.send(&format!("<message type='chat' to='bot@{DOMAIN}'><body>transient</body>{hint}</message>")).await;
+    let refusal = to_xml(&romeo.wait_for("a refusal", |it| it.attribute("type") == Some("error")).await);
+    assert!(refusal.contains("resource-constraint"), "{refusal}");
 
     for number in 0..COUNT {
         let message = bot.wait_for("a message", |it| it.name() == "message").await;

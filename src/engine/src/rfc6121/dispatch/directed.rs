@@ -44,7 +44,9 @@ async fn check_recipient_limit(context: &Context<'_>, session: &Session, to: &Ji
     if session.directed.len() < limit && bytes <= RECIPIENT_JIDS_BYTES_MAX * limit.div_ceil(1_000) {
         return Ok(());
     }
-    let text = format!("You have sent directed presence to too many addresses. The limit is {limit}, including rooms.");
+    let text = format!(
+        "You have joined too many rooms, or sent directed presence to too many addresses. The limit is {limit}."
+    );
     Err(StanzaError::new(Condition::PolicyViolation).with_text(text))
 }
 

@@ -126,7 +126,7 @@ impl MucService {
             let exists = |value| DirectoryEntry::parse(value).is_some_and(|it| it.exists_in_generation(generation));
             count += found.iter().filter(|(_, value)| exists(value)).count();
             if count >= limit {
-                let text = format!("You have created {limit} rooms. Destroy one of them first.");
+                let text = format!("You have created as many rooms as you may ({limit}). Destroy one of them first.");
                 return Err(StanzaError::new(Condition::NotAllowed).with_text(text));
             }
             if found.len() < ROOMS_PAGE_SIZE as usize {
