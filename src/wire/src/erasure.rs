@@ -7,12 +7,16 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, LazyLock};
 
 use vesta_xmpp::hash::digest128;
+use vesta_xmpp::postmark::Postmark;
 use vesta_xmpp::{Envelope, MessageType, StanzaType, ns};
 
 /// An empty headline that replaces a dropped stanza, because the client's count (XEP-0198) may include it. A router of an older release
 /// delivers it, and clients ignore it.
-pub static PLACEHOLDER_STANZA: LazyLock<Arc<Envelope>> =
-    LazyLock::new(|| Arc::new(Envelope::new(StanzaType::Message(MessageType::Headline))));
+pub static PLACEHOLDER_STANZA: LazyLock<Arc<Envelope>> = LazyLock::new(|| {
+    let mut placeholder = Envelope::new(StanzaType::Message(MessageType::Headline));
+    Postmark::OmittedOther.attach_to(&mut placeholder);
+    Arc::new(placeholder)
+});
 
 /// Digests of stanzas. They cover only the parts that are the same in every copy.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

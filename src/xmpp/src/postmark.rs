@@ -36,6 +36,8 @@ pub enum Postmark {
         /// The message's id in the room's store.
         stored_id: u64,
     },
+    /// A placeholder for any other stanza. Those of releases up to 0.1.3 have [`Postmark::None`].
+    OmittedOther,
 }
 
 impl Postmark {
@@ -53,6 +55,7 @@ impl Postmark {
             StanzaType::Message(MessageType::Headline) if stanza.from.is_none() && origin > 0 => {
                 Self::Omitted { source_hash: sender, stored_id: origin }
             }
+            StanzaType::Message(MessageType::Headline) if stanza.from.is_none() && sender > 0 => Self::OmittedOther,
             StanzaType::Presence(_) if (sender, origin) != (0, 0) => Self::SenderAccount([sender, origin]),
             _ => Self::None,
         }
@@ -67,6 +70,7 @@ impl Postmark {
             Self::ForSubscribers { mark_key, previous_id, author_hash } => (mark_key, previous_id, author_hash),
             Self::SenderAccount([high, low]) => (high, 0, low),
             Self::Omitted { source_hash, stored_id } => (source_hash, 0, stored_id),
+            Self::OmittedOther => (1, 0, 0),
         };
         stanza.postmark = DedupKey { sender, sequence, origin };
     }
@@ -89,6 +93,7 @@ mod tests {
             (feed, Postmark::ForSubscribers { mark_key: 1, previous_id: 8, author_hash: 3 }),
             (Envelope::new(StanzaType::Presence(PresenceType::Available)), Postmark::SenderAccount([0, 1])),
             (message(MessageType::Headline), Postmark::Omitted { source_hash: 1, stored_id: 9 }),
+            (message(MessageType::Headline), Postmark::OmittedOther),
         ] {
             postmark.attach_to(&mut stanza);
             assert_eq!(Postmark::of(&stanza), postmark);

@@ -34,19 +34,14 @@ impl Received {
         self.was_removed |= xml.contains("code='110'") && xml.contains("type='unavailable'");
     }
 
-    fn is_complete(&self, count: usize) -> bool {
-        self.was_removed || self.posts.contains(&(count - 1))
-    }
-
-    /// The older release may repeat messages.
-    #[track_caller]
-    fn assert_has_all_or_was_told(&self, count: usize) {
-        assert!(self.was_removed || BTreeSet::from_iter(&self.posts).len() == count, "{self:?}");
+    /// The older release may repeat messages. The test fails with a timeout if a recipient never gets this far.
+    fn has_all_or_was_told(&self, count: usize) -> bool {
+        self.was_removed || BTreeSet::from_iter(&self.posts).len() == count
     }
 
     async fn read_from(client: &mut TestClient, count: usize) -> Self {
         let mut received = Self::default();
-        while !received.is_complete(count) {
+        while !received.has_all_or_was_told(count) {
             received.add(&to_xml(&client.receive_element().await));
         }
         received
@@ -150,13 +145,16 @@ async fn no_recipient_loses_room_messages_untold_in_an_upgrade_that_is_rolled_ba
     subscriber.send_iq(&format!("type='set' to='{ROOM}'"), &subscribe).await;
     subscriber.close_stream().await;
     let (mut slow, _) = join_with_resumption(&endpoints, "slow").await;
-    let mut resumption_ids = Vec::new();
+    let mut phones = Vec::new();
     for name in phone_names {
-        resumption_ids.push(join_with_resumption(&endpoints, name).await.1);
+        phones.push(join_with_resumption(&endpoints, name).await);
     }
+    // The phones fall asleep without having acknowledged these posts.
+    let mut count = 0;
+    post(&mut romeo, &mut count).await;
+    let resumption_ids: Vec<_> = phones.into_iter().map(|(_connection, id)| id).collect();
     tokio::time::sleep(Duration::from_secs(4)).await;
 
-    let mut count = 0;
     let old = Some(previous.as_path());
     for (router, program) in [(0, None), (1, None), (0, old), (1, old), (0, None), (1, None), (2, None)] {
         post(&mut romeo, &mut count).await;
@@ -174,21 +172,19 @@ async fn no_recipient_loses_room_messages_untold_in_an_upgrade_that_is_rolled_ba
 
     for user in [&mut connected, &mut remote] {
         let mut received = Received::default();
-        while !received.is_complete(count) {
+        while !received.has_all_or_was_told(count) {
             received.add(&to_xml(&user.expect_stanza(&[ROOM]).await));
         }
-        received.assert_has_all_or_was_told(count);
     }
     let mut received = Received::default();
-    while !received.is_complete(count) {
+    while !received.has_all_or_was_told(count) {
         received.add(&format!(">{}<", vesta_tests::with_timeout("a post", component_messages.recv()).await.unwrap()));
     }
-    received.assert_has_all_or_was_told(count);
-    Received::read_from(&mut slow, count).await.assert_has_all_or_was_told(count);
-    Received::read_from(&mut log_in(&endpoints, "subscriber").await, count).await.assert_has_all_or_was_told(count);
+    Received::read_from(&mut slow, count).await;
+    Received::read_from(&mut log_in(&endpoints, "subscriber").await, count).await;
     for (name, id) in phone_names.iter().zip(resumption_ids) {
         let received = Received::read_from(&mut resume(&endpoints, name, &id).await, count).await;
-        println!("{name}: {received:?}");
-        received.assert_has_all_or_was_told(count);
+        let is_in_order = received.posts.is_sorted_by(|earlier, later| earlier < later);
+        assert!(is_in_order, "{name} has duplicate or reordered posts: {received:?}");
     }
 }

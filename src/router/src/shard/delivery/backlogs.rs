@@ -52,6 +52,8 @@ pub(super) struct SessionBacklogs {
     room_bytes_at_most: usize,
     /// Whether the session was behind under an earlier leader, and has not asked its rooms and contacts yet.
     pub(super) is_inherited: bool,
+    /// Whether the session's checkpoint has left out stanzas without saying which.
+    pub(super) may_lack_messages_of_any_room: bool,
     /// Rises whenever the replicated record may need a change.
     version: u32,
     replicated_version: Option<u32>,
@@ -128,7 +130,7 @@ impl SessionBacklogs {
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        self.by_source.is_empty() && self.losses.is_empty()
+        self.by_source.is_empty() && self.losses.is_empty() && !self.may_lack_messages_of_any_room
     }
 
     pub(super) fn is_full(&self) -> bool {
@@ -275,6 +277,13 @@ impl SessionBacklogs {
                 self.last_read = Some(source.clone());
                 return Next::Read(source, range);
             }
+        }
+    }
+
+    /// Drops all the `joined` rooms if it is unknown which of them the session lacks messages of.
+    pub(super) fn drop_rooms_in_doubt(&mut self, joined: impl Iterator<Item = BareJid>) {
+        if std::mem::take(&mut self.may_lack_messages_of_any_room) {
+            joined.for_each(|room| self.drop_room(&room));
         }
     }
 

@@ -126,6 +126,15 @@ impl ShardDelivery {
         })
     }
 
+    /// Has the `joined` rooms remove a session whose checkpoint does not say which of their messages it has left out.
+    pub fn drop_rooms_in_doubt(&self, key: SessionKey, joined: impl Iterator<Item = BareJid>) {
+        self.update_mailbox(key.number, |mailbox| {
+            if let Some(backlogs) = &mut mailbox.backlogs {
+                backlogs.drop_rooms_in_doubt(joined);
+            }
+        });
+    }
+
     /// Fills a session's outbox from its backlogs and `page`. Returns the messages to read next, if the session can take more.
     pub fn advance_backlogs(&self, key: SessionKey, mut page: Option<(BareJid, Page)>) -> Option<(BareJid, IdRange)> {
         self.update_mailbox(key.number, |mailbox| {

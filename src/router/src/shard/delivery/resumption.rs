@@ -127,6 +127,9 @@ impl ShardDelivery {
                 backlogs.start_at(marks);
             }
         }
+        if mailbox.hibernation.is_some() && mailbox.outbox.may_omit_unnamed_room_messages(delivered) {
+            mailbox.backlogs_mut().may_lack_messages_of_any_room = true;
+        }
         let missed = mailbox.end_csi_buffering();
         let progress = SessionProgress {
             outbound_received_up_to: delivered,

@@ -77,6 +77,7 @@ impl ShardLeader {
         if self.delivery.take_inherited_flag(key) {
             self.ask_for_missed_stanzas(&session);
         }
+        self.delivery.drop_rooms_in_doubt(key, self.possible_rooms(&session));
         let read = self.deliver_pages(account, &session).await;
 
         let replicated = session.slots.get(Slot::BEHIND);
@@ -98,6 +99,13 @@ impl ShardLeader {
         } else {
             self.retry(&account.jid, AccountEvent::CatchUp(number));
         }
+    }
+
+    /// The recipients of a session's directed presence that can be rooms.
+    fn possible_rooms(&self, session: &Session) -> impl Iterator<Item = BareJid> {
+        let engine = self.router.engine().clone();
+        let occupants = session.directed.iter().filter(move |to| to.is_full() && !engine.routes().is_host(to.domain()));
+        occupants.map(|occupant| occupant.to_bare())
     }
 
     async fn deliver_pages(self: &Arc<Self>, account: &mut Account, session: &Session) -> Result<(), StoreError> {

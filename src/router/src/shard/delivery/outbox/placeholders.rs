@@ -93,6 +93,13 @@ impl Outbox {
         Some(with_placeholders(self.sent_stanzas().cloned().collect(), is_kept))
     }
 
+    /// Whether the placeholders after `delivered` may stand for room messages that they do not name, as in a checkpoint of release 0.1.2.
+    pub fn may_omit_unnamed_room_messages(&self, delivered: Sequence) -> bool {
+        let names_nothing = |stanza: &Arc<Envelope>| Postmark::of(stanza) == Postmark::None;
+        self.stanzas_after(delivered).any(|it| is_placeholder(it))
+            && self.sent_stanzas().filter(|it| is_placeholder(it)).all(names_nothing)
+    }
+
     /// The room messages after `delivered` that are left out. Their placeholders name them.
     pub fn omitted_room_messages(&self, delivered: Sequence) -> impl Iterator<Item = BroadcastEntry> {
         let placeholders =
