@@ -167,8 +167,8 @@ impl ChatUser {
         }
         let Some(user) = user.filter(|_| !stanza.kind.is_error()) else { return };
         match stanza.kind {
-            // Room history, sent on joining.
-            StanzaType::Message(_) if stanza.flags.has(Flags::DELAY) => {}
+            // A visitor's delayed messages include the history from before its join.
+            StanzaType::Message(_) if stanza.flags.has(Flags::DELAY) && self.join_states.contains_key(&room) => {}
             StanzaType::Message(_) => self.record(received_event(stanza)),
             StanzaType::Presence(kind) => {
                 let change = OccupancyChange { room, user, is_join: kind == PresenceType::Available };

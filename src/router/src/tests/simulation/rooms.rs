@@ -238,7 +238,12 @@ fn violations_for(
         .filter(|it| has_lost_session(it) || is_visitor(it.account_number))
         .map(|it| it.account_number)
         .collect();
-    let unexpected = unexpected_changes(&occupant.occupancy_changes, room, &allowed);
+    // A session that was behind under a lost leader probes its rooms, and each answers with the session's own presence.
+    let mut changes = occupant.occupancy_changes.clone();
+    if was_disconnected(occupant) {
+        changes.retain(|it| !(it.is_join && it.user == occupant.account_number));
+    }
+    let unexpected = unexpected_changes(&changes, room, &allowed);
     found_violations.extend(unexpected.into_iter().map(|details| RuleViolation::new("OccupantsStay", details)));
     if is_last_message_refused(&occupant.events, room) {
         found_violations.push(RuleViolation::new("OccupantsStay", "the room refused the occupant's last message"));
