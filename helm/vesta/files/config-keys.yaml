@@ -337,6 +337,16 @@ modules.access_lists: table
 modules.access_lists.allowed: text
 modules.access_lists.blocked: text
 modules.access_lists.enabled: boolean
+modules.account_limits: table
+modules.account_limits.enabled: boolean
+modules.account_limits.overrides: table
+modules.account_limits.overrides.accounts: text
+modules.account_limits.overrides.created_rooms: number
+modules.account_limits.overrides.groups: text
+modules.account_limits.overrides.joined_rooms: number
+modules.account_limits.overrides.newest_login_wins: boolean
+modules.account_limits.overrides.room_subscriptions: number
+modules.account_limits.overrides.sessions: number
 modules.announcements: table
 modules.announcements.enabled: boolean
 modules.announcements.motd: text
