@@ -196,9 +196,9 @@ pub async fn assert_stops_cleanly(process: &mut Process) {
 
 /// Whether a build of the server knows the keys in `configuration`.
 pub async fn accepts_configuration(program: impl AsRef<std::ffi::OsStr>, configuration: &str) -> bool {
-    let file = tempfile::NamedTempFile::new().unwrap();
-    std::fs::write(&file, configuration).unwrap();
+    let file = tempfile::NamedTempFile::new().expect("a temporary file");
+    std::fs::write(&file, configuration).expect("a writable file");
     let mut check = tokio::process::Command::new(program);
     check.env_clear().args(["config", "check", "--config"]).arg(file.path());
-    check.output().await.unwrap().status.success()
+    check.output().await.expect("the program starts").status.success()
 }
