@@ -56,7 +56,7 @@ MAY_GROW = {
 POLLERS = {
     "admin/src/services": "cache_epoch plugins/webhook_delivery plugins/webhooks rename secrets settings",
     "connection-manager/src": "admission/reputation/tracker web/file_store/health",
-    "router/src": "administration cluster/placer cluster/resharding cluster/rollback shard/leader/drain",
+    "router/src": "administration cluster/placer cluster/resharding cluster/rollback shard/leader/catch_up shard/leader/drain",
     "server/src/compose": "distribution last_backup readiness recovery rollback/mod router",
     "server/src/probe": "account",
 }
