@@ -37,7 +37,8 @@ impl Admin {
     pub fn start(parts: Parts) -> Arc<Self> {
         crate::commands::catalog::load();
         let Parts { config, router, backend, store, configuration, warnings, hub, files } = parts;
-        let ((settings, nodes), limits) = (Default::default(), configuration.listener_limits());
+        let settings = Default::default();
+        let limits = configuration.listener_limits();
         let (account_pages, reset_requests) = AccountPages::new();
         let admin = Arc::new(Self {
             config,
@@ -48,7 +49,7 @@ impl Admin {
             configuration,
             warnings,
             settings,
-            nodes,
+            nodes: Default::default(),
             health: OnceLock::new(),
             account_pages,
             directory_states: Default::default(),

@@ -13,7 +13,8 @@ impl Command {
         if self.is_permitted_for(caller) {
             return Ok(());
         }
-        let (command, role) = (self.name, self.role.name());
+        let command = self.name;
+        let role = self.role.name();
         if let Some(scope) = self.back_end_scope.filter(|_| caller.is_back_end).map(|it| it.name()) {
             return Err(failure!(
                 Forbidden,

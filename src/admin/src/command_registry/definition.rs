@@ -105,7 +105,8 @@ impl Registry {
         let (method, path) = route.split_once(' ').expect("a route is a method and a path");
         let (title, details) = description.split_once(". ").unwrap_or((description, ""));
         let items = output_schema.pointer("/properties/items/items");
-        let (outputs, is_list) = (Field::from_schema(items.unwrap_or(&output_schema)), items.is_some());
+        let outputs = Field::from_schema(items.unwrap_or(&output_schema));
+        let is_list = items.is_some();
         let inputs = Field::from_schema(&declared.input_schema);
         let handler = declared.into_handler();
         self.0.push_mut(Command {
@@ -163,7 +164,8 @@ impl Command {
 
     /// Like [`DeclaredCommand::allow_scope`].
     pub fn allow_scope(&mut self, scope: BackEndScope) -> &mut Self {
-        (self.back_end, self.back_end_scope) = (scope.access(), Some(scope));
+        self.back_end = scope.access();
+        self.back_end_scope = Some(scope);
         self
     }
 

@@ -99,7 +99,8 @@ fn format_error(field: &Field, value: &Value) -> Option<Error> {
     fn error_as<T: DeserializeOwned>(value: &Value) -> Option<serde_json::Error> {
         T::deserialize(value).err()
     }
-    let (text, choices) = (text_of(value), field.item_choices());
+    let text = text_of(value);
+    let choices = field.item_choices();
     let out_of_range = |cause| invalid!("number-out-of-range", "{cause}", text);
     match field.item_format() {
         "account" => error_as::<Account>(value).map(|cause| invalid!("account-invalid", "{cause}", text)),

@@ -16,7 +16,8 @@ static EXTENSION_MODULES: OnceLock<fn(&mut Declarations)> = OnceLock::new();
 /// Returns the catalog. The first call builds it.
 pub(crate) fn load() -> &'static Catalog {
     Catalog::get_or_init(|| {
-        let (mut registry, mut modules) = (builtin_registry(), Declarations::default());
+        let mut registry = builtin_registry();
+        let mut modules = Declarations::default();
         vesta_modules::declare(&mut modules);
         let builtin_count = registry.0.len() + modules.commands.len();
         EXTENSION_MODULES.get().inspect(|declare| declare(&mut modules));

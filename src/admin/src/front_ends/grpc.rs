@@ -60,10 +60,12 @@ impl Service {
         input: Value,
         action: impl Future<Output = Result<CommandOutcome>> + Send + 'static,
     ) -> Result<CommandOutcome> {
-        let (admin, domain) = (self.0.clone(), self.0.host_of(domain).unwrap_or_default());
+        let admin = self.0.clone();
+        let domain = self.0.host_of(domain).unwrap_or_default();
         let (sender, outcome) = tokio::sync::oneshot::channel();
         self.0.router.spawn(async move {
-            let (caller, input) = (Caller::ctl(), input.to_string());
+            let caller = Caller::ctl();
+            let input = input.to_string();
             let mut entry = pin!(maybe_done(audit::begin_entry(&admin, &caller, command, &domain, &input)));
             // An operator must be able to repair the cluster while the database is down.
             if matches!(command, "cluster.decommission" | "cluster.size" | "session.close" | "trace") {
@@ -102,7 +104,8 @@ fn without_text(element: &Element) -> Element {
 #[async_trait]
 impl Administration for Service {
     async fn run_account_command(&self, command: AccountCommand) -> Result<CommandOutcome> {
-        let (account, mut input) = (command.account.clone(), json!({ "account": command.account.as_str() }));
+        let account = command.account.clone();
+        let mut input = json!({ "account": command.account.as_str() });
         let name = match &command.action {
             AccountAction::Create { .. } => "user.add",
             AccountAction::SetPassword { .. } => "user.passwd",

@@ -35,8 +35,8 @@ impl InspectionHandler for Admin {
         let is_rebalancing = extended.report.rebalancing.is_some();
         let load_reports = if is_rebalancing { self.load_reports_except(manager) } else { Vec::new() };
         let is_router_stable = is_rebalancing && self.is_router_stable();
-        let (order, acme_retries) =
-            (self.nodes.receive_report(manager, extended), self.nodes.take_acme_retries(manager));
+        let order = self.nodes.receive_report(manager, extended);
+        let acme_retries = self.nodes.take_acme_retries(manager);
         json!(Directive { settings_hash, settings, order, acme_retries, is_router_stable, load_reports })
             .to_string()
             .into()

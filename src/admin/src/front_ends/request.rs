@@ -25,7 +25,8 @@ pub(crate) async fn parse_multipart(content: bytes::Bytes, boundary: String) -> 
         multer::Multipart::new(futures_util::stream::iter([Ok::<_, std::convert::Infallible>(content)]), boundary);
     let mut fields = Vec::new();
     while let Some(part) = parts.next_field().await? {
-        let (name, is_file) = (part.name().unwrap_or_default().to_owned(), part.file_name().is_some());
+        let name = part.name().unwrap_or_default().to_owned();
+        let is_file = part.file_name().is_some();
         let bytes = part.bytes().await?;
         fields.push((
             name,

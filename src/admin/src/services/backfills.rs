@@ -30,7 +30,8 @@ const BACKFILLS: &[(&str, Step)] = &[
 ];
 
 pub(crate) async fn run(admin: Arc<Admin>) {
-    let (schedule, mut pause) = (Schedule::new("backfill"), Duration::from_secs(1));
+    let schedule = Schedule::new("backfill");
+    let mut pause = Duration::from_secs(1);
     loop {
         let trigger = schedule.wait(pause).await;
         pause = advance(&admin, trigger).await.unwrap_or_else(|error| {
@@ -42,7 +43,8 @@ pub(crate) async fn run(admin: Arc<Admin>) {
 
 /// Returns the pause before the next run. Unless it was requested, a backfill works half of the time.
 async fn advance(admin: &Arc<Admin>, trigger: Trigger) -> Result<Duration> {
-    let (router, started) = (&admin.router, Instant::now());
+    let router = &admin.router;
+    let started = Instant::now();
     let first_host = admin.hosts().iter().min().and_then(|host| BareJid::parse(host).ok());
     let is_upgraded = router.config.is_single_node() || router.feature_level() >= levels::INDEX_TABLES;
     if !is_upgraded || router.store.is_away() || !first_host.is_some_and(|host| router.leads_shard_of(&host)) {

@@ -62,7 +62,8 @@ impl Admin {
 
     /// Calls `edit` with each list that names the group, and its position there. Returns whether there was one.
     async fn edit_rules(&self, host: &str, group: &str, edit: impl Fn(&mut Vec<Value>, usize)) -> Result<bool> {
-        let (mut entries, mut is_named) = (self.load_setting_entries().await?, false);
+        let mut entries = self.load_setting_entries().await?;
+        let mut is_named = false;
         entries.retain(|it| it.key == "rules");
         for entry in entries {
             let before: Value =

@@ -163,7 +163,8 @@ impl Server for ModulePort {
     /// router cannot.
     async fn delete_files(&self, folder: &[String]) -> usize {
         let (Ok(files), false) = (&self.admin.files, folder.is_empty()) else { return 0 };
-        let (folder, mut deleted) = (Path::from_iter(folder.iter().map(String::as_str)), 0);
+        let folder = Path::from_iter(folder.iter().map(String::as_str));
+        let mut deleted = 0;
         let deleting = async {
             let mut outcome = object_store::Result::<()>::Ok(());
             // The upload quota limits the number of files, so the whole list fits in memory.

@@ -104,11 +104,13 @@ async fn update_relayed_messages(admin: &Admin, call: &CommandContext, rename: &
 
 /// Updates each account and service entity that has the old address. The search repeats, because a holder may be renamed meanwhile.
 async fn update_holders(admin: &Admin, call: &CommandContext, rename: &Rename) -> Result<()> {
-    let (engine, mut keys) = (call.engine(), BTreeSet::new());
+    let engine = call.engine();
+    let mut keys = BTreeSet::new();
     for host in admin.hosts() {
         keys.extend(engine.hooks(&host).into_iter().flat_map(|hooks| hooks.keys_searched_by_renames()));
     }
-    let (mut holders, mut updated) = (BTreeSet::from([rename.old.clone(), rename.new.clone()]), BTreeSet::new());
+    let mut holders = BTreeSet::from([rename.old.clone(), rename.new.clone()]);
+    let mut updated = BTreeSet::new();
     while !holders.is_empty() {
         for holder in holders {
             let outcome = call.update_renamed_address(&holder, rename).await;

@@ -30,7 +30,8 @@ pub(crate) async fn run(admin: Arc<Admin>) {
         }
     };
     let flush_loop = async {
-        let (schedule, mut day) = (Schedule::new("usage-counts"), now() / DAY_MS);
+        let schedule = Schedule::new("usage-counts");
+        let mut day = now() / DAY_MS;
         loop {
             schedule.wait(FLUSH_INTERVAL).await;
             log_failure(flush(&admin).await);
@@ -104,7 +105,8 @@ pub(crate) fn client_name(session: &Session) -> String {
 
 /// Adds this router's counts to the database.
 pub(crate) async fn flush(admin: &Admin) -> Result<()> {
-    let (mut sums, mut active) = (BTreeMap::<(String, &str, String), u64>::new(), BTreeMap::new());
+    let mut sums = BTreeMap::<(String, &str, String), u64>::new();
+    let mut active = BTreeMap::new();
     for counts in admin.router.inspection.usage.take_counts() {
         let mut add = |domain: &str, metric, subject: &str, count| {
             if let Some(host) = admin.host_of(domain) {
@@ -167,7 +169,8 @@ async fn measure_host(admin: &Admin, host: &str, sample: Option<&ArchiveSample>)
     {
         let mut after = String::new();
         while let Some((last, sum)) = admin.store.estimated_bytes_after(domain, &after, sample).await? {
-            (after, bytes) = (last, bytes + sum);
+            after = last;
+            bytes = bytes + sum;
             tokio::time::sleep(STORAGE_SCAN_PAUSE).await;
         }
     }

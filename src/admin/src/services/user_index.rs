@@ -40,7 +40,8 @@ pub(crate) async fn update_periodically(admin: Arc<Admin>) {
 
 /// Fills in a domain's stale entries. Returns `false` if some remain after `time_limit`.
 async fn update(admin: &Admin, domain: &str, time_limit: Duration) -> Result<bool> {
-    let (mut after, started) = (String::new(), Instant::now());
+    let mut after = String::new();
+    let started = Instant::now();
     loop {
         let stale = admin.store.stale_user_entries(domain, &after).await?;
         let Some(last) = stale.last() else { return Ok(true) };
@@ -86,7 +87,8 @@ pub(crate) async fn profiles(
     accounts: &[&str],
     deadline: Option<Instant>,
 ) -> Result<BTreeMap<String, IndexedProfile>> {
-    let (mut profiles, mut stale) = (BTreeMap::new(), Vec::new());
+    let mut profiles = BTreeMap::new();
+    let mut stale = Vec::new();
     for (account, profile, is_stale) in admin.store.user_profiles(accounts).await? {
         stale.extend(is_stale.then(|| account.clone()));
         profiles.insert(account, profile);

@@ -93,8 +93,8 @@ pub(crate) fn rewrite(entry: &Entry, old: &BareJid, new: Option<&BareJid>) -> Re
 }
 
 fn rewrite_rule(text: &str, old: &BareJid, new: Option<&BareJid>) -> serde_json::Result<Option<String>> {
-    let (rule, mut stored): (Rule, serde_json::Map<String, Value>) =
-        (serde_json::from_str(text)?, serde_json::from_str(text)?);
+    let rule: Rule = serde_json::from_str(text)?;
+    let mut stored: serde_json::Map<String, Value> = serde_json::from_str(text)?;
     let fields = granting_fields(&rule, old);
     for &(field, list) in &fields {
         let list = replace(list, old, new);

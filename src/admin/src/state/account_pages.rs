@@ -111,7 +111,8 @@ pub(crate) struct AccountPages {
 impl AccountPages {
     pub(crate) fn new() -> (Self, mpsc::Receiver<ResetRequest>) {
         let (reset_requests, queue) = mpsc::channel(RESET_REQUESTS_MAX);
-        let (requests, exports) = (Pool::new(REQUESTS), Pool::new(EXPORTS));
+        let requests = Pool::new(REQUESTS);
+        let exports = Pool::new(EXPORTS);
         (Self { requests, exports, downloads: Downloads::default(), reset_requests }, queue)
     }
 }

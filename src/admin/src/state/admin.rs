@@ -140,8 +140,8 @@ impl Admin {
 
     /// Sends a message from a virtual host.
     pub(crate) async fn announce(&self, host: &str, body: &str, to: &[String]) -> Result<()> {
-        let (body, to) =
-            (admin_requests::Body { text: body.into() }, to.iter().flat_map(|to| Jid::parse(to)).collect());
+        let body = admin_requests::Body { text: body.into() };
+        let to = to.iter().flat_map(|to| Jid::parse(to)).collect();
         let host = BareJid::parse(host).map_err(|_| no_domain(host))?;
         self.request(&host, admin_requests::SendMessage { body, to }).await
     }

@@ -26,11 +26,13 @@ pub(crate) struct Downloads(Arc<Mutex<HashMap<String, PartRequests>>>);
 impl Downloads {
     /// Registers a response, and returns the task that serves its body. The response's extensions live as long as that task.
     pub(crate) fn begin(&self, key: String, response: Response) -> impl Future<Output = ()> + use<> {
-        let ((sender, mut requests), downloads) = (mpsc::channel(1), self.clone());
+        let (sender, mut requests) = mpsc::channel(1);
+        let downloads = self.clone();
         self.0.lock().insert(key.clone(), sender);
         async move {
             let (_head, body) = response.into_parts();
-            let (mut frames, mut pending) = (body.into_data_stream(), Bytes::new());
+            let mut frames = body.into_data_stream();
+            let mut pending = Bytes::new();
             while let Ok(Some(reply)) = timeout(IDLE_TIMEOUT, requests.recv()).await {
                 let mut is_last = false;
                 if pending.is_empty() {
@@ -41,8 +43,8 @@ impl Downloads {
                         None => is_last = true,
                     }
                 }
-                let (body, continuation) =
-                    (pending.split_to(pending.len().min(PART_BYTES_MAX)), (!is_last).then(|| key.clone()));
+                let body = pending.split_to(pending.len().min(PART_BYTES_MAX));
+                let continuation = (!is_last).then(|| key.clone());
                 if reply.send(PageResponse { status: 200, headers: Vec::new(), body, continuation }).is_err() || is_last
                 {
                     break;

@@ -143,7 +143,8 @@ impl Smtp {
     pub(crate) async fn send(&self, to: &Address, subject: &str, body: &str) -> Result<()> {
         let misconfigured =
             |(key, cause): InvalidKey| failure!(Conflict, "mail-misconfigured", "{key}: {cause}", key, cause);
-        let (sender, config) = (self.sender().map_err(misconfigured)?, self.clone());
+        let sender = self.sender().map_err(misconfigured)?;
+        let config = self.clone();
         let message = Message::builder()
             .message_id(Some(format!("<{}@{}>", &digest(random_secret()?)[..32], sender.email.domain())))
             .from(sender)

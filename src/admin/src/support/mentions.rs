@@ -22,7 +22,8 @@ pub(crate) fn find(text: &str, account: &BareJid) -> Vec<Range<usize>> {
         }
         let is_outside_localpart = |it: char| it.is_whitespace() || "\"&'/:<>@".contains(it);
         let candidate = text[..at].rsplit(is_outside_localpart).next().unwrap_or_default();
-        let (first, end) = (at - candidate.len(), at + 1 + domain.len());
+        let first = at - candidate.len();
+        let end = at + 1 + domain.len();
         let starts = [first]
             .into_iter()
             .chain(candidate.match_indices(LEADING_PUNCTUATION).map(|(offset, _)| first + offset + 1));

@@ -134,7 +134,9 @@ async fn list_entries(call: Call, input: AuditSearch) -> Result<Page<Entry>> {
     let terms = std::array::from_fn(|_| terms.pop());
     let filter = Filter { domain: domain_or_empty(&domain), terms, command, outcome, time: range.milliseconds() };
     let start = if oldest_first && paging.cursor.is_none() { 0 } else { paging.upper_bound()? };
-    let (mut rows, mut unsearched, started) = (Vec::new(), Some(start), Instant::now());
+    let mut rows = Vec::new();
+    let mut unsearched = Some(start);
+    let started = Instant::now();
     while let Some(start) = unsearched {
         let (found, next) =
             call.store.audit_page(&filter, start, oldest_first, paging.fetch_limit() - rows.len() as u64).await?;

@@ -101,8 +101,8 @@ async fn list_role_assignments(call: &Call, account: Option<&BareJid>, domain: &
         .collect();
     for assignment in call.roles(account, domain_or_empty(domain)).await? {
         if domain.is_some() || !call.config.admins.contains(&assignment.account) {
-            let (Grant { role, domain }, provider) =
-                (assignment.grant, Some(assignment.provider).filter(|it| !it.is_empty()));
+            let Grant { role, domain } = assignment.grant;
+            let provider = Some(assignment.provider).filter(|it| !it.is_empty());
             holders.push(Holder {
                 account: assignment.account.to_string(),
                 role,
@@ -125,7 +125,8 @@ fn no_role(account: &Account) -> Error {
 }
 
 fn saved(holder: Holder) -> Saved<Holder> {
-    let (account, role) = (&holder.account, holder.role.name());
+    let account = &holder.account;
+    let role = holder.role.name();
     Saved::new(notice!("role-granted", "{account} has the role {role}.", account, role), holder)
 }
 

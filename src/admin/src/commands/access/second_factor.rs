@@ -125,14 +125,16 @@ async fn enable(
     call: Call,
     Confirmation { proof: Proof { account, code }, setup }: Confirmation,
 ) -> Result<RecoveryCodes> {
-    let (factor, recovery_codes) = (new_factor(&call, &account, &setup).await?, new_recovery_codes()?);
+    let factor = new_factor(&call, &account, &setup).await?;
+    let recovery_codes = new_recovery_codes()?;
     call.use_code(&account, factor, &code, Some(&recovery_codes)).await?;
     call.store.delete_other_sessions(&account, call.caller.session.as_deref().unwrap_or_default()).await?;
     Ok(RecoveryCodes { recovery_codes })
 }
 
 async fn renew(call: Call, Proof { account, code }: Proof) -> Result<RecoveryCodes> {
-    let (factor, recovery_codes) = (existing_factor(&call, &account).await?, new_recovery_codes()?);
+    let factor = existing_factor(&call, &account).await?;
+    let recovery_codes = new_recovery_codes()?;
     call.use_code(&account, factor, &code, Some(&recovery_codes)).await?;
     Ok(RecoveryCodes { recovery_codes })
 }

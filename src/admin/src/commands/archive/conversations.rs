@@ -71,7 +71,8 @@ struct Tally {
 
 impl Tally {
     fn add(&mut self, message: &Message) {
-        (self.messages, self.last) = (self.messages + 1, self.last.max(message.id));
+        self.messages = self.messages + 1;
+        self.last = self.last.max(message.id);
         let rank = (!message.body.is_empty(), message.id);
         if rank > self.quoted {
             self.quoted = rank;
@@ -89,7 +90,8 @@ fn other_participant(message: &Message) -> String {
 /// Newest first. Two local users each have a copy of their chat, and the longer one is listed.
 fn without_copies(tallies: BTreeMap<(String, Option<String>), Tally>) -> Vec<Conversation> {
     let mut rows = Vec::from_iter(tallies.into_iter().map(|((archive, with), it)| {
-        let (time, position) = (Time(it.last.arrival_time().0), it.quoted.1.0.to_string());
+        let time = Time(it.last.arrival_time().0);
+        let position = it.quoted.1.0.to_string();
         Conversation { archive, with, messages: it.messages, time, excerpt: it.excerpt, position }
     }));
     let mut seen = BTreeSet::new();

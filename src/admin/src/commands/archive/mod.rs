@@ -96,7 +96,8 @@ impl Selection {
         };
         let time = self.range.milliseconds();
         let [first, before] = [time.start, time.end].map(|it| StoredId::first_at_or_after(Timestamp(it)));
-        let (peer, after) = (self.with.as_deref().cloned(), first.0.checked_sub(1).map(StoredId));
+        let peer = self.with.as_deref().cloned();
+        let after = first.0.checked_sub(1).map(StoredId);
         Ok((owner, StoredQuery { peer, after, before: Some(before), ..ALL_ARCHIVED_QUERY }))
     }
 }
@@ -189,7 +190,8 @@ async fn message_page(call: &Call, paging: &Paging, messages: Vec<Message>) -> R
 
 /// One user's messages in rooms, newest first. A page is short if the scan has reached its limit.
 async fn search_by_sender(call: &Call, selection: &Selection, text: &str, paging: &Paging) -> Result<Page<Message>> {
-    let ((owner, mut query), mut messages) = (selection.validate(call)?, Vec::new());
+    let (owner, mut query) = selection.validate(call)?;
+    let mut messages = Vec::new();
     let end = upper_bound_from_cursor(paging, query.before.unwrap_or(StoredId(u64::MAX)))?;
     query.before = Some(StoredId(end.0.0.saturating_add(1)));
     let wanted = paging.fetch_limit() as usize;
@@ -266,7 +268,9 @@ async fn search(call: Call, ArchiveSearch { selection, text, paging }: ArchiveSe
         return search_by_sender(&call, &selection, text.as_deref().unwrap_or_default(), &paging).await;
     }
     let (owner, query) = selection.validate(&call)?;
-    let (domain, after, before) = (selection.domain.clone(), query.after, query.before);
+    let domain = selection.domain.clone();
+    let after = query.after;
+    let before = query.before;
     match (owner, text) {
         (Some(owner), text) => {
             read_archive(&call, selection.archives(&call, owner).await?, query, text.as_deref(), &paging).await
@@ -311,7 +315,8 @@ async fn reindex(call: Call, crate::types::OneDomain { domain }: crate::types::O
     if !call.store.has_search_index() {
         return Err(failure!(Conflict, "search-index-off", "storage.search_index is off"));
     }
-    let (admin, rooms) = (call.admin.clone(), rooms::services(&call.to_module_call(), domain.as_str())?);
+    let admin = call.admin.clone();
+    let rooms = rooms::services(&call.to_module_call(), domain.as_str())?;
     call.router.spawn(async move {
         for domain in [domain.0].into_iter().chain(rooms) {
             match index_domain(&admin, domain.as_str()).await {
@@ -324,7 +329,8 @@ async fn reindex(call: Call, crate::types::OneDomain { domain }: crate::types::O
 }
 
 async fn index_domain(admin: &Admin, domain: &str) -> Result<usize> {
-    let (mut after, mut count) = (None, 0);
+    let mut after = None;
+    let mut count = 0;
     loop {
         let accounts = admin.store.accounts(domain, after.as_ref(), 500).await?;
         let Some(last) = accounts.last() else { return Ok(count) };
@@ -335,7 +341,8 @@ async fn index_domain(admin: &Admin, domain: &str) -> Result<usize> {
                 && let Some(first) = messages.first()
             {
                 admin.store.index_messages(&record.account, &messages).await?;
-                (query.before, count) = (Some(first.id), count + messages.len());
+                query.before = Some(first.id);
+                count = count + messages.len();
             }
         }
     }

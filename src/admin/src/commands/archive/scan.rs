@@ -75,7 +75,8 @@ impl<'a, F: FnMut(Message) -> Option<StoredId>> Scan<'a, F> {
         domains: &[&str],
     ) -> Result<Option<BinaryHeap<(StoredId, String)>>> {
         let (Some(sender), Some(ids)) = (&selection.sender, &self.sender_ids) else { return Ok(None) };
-        let (store, before) = (&*self.call.store, self.bounds().1);
+        let store = &*self.call.store;
+        let before = self.bounds().1;
         let Some(authors) = indexed_authors(store, ids).await? else { return Ok(None) };
         Ok(vesta_management::Database::message_holders(store, &sender.to_bare(), &authors).await?.map(|holders| {
             let rooms = holders.into_iter().filter(|(holder, _)| domains.contains(&holder.domain()));
@@ -142,7 +143,9 @@ impl<'a, F: FnMut(Message) -> Option<StoredId>> Scan<'a, F> {
                 return Ok(Some(before));
             }
             let owner = BareJid::parse(&archive).map_err(|error| ErrorKind::Unavailable.because(error.to_string()))?;
-            (self.query.before, self.query.ids, self.query.limit) = (Some(before), None, BATCH_SIZE);
+            self.query.before = Some(before);
+            self.query.ids = None;
+            self.query.limit = BATCH_SIZE;
             if self.uses_index() {
                 self.query.ids = self.call.store.log_search(&owner, self.text, &self.query).await?;
             }
@@ -186,8 +189,10 @@ impl<'a, F: FnMut(Message) -> Option<StoredId>> Scan<'a, F> {
     }
 
     async fn search_newest(mut self, domains: &[&str]) -> Result<Option<StoredId>> {
-        let ((after, before), words) = (self.bounds(), fold(self.text));
-        let (mut start, mut matches) = ((before, 0), 0);
+        let (after, before) = self.bounds();
+        let words = fold(self.text);
+        let mut start = (before, 0);
+        let mut matches = 0;
         for batch in 1.. {
             let (hits, next) = self.call.store.newest_messages(domains, after, start, INDEX_BATCH_SIZE).await?;
             for hit in hits {
@@ -207,14 +212,16 @@ impl<'a, F: FnMut(Message) -> Option<StoredId>> Scan<'a, F> {
     }
 
     async fn search_index(mut self, domains: &[&str]) -> Result<Option<StoredId>> {
-        let ((after, mut before), mut owner) = (self.bounds(), String::new());
+        let (after, mut before) = self.bounds();
+        let mut owner = String::new();
         for _ in 0..INDEX_BATCHES_MAX {
             let hits =
                 self.call.store.search_domains(domains, self.text, after, (before, &owner), INDEX_BATCH_SIZE).await?;
             let is_last = hits.len() < INDEX_BATCH_SIZE as usize;
             for hit in hits {
                 self.report(message_row(&hit.owner, hit.id, &hit.stanza)).await?;
-                (before, owner) = (hit.id, hit.owner);
+                before = hit.id;
+                owner = hit.owner;
             }
             if is_last {
                 return Ok(None);

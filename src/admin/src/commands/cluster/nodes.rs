@@ -56,7 +56,8 @@ impl Node {
 async fn list_nodes(call: Call, _: Nothing) -> Result<Page<Node>> {
     let (status, processes) =
         tokio::join!(call.backend.cluster_status(), call.query_all_routers::<(String, Process)>(Request::Process));
-    let (mut processes, is_single) = (BTreeMap::from_iter(processes?), call.router.config.is_single_node());
+    let mut processes = BTreeMap::from_iter(processes?);
+    let is_single = call.router.config.is_single_node();
     let routers = control::routers(&status?).into_iter().map(|it| Node {
         node: it.router.clone(),
         role: if is_single { "single" } else { "router" },

@@ -214,7 +214,8 @@ fn check_may_change(call: &Call, host: &str) -> Result<()> {
 /// release ignores uploads, and reports no details.
 async fn wait_for_managers(call: &Call) -> bool {
     let is_confirmed = || {
-        let ((hash, _), reports) = (call.settings.get().unwrap_or_default(), call.nodes.reports());
+        let (hash, _) = call.settings.get().unwrap_or_default();
+        let reports = call.nodes.reports();
         !reports.is_empty()
             && reports.iter().all(|(_, it)| it.settings_hash == hash && !it.certificate_details.is_empty())
     };

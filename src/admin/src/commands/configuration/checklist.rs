@@ -75,7 +75,8 @@ async fn show_checklist(call: Call, _: Nothing) -> Result<Page<Item>> {
     let default = &call.config.default_domain;
     let host = call.hosts().into_iter().min_by_key(|host| (is_local(host), host != default, host.clone()));
     let host = host.unwrap_or_else(|| default.clone());
-    let (deployment, has_domain) = (call.deployment(&host)?, !is_local(&host));
+    let deployment = call.deployment(&host)?;
+    let has_domain = !is_local(&host);
     let (backup, backup_time) = backup_state(&call, deployment.backup_record.as_deref()).await?;
     let dns = match has_domain.then(|| call.admin.cached_dns_outcome(&host, &deployment)) {
         None => State::Blocked,

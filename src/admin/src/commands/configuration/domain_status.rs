@@ -46,7 +46,8 @@ struct HostStatus {
 
 async fn list_statuses(call: Call, StatusSearch { domain, listing }: StatusSearch) -> Result<Page<HostStatus>> {
     domain.iter().try_for_each(|domain| call.require_host(domain.as_str()))?;
-    let ((_, entries), certificates) = (call.settings.get().unwrap_or_default(), call.certificates());
+    let (_, entries) = call.settings.get().unwrap_or_default();
+    let certificates = call.certificates();
     let rows = BTreeSet::from_iter(entries.iter().map(|it| (it.scope.as_str(), it.key.as_str())));
     let federation = call.router.engine().settings().peers.federation.is_some();
     let hosts = domain.map_or_else(|| call.hosts(), |domain| vec![domain.to_string()]);

@@ -90,7 +90,8 @@ struct NewValue {
 
 async fn set(call: Call, NewValue { target: OneProperty { domain, key }, value }: NewValue) -> Result<Done> {
     if key.is_empty() || key.len() > KEY_BYTES_MAX || value.len() > VALUE_BYTES_MAX {
-        let (count, max) = (KEY_BYTES_MAX, VALUE_BYTES_MAX);
+        let count = KEY_BYTES_MAX;
+        let max = VALUE_BYTES_MAX;
         let error =
             invalid!("property-size-invalid", "a key has 1 to {count} bytes, and a value at most {max}", count, max);
         return Err(error.at(if value.len() > max { "value" } else { "key" }));

@@ -89,12 +89,17 @@ struct ServiceRow {
 }
 
 async fn list(call: Call, ListServices { domain, listing }: ListServices) -> Result<Page<ServiceRow>> {
-    let (server, domain) = (call.admin.unrestricted_module_call(), domain.as_str());
+    let server = call.admin.unrestricted_module_call();
+    let domain = domain.as_str();
     let hidden = list_setting(&call, domain, HIDDEN_SERVICES_SETTING).await?;
-    let (mut descriptions, mut rows) = (service_descriptions(&call.admin, domain).await?, Vec::new());
+    let mut descriptions = service_descriptions(&call.admin, domain).await?;
+    let mut rows = Vec::new();
     for service in rooms::services(&server, domain)? {
-        let (name, rooms) = (subdomain(domain, &service).to_owned(), rooms::room_count(&server, &service).await?);
-        let (description, main, hidden) = (descriptions.remove(&name), rows.is_empty(), hidden.contains(&name));
+        let name = subdomain(domain, &service).to_owned();
+        let rooms = rooms::room_count(&server, &service).await?;
+        let description = descriptions.remove(&name);
+        let main = rows.is_empty();
+        let hidden = hidden.contains(&name);
         rows.push(ServiceRow { name, address: service.to_string(), description, main, hidden, rooms });
     }
     listing.searched_short_list(rows, |row| row.address.as_str())
@@ -148,7 +153,8 @@ pub(crate) async fn create(
     description: Option<&str>,
     is_hidden: bool,
 ) -> Result<()> {
-    let (address, permit) = (address(domain, name)?, CHANGE.acquire().await);
+    let address = address(domain, name)?;
+    let permit = CHANGE.acquire().await;
     let name = subdomain(domain, &address);
     set_listed(call, domain, ADDITIONAL_SERVICES_SETTING, name, true).await?;
     if let Err(error) = save_details(call, domain, name, description, Some(is_hidden)).await {
@@ -172,7 +178,8 @@ pub(crate) async fn create(
 
 /// Removes a service from the settings, unless it has rooms. Returns whether it was removed.
 pub(crate) async fn remove_if_empty(call: &Call, domain: &str, service: &BareJid) -> Result<bool> {
-    let (server, _permit) = (call.admin.unrestricted_module_call(), CHANGE.acquire().await);
+    let server = call.admin.unrestricted_module_call();
+    let _permit = CHANGE.acquire().await;
     if rooms::room_count(&server, service).await? > 0 {
         return Ok(false);
     }
@@ -188,7 +195,8 @@ pub(crate) async fn remove_if_empty(call: &Call, domain: &str, service: &BareJid
 }
 
 async fn add(call: Call, ServiceFields { service, description, hidden }: ServiceFields) -> Result<Done> {
-    let (server, domain) = (call.admin.unrestricted_module_call(), service.domain.as_str());
+    let server = call.admin.unrestricted_module_call();
+    let domain = service.domain.as_str();
     let address = address(domain, &service.name)?;
     rooms::main_service(&server, domain)?;
     if rooms::services(&server, domain)?.contains(&address) {
@@ -201,14 +209,16 @@ async fn add(call: Call, ServiceFields { service, description, hidden }: Service
 }
 
 async fn update(call: Call, ServiceFields { service, description, hidden }: ServiceFields) -> Result<Done> {
-    let (domain, _permit) = (service.domain.as_str(), CHANGE.acquire().await);
+    let domain = service.domain.as_str();
+    let _permit = CHANGE.acquire().await;
     let address = rooms::service_named(&call.admin.unrestricted_module_call(), domain, &service.name)?;
     save_details(&call, domain, subdomain(domain, &address), description.as_deref(), hidden).await?;
     done!("room-service-saved", "Saved the room service {address}.", address)
 }
 
 async fn remove(call: Call, OneService { domain, name }: OneService) -> Result<Done> {
-    let (server, domain) = (call.admin.unrestricted_module_call(), domain.as_str());
+    let server = call.admin.unrestricted_module_call();
+    let domain = domain.as_str();
     let address = rooms::service_named(&server, domain, &name)?;
     if address == rooms::main_service(&server, domain)? {
         return Err(failure!(Conflict, "room-service-is-main", "the main room service cannot be removed"));

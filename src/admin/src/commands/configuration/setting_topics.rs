@@ -69,7 +69,8 @@ async fn describe(call: Call, Selection { domain, topic }: Selection) -> Result<
 /// Removes the deployment's keys, the paths of its files, and the values that apply only to other domains.
 fn limit_to_own_domain(mut setting: SettingDetail) -> Option<SettingDetail> {
     if setting.key.starts_with("authentication.") {
-        (setting.editable, setting.resettable) = (false, false);
+        setting.editable = false;
+        setting.resettable = false;
     }
     if setting.source != Source::Inherited && setting.inherited.is_some() {
         setting.inherited = Some(HIDDEN.into());
@@ -100,7 +101,8 @@ fn refusal(key: &str, Error { kind, notice: rest }: Error) -> Error {
 async fn update(call: Call, update: Update) -> Result<Done> {
     let values = checked_values(&call, &update).await?;
     let changes = Vec::from_iter(values.iter().map(|(key, value)| (key.as_str(), value.as_deref())));
-    let (scope, before) = (domain_or_empty(&update.domain), call.load_setting_entries().await?);
+    let scope = domain_or_empty(&update.domain);
+    let before = call.load_setting_entries().await?;
     if let Err(error) = check_together(&call, &before, scope, &changes).await {
         return Err(attribute_error(&call, &before, scope, &changes, error).await);
     }

@@ -42,9 +42,19 @@ async fn list_peers(call: Call, PeerSearch { search, paging }: PeerSearch) -> Re
     let mut peers: Vec<_> = all_peers(&call, None).await?.into_iter().map(|(peer, _)| peer).collect();
     for component in call.router.engine().routes().domains(DomainKind::Component) {
         if !peers.iter().any(|it| it.peer == component) {
-            let (local, outgoing, incoming, queued, waiting_since, managers, description) = Default::default();
-            let (peer, status) = (component.into(), "failing".into());
-            peers.push(Peer { peer, local, status, outgoing, incoming, queued, waiting_since, managers, description });
+            let peer = component.into();
+            let status = "failing".into();
+            peers.push(Peer {
+                peer,
+                local: Default::default(),
+                status,
+                outgoing: Default::default(),
+                incoming: Default::default(),
+                queued: Default::default(),
+                waiting_since: Default::default(),
+                managers: Default::default(),
+                description: Default::default(),
+            });
         }
     }
     peers.retain(|it| matches(search.as_deref(), &it.peer));
@@ -60,7 +70,8 @@ struct TestPeer {
 }
 
 async fn test_peer(call: Call, TestPeer { peer, local }: TestPeer) -> Result<Page<Step>> {
-    let (engine, peer) = (call.router.engine().clone(), peer.to_string());
+    let engine = call.router.engine().clone();
+    let peer = peer.to_string();
     let local = local.map_or_else(|| call.config.default_domain.clone(), |it| it.to_string());
     if engine.settings().peers.federation.is_none() {
         return Err(invalid!("federation-disabled", "federation is off; set federation.starttls"));

@@ -101,7 +101,8 @@ async fn list(
     ListSessions { filter, order, paging, ask_clients }: ListSessions,
 ) -> Result<Page<Named<Row>>> {
     check_supported(&call, &filter, order)?;
-    let (from, limit) = (paging.start_key().into(), paging.fetch_limit() as usize);
+    let from = paging.start_key().into();
+    let limit = paging.fetch_limit() as usize;
     let pages =
         call.query_all_routers::<Vec<SortedRow>>(Request::Sessions { filter: filter.clone(), order, from, limit });
     let (pages, count) = tokio::try_join!(pages, count_in_cluster(&call, filter))?;
@@ -169,7 +170,8 @@ async fn add_software(call: &Call, rows: &mut [Row], polls: u32) -> Result<()> {
     const FIRST_PAUSE: Duration = Duration::from_millis(80);
     let accounts =
         BTreeSet::from_iter(rows.iter().filter(|it| it.software.is_none()).filter_map(|it| account_of(&it.session)));
-    let (module_call, mut asked) = (call.to_module_call(), BTreeSet::new());
+    let module_call = call.to_module_call();
+    let mut asked = BTreeSet::new();
     for answer in join_all(Vec::from_iter(accounts.iter().map(|it| module_call.send_json(it, AskClients)))).await {
         // The module may be disabled, or the account's router not upgraded yet.
         asked.extend(

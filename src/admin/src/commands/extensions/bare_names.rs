@@ -31,7 +31,8 @@ pub(super) async fn complete(call: &Call, entry: &mut Input, stored: &Input) -> 
 
 /// `None` if the name is a domain or a whole address.
 async fn account_named(call: &Call, field: &str, name: &str) -> Result<Option<BareJid>> {
-    let (domain, allows_domains) = (&call.config.default_domain, field != "notify");
+    let domain = &call.config.default_domain;
+    let allows_domains = field != "notify";
     if name.contains(['@', '*', ':', '/']) || call.host_of(&name.to_lowercase()).is_some() {
         return Ok(None);
     }

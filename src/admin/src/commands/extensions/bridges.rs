@@ -129,7 +129,8 @@ async fn read_reports(call: &Call) -> Result<Vec<Report>> {
 
 async fn list_bridges(call: Call, _: Nothing) -> Result<Page<Bridge>> {
     let bridges = read_reports(&call).await?.into_iter().map(|report| {
-        let (content, (last_error, last_error_at)) = (&report.content, last_error(&report.content));
+        let content = &report.content;
+        let (last_error, last_error_at) = last_error(&report.content);
         Bridge {
             bridge: report.bridge.clone(),
             protocol: text(content, "protocol"),

@@ -103,7 +103,8 @@ struct Created {
 }
 
 async fn create(call: Call, form: Form) -> Result<Created> {
-    let (name, generated) = (form.name.clone(), form.secret.is_none().then(new_secret));
+    let name = form.name.clone();
+    let generated = form.secret.is_none().then(new_secret);
     let secret = form.secret.or(generated.as_deref().map(|it| Password(it.into())));
     add::<WebhookList>(&call, Form { secret, ..form }).await?;
     Ok(Created {
@@ -153,7 +154,8 @@ struct Row {
 }
 
 async fn webhook_row(call: &Call, Webhook { name, enabled, url, events, include_body, .. }: Webhook) -> Result<Row> {
-    let (mut pending, mut failed) = (0, 0);
+    let mut pending = 0;
+    let mut failed = 0;
     for queue in Queue::names(&name) {
         pending += call.store.count_deliveries(&queue, "pending").await?;
         failed += call.store.count_deliveries(&queue, "failed").await?;
@@ -205,7 +207,8 @@ struct Delivery {
 
 async fn list_deliveries(call: Call, DeliveryQuery { name, paging }: DeliveryQuery) -> Result<Page<Delivery>> {
     find_webhook(&call, &name)?;
-    let (mut rows, last) = (Vec::new(), paging.cursor.as_deref().unwrap_or("~"));
+    let mut rows = Vec::new();
+    let last = paging.cursor.as_deref().unwrap_or("~");
     for queue in Queue::names(&name) {
         rows.extend(call.store.deliveries(&queue, last, paging.fetch_limit()).await?);
     }

@@ -68,8 +68,8 @@ pub(super) async fn configure_provider(
     secret: (&str, Option<Password>),
 ) -> Result<Done> {
     require_all_domains(call)?;
-    let (before, settings) =
-        (provider_settings(call, &domain, provider)?, domains::describe_settings(call, &Some(domain.clone())).await?);
+    let before = provider_settings(call, &domain, provider)?;
+    let settings = domains::describe_settings(call, &Some(domain.clone())).await?;
     let key = |name: &str| {
         format!("authentication.{provider}.{}", if name == "administrators" { "roles.administrator" } else { name })
     };

@@ -56,8 +56,8 @@ async fn create_reset_link(call: Call, OneAccount { account }: OneAccount) -> Re
     let url = call.configuration.account_policy(account.domain()).url;
     let key = if config.is_enabled { "web.public_url" } else { "account_pages.enabled" };
     let url = url.ok_or_else(|| refused(notice!("reset-link-needs-setting", "set {key}", key)))?;
-    let (origin, lifetime_ms) =
-        (ResetOrigin::Administrator(&call.caller), config.reset_link_lifetime.as_millis() as u64);
+    let origin = ResetOrigin::Administrator(&call.caller);
+    let lifetime_ms = config.reset_link_lifetime.as_millis() as u64;
     let (secret, expires_at) = call.issue_reset_link(&account, access.generation, origin, lifetime_ms).await?;
     Ok(Link { link: link_url(&url, &secret), expires: Time(expires_at) })
 }
@@ -77,7 +77,8 @@ struct AccountPage {
 }
 
 async fn show_account_page(call: Call, OneDomain { domain }: OneDomain) -> Result<AccountPage> {
-    let (domain, engine) = (domain.as_str(), call.router.engine().clone());
+    let domain = domain.as_str();
+    let engine = call.router.engine().clone();
     call.require_host(domain)?;
     let policy = call.configuration.account_policy(domain);
     Ok(AccountPage {

@@ -110,7 +110,8 @@ struct Details {
 
 async fn show_user(call: Call, OneAccount { account }: OneAccount) -> Result<Details> {
     let stored = require_account(&call, &account).await?;
-    let (locked, user) = (stored.is_locked, user_row(stored));
+    let locked = stored.is_locked;
+    let user = user_row(stored);
     let Profile { name, email, .. } = Profile::load_from_database(&call.to_module_call(), &account).await?;
     let locked_until = if locked { call.lock_end(&account).await? } else { None };
     let offline_messages = call.store.count_offline_messages(&account).await?;
@@ -185,7 +186,8 @@ async fn set_up_account(call: &Call, account: &Account, profile: Profile, locked
         set_locked(call, account, true).await?;
     }
     if profile != Profile::default() {
-        let (call, email) = (call.to_module_call(), profile.email.clone());
+        let call = call.to_module_call();
+        let email = profile.email.clone();
         profiles::write_profile(&call, account, profile).await?;
         // The caller has chosen the password, so even a back end may choose the first recovery address.
         if let Some(email) = email {
@@ -297,7 +299,8 @@ async fn set_provider(call: Call, NewProvider { account, provider, password }: N
     if call.caller.account.as_ref() == Some(&account) {
         return Err(invalid!("own-provider-change", "you cannot change the provider of your own account"));
     }
-    let (provider, domain) = (provider.name(), account.domain());
+    let provider = provider.name();
+    let domain = account.domain();
     if !providers_of(&call, domain).contains(&provider) {
         let error = invalid!("provider-not-enabled", "{provider} is not among the providers of {domain}", domain);
         return Err(error.at("provider"));

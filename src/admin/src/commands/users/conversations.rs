@@ -51,8 +51,8 @@ struct Conversation {
 async fn list(call: Call, ListConversations { account, paging }: ListConversations) -> Result<Page<Conversation>> {
     call.to_module_call().require_account(&account).await?;
     let cursor = paging.cursor.as_deref().map_or(Ok(i64::MAX), str::parse);
-    let (mut hash_max, mut items) =
-        (cursor.map_err(|_| invalid!("cursor-invalid", "invalid cursor").at("cursor"))?, Vec::new());
+    let mut hash_max = cursor.map_err(|_| invalid!("cursor-invalid", "invalid cursor").at("cursor"))?;
+    let mut items = Vec::new();
     while (items.len() as u64) < paging.fetch_limit()
         && let Some((hash, peer, id)) = call.store.next_conversation(&account, hash_max).await?
     {
@@ -93,7 +93,8 @@ async fn delete(call: Call, OneConversation { account, jid }: OneConversation) -
     // The inbox has an entry for each occupant of a room.
     let is_room = !call.router.engine().routes().is_host(jid.domain());
     let peer = if is_room { jid.0.clone() } else { Jid::from(jid.to_bare()) };
-    let (mut deleted, mut forgotten) = (0, BTreeSet::new());
+    let mut deleted = 0;
+    let mut forgotten = BTreeSet::new();
     for view in [View::Waiting, View::Archived] {
         let mut query = StoredQuery {
             view,

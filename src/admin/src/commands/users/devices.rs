@@ -33,7 +33,8 @@ async fn list_devices(call: Call, OneAccount { account }: OneAccount) -> Result<
     require_account(&call, &account).await?;
     let client =
         |DeviceSummary { id, software, name: device, provider, first_seen, last_seen, connected, has_token }| {
-            let (first_seen, last_seen) = (Time(first_seen.0), Time(last_seen.0));
+            let first_seen = Time(first_seen.0);
+            let last_seen = Time(last_seen.0);
             Client { id, software, device, connected, has_token, provider, first_seen, last_seen }
         };
     Ok(call.request(&account, ListDevices {}).await?.devices.into_iter().map(client).collect())

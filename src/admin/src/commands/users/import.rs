@@ -41,7 +41,8 @@ struct Import {
 
 async fn import(call: Call, input: Import) -> Result<Page<Line>> {
     call.require_host(input.domain.as_str())?;
-    let (engine, mut report) = (call.router.engine(), Report::default());
+    let engine = call.router.engine();
+    let mut report = Report::default();
     let is_allowed = |domain: &str| {
         call.caller.grant.domain.as_ref().is_none_or(|own| own == domain) && call.require_host(domain).is_ok()
     };
@@ -49,7 +50,8 @@ async fn import(call: Call, input: Import) -> Result<Page<Line>> {
         let policy = engine.login_policy(domain).filter(|policy| is_allowed(domain) && policy.has("internal"))?;
         Some(policy.passwords.clone())
     };
-    let (domain, now) = (input.domain.as_str(), Timestamp(now()));
+    let domain = input.domain.as_str();
+    let now = Timestamp(now());
     let users = users::read(&input.file, &Target { domain, rules: &rules, now }, &mut report)
         .map_err(|reason| ErrorKind::Invalid.because(reason).at("file"))?;
     let count = users.len();
@@ -61,7 +63,8 @@ async fn import(call: Call, input: Import) -> Result<Page<Line>> {
         );
         return Err(error.at("file"));
     }
-    let (call, input) = (&call, &input);
+    let call = &call;
+    let input = &input;
     let mut outcomes = stream::iter(users)
         .map(|user| async move { (import_user(call, input, &user).await, user) })
         .buffered(CONCURRENT_IMPORTS);

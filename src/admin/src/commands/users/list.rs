@@ -59,7 +59,8 @@ struct ListedUser {
 }
 
 async fn list(call: Call, ListUsers { domain: host, locked, online, listing }: ListUsers) -> Result<Page<ListedUser>> {
-    let (domain, search) = (host.as_str(), listing.search.as_deref().unwrap_or_default().trim());
+    let domain = host.as_str();
+    let search = listing.search.as_deref().unwrap_or_default().trim();
     call.require_host(domain)?;
     if search.len() > SEARCH_BYTES_MAX {
         return Err(invalid!("user-search-too-long", "search must be at most {SEARCH_BYTES_MAX} bytes").at("search"));
@@ -100,7 +101,8 @@ async fn read_page(
     order: UserOrder<'_>,
     listing: &Listing,
 ) -> Result<Page<FoundUser>> {
-    let (paging, router) = (&listing.paging, &call.router);
+    let paging = &listing.paging;
+    let router = &call.router;
     let is_upgraded = router.config.is_single_node() || router.feature_level() >= levels::INDEX_TABLES;
     if listing.has_default_order()
         || paging.cursor.as_ref().map_or(is_upgraded, |cursor| order.accepts(query.domain, cursor))
@@ -108,12 +110,14 @@ async fn read_page(
         let found = call.store.users(query, order, paging.start_key(), paging.fetch_limit()).await?;
         return Ok(paging.build_page(found, |it| it.cursor.clone()));
     }
-    let (mut cursor, mut remaining) = (String::new(), paging.position()?);
+    let mut cursor = String::new();
+    let mut remaining = paging.position()?;
     while remaining > 0 {
         let step = remaining.min(SEEK_ACCOUNTS);
         let skipped = call.store.users(query, order, &cursor, step + 1).await?;
         let Some(next) = skipped.into_iter().nth(step as usize) else { return Ok(Page::from_iter([])) };
-        (cursor, remaining) = (next.cursor, remaining - step);
+        cursor = next.cursor;
+        remaining = remaining - step;
     }
     paging.page_at_position(call.store.users(query, order, &cursor, paging.fetch_limit()).await?, 0)
 }

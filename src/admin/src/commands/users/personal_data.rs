@@ -57,7 +57,8 @@ fn export_download_response(admin: Arc<Admin>, output: Value) -> Response {
             .into_response();
     };
     let name = account.as_str().replace(|it: char| !it.is_ascii_alphanumeric() && !".@-".contains(it), "_");
-    let ((sender, mut parts), runtime) = (mpsc::channel(4), tokio::runtime::Handle::current());
+    let (sender, mut parts) = mpsc::channel(4);
+    let runtime = tokio::runtime::Handle::current();
     // The task ends when the response is dropped, because its next write to the channel then fails.
     tokio::task::spawn_blocking(move || {
         let exporter = Exporter { runtime: &runtime, store: &admin.store, dialect: Dialect::Personal };

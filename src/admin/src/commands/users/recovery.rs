@@ -75,7 +75,8 @@ async fn set(call: Call, NewRecoveryEmail { account, email }: NewRecoveryEmail) 
 async fn adopt(call: Call, OneDomain { domain }: OneDomain) -> Result<Done> {
     call.require_host(domain.as_str())?;
     user_index::complete(&call, domain.as_str(), INDEXING_TIME).await?;
-    let (mut count, mut after) = (0, String::new());
+    let mut count = 0;
+    let mut after = String::new();
     loop {
         let accounts = call.store.adopt_profile_emails(domain.as_str(), &after).await?;
         count += accounts.len();

@@ -14,7 +14,8 @@ async fn list(visit: &Visit, user: &User, command: &str) -> PageResult<Vec<Value
 }
 
 pub(super) async fn show(visit: &Visit, user: &User) -> PageResult {
-    let (devices, sessions) = (list(visit, user, "user.clients").await?, list(visit, user, "session.list").await?);
+    let devices = list(visit, user, "user.clients").await?;
+    let sessions = list(visit, user, "session.list").await?;
     user.render(visit, "devices", json!({ "devices": devices, "sessions": sessions }))
 }
 

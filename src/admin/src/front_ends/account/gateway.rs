@@ -37,8 +37,8 @@ pub(crate) async fn answer(admin: Arc<Admin>, request: Bytes) -> Bytes {
 }
 
 async fn respond(admin: &Arc<Admin>, request: Bytes) -> Result<PageResponse> {
-    let (request, pages) =
-        (PageRequest::decode(request).map_err(|it| ErrorKind::Invalid.because(it.to_string()))?, &admin.account_pages);
+    let request = PageRequest::decode(request).map_err(|it| ErrorKind::Invalid.because(it.to_string()))?;
+    let pages = &admin.account_pages;
     if let Some(key) = &request.continuation {
         return pages
             .downloads

@@ -48,7 +48,8 @@ pub(super) async fn show_welcome(visit: &mut Visit) -> PageResult {
 }
 
 pub(super) async fn register(visit: &Visit) -> PageResult {
-    let (admin, config) = (&visit.admin, visit.admin.configuration.account_pages());
+    let admin = &visit.admin;
+    let config = visit.admin.configuration.account_pages();
     let is_limited = config.limits_loopback_registrations || !visit.client.to_canonical().is_loopback();
     let attempt = Box::pin(LINK_FAILURES.guard(visit, Result::is_err, create_account(visit)));
     let account = match u64::from(config.registrations_per_hour) {

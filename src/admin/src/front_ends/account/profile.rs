@@ -46,8 +46,8 @@ pub(super) async fn show(visit: &Visit, user: &User) -> PageResult {
         return user.render(visit, "profile", json!({}));
     }
     let call = visit.admin.unrestricted_module_call();
-    let (profile, avatar) =
-        (Profile::load_from_database(&call, &user.account).await?, photo::load(&call, &user.account).await?);
+    let profile = Profile::load_from_database(&call, &user.account).await?;
+    let avatar = photo::load(&call, &user.account).await?;
     let recovery = recovery_email::to_view(visit, user).await?;
     let page = json!({
         "profile": profile,

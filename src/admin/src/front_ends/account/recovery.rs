@@ -96,7 +96,8 @@ pub(super) fn compose(
 
 /// Returns `false` if the account cannot get a link.
 async fn send_link(admin: &Arc<Admin>, account: &BareJid, request: &ResetRequest) -> Result<bool> {
-    let (pages, domain) = (admin.configuration.account_pages(), account.domain());
+    let pages = admin.configuration.account_pages();
+    let domain = account.domain();
     let (Some(smtp), Some(url), Some((address, generation))) =
         (&pages.smtp, admin.configuration.account_policy(domain).url, recipient(admin, account).await?)
     else {
@@ -109,10 +110,8 @@ async fn send_link(admin: &Arc<Admin>, account: &BareJid, request: &ResetRequest
     let [subject, body] =
         compose(admin, "account-email", request.language, account, &link_url(&url, &secret), lifetime_ms);
     let outcome = send_with_retries(smtp, &address, &subject, &body).await;
-    let (caller, input) = (
-        Caller::unrestricted("the server", "email"),
-        json!({ "account": account.as_str(), "address": request.client }),
-    );
+    let caller = Caller::unrestricted("the server", "email");
+    let input = json!({ "account": account.as_str(), "address": request.client });
     // The mail server's reply may quote the email address, which an erasure would not find in the audit log.
     let error = outcome.is_err().then(|| notice!("mail-not-sent", "the email was not sent"));
     audit::record_entry(admin, &caller, "user.reset-link", domain, &input, error).await;

@@ -29,7 +29,8 @@ pub(super) async fn to_view(visit: &Visit, user: &User) -> PageResult<Value> {
 
 /// An empty field removes the address. A new one applies only after its confirmation.
 pub(super) async fn change(visit: &Visit, user: &User) -> PageResult {
-    let (admin, entered) = (&visit.admin, visit.field("recovery_email").trim());
+    let admin = &visit.admin;
+    let entered = visit.field("recovery_email").trim();
     if !is_eligible(admin, &user.account, &user.access) {
         return Err(PageError::NOT_ALLOWED);
     }
@@ -48,7 +49,8 @@ pub(super) async fn change(visit: &Visit, user: &User) -> PageResult {
 }
 
 async fn send_confirmation(visit: &Visit, user: &User, address: &Address) -> PageResult<()> {
-    let (admin, account) = (&visit.admin, &user.account);
+    let admin = &visit.admin;
+    let account = &user.account;
     let (Some(smtp), Some(url)) = (&admin.configuration.account_pages().smtp, &user.policy.url) else {
         return Err(PageError::NOT_ALLOWED);
     };
@@ -98,7 +100,8 @@ pub(super) async fn show_confirmation(visit: &mut Visit) -> PageResult {
 
 /// Requires the password, or else the owner of a mistyped address could confirm it and then reset the password.
 pub(super) async fn confirm(visit: &Visit) -> PageResult {
-    let (admin, (account, email)) = (&visit.admin, LINK_FAILURES.guard(visit, Result::is_err, find_link(visit)).await?);
+    let admin = &visit.admin;
+    let (account, email) = LINK_FAILURES.guard(visit, Result::is_err, find_link(visit)).await?;
     let generation = admin.log_in_user(&account, visit.field("password"), visit.client).await?;
     let generation = generation.ok_or(PageError::invalid("password", "wrong-password"))?;
     if !admin.revoke_token(visit.query("token")).await? {

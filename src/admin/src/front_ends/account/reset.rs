@@ -72,7 +72,8 @@ pub(super) async fn set_password(visit: &mut Visit) -> PageResult {
 }
 
 async fn use_link(visit: &Visit) -> PageResult<ResetLink> {
-    let (admin, link) = (&visit.admin, find_link(visit).await?);
+    let admin = &visit.admin;
+    let link = find_link(visit).await?;
     let input = json!({ "account": link.account.as_str(), "password": visit.new_password(link.account.domain())? });
     // Of two concurrent requests, only the one that deletes the token continues.
     if !admin.store.delete_token(&link.token.hash).await? {

@@ -40,7 +40,8 @@ async fn provider(visit: &Visit, domain: &str) -> PageResult<(Oidc, String)> {
 }
 
 pub(super) async fn begin(visit: &Visit) -> PageResult {
-    let ((provider, callback), secret) = (provider(visit, &visit.domain).await?, random_secret()?);
+    let (provider, callback) = provider(visit, &visit.domain).await?;
+    let secret = random_secret()?;
     let target = provider.authorization_url(&callback, &secret).await.map_err(login_error)?;
     let pending = format!("{secret}:{}", utf8_percent_encode(&visit.domain, NON_ALPHANUMERIC));
     // The browser returns from the provider's site, so it would not send a `SameSite=Strict` cookie.
@@ -51,7 +52,8 @@ pub(super) async fn begin(visit: &Visit) -> PageResult {
 pub(super) async fn finish(visit: &Visit) -> PageResult {
     let pending = visit.cookie(PENDING_LOGIN_COOKIE).split_once(':');
     let (secret, domain) = pending.filter(|_| !visit.query("code").is_empty()).ok_or(REFUSED)?;
-    let (domain, engine) = (percent_decode_str(domain).decode_utf8_lossy(), visit.admin.router.engine().clone());
+    let domain = percent_decode_str(domain).decode_utf8_lossy();
+    let engine = visit.admin.router.engine().clone();
     let (provider, callback) = provider(visit, &domain).await?;
     let user = provider.finish_login(&callback, secret, visit.query("state"), visit.query("code")).await;
     let identity = user.map_err(login_error)?.identity;

@@ -39,20 +39,22 @@ pub(super) fn own_caller(account: &BareJid, front_end: &'static str) -> Caller {
 
 impl User {
     pub(super) async fn authenticate(visit: &Visit) -> PageResult<Self> {
-        let (admin, secret) = (&visit.admin, visit.cookie(SESSION_COOKIE));
+        let admin = &visit.admin;
+        let secret = visit.cookie(SESSION_COOKIE);
         let logged_out = || PageError::new(ErrorKind::Unauthenticated, "session");
         // Only navigations count, so that a script of the chat page, which has the same origin, cannot use the session.
         if secret.is_empty() || !["", "document"].contains(&visit.header("sec-fetch-dest")) {
             return Err(logged_out());
         }
-        let (session, csrf_token) = (admin.user_session(secret).await?, digest(format!("csrf {secret}")));
+        let session = admin.user_session(secret).await?;
+        let csrf_token = digest(format!("csrf {secret}"));
         if visit.request.is_post && !Secret::from(csrf_token.as_str()).matches(visit.field("_csrf").as_bytes()) {
             return Err(PageError::new(ErrorKind::Forbidden, "stale-form"));
         }
         let account = session.account;
         let access = admin.store.access(&account).await?.ok_or_else(logged_out)?;
-        let (policy, is_external) =
-            (admin.configuration.account_policy(account.domain()), !admin.manages_password(&account, &access));
+        let policy = admin.configuration.account_policy(account.domain());
+        let is_external = !admin.manages_password(&account, &access);
         let signed_on_at = session.signed_on_at.filter(|_| is_external);
         let has_rights = access.has_role || admin.router.engine().is_privileged(&account);
         Ok(Self { account, access, policy, is_external, has_rights, signed_on_at, csrf_token })

@@ -47,9 +47,18 @@ impl Visit {
             .parse()
             .map_err(|_| invalid!("client-address-invalid", "the client's address is malformed"))?;
         let query = parse_urlencoded(request.query.as_bytes()).into_iter().collect();
-        let (language, domain, form, error) = Default::default();
-        let mut visit = Self { admin, request, client, language, domain, query, form, error };
-        (visit.language, visit.domain) = (Language::negotiate(visit.header("accept-language")), visit.choose_domain());
+        let mut visit = Self {
+            admin,
+            request,
+            client,
+            language: Default::default(),
+            domain: Default::default(),
+            query,
+            form: Default::default(),
+            error: Default::default(),
+        };
+        visit.domain = visit.choose_domain();
+        visit.language = Language::negotiate(visit.header("accept-language"));
         Ok(visit)
     }
 
@@ -163,7 +172,8 @@ impl Visit {
 
     /// Renders `account/NAME.html`, which gets `page` under that name.
     pub(super) fn render(&self, name: &str, page: Value) -> PageResult {
-        let (pages, nonce) = (self.admin.configuration.account_pages(), digest(random_secret()?));
+        let pages = self.admin.configuration.account_pages();
+        let nonce = digest(random_secret()?);
         let site = json!({
             "name": pages.operator_name(&self.domain),
             "has_logo": pages.logo.is_some(),

@@ -165,7 +165,8 @@ async fn show_error(
     selected: &[&str],
     error: &Error,
 ) -> Response {
-    let (text, field) = (request.language.render(&error.notice), submission.field_of_error(&error.notice));
+    let text = request.language.render(&error.notice);
+    let field = submission.field_of_error(&error.notice);
     let entered = submission.fields.iter().map(|(name, field)| (name.clone(), field.text.clone()));
     let pairs = submission.fields.iter().map(|(name, field)| (name.clone(), to_value(&field.pairs)));
     let variables = vec![

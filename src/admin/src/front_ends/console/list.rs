@@ -68,8 +68,11 @@ impl<'a> List<'a> {
             .map(|name| if own("sort").is_empty() { parameter_value(&input, name) } else { own(name) }.to_owned());
         input.retain(|(name, _)| !matches!(name.as_str(), "_id" | "_whole" | "sort" | "descending"));
         let [can_search, can_sort] = ["search", "sort"].map(|name| is_whole || command.input(name).is_some());
-        let (search, page) = (own("search").trim().to_owned(), own("page").parse().unwrap_or(1).clamp(1, 10_000_000));
-        let (is_descending, offset, loaded) = (descending == "true", (page - 1) * PAGE_LENGTH, Loaded::default());
+        let search = own("search").trim().to_owned();
+        let page = own("page").parse().unwrap_or(1).clamp(1, 10_000_000);
+        let is_descending = descending == "true";
+        let offset = (page - 1) * PAGE_LENGTH;
+        let loaded = Loaded::default();
         Self {
             request,
             command,
@@ -101,7 +104,8 @@ impl<'a> List<'a> {
 
     /// The URL of a page, given the cursors up to its own.
     fn page_url(&self, page: usize, cursors: &[&str]) -> String {
-        let (page, mut bytes) = (page.to_string(), 0);
+        let page = page.to_string();
+        let mut bytes = 0;
         let mut added = Vec::from_iter(cursors.last().map(|cursor| ("cursor", *cursor)));
         for cursor in cursors.iter().rev().skip(1) {
             bytes += cursor.len() + "&trail=".len();
@@ -148,7 +152,9 @@ impl<'a> List<'a> {
 
     /// Reads from the start of the list, and returns the number and cursor of the requested page, or else of the last one.
     async fn seek(&self) -> Result<(usize, Option<String>)> {
-        let (mut page, mut cursor, mut step) = (1, None::<String>, 1);
+        let mut page = 1;
+        let mut cursor = None::<String>;
+        let mut step = 1;
         while page < self.page && step > 0 && self.can_seek() {
             step = step.min(self.page - page);
             let output = self.read_pages(cursor.as_deref(), step).await?;
@@ -156,7 +162,8 @@ impl<'a> List<'a> {
                 step /= 2;
                 continue;
             };
-            (page, cursor) = (page + step, Some(next.into()));
+            page = page + step;
+            cursor = Some(next.into());
             // The pages of a list without a total may differ in length.
             if page == 2 && output["total"].is_u64() && output["items"].as_array().map(Vec::len) == Some(PAGE_LENGTH) {
                 step = SEEK_PAGES;
@@ -166,7 +173,8 @@ impl<'a> List<'a> {
     }
 
     fn move_to(&mut self, page: usize) {
-        (self.page, self.offset) = (page, (page - 1) * PAGE_LENGTH);
+        self.page = page;
+        self.offset = (page - 1) * PAGE_LENGTH;
         self.loaded.first_url = (page > 1).then(|| self.url_with(&POSITION, &[]));
     }
 

@@ -37,7 +37,8 @@ async fn read_same_origin_form(
     head: &Parts,
     content: axum::body::Body,
 ) -> Result<Vec<(String, String)>> {
-    let (origin, host) = (header_text(&head.headers, header::ORIGIN), header_text(&head.headers, header::HOST));
+    let origin = header_text(&head.headers, header::ORIGIN);
+    let host = header_text(&head.headers, header::HOST);
     if !origin.is_empty()
         && origin != admin.config.console_url
         && origin.split_once("://").is_none_or(|(_, name)| name != host)
@@ -139,7 +140,8 @@ pub(super) fn login_error_page(error: &Error, view: LoginView) -> Response {
 /// Returns the session cookie's attributes. The cookie is `Secure` unless the browser uses loopback or a configured `http://` URL. The
 /// HTTPS listener makes every cookie `Secure`.
 pub(super) fn cookie_attributes(admin: &Admin, headers: &HeaderMap) -> Result<&'static str> {
-    let (origin, host) = (header_text(headers, header::ORIGIN), header_text(headers, header::HOST));
+    let origin = header_text(headers, header::ORIGIN);
+    let host = header_text(headers, header::HOST);
     let name = host.rsplit_once(':').filter(|(_, port)| !port.contains(']')).map_or(host, |(name, _)| name);
     let is_plain_http_allowed =
         ["localhost", "127.0.0.1", "[::1]"].contains(&name) || admin.config.console_url == format!("http://{host}");
@@ -220,7 +222,8 @@ async fn check_setup_link(admin: &Admin, token: &str) -> Result<()> {
 
 pub(super) async fn show_setup(State(admin): State<Arc<Admin>>, RawQuery(query): RawQuery, head: Parts) -> Response {
     let token = parameter_value(&parse_urlencoded(query.unwrap_or_default().as_bytes()), "token").to_owned();
-    let (account, view) = (format!("admin@{}", admin.config.default_domain), LoginView::new(&admin, &head.headers));
+    let account = format!("admin@{}", admin.config.default_domain);
+    let view = LoginView::new(&admin, &head.headers);
     match check_setup_link(&admin, &token).await {
         Ok(()) => render(StatusCode::OK, &LoginView { token, account, ..view }),
         Err(error) => login_error_page(&error, view),

@@ -53,7 +53,8 @@ pub(super) async fn begin_login(
 ) -> Response {
     let query = parse_urlencoded(query.unwrap_or_default().as_bytes());
     let outcome = async {
-        let (domain, secret) = (parameter_value(&query, "domain"), random_secret()?);
+        let domain = parameter_value(&query, "domain");
+        let secret = random_secret()?;
         let provider = oidc_provider(&admin, domain, client).await?;
         let target = provider.authorization_url(&redirect_uri(&admin), &secret).await.map_err(login_error)?;
         let pending =
@@ -73,7 +74,8 @@ fn redirect_page(next: &str, headers: &HeaderMap) -> Result<Html<String>> {
 
 /// Returns the caller for an OpenID user, and whether the caller's role comes from the provider's groups.
 async fn caller_for_user(admin: &Admin, domain: &str, user: &User) -> Result<(Caller, bool)> {
-    let (account, engine) = (&user.identity.account, admin.router.engine().clone());
+    let account = &user.identity.account;
+    let engine = admin.router.engine().clone();
     let role = user.role.clone().unwrap_or_default().and_then(|role| serde_json::from_value(role.into()).ok());
     let group_grant = role.map(|role| Grant { role, domain: admin.role_scope(domain).map(Into::into) });
     let stored_role = admin.store.sso_role(account).await?;
@@ -137,7 +139,8 @@ pub(super) async fn finish_login(
         }
         let secret = parameter_value(&pending, "secret");
         let user = provider.finish_login(&redirect_uri(&admin), secret, state, code).await.map_err(login_error)?;
-        let (account, caller) = (&user.identity.account, caller_for_user(&admin, domain, &user).await);
+        let account = &user.identity.account;
+        let caller = caller_for_user(&admin, domain, &user).await;
         let outcome = match &caller {
             Ok(_) => LoginOutcome::Success,
             Err(_) if !matches!(user.role, Ok(Some(_))) && matches!(admin.grant_of(account).await, Ok(None)) => {

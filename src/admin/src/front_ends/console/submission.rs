@@ -78,7 +78,8 @@ pub(super) struct Submission {
 
 impl Submission {
     pub(super) fn parse(form: &[(String, String)]) -> Self {
-        let (mut submission, mut key) = (Self::default(), String::new());
+        let mut submission = Self::default();
+        let mut key = String::new();
         for (parameter, value) in form {
             submission.is_edit |= parameter == "_edit";
             if parameter == "_assignments" {
@@ -86,7 +87,8 @@ impl Submission {
             }
             let described = parameter.strip_prefix('_').map_or(Some(("", parameter.as_str())), |it| it.split_once('.'));
             let Some((kind, name)) = described else { continue };
-            let (field, value) = (submission.fields.entry(name.into()).or_default(), value.replace("\r\n", "\n"));
+            let field = submission.fields.entry(name.into()).or_default();
+            let value = value.replace("\r\n", "\n");
             match kind {
                 "" => field.add_line(&value),
                 "was" => field.was = Some(value),

@@ -44,7 +44,8 @@ impl Admission {
         if self.limits.is_exempt(client) {
             return Ok(None);
         }
-        let (network, configured_max) = (network_of(client), self.limits.connections_per_address);
+        let network = network_of(client);
+        let configured_max = self.limits.connections_per_address;
         let connections_max = if is_banned { configured_max.min(CONNECTIONS_WHILE_BANNED_MAX) } else { configured_max };
         let wait = self.per_address.lock().admit(network, connections_max, RATE_LIMIT_DELAY_MAX, Instant::now())?;
         let slot = ConnectionSlot { per_address: self.per_address.clone(), network };

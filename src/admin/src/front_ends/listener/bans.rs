@@ -17,7 +17,8 @@ impl Admin {
         if self.limits.is_exempt(client) {
             return false;
         }
-        let (network, now) = (network_of(client).to_string(), now());
+        let network = network_of(client).to_string();
+        let now = now();
         let entries = self.settings.get().map(|(_, entries)| entries).unwrap_or_default();
         match entries.iter().find(|entry| entry.key == BAN_KEY && entry.scope == network) {
             Some(entry) if entry.value.parse().is_ok_and(|until: u64| until > now) => true,

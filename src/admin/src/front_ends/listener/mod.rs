@@ -48,7 +48,8 @@ async fn accept(listener: TcpListener, admin: Arc<Admin>, tls: Option<TlsAccepto
         };
         match accepted {
             Ok((socket, peer)) => {
-                let (dispatcher, tls) = (dispatcher.clone(), tls.clone());
+                let dispatcher = dispatcher.clone();
+                let tls = tls.clone();
                 connections.spawn(async move {
                     if let Err(error) = Box::pin(connection::serve(socket, peer.ip(), dispatcher, tls)).await {
                         tracing::debug!(%peer, %error, "closed a console connection");

@@ -73,7 +73,8 @@ impl Affiliations {
     /// Adds the lists of users and groups to a room entity.
     pub(super) async fn write_fields(&self, call: &Call, room: &mut Value) -> Result<()> {
         for affiliation in AFFILIATIONS {
-            let (mut users, mut groups) = (BTreeSet::new(), Vec::new());
+            let mut users = BTreeSet::new();
+            let mut groups = Vec::new();
             for holder in self.holders(affiliation) {
                 if let Holder::Group(name) = holder {
                     groups.push(name);
@@ -111,7 +112,8 @@ impl Affiliations {
         if !call.path("groupname").is_empty() {
             return Ok(vec![Holder::existing_group(call, call.path("groupname")).await?]);
         }
-        let (mut holders, affiliation) = (Vec::new(), requested_affiliation(call));
+        let mut holders = Vec::new();
+        let affiliation = requested_affiliation(call);
         for name in call.path_or_list("jid", call.path("affiliation")) {
             let mut listed = vec![Holder::Group(name.clone()), Holder::Address(name.clone())];
             listed.retain(|holder| self.of(holder) == affiliation);
@@ -135,9 +137,11 @@ impl Affiliations {
 
     /// These affiliations with the lists of a room entity. One with neither of its two lists stays, and so do owners without a successor.
     pub(super) async fn with_fields(&self, call: &Call, room: &Value) -> Outcome<Self> {
-        let (mut new, mut given) = (self.clone(), BTreeMap::new());
+        let mut new = self.clone();
+        let mut given = BTreeMap::new();
         for affiliation in AFFILIATIONS {
-            let (users, groups) = (&room[format!("{affiliation}s")], &room[format!("{affiliation}Groups")]);
+            let users = &room[format!("{affiliation}s")];
+            let groups = &room[format!("{affiliation}Groups")];
             let mut holders = BTreeSet::new();
             for name in strings(users) {
                 holders.extend(self.resolve_addresses(call, &name, affiliation).await?);
@@ -245,7 +249,8 @@ pub(super) async fn replace(call: &Call) -> Outcome<()> {
 }
 
 async fn grant(call: &Call, keeps_others: bool) -> Outcome<()> {
-    let (room, affiliation) = (services::requested_room(call)?, requested_affiliation(call));
+    let room = services::requested_room(call)?;
+    let affiliation = requested_affiliation(call);
     let old = Affiliations::load(call, &room).await?;
     let mut new = old.clone();
     new.0.retain(|_, it| keeps_others || it != affiliation);
@@ -255,7 +260,8 @@ async fn grant(call: &Call, keeps_others: bool) -> Outcome<()> {
 }
 
 pub(super) async fn remove(call: &Call) -> Outcome<()> {
-    let (room, affiliation) = (services::requested_room(call)?, requested_affiliation(call));
+    let room = services::requested_room(call)?;
+    let affiliation = requested_affiliation(call);
     let old = Affiliations::load(call, &room).await?;
     let mut new = old.clone();
     for holder in old.named_holders(call).await? {

@@ -95,7 +95,8 @@ fn accepts_json(headers: &HeaderMap) -> Option<bool> {
     let accept = header_text(headers, header::ACCEPT).to_lowercase();
     let quality = |range: &str| range.split_once("q=").and_then(|(_, it)| it.trim().parse().ok()).unwrap_or(1.0_f32);
     let weight = |format: &str| accept.split(',').filter(|range| range.contains(format)).map(quality).reduce(f32::max);
-    let (json, xml) = (weight("json"), weight("xml"));
+    let json = weight("json");
+    let xml = weight("xml");
     json.or(xml).map(|_| json >= xml && json > Some(0.0))
 }
 

@@ -164,7 +164,8 @@ pub(super) async fn list(call: &Call) -> Outcome<Value> {
     let mut groups = Vec::new();
     for row in call.list("group.list", json!({ "domain": call.domain })).await? {
         let name = text_of(&row["name"]);
-        let (notes, mut admins) = (Notes::load(call, &name).await?, Vec::new());
+        let notes = Notes::load(call, &name).await?;
+        let mut admins = Vec::new();
         for account in notes.administrators {
             if has_member(call, &name, &account).await? {
                 admins.push(account);
@@ -191,7 +192,8 @@ pub(super) async fn show(call: &Call) -> Outcome<Value> {
 }
 
 pub(super) async fn create(call: &Call) -> Outcome<()> {
-    let (name, empty) = (required(&call.body, "name")?, Group::default());
+    let name = required(&call.body, "name")?;
+    let empty = Group::default();
     let new = empty.with_body(call)?;
     create_unshared(call, name).await?;
     let Err(error) = empty.change_to(&new, call, name).await else { return Ok(()) };
@@ -203,7 +205,8 @@ pub(super) async fn update(call: &Call) -> Outcome<()> {
     if required(&call.body, "name").is_ok_and(|new| new != name) {
         return Err(invalid!("name-immutable", "groups cannot be renamed").into());
     }
-    let (old_sharing, old) = (call.run("group.get", input(call, name)).await?, Group::load(call, name).await?);
+    let old_sharing = call.run("group.get", input(call, name)).await?;
+    let old = Group::load(call, name).await?;
     let Err(error) = old.change_to(&old.with_body(call)?, call, name).await else { return Ok(()) };
     let rollback = async {
         Group::load(call, name).await?.change_to(&old, call, name).await?;

@@ -12,7 +12,8 @@ use crate::error::Result;
 pub(super) async fn invite(call: &Call) -> Outcome<()> {
     let room = services::requested_room(call)?;
     call.run("room.subject", json!({ "room": room })).await?;
-    let (mut named, mut in_groups) = (BTreeSet::new(), BTreeSet::new());
+    let mut named = BTreeSet::new();
+    let mut in_groups = BTreeSet::new();
     for name in call.path_or_list("jid", "jidsToInvite") {
         if groups::is_meant_by(call, &name).await? {
             in_groups.extend(groups::members(call, &name).await?);

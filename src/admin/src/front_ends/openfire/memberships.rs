@@ -41,7 +41,8 @@ async fn joined_among(call: &Call, account: &str, names: &[String]) -> Result<Ve
 pub(super) async fn join(call: &Call, names: &[String]) -> Outcome<()> {
     let account = call.account()?;
     let joined = joined_among(call, &account, names).await?;
-    let (mut created, mut added) = (Vec::new(), Vec::new());
+    let mut created = Vec::new();
+    let mut added = Vec::new();
     let steps = async {
         for name in Vec::from_iter(names.iter().filter(|name| !joined.contains(name))) {
             if create_if_missing(call, name).await? {

@@ -85,7 +85,8 @@ pub(super) async fn show(call: &Call) -> Outcome<Value> {
 }
 
 pub(super) async fn set(call: &Call) -> Outcome<()> {
-    let (key, value) = (required(&call.body, "key")?, call.body["value"].as_str());
+    let key = required(&call.body, "key")?;
+    let value = call.body["value"].as_str();
     // A script may write back what it has read: a hidden secret, or a value from the configuration file.
     if load_all(call).await?.get(key).map(String::as_str) == value {
         return Ok(());

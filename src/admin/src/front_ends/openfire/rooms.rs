@@ -45,7 +45,8 @@ const FORM_FIELDS: [(&str, &str); 4] = [
 const HISTORY_LENGTH: usize = 100;
 
 pub(super) async fn list(call: &Call) -> Outcome<Value> {
-    let (service, search) = (services::requested(call)?, call.query.text("search"));
+    let service = services::requested(call)?;
+    let search = call.query.text("search");
     let subdomain = service.as_str().strip_suffix(format!(".{}", call.domain).as_str());
     let only_public = call.query.text("type") != Some("all");
     let input = json!({ "domain": call.domain, "service": subdomain, "only_public": only_public, "search": search });
@@ -169,7 +170,8 @@ async fn create_if_missing(call: &Call, fields: &Value) -> Outcome<&'static str>
 }
 
 pub(super) async fn create_many(call: &Call) -> Outcome<Value> {
-    let (mut successes, mut failures) = (Vec::new(), Vec::new());
+    let mut successes = Vec::new();
+    let mut failures = Vec::new();
     for fields in items(&call.body["chatRooms"]) {
         let (list, result, message) = match create_if_missing(call, fields).await {
             Ok(message) => (&mut successes, "Success", message.to_owned()),
@@ -181,7 +183,8 @@ pub(super) async fn create_many(call: &Call) -> Outcome<Value> {
 }
 
 pub(super) async fn update(call: &Call) -> Outcome<()> {
-    let (room, fields) = (room_address(call, call.path("roomName"))?, &call.body);
+    let room = room_address(call, call.path("roomName"))?;
+    let fields = &call.body;
     if required(fields, "roomName").is_ok_and(|name| room_address(call, name).as_ref() != Ok(&room)) {
         return Err(invalid!("name-immutable", "rooms cannot be renamed").into());
     }

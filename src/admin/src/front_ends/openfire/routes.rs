@@ -156,7 +156,8 @@ impl Route {
 
     /// The path's parameters, if the segments match it.
     pub(super) fn match_path(&self, segments: &[String]) -> Option<Vec<(&'static str, String)>> {
-        let (mut patterns, mut parameters) = (self.path().split('/'), Vec::new());
+        let mut patterns = self.path().split('/');
+        let mut parameters = Vec::new();
         for segment in segments {
             let pattern = patterns.next()?;
             match parameter_name(pattern) {

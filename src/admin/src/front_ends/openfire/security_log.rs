@@ -19,18 +19,22 @@ fn username<'a>(call: &Call, actor: &'a str) -> &'a str {
 
 /// Lists the matching entries, newest first. Times are seconds since 1970, and 0 means no bound.
 pub(super) async fn list(call: &Call) -> Outcome<Value> {
-    let (query, user) = (&call.query, call.query.text("username").map(|name| username(call, name)));
-    let (mut to_skip, limit) = (query.number("offset")?.unwrap_or(0), query.number("limit")?.unwrap_or(DEFAULT_LIMIT));
+    let query = &call.query;
+    let user = call.query.text("username").map(|name| username(call, name));
+    let mut to_skip = query.number("offset")?.unwrap_or(0);
+    let limit = query.number("limit")?.unwrap_or(DEFAULT_LIMIT);
     let start = query.number("startTime")?.unwrap_or(0);
     let end = query.number("endTime")?.filter(|end| *end != 0).unwrap_or(u64::MAX);
-    let (mut logs, mut cursor) = (Vec::new(), Value::Null);
+    let mut logs = Vec::new();
+    let mut cursor = Value::Null;
     let until = (end < u64::from(u32::MAX)).then(|| Time((end + 1) * 1000));
     let page_size = if user.is_some() { PAGE_SIZE } else { to_skip.saturating_add(limit).min(PAGE_SIZE - 1) + 1 };
     loop {
         let input = json!({ "search": user, "until": until, "limit": page_size, "cursor": cursor });
         let mut page = call.run("audit.list", input).await?;
         for entry in items(&page["items"]) {
-            let (time, actor) = (to_unix_millis(&entry["time"]).unwrap_or(0) / 1000, text_of(&entry["actor"]));
+            let time = to_unix_millis(&entry["time"]).unwrap_or(0) / 1000;
+            let actor = text_of(&entry["actor"]);
             if time < start || logs.len() as u64 == limit {
                 return Ok(json!({ "logs": logs }));
             }

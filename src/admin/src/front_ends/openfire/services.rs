@@ -18,7 +18,8 @@ fn command_call(call: &Call) -> command_registry::Call {
 }
 
 fn find(call: &Call, name: &str) -> Result<Option<BareJid>> {
-    let (server, address) = (call.admin.unrestricted_module_call(), address(&call.domain, name)?);
+    let server = call.admin.unrestricted_module_call();
+    let address = address(&call.domain, name)?;
     let main = main_service(&server, &call.domain)?;
     let is_served = services(&server, &call.domain)?.contains(&address);
     Ok(is_served.then_some(address).or(name.eq_ignore_ascii_case(DEFAULT_NAME).then_some(main)))

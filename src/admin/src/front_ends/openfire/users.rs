@@ -58,7 +58,8 @@ fn property_lines(body: &Value) -> Result<Option<Vec<String>>> {
 
 /// Runs `user.add` or `user.update` with the body's fields.
 async fn save(call: &Call, command: &str, account: &str, properties: Option<Vec<String>>) -> Outcome<()> {
-    let (body, password) = (&call.body, required(&call.body, "password").ok());
+    let body = &call.body;
+    let password = required(&call.body, "password").ok();
     call.run(
         command,
         json!({ "account": account, "password": password, "name": body["name"], "email": body["email"] }),
@@ -77,7 +78,8 @@ pub(super) async fn create(call: &Call) -> Outcome<()> {
 }
 
 pub(super) async fn update(call: &Call) -> Outcome<()> {
-    let (old, properties) = (call.account()?, property_lines(&call.body)?);
+    let old = call.account()?;
+    let properties = property_lines(&call.body)?;
     let domain = old.rsplit('@').next().unwrap_or_default();
     let new = match call.body["username"].as_str().unwrap_or_default() {
         "" => old.clone(),

@@ -104,7 +104,8 @@ async fn update_user(call: &Call) -> Outcome<()> {
     if call.query.raw("groups").is_none() {
         return users::update(call).await;
     }
-    let (wanted, mut others) = (group_names(call), memberships::groups_of(call, &call.account()?).await?);
+    let wanted = group_names(call);
+    let mut others = memberships::groups_of(call, &call.account()?).await?;
     others.retain(|name| !wanted.contains(name));
     users::check_password(call, &call.account()?).await?;
     memberships::join(call, &wanted).await?;

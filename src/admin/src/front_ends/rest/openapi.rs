@@ -8,7 +8,8 @@ use crate::command_registry::{Command, Effect, Field};
 use crate::commands::catalog::commands;
 
 pub(super) fn openapi_document() -> Value {
-    let (mut paths, mut schemas) = (json!({}), Schemas::default());
+    let mut paths = json!({});
+    let mut schemas = Schemas::default();
     for command in commands() {
         let mut operation = openapi_operation(command);
         schemas.extract(command.name, &mut operation);

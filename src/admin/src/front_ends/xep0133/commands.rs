@@ -194,10 +194,8 @@ impl Execution<'_> {
                 form_field("lastlogin", "Last login", TextSingle, [time]),
             ]);
         }
-        let (contacts, sessions) = (
-            self.admin.call_list_command(self.caller, "user.roster", input.clone(), usize::MAX).await?,
-            self.run_list_command("session.list", input).await?,
-        );
+        let contacts = self.admin.call_list_command(self.caller, "user.roster", input.clone(), usize::MAX).await?;
+        let sessions = self.run_list_command("session.list", input).await?;
         let resources = sessions.iter().filter_map(|it| Some(it["session"].as_str()?.split_once('/')?.1.to_owned()));
         Ok(vec![
             form_field("accountjid", "Account", JidSingle, [account.clone()]),
@@ -278,7 +276,8 @@ impl Execution<'_> {
                 vec![("message.welcome", json!({ "domain": domain, "body": self.field_text("welcome") }))]
             }
             "edit-admin" => {
-                let (old, new) = (self.administrators().await?, self.field_values("adminjids"));
+                let old = self.administrators().await?;
+                let new = self.field_values("adminjids");
                 let granted = new.iter().filter(|it| !old.contains(it));
                 let granted = granted
                     .map(|it| ("role.grant", json!({ "account": it, "role": "administrator", "domain": domain })));
@@ -308,7 +307,8 @@ impl Execution<'_> {
         if let Some(body) = self.field_text("announcement") {
             self.run_command("message.broadcast", json!({ "body": body })).await?;
         }
-        let (admin, caller) = (self.admin.clone(), self.caller.clone());
+        let admin = self.admin.clone();
+        let caller = self.caller.clone();
         self.admin.router.spawn(async move {
             tokio::time::sleep(std::time::Duration::from_secs(delay.into())).await;
             if let Err(error) = admin.call_with_json(&caller, command, Value::Null).await {

@@ -116,7 +116,8 @@ impl DeferredIq for ServiceAdministration {
         };
         let party = admin.router.engine().routes().sender_quota_key(request.from).to_owned();
         let Some(permit) = self.execution_permits.try_take(Some(party), 1) else { return false };
-        let (stanza, account) = (request.stanza.clone(), request.from.to_bare());
+        let stanza = request.stanza.clone();
+        let account = request.from.to_bare();
         admin.clone().router.spawn(async move {
             let response = match Box::pin(execute(&admin, &account, &stanza, &command)).await {
                 Ok(answer) => Some(stanza.result(Some(&answer))),

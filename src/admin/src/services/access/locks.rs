@@ -21,7 +21,8 @@ const LOCK_ROLE_KEY: &str = "lock-role";
 const EXPIRY_INTERVAL: Duration = Duration::from_secs(2);
 
 pub(crate) async fn end_expired_locks(admin: Arc<Admin>) {
-    let (schedule, host) = (Schedule::new("account-locks"), BareJid::parse(&admin.config.default_domain));
+    let schedule = Schedule::new("account-locks");
+    let host = BareJid::parse(&admin.config.default_domain);
     loop {
         schedule.wait(EXPIRY_INTERVAL).await;
         if !host.as_ref().is_ok_and(|host| admin.router.leads_shard_of(host)) || admin.store.is_away() {
@@ -32,8 +33,8 @@ pub(crate) async fn end_expired_locks(admin: Arc<Admin>) {
             .inspect_err(|error| tracing::warn!(%error, "cannot end the expired locks; retrying"))
             .unwrap_or_default()
         {
-            let (caller, domain) =
-                (Caller::unrestricted("the server", "server"), account.rsplit('@').next().unwrap_or_default());
+            let caller = Caller::unrestricted("the server", "server");
+            let domain = account.rsplit('@').next().unwrap_or_default();
             audit::record_entry(&admin, &caller, "user.unlock", domain, &json!({ "account": account }), None).await;
         }
     }

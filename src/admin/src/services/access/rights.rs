@@ -62,7 +62,8 @@ impl Admin {
 
     /// The stored roles of one account or of all, in one domain or in all. Omits roles from providers that the host no longer enables.
     pub(crate) async fn roles(&self, account: Option<&BareJid>, domain: &str) -> Result<Vec<RoleAssignment>> {
-        let (stored, mut roles) = (self.store.roles(account, domain).await?, Vec::new());
+        let stored = self.store.roles(account, domain).await?;
+        let mut roles = Vec::new();
         for (account, role, provider) in stored {
             if provider.is_empty() || self.has_provider(&account, &provider) {
                 roles.push(RoleAssignment { account, grant: Grant::from_stored(&role)?, provider });

@@ -80,7 +80,8 @@ impl Admin {
         code: &str,
         recovery_codes: Option<&[String]>,
     ) -> Result<()> {
-        let (code, counter) = (normalize(code), format!("second factor {}", factor.seed));
+        let code = normalize(code);
+        let counter = format!("second factor {}", factor.seed);
         // Recovery codes cannot be guessed, so they work while an attacker keeps the account throttled.
         if let Some(index) = factor.recovery_codes.iter().position(|it| *it == digest(&code)) {
             factor.recovery_codes.remove(index);

@@ -24,7 +24,8 @@ pub(super) struct LoginAttempt {
 impl Admin {
     /// Counts a login as failed before checking it, so that parallel guesses cannot exceed the limit.
     pub(super) async fn begin_login(&self, client: IpAddr, account: Option<&BareJid>) -> Result<LoginAttempt> {
-        let (network, limits) = (network_of(client), &self.limits);
+        let network = network_of(client);
+        let limits = &self.limits;
         // An exempt address is still throttled per account, and for guesses of the shared secret, which has no account.
         let address_counter = (account.is_none() || !limits.is_exempt(client)).then(|| {
             (format!("login {network}"), FAILURES_PER_ADDRESS_MAX.min(limits.failed_logins_max.max(1).into()))

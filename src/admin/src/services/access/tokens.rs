@@ -52,7 +52,9 @@ impl Admin {
         role: StoredRole,
         lifetime_ms: u64,
     ) -> Result<String> {
-        let (secret, now, parent) = (random_secret()?, now(), caller.token.as_ref());
+        let secret = random_secret()?;
+        let now = now();
+        let parent = caller.token.as_ref();
         if parent.is_some_and(|parent| parent.depth >= TOKEN_CHAIN_DEPTH_MAX) {
             return Err(invalid!(
                 "token-chain-too-long",
@@ -103,7 +105,8 @@ impl Admin {
     /// the token's role.
     pub(crate) async fn caller_for_token(&self, secret: &str, front_end: &'static str) -> Result<Caller> {
         let (token, depth) = self.find_valid_token("api", secret).await?;
-        let ((role, scopes, grant), mut credential_generation) = (Grant::of_api_token(&token.role)?, None);
+        let (role, scopes, grant) = Grant::of_api_token(&token.role)?;
+        let mut credential_generation = None;
         let is_back_end = role == TokenRole::BackEnd;
         if is_back_end && front_end != "rest" {
             return Err(failure!(Forbidden, "token-only-for-rest", "a back-end token is valid only for /api/v1"));

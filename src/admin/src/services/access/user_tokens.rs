@@ -77,7 +77,8 @@ impl Admin {
 
     pub(crate) async fn user_session(&self, secret: &str) -> Result<UserSession> {
         let (account, token) = self.find_user_token(SESSION_KIND, secret).await?;
-        let (began_at, is_sso) = (token.expires_at.saturating_sub(SESSION_LIFETIME_MS), token.name == SSO_NAME);
+        let began_at = token.expires_at.saturating_sub(SESSION_LIFETIME_MS);
+        let is_sso = token.name == SSO_NAME;
         let is_current = match is_sso {
             true => self.has_provider(&account, oidc::PROVIDER_NAME),
             false => token.name == self.password_fingerprint(&account).await?,
@@ -132,7 +133,8 @@ impl Admin {
         origin: ResetOrigin<'_>,
         lifetime_ms: u64,
     ) -> Result<(String, u64)> {
-        let (mut owner, mut name) = (token_owner(account, generation), self.reset_fingerprint(account).await?);
+        let mut owner = token_owner(account, generation);
+        let mut name = self.reset_fingerprint(account).await?;
         match origin {
             ResetOrigin::Email(address) => name = format!("{name} {}", digest(address)),
             ResetOrigin::Administrator(caller) => {

@@ -160,7 +160,8 @@ pub(crate) async fn finish_entry(admin: &Admin, PendingEntry { id, subjects }: P
 
 /// Deletes expired entries, and records missing subjects. Runs until shutdown.
 pub(crate) async fn maintain(admin: Arc<Admin>) {
-    let (schedule, mut pause) = (Schedule::new("audit-log"), Duration::ZERO);
+    let schedule = Schedule::new("audit-log");
+    let mut pause = Duration::ZERO;
     loop {
         schedule.wait(std::mem::replace(&mut pause, MAINTENANCE_INTERVAL)).await;
         if let Err(error) = retention::delete_expired_entries(&admin).await {

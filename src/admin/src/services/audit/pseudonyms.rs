@@ -60,7 +60,8 @@ pub(crate) async fn pseudonymize_account(admin: &Admin, account: &BareJid, scope
     let new_pseudonym = format!("{PSEUDONYM_PREFIX}{}@{}", &digest(random_secret()?)[..16], account.domain());
     let pseudonym = admin.store.begin_erasure(account, &new_pseudonym, now()).await?;
     let erasure = Erasure { account, pseudonym: &pseudonym, default_domain: &admin.config.default_domain };
-    let (mut next, mut remaining) = (Some(0), 0);
+    let mut next = Some(0);
+    let mut remaining = 0;
     while let Some(after) = next {
         let skipped;
         (skipped, next) = pseudonymize_batch(admin, &erasure, scope, after).await?;
@@ -81,7 +82,8 @@ async fn pseudonymize_batch(
 ) -> Result<(u64, Option<u64>)> {
     for _ in 0..REWRITE_ATTEMPTS_MAX {
         let (entries, next) = admin.store.audit_entries_about(Some(erasure.account), after).await?;
-        let (mut skipped, mut is_complete) = (0, true);
+        let mut skipped = 0;
+        let mut is_complete = true;
         for (id, old) in entries {
             let Some(new) = erasure.rewrite(&old) else { continue };
             match scope.permits_rewrite(&old, &new) {
@@ -117,7 +119,8 @@ impl Erasure<'_> {
         if matching.is_empty() {
             return None;
         }
-        let (mut entry, mut input) = (old.clone(), serde_json::from_str::<Input>(&old.input).unwrap_or_default());
+        let mut entry = old.clone();
+        let mut input = serde_json::from_str::<Input>(&old.input).unwrap_or_default();
         for index in matching {
             let field = subjects[index].field.clone();
             if let Some(original_text) = self.replace_subject(&mut entry.actor, &mut input, &mut subjects, index) {

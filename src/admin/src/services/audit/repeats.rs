@@ -25,7 +25,8 @@ mod tests {
     #[test]
     fn only_a_back_ends_chat_commands_repeat_and_only_within_an_hour() {
         let token = Caller { token: Some(ParentToken { hash: "a".into(), expires_at: 0, depth: 1 }), ..Caller::ctl() };
-        let (back_end, input) = (Caller { is_back_end: true, ..token.clone() }, Input::new());
+        let back_end = Caller { is_back_end: true, ..token.clone() };
+        let input = Input::new();
         let [list, add] = ["inbox.list", "user.add"].map(|name| crate::registry::command(name).unwrap());
         let [first, second, late] = [0, 1, HOUR_MS].map(|now| key(&back_end, list, &input, now));
         assert!(first == second && first != late);

@@ -148,7 +148,8 @@ fn find_in_text(text: &str, syntax: AddressSyntax, domain: &str) -> Vec<AddressM
 }
 
 fn find_in_request(xml: &str, domain: &str) -> Vec<AddressMatch> {
-    let (mut found, mut position) = (Vec::new(), 0);
+    let mut found = Vec::new();
+    let mut position = 0;
     while let Some(open) = xml[position..].find(['\'', '"']).map(|offset| position + offset)
         && let Some(close) = xml[open + 1..].find(&xml[open..=open]).map(|offset| open + 1 + offset)
     {

@@ -20,7 +20,8 @@ const CONCURRENT_UPDATES: usize = 64;
 pub(super) type IdentityRecordsByAccount = BTreeMap<BareJid, Option<Bytes>>;
 
 pub(super) async fn read_accounts(admin: &Admin, host: &str) -> Result<IdentityRecordsByAccount> {
-    let (mut accounts, mut after) = (IdentityRecordsByAccount::new(), None);
+    let mut accounts = IdentityRecordsByAccount::new();
+    let mut after = None;
     loop {
         let page = admin.store.access_by_account(host, after.as_ref(), PAGE_SIZE).await?;
         after = page.get(PAGE_SIZE as usize - 1).map(|(account, _)| account.clone());
@@ -60,7 +61,8 @@ pub(super) async fn synchronize_accounts<'a>(
         .map(|(account, _)| (account, None))
         .chain(changed.map(|(account, user)| (account, Some(&user.identity))));
     let updates: Vec<_> = updates.map(|(account, identity)| update_account(admin, account, identity)).collect();
-    let (mut outcomes, mut unowned) = (stream::iter(updates).buffered(CONCURRENT_UPDATES), BTreeSet::new());
+    let mut outcomes = stream::iter(updates).buffered(CONCURRENT_UPDATES);
+    let mut unowned = BTreeSet::new();
     while let Some((account, outcome)) = outcomes.next().await {
         match report.record_failure(account, outcome) {
             Some(true) => report.updated += 1,

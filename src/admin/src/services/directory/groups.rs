@@ -71,7 +71,8 @@ impl GroupWriter<'_> {
         state: &mut SyncState,
         report: &mut Report,
     ) -> BTreeSet<String> {
-        let (mut current, mut unfinished) = (BTreeSet::new(), Vec::new());
+        let mut current = BTreeSet::new();
+        let mut unfinished = Vec::new();
         for (name, source) in &mut state.sources {
             let Some(planned) = self.plan.groups.get(name).filter(|_| claimed.contains(name)) else { continue };
             let outcome = self.apply_sharing(name, planned.selection.is_shared(), source).await;
@@ -101,7 +102,8 @@ impl GroupWriter<'_> {
         if source.was_shared == Some(is_shared) {
             return Ok(());
         }
-        let (group, wanted) = (self.group(name), if is_shared { Sharing::Members } else { Sharing::Nobody });
+        let group = self.group(name);
+        let wanted = if is_shared { Sharing::Members } else { Sharing::Nobody };
         if source.was_shared.is_none() {
             match group.create(self.call, None, wanted.clone()).await {
                 Err(error) if error.kind == ErrorKind::Conflict => {}
@@ -122,7 +124,8 @@ impl GroupWriter<'_> {
 
     /// Adds the new members, and returns whether the group has no others.
     async fn add_members(&self, name: &str, planned: &PlannedGroup<'_>) -> Result<bool> {
-        let (group, wanted) = (self.group(name), addresses(planned));
+        let group = self.group(name);
+        let wanted = addresses(planned);
         let existing = group.members(self.call).await?;
         if !wanted.is_subset(&existing) {
             group.set_members(self.call, &(&existing | &wanted)).await?;

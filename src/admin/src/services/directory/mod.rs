@@ -100,7 +100,8 @@ pub(crate) async fn synchronize(admin: &Arc<Admin>, host: &str, confirmed: Optio
     let existing = accounts::read_accounts(admin, host).await?;
     let names = Vec::from_iter(existing.keys().cloned());
     let listing = async { Ldap::new(config, host)?.list_including(&names).await }.await;
-    let (mut state, mut report) = (load_state(admin, host).await?, Report::default());
+    let mut state = load_state(admin, host).await?;
+    let mut report = Report::default();
     let mut pending = state.report.pending_removal.take();
     if let Some(listing) = &report.record_failure("the directory", listing) {
         listing.problems.iter().for_each(|problem| report.record_problem(problem.clone()));
@@ -153,7 +154,8 @@ async fn apply_groups(
     state: &mut SyncState,
     report: &mut Report,
 ) -> Result<()> {
-    let (call, host) = (&admin.unrestricted_module_call(), domain.as_str());
+    let call = &admin.unrestricted_module_call();
+    let host = domain.as_str();
     let supports_references = admin.router.feature_level() >= levels::GROUP_REFERENCES && has_groups_module(call, host);
     let groups = GroupWriter { call, domain: domain.clone(), plan, supports_references };
     let claimed = groups.claim(state, report).await;

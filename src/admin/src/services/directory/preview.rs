@@ -65,8 +65,8 @@ impl Preview<'_> {
     async fn count_groups(&self, removal: &mut Removal) -> Result<()> {
         let call = &self.admin.unrestricted_module_call();
         for name in &self.state.groups {
-            let (planned, source) =
-                (self.plan.groups.get(name), self.state.sources.get(name).map_or(name, |it| &it.dn));
+            let planned = self.plan.groups.get(name);
+            let source = self.state.sources.get(name).map_or(name, |it| &it.dn);
             if planned.is_none() && (!self.plan.may_miss_groups || self.listing.group(source).is_ok()) {
                 continue;
             }

@@ -19,7 +19,8 @@ pub(super) async fn apply_roles(
     plan: &Plan<'_>,
     may_change: impl Fn(&BareJid) -> bool,
 ) -> Result<()> {
-    let (domain, mut changes) = (admin.role_scope(host).unwrap_or_default(), BTreeMap::new());
+    let domain = admin.role_scope(host).unwrap_or_default();
+    let mut changes = BTreeMap::new();
     for (account, role) in &plan.roles {
         changes.insert((*account).clone(), Some(StoredRole { role: (*role).into(), domain: domain.into() }));
     }

@@ -47,7 +47,8 @@ impl RoomWriter<'_> {
     async fn update_room(&self, address: &str, state: &mut SyncState) -> Result<()> {
         let room = BareJid::parse(address)
             .map_err(|_| not_found!("room-not-found", "there is no such room", room = address))?;
-        let (planned, unplanned) = (self.plan.rooms.get(address), PlannedRoom::default());
+        let planned = self.plan.rooms.get(address);
+        let unplanned = PlannedRoom::default();
         let host = self.call.engine().host_of(room.domain()).and_then(|host| BareJid::parse(host).ok());
         let Some((host, existing)) = host.zip(none_if_not_found(rooms::groups_of(self.call, &room).await)?) else {
             state.rooms.remove(address);
@@ -136,8 +137,8 @@ impl RoomWriter<'_> {
         if wanted.is_empty() && added.is_empty() {
             return Ok(());
         }
-        let (affiliations, with_nick) =
-            (rooms::affiliations_of(self.call, room).await?, rooms::members_with_nick(self.call, room).await?);
+        let affiliations = rooms::affiliations_of(self.call, room).await?;
+        let with_nick = rooms::members_with_nick(self.call, room).await?;
         wanted.extend(members.iter().filter(|account| with_nick.contains(**account)));
         let leaving = affiliations.iter().filter(|(account, affiliation)| {
             **affiliation == Affiliation::Member && added.contains(account.as_str()) && !wanted.contains(account)

@@ -67,7 +67,8 @@ impl Checker {
         records.sort_by_key(|record| record.priority);
         records.truncate(TARGETS_MAX);
         let answers = join_all(records.iter().map(|record| self.addresses(&record.host))).await;
-        let (mut targets, mut unresolved) = (Vec::new(), None);
+        let mut targets = Vec::new();
+        let mut unresolved = None;
         for (record, answer) in records.into_iter().zip(answers) {
             match answer {
                 Ok(addresses) if !addresses.is_empty() => targets.push((record.host, record.port)),
@@ -154,7 +155,8 @@ pub(crate) async fn check_host(host: &str, deployment: &Deployment) -> Result<Ve
     if is_local(host) {
         return Ok(Vec::new());
     }
-    let (checker, deadline) = (Checker::new(&deployment.dns_servers)?, Instant::now() + CHECK_TIMEOUT);
+    let checker = Checker::new(&deployment.dns_servers)?;
+    let deadline = Instant::now() + CHECK_TIMEOUT;
     let mut findings = Vec::new();
     for services in deployment.services.chunks(CONCURRENT_LOOKUPS_MAX) {
         let deadline = deadline - ADDRESS_LOOKUP_RESERVE;
@@ -207,7 +209,8 @@ fn address_record(purpose: &'static str, name: &str, addresses: Result<Vec<Strin
 }
 
 fn service_record(service: &Service, finding: Result<Finding, Notice>, target: &str, is_optional: bool) -> Record {
-    let (name, error) = (service.record_name(), finding.as_ref().err().cloned());
+    let name = service.record_name();
+    let error = finding.as_ref().err().cloned();
     let line = Some(format!("{name}. IN SRV 0 0 {} {target}.", service.port));
     let (status, found, add) = match finding {
         Ok(Finding::Targets(targets)) => {

@@ -40,7 +40,8 @@ impl Admin {
         let (checked_at, outcome) = cache.entry(host.into()).or_default();
         if !is_reserved && checked_at.abs_diff(now()) > REFRESH_INTERVAL_MS {
             *checked_at = now();
-            let (admin, host) = (self.clone(), host.to_owned());
+            let admin = self.clone();
+            let host = host.to_owned();
             self.router.spawn(async move {
                 if let Err(error) = admin.check_dns(&host).await {
                     tracing::warn!(host, %error, "cannot check the DNS records");

@@ -122,7 +122,8 @@ fn check_name(leaf: &Candidate<'_>, domain: &str) -> Result<()> {
 
 fn check_usable(leaf: &X509Certificate<'_>) -> Result<()> {
     let time = |time: ASN1Time| Time(u64::try_from(time.timestamp()).unwrap_or(0) * 1000);
-    let (start, end) = (time(leaf.validity().not_before), time(leaf.validity().not_after));
+    let start = time(leaf.validity().not_before);
+    let end = time(leaf.validity().not_after);
     if end.0 < now() {
         return Err(invalid!("certificate-expired", "the certificate expired at {end}", date = date_and_time(&end).0));
     }

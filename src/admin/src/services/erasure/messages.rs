@@ -36,7 +36,8 @@ pub(super) async fn erase(
     super::unarchived::erase(admin, call, account, &ids).await?;
     let (mut count, mut changed_owners) = admin.store.erase_conversations(account).await?;
     let authors = indexed_authors(call.database(), &ids).await?;
-    let (hosts, mut undecided_owners) = (admin.hosts(), BTreeSet::new());
+    let hosts = admin.hosts();
+    let mut undecided_owners = BTreeSet::new();
     let is_served = |domain: &str| call.engine().host_of(domain).is_some();
     let mut mentions = Mentions::new(&admin.store, &hosts, account, authors.as_deref()).await?;
     while let Some(messages) = mentions.next_batch().await? {

@@ -51,7 +51,8 @@ pub(crate) async fn erase(admin: &Call, account: &BareJid, options: Options<'_>)
             super::rename::complete(&admin.admin, &pending.rename).await?;
         }
     }
-    let (call, modules) = (admin.to_module_call(), &Catalog::get().modules.personal_data);
+    let call = admin.to_module_call();
+    let modules = &Catalog::get().modules.personal_data;
     let mut erasure = Erasure::new(account.clone(), options.keep_conversations);
     for module in modules {
         module.prepare_erasure(&call, &mut erasure).await?;

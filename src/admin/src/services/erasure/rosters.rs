@@ -11,7 +11,8 @@ use crate::state::Admin;
 /// Removes the account from other accounts' rosters, and returns the number of entries. The search repeats, because a roster's owner may be
 /// renamed meanwhile.
 pub(super) async fn erase(admin: &Admin, account: &BareJid) -> Result<usize> {
-    let (mut seen, mut count) = (BTreeSet::new(), None);
+    let mut seen = BTreeSet::new();
+    let mut count = None;
     loop {
         let mut entries = admin.store.roster_entries_for(account).await?;
         entries.retain(|entry| seen.insert(entry.clone()));

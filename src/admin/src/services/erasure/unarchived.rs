@@ -47,7 +47,8 @@ async fn query_all_shards<F>(shard_count: u32, mut query: impl FnMut() -> F) -> 
 where
     F: Future<Output = Result<Vec<Answer>>>,
 {
-    let (mut shards, mut rooms) = (BTreeSet::new(), BTreeSet::new());
+    let mut shards = BTreeSet::new();
+    let mut rooms = BTreeSet::new();
     for _ in 0..ATTEMPTS {
         for (led, found) in query().await? {
             shards.extend(led);

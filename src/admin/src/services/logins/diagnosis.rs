@@ -125,7 +125,8 @@ impl Finding {
 impl Evidence<'_> {
     /// At least one finding and at most one per cause, the most severe first.
     pub(crate) fn findings(&self) -> Vec<Finding> {
-        let (history, mut findings) = (self.history.unwrap_or_default(), Vec::<Finding>::new());
+        let history = self.history.unwrap_or_default();
+        let mut findings = Vec::<Finding>::new();
         let mut add = |severity, cause, login: Option<&Login>| {
             if findings.iter().all(|it| it.cause != cause) {
                 findings.push(Finding::new(severity, cause, login));
@@ -202,12 +203,15 @@ mod tests {
     use super::*;
 
     fn login(result: LoginOutcome, address: &str, method: &str) -> Login {
-        let (address, method) = (address.into(), method.into());
+        let address = address.into();
+        let method = method.into();
         Login { time: Time(0), result, address, method, attempts: 1, delayed: false, generation: 0 }
     }
 
     fn causes(history: &[Login], now: u64) -> Vec<Cause> {
-        let (mut access, policy, history) = (AccountAccess::default(), &Policy::default(), Some(history));
+        let mut access = AccountAccess::default();
+        let policy = &Policy::default();
+        let history = Some(history);
         access.has_password = true;
         let evidence = Evidence { access: &access, policy, directory_answer: None, history, banned: None, now };
         evidence.findings().iter().map(|it| it.cause).collect()

@@ -68,7 +68,8 @@ impl Admin {
 
     /// Records a login at one of this router's web front ends.
     pub(crate) fn record_login(&self, account: &BareJid, address: IpAddr, method: &'static str, outcome: LoginOutcome) {
-        let (account, method) = (account.to_string(), method.into());
+        let account = account.to_string();
+        let method = method.into();
         self.login_buffer.record(LoginAttempt { account, address, method, outcome, was_delayed: false });
     }
 }
@@ -79,7 +80,8 @@ fn retention_start(admin: &Admin) -> u64 {
 
 /// An account's unexpired history, newest first.
 pub(crate) async fn read(admin: &Admin, account: &BareJid) -> Result<Vec<Login>, StoreError> {
-    let (stored, start) = (admin.store.logins(account).await?, retention_start(admin));
+    let stored = admin.store.logins(account).await?;
+    let start = retention_start(admin);
     let to_login = |it: StoredLogin| Login {
         time: Time(it.last_at),
         result: serde_json::from_value(it.outcome.into()).unwrap_or(LoginOutcome::Refused),
@@ -142,7 +144,8 @@ async fn store(admin: &Admin, batch: &LoginBatch) -> Result<(), StoreError> {
 }
 
 pub(crate) async fn delete_expired_periodically(admin: Arc<Admin>) {
-    let (schedule, mut pause) = (Schedule::new("login-history"), Duration::ZERO);
+    let schedule = Schedule::new("login-history");
+    let mut pause = Duration::ZERO;
     loop {
         schedule.wait(pause).await;
         pause = match delete_expired(&admin).await {

@@ -55,7 +55,8 @@ pub(crate) async fn page(admin: &Admin, domain: &str, start: &str, limit: usize)
             "the online state is unknown until all routers are upgraded"
         ));
     }
-    let (mut online, mut next) = (Vec::new(), Some(start.to_owned()));
+    let mut online = Vec::new();
+    let mut next = Some(start.to_owned());
     while let Some(from) = next.filter(|_| online.len() < limit) {
         let request = Request::OnlineInDomain { domain: domain.into(), from, limit: Some(limit) };
         let batches = admin.query_all_routers::<Batch>(request).await?;
@@ -76,7 +77,8 @@ pub(crate) fn local_batch(admin: &Admin, domain: &str, from: &str, limit: Option
         accounts.extend((account >= from).then(|| account.to_owned()));
         accounts.len() <= limit + 1 || accounts.pop_last().is_some_and(|displaced| displaced != account)
     });
-    let (mut batch, mut bytes) = (Batch::default(), 0);
+    let mut batch = Batch::default();
+    let mut bytes = 0;
     for account in accounts {
         bytes += account.len();
         if bytes > BATCH_BYTES || batch.accounts.len() == limit {

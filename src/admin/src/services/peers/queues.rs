@@ -14,7 +14,9 @@ use crate::state::Admin;
 
 /// Returns the shards whose queues are done.
 pub(crate) async fn erase_locally(admin: &Admin, account: &BareJid, keep_conversations: bool) -> Result<Vec<u32>> {
-    let (ids, mut rooms, mut shards) = (admin.store.ids_of_name(account, true).await?, BTreeMap::new(), Vec::new());
+    let ids = admin.store.ids_of_name(account, true).await?;
+    let mut rooms = BTreeMap::new();
+    let mut shards = Vec::new();
     for leader in admin.router.active_shard_leaders() {
         let Some(sessions) = leader.sessions_if_restored() else { continue };
         let mut erased = BTreeMap::<_, ErasedStanzas>::new();

@@ -76,7 +76,8 @@ impl Filter {
 
     /// Checks the conditions that may have to parse the session's presence stanza.
     fn matches_presence(&self, view: &SessionView<'_>, names: &BTreeMap<String, String>) -> bool {
-        let (session, search) = (view.session, self.search_anywhere());
+        let session = view.session;
+        let search = self.search_anywhere();
         let is_away = || matches!(session_row::presence_text(session, "show").as_deref(), Some("away" | "xa"));
         self.away.is_none_or(|away| away == is_away())
             && self.presence.is_none_or(|it| it == session_row::presence(view))
@@ -115,7 +116,8 @@ impl Filter {
         if self.account.is_some() {
             admin.router.visit_sessions(self.account.as_deref(), |view| _ = select(view));
         } else {
-            let (domain, start) = (self.domain.as_ref().map(|it| it.as_str()), order.first_jid(&prefix, from));
+            let domain = self.domain.as_ref().map(|it| it.as_str());
+            let start = order.first_jid(&prefix, from);
             admin.router.visit_sessions_from(domain, &start, order.descending, select);
         }
         let mut names = BTreeMap::new();
@@ -266,7 +268,8 @@ pub(crate) async fn local_session_count(admin: &Admin, filter: &Filter) -> Count
         let (sessions, users) = admin.router.session_and_account_counts(filter.domain.as_ref().map(|it| it.as_str()));
         return Count { sessions, users };
     }
-    let (mut sessions, mut users) = (0, HashSet::new());
+    let mut sessions = 0;
+    let mut users = HashSet::new();
     let visit = |view: &SessionView<'_>| {
         sessions += 1;
         users.insert(view.session.jid.to_bare());

@@ -83,7 +83,8 @@ impl Person for Row {
 
 impl Row {
     pub(crate) fn new(view: &SessionView<'_>) -> Self {
-        let (session, login) = (view.session, SessionLogin::from_session(view.session));
+        let session = view.session;
+        let login = SessionLogin::from_session(view.session);
         Self {
             session: session.jid.to_string(),
             presence: presence(view),

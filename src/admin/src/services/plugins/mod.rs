@@ -37,8 +37,10 @@ pub(crate) fn start(admin: &Arc<Admin>) {
 }
 
 async fn watch_config(admin: Arc<Admin>, wakers: Wakers) {
-    let (mut current, mut streams, mut senders, mut groups) =
-        (Config::default(), PluginStreams::default(), JoinSet::new(), JoinSet::new());
+    let mut current = Config::default();
+    let mut streams = PluginStreams::default();
+    let mut senders = JoinSet::new();
+    let mut groups = JoinSet::new();
     loop {
         let config = admin.configuration.plugins();
         if config != current {
@@ -51,7 +53,8 @@ async fn watch_config(admin: Arc<Admin>, wakers: Wakers) {
             senders.shutdown().await;
             for webhook in config.webhooks.iter().filter(|it| it.enabled) {
                 for queue in [Queue::General, Queue::Messages] {
-                    let (admin, webhook) = (admin.clone(), webhook.clone());
+                    let admin = admin.clone();
+                    let webhook = webhook.clone();
                     senders.spawn(webhook_delivery::deliver(admin, webhook, queue, config.clone(), wakers.clone()));
                 }
             }
@@ -85,7 +88,8 @@ fn update_streams(admin: &Admin, config: &Config, streams: &mut PluginStreams) {
 }
 
 async fn refresh_groups(admin: Arc<Admin>, groups: Vec<String>) {
-    let (schedule, mut pause) = (Schedule::new("rule-groups"), Duration::ZERO);
+    let schedule = Schedule::new("rule-groups");
+    let mut pause = Duration::ZERO;
     while !groups.is_empty() {
         schedule.wait(pause).await;
         pause = match load_group_members(&admin, &groups).await {
@@ -103,7 +107,8 @@ async fn refresh_groups(admin: Arc<Admin>, groups: Vec<String>) {
 
 /// Returns the current version of each group that exists.
 async fn load_group_members(admin: &Arc<Admin>, groups: &[String]) -> Result<HashMap<String, Arc<roster::Group>>> {
-    let (call, mut all) = (admin.unrestricted_module_call(), HashMap::new());
+    let call = admin.unrestricted_module_call();
+    let mut all = HashMap::new();
     for key in groups {
         if let Some((name, domain)) = key.rsplit_once('@')
             && let Ok(domain) = BareJid::parse(domain)

@@ -104,7 +104,8 @@ impl QueueReader {
         while let Some(finished) = self.requests.try_join_next() {
             self.add_finished(finished);
         }
-        let (store, name) = (&self.admin.store, &self.name);
+        let store = &self.admin.store;
+        let name = &self.name;
         while let Some((Outcome { status, response, retry_delay_seconds }, ids)) = self.finished.first_key_value() {
             store.finish_delivery_attempts(name, ids, status, response, now() + 1000 * retry_delay_seconds).await?;
             self.finished.pop_first();

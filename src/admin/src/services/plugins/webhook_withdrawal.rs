@@ -32,7 +32,8 @@ async fn is_withdrawn(admin: &Admin, data: &Value, time: u64) -> Result<bool, St
     let Some(owner) = owner.filter(|_| has("stanza_id") && (has("body") || has("payload"))) else { return Ok(false) };
     // The event has the time of its archive entry.
     let [first, end] = [time, time + 1].map(|it| StoredId::first_at_or_after(Timestamp(it)));
-    let (after, before) = (first.0.checked_sub(1).map(StoredId), Some(end));
+    let after = first.0.checked_sub(1).map(StoredId);
+    let before = Some(end);
     let query =
         StoredQuery { view: View::Archived, peer: None, after, before, ids: None, limit: u32::MAX, backwards: false };
     let is_intact = |stanza: &[u8]| {

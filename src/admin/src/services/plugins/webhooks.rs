@@ -77,7 +77,8 @@ pub(super) async fn enqueue_events(admin: Arc<Admin>, mut events: EventSubscript
         for webhook in admin.configuration.plugins().webhooks {
             let mut wanted = Vec::new();
             for event in batch.iter().filter(|it| webhook.subscribes_to(it.kind)) {
-                let (created_at, body) = (event.timestamp_ms, webhook::request_body(&webhook, event));
+                let created_at = event.timestamp_ms;
+                let body = webhook::request_body(&webhook, event);
                 let id = new_delivery_id(created_at);
                 wanted.push((event.party(), NewDelivery { id, event: event.kind.name(), body, created_at }));
             }
@@ -98,7 +99,8 @@ pub(super) async fn enqueue_messages(admin: Arc<Admin>, wakers: Wakers) {
         for webhook in admin.configuration.plugins().webhooks {
             let mut wanted = Vec::new();
             for event in batch.iter().filter(|it| webhook.subscribes_to_messages(it.kind)) {
-                let (created_at, body) = (event.time.0, webhook::message_request_body(&webhook, event));
+                let created_at = event.time.0;
+                let body = webhook::message_request_body(&webhook, event);
                 let id = format!("msg_{created_at:013}_{:016x}", event.key as u64);
                 wanted.push((event.party.as_str(), NewDelivery { id, event: event.kind.name(), body, created_at }));
             }
@@ -139,11 +141,15 @@ impl QueueWriter<'_> {
         if deliveries.is_empty() {
             return;
         }
-        let (name, store) = (self.queue.name(webhook), &self.admin.store);
+        let name = self.queue.name(webhook);
+        let store = &self.admin.store;
         let level = self.levels.entry(name.clone()).or_default();
         while level.counted_at.is_none_or(|time| time.elapsed() >= POLL_INTERVAL) {
             match store.count_deliveries(&name, "pending").await {
-                Ok(count) => (level.length, level.counted_at) = (count as usize, Some(Instant::now())),
+                Ok(count) => {
+                    level.length = count as usize;
+                    level.counted_at = Some(Instant::now());
+                }
                 Err(error) => pause_after(error).await,
             }
         }
@@ -175,7 +181,8 @@ mod tests {
 
     #[test]
     fn message_event_queue_is_bounded_and_keeps_room_for_other_senders() {
-        let (mut level, queue) = (QueueLevel::default(), Queue::Messages);
+        let mut level = QueueLevel::default();
+        let queue = Queue::Messages;
         assert_eq!((0..queue.capacity()).filter(|_| level.try_add("flooder", queue)).count(), 50_100);
         assert_eq!((0..queue.capacity()).filter(|user| level.try_add(&user.to_string(), queue)).count(), 49_900);
     }

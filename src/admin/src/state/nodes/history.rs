@@ -71,7 +71,8 @@ mod tests {
 
     #[test]
     fn long_ranges_keep_mean_rates_and_peak_sessions_in_bounded_memory() {
-        let (mut history, end) = (LoadHistory::default(), 2 * 86_400_000);
+        let mut history = LoadHistory::default();
+        let end = 2 * 86_400_000;
         for (time, value) in (0..end).step_by(2_000).zip([10u32, 0].into_iter().cycle()) {
             history
                 .record(time, &Load { sessions: value.into(), messages_per_second: value.into(), ..Load::default() });

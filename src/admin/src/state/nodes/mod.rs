@@ -193,7 +193,8 @@ impl Nodes {
     /// Stores a report, and returns the pending order for that connection manager, if any.
     pub(crate) fn receive_report(&self, manager: &str, report: ExtendedReport) -> Option<Order> {
         let ExtendedReport { report, acme_errors } = report;
-        let (mut state, now) = (self.0.lock(), now());
+        let mut state = self.0.lock();
+        let now = now();
         let order = state.reports.get(manager).and_then(|(.., order)| *order);
         let report = Report { is_draining: report.is_draining || order.is_some(), ..report };
         state.reports.insert(manager.to_owned(), (now, report, None));
@@ -242,7 +243,8 @@ impl Nodes {
 
     /// Whether a connection manager reports an active ban of this network.
     pub(crate) fn is_ban_reported(&self, network: &str) -> bool {
-        let (state, now) = (self.current(), now());
+        let state = self.current();
+        let now = now();
         let mut bans = state.reports.values().flat_map(|(_, report, _)| &report.bans);
         bans.any(|(banned, until)| banned == network && *until > now)
     }

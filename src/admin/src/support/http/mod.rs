@@ -101,7 +101,8 @@ async fn serve_metrics(
 
 /// Converts OpenMetrics to the text format, which has no exemplars, and names a counter's metadata with its `_total` suffix.
 fn to_text_format(open_metrics: &str) -> String {
-    let (mut text, mut lines) = (String::with_capacity(open_metrics.len()), open_metrics.lines().peekable());
+    let mut text = String::with_capacity(open_metrics.len());
+    let mut lines = open_metrics.lines().peekable();
     while let Some(line) = lines.next() {
         let counter = lines.peek().and_then(|next| next.strip_prefix("# TYPE ")?.strip_suffix(" counter"));
         match counter {

@@ -22,8 +22,8 @@ impl Language {
     pub(crate) fn negotiate(accepted: &str) -> Self {
         let parse = |range: &str| {
             let (tag, weight) = range.split_once(';').unwrap_or((range, "q=1"));
-            let (primary, weight) =
-                (tag.trim().split('-').next()?, weight.split_once('=')?.1.trim().parse::<f32>().ok()?);
+            let primary = tag.trim().split('-').next()?;
+            let weight = weight.split_once('=')?.1.trim().parse::<f32>().ok()?;
             Some((TAGS.iter().position(|it| it.eq_ignore_ascii_case(primary))?, weight)).filter(|_| weight > 0.0)
         };
         let best = accepted.rsplit(',').filter_map(parse).max_by(|a, b| a.1.total_cmp(&b.1));
@@ -75,14 +75,16 @@ impl Language {
         let text = format!("{:.2}", value.abs());
         let (integer, fraction) = text.split_once('.').unwrap_or((&text, ""));
         let groups = Vec::from_iter(integer.as_bytes().rchunks(3).rev().map(String::from_utf8_lossy));
-        let (sign, fraction) = (if value < 0.0 { "-" } else { "" }, fraction.trim_end_matches('0'));
+        let sign = if value < 0.0 { "-" } else { "" };
+        let fraction = fraction.trim_end_matches('0');
         format!("{sign}{}{}{fraction}", groups.join(thousands), if fraction.is_empty() { "" } else { point })
     }
 
     /// Formats `message` or `message.attribute`, in English if it has no translation.
     pub(crate) fn optional_text(self, id: &str, arguments: &FluentArgs) -> Option<String> {
         [self, Self::ENGLISH].into_iter().find_map(|language| {
-            let (bundle, mut errors) = (language.bundle(), Vec::new());
+            let bundle = language.bundle();
+            let mut errors = Vec::new();
             let pattern = match id.split_once('.') {
                 Some((message, attribute)) => bundle.get_message(message)?.get_attribute(attribute)?.value(),
                 None => bundle.get_message(id)?.value()?,

@@ -9,7 +9,8 @@ use super::Language;
 impl Language {
     /// Formats the Fluent message of a notice's code. A notice without one is shown in English.
     pub(crate) fn render(self, notice: &Notice) -> String {
-        let (mut arguments, mut next) = (FluentArgs::new(), String::new());
+        let mut arguments = FluentArgs::new();
+        let mut next = String::new();
         for (name, value) in notice.arguments() {
             match (name.as_str(), value.english().parse::<u64>()) {
                 ("next", _) => next = format!(" {}", self.render(value)),
