@@ -60,7 +60,8 @@ pub(crate) fn build_bridges<P: Protocol>(
 async fn run_with_reconnect<P: Protocol>(mut protocol: P, xmpp: &Arc<XmppHandle>, mut events: Events) -> Infallible {
     let mut attempt = 0;
     loop {
-        let (started, sent_before) = (Instant::now(), xmpp.status.metrics.sent.get());
+        let started = Instant::now();
+        let sent_before = xmpp.status.metrics.sent.get();
         let Err(reason) = protocol.run_session(xmpp, &mut events).await;
         xmpp.status.mark_disconnected(reason);
         if started.elapsed() > BACKOFF_RESET_AFTER || xmpp.status.metrics.sent.get() > sent_before {

@@ -154,7 +154,8 @@ impl Status {
 
     /// Sets or clears a problem of a link or of the whole bridge, and logs it if it is new.
     pub(crate) fn set_problem(&self, link: Option<LinkId>, part: Part, problem: Option<String>) {
-        let (mut entries, problem) = (self.entries.lock(), problem.as_deref().map(printable));
+        let mut entries = self.entries.lock();
+        let problem = problem.as_deref().map(printable);
         let entry = entries.get(link);
         if entry.problems.get(&part) == problem.as_ref() {
             return;
@@ -224,7 +225,8 @@ impl Status {
             .with("dropped", self.metrics.dropped.get().to_string())
             .with("status", if problems.is_empty() { "connected" } else { "failing" })
             .with_text(truncated(&problems.join("\n"), 2_000));
-        let (mut links, mut bytes) = (Vec::from_iter(&entries.links), 0);
+        let mut links = Vec::from_iter(&entries.links);
+        let mut bytes = 0;
         links.sort_by_key(|it| it.problems.is_empty());
         let links = links.into_iter().map(|it| it.to_link_element(&entries.bridge)).take_while(|link| {
             bytes += link.to_bytes(NAMESPACE).len();

@@ -39,7 +39,8 @@ impl Default for Features {
 impl Features {
     /// Applies `NAME=VALUE`, or `-NAME`, which restores the default.
     pub(super) fn apply(&mut self, token: &str) {
-        let ((name, value), default) = (token.split_once('=').unwrap_or((token, "")), Self::default());
+        let (name, value) = token.split_once('=').unwrap_or((token, ""));
+        let default = Self::default();
         let number = value.parse::<u16>().ok().filter(|it| *it > 0).map(usize::from);
         match name.trim_start_matches('-') {
             "CASEMAPPING" => {

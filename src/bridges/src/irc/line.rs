@@ -24,7 +24,8 @@ impl Line {
             rest = after.trim_start();
             Some(word)
         };
-        let (_tags, source) = (take_prefixed_word('@'), take_prefixed_word(':').unwrap_or_default());
+        let _tags = take_prefixed_word('@');
+        let source = take_prefixed_word(':').unwrap_or_default();
         let (middle, trailing) =
             rest.split_once(" :").map_or((rest, None), |(middle, trailing)| (middle, Some(trailing)));
         let mut words = middle.split(' ').filter(|it| !it.is_empty()).chain(trailing).map(str::to_owned);

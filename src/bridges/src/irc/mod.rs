@@ -67,20 +67,20 @@ pub struct Config {
 
 impl Default for Config {
     fn default() -> Self {
-        let (component, url, ca_file, account, password, password_file, links) = Default::default();
-        let (nick, line_interval) = ("xmpp".into(), Period::from_secs(1));
+        let nick = "xmpp".into();
+        let line_interval = Period::from_secs(1);
         Self {
-            component,
-            url,
-            ca_file,
+            component: Default::default(),
+            url: Default::default(),
+            ca_file: Default::default(),
             nick,
-            account,
-            password,
-            password_file,
+            account: Default::default(),
+            password: Default::default(),
+            password_file: Default::default(),
             burst: 4,
             line_interval,
             announce_joins: true,
-            links,
+            links: Default::default(),
         }
     }
 }
@@ -124,7 +124,8 @@ impl Protocol for Irc {
         if password.as_ref().map_or(config.account.is_some(), |it| it.contains(char::is_control)) {
             return Err("an account needs a password, and that must be one line".into());
         }
-        let (mut links, mut channels) = (Vec::new(), Vec::<Channel>::new());
+        let mut links = Vec::new();
+        let mut channels = Vec::<Channel>::new();
         for Link { room, room_password, channel, channel_key } in &config.links {
             let room = RoomConfig::new(room, room_password.as_ref())?;
             if !is_middle_parameter(channel)
@@ -159,12 +160,16 @@ impl Protocol for Irc {
 
 impl Irc {
     async fn run_connection(&mut self, xmpp: &XmppHandle, events: &mut Events) -> Result<Infallible, String> {
-        let (mut connection, mut output, mut input) = (self.endpoint.connect().await?, Vec::new(), Vec::new());
+        let mut connection = self.endpoint.connect().await?;
+        let mut output = Vec::new();
+        let mut input = Vec::new();
         let mut login = Some(Login::begin(&self.config, self.password.as_deref(), &mut output));
-        let (interval, mut is_skipping) = (self.config.line_interval.0, false);
+        let interval = self.config.line_interval.0;
+        let mut is_skipping = false;
         // `flood_clears_at` is when the server's flood counter returns to zero. It may be up to `burst_allowance` in the future.
-        let (mut flood_clears_at, mut last_contact, burst_allowance) =
-            (Instant::now(), Instant::now(), interval * (self.config.burst - 1));
+        let mut flood_clears_at = Instant::now();
+        let mut last_contact = Instant::now();
+        let burst_allowance = interval * (self.config.burst - 1);
         let mut ticks = tokio::time::interval_at(last_contact + PING_INTERVAL, PING_INTERVAL);
         loop {
             net::send(&mut *connection, &mut output).await?;
@@ -185,7 +190,8 @@ impl Irc {
                         if !is_skipping {
                             xmpp.drop_message(&Origin::remote(None, None), DropReason::TooLarge, "an IRC line is too long");
                         }
-                        (input, is_skipping) = (Vec::new(), true);
+                        input = Vec::new();
+                        is_skipping = true;
                     }
                 }
                 Some(event) = events.recv(), if login.is_none() && self.relay.outbox.has_capacity() => self.relay.on_event(xmpp, &event),

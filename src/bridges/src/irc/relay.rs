@@ -24,8 +24,14 @@ pub(super) struct Relay {
 
 impl Relay {
     pub(super) fn new(channels: Vec<Channel>, nick: &str, announces_joins: bool) -> Self {
-        let (features, outbox) = Default::default();
-        Self { channels, announces_joins, features, configured_nick: nick.into(), nick: String::new(), outbox }
+        Self {
+            channels,
+            announces_joins,
+            features: Default::default(),
+            configured_nick: nick.into(),
+            nick: String::new(),
+            outbox: Default::default(),
+        }
     }
 
     pub(super) fn on_login(&mut self, xmpp: &XmppHandle, nick: String) {
@@ -36,7 +42,8 @@ impl Relay {
             );
             xmpp.status.record_error(None, &error);
         }
-        (self.nick, self.features) = (nick, Features::default());
+        self.nick = nick;
+        self.features = Features::default();
         self.join_channels();
     }
 
@@ -58,7 +65,8 @@ impl Relay {
     }
 
     pub(super) fn on_line(&mut self, xmpp: &XmppHandle, line: &Line) {
-        let (nick, features) = (line.nick.as_str(), &self.features);
+        let nick = line.nick.as_str();
+        let features = &self.features;
         match line.command.as_str() {
             "005" => self.on_features(xmpp, line),
             "PONG" => {
@@ -123,7 +131,9 @@ impl Relay {
     }
 
     fn on_channel_line(&mut self, xmpp: &XmppHandle, link: LinkId, line: &Line) {
-        let (nick, features, channel) = (line.nick.as_str(), &self.features, &mut self.channels[link]);
+        let nick = line.nick.as_str();
+        let features = &self.features;
+        let channel = &mut self.channels[link];
         let is_own = |nick: &str| features.is_same(nick, &self.nick);
         // A NOTICE must get no automatic reply (RFC 2812 §3.3.2).
         let origin =
@@ -234,14 +244,16 @@ impl Relay {
         if let Membership::Excluded(reason) = &channel.membership {
             return discard(DropReason::LinkDown, &format!("the bridge is not in {}: {reason}", channel.name));
         }
-        let (name, command_bytes) = (&channel.name, self.features.command_bytes(&self.nick));
+        let name = &channel.name;
+        let command_bytes = self.features.command_bytes(&self.nick);
         let (target, text) = match event {
             RoomEvent::Joined => {
                 return self.announces_joins.then(|| self.notice(name, &format!("* {nick} has joined")));
             }
             RoomEvent::Left => return self.announces_joins.then(|| self.notice(name, &format!("* {nick} has left"))),
             RoomEvent::Subject(subject) => {
-                let (start, topic) = (format!("TOPIC {name} :"), strip_control_characters(subject));
+                let start = format!("TOPIC {name} :");
+                let topic = strip_control_characters(subject);
                 let bytes_max =
                     command_bytes.saturating_sub(start.len()).min(self.features.topic_bytes.unwrap_or(usize::MAX));
                 if topic.len() > bytes_max {

@@ -132,7 +132,8 @@ impl Config {
     /// # Errors
     /// The token is missing or too short.
     pub fn registration_file(&self) -> Result<String, String> {
-        let (key, users) = (self.signing_key()?, format!("@{USER_PREFIX}.*:{}", self.server_name.replace('.', "\\.")));
+        let key = self.signing_key()?;
+        let users = format!("@{USER_PREFIX}.*:{}", self.server_name.replace('.', "\\."));
         let registration = json!({
             "id": self.component.domain, "url": self.callback_url(), "as_token": sign(&key, "as_token"), "hs_token": sign(&key, "hs_token"),
             "sender_localpart": format!("{USER_PREFIX}bridge"), "rate_limited": false,
@@ -214,16 +215,15 @@ impl Protocol for Matrix {
             .iter()
             .map(|it| RoomConfig::new(&it.room, it.room_password.as_ref()))
             .collect::<Result<Vec<_>, _>>()?;
-        let (signing_key, ca) = (config.signing_key()?, config.ca_file.as_deref());
+        let signing_key = config.signing_key()?;
+        let ca = config.ca_file.as_deref();
         let file_client = http::Client::new(
             AllowList { ranges: config.private_ranges.iter().map(|it| it.0).collect(), host: None },
             ca,
             DOWNLOAD_TIMEOUT,
         )?;
-        let (api, addresses) = (
-            Api::new(&config.url, ca, sign(&signing_key, "as_token"))?,
-            rooms.iter().map(|it| it.room.clone()).collect(),
-        );
+        let api = Api::new(&config.url, ca, sign(&signing_key, "as_token"))?;
+        let addresses = rooms.iter().map(|it| it.room.clone()).collect();
         let service = Arc::new(Service {
             config: config.clone(),
             api,
@@ -239,12 +239,14 @@ impl Protocol for Matrix {
 
     /// There is no connection to lose, so this ends only if the listener fails.
     async fn run_session(&mut self, xmpp: &Arc<XmppHandle>, events: &mut Events) -> Result<Infallible, String> {
-        let (service, address) = (&self.service, self.service.config.listen);
+        let service = &self.service;
+        let address = self.service.config.listen;
         let socket = tokio::net::TcpListener::bind(address)
             .await
             .map_err(|error| format!("cannot listen on {address}: {error}"))?;
         let listener = axum::serve(socket, listener::routes(service.clone(), xmpp.clone())).into_future();
-        let (mut queues, mut workers) = (Vec::new(), Vec::new());
+        let mut queues = Vec::new();
+        let mut workers = Vec::new();
         for link in 0..service.rooms.len() {
             let (queue, receiver) = mpsc::channel(QUEUE_CAPACITY);
             queues.push(queue);

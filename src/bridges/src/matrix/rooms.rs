@@ -88,7 +88,8 @@ impl Api {
 
     /// A room's events, oldest first, and whether they are complete.
     pub(super) async fn history(&self, id: &str) -> Result<(Vec<Value>, bool), ApiError> {
-        let (mut events, mut from) = (Vec::new(), None::<String>);
+        let mut events = Vec::new();
+        let mut from = None::<String>;
         for _ in 0..HISTORY_PAGES_MAX {
             let mut query = vec![("dir", "b"), ("limit", "100")];
             query.extend(from.as_deref().map(|it| ("from", it)));

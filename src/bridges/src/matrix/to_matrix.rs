@@ -104,7 +104,9 @@ impl Service {
     async fn ensure_matrix_user(&self, xmpp: &XmppHandle, link: &LinkedRoom, nick: &str) -> Result<String, ApiError> {
         let name =
             format!("{}_{}", escape(&truncated(nick, 20).to_lowercase()), &digest(&[link.room.as_str(), nick])[..12]);
-        let (user, api, nick) = (self.user_id(&name), &self.api, truncated(nick, 200));
+        let user = self.user_id(&name);
+        let api = &self.api;
+        let nick = truncated(nick, 200);
         if self.state.lock().user_is_joined.get(&(link.id.clone(), user.clone())) == Some(&true) {
             return Ok(user);
         }
@@ -131,7 +133,8 @@ impl Service {
 
     /// Joins a user to the room, after an invitation if the room requires one.
     async fn join_user(&self, link: &LinkedRoom, user: &str) -> Result<(), ApiError> {
-        let (path, body) = (["join", link.id.as_str()], json!({}));
+        let path = ["join", link.id.as_str()];
+        let body = json!({});
         if split_refusal(self.api.call(Method::POST, &path, Some(user), &body).await)?.is_ok() {
             return Ok(());
         }
@@ -181,7 +184,8 @@ impl Service {
             content = content.make_replacement(ReplacementMetadata::new(original, None));
         }
         let sent = self.api.send_event(&link.id, Some(user), transaction, &content).await?;
-        let (event, mut state) = (replaced.map_or(sent.clone(), |it| it.to_string()), self.state.lock());
+        let event = replaced.map_or(sent.clone(), |it| it.to_string());
+        let mut state = self.state.lock();
         for key in [sender_scoped_key(&post.id), post.stanza_id.clone()] {
             state.event_by_xmpp_id.insert(key, (event.clone(), user.into()));
         }

@@ -148,7 +148,8 @@ impl Service {
 
     async fn convert_message(&self, xmpp: &XmppHandle, sender: &RemoteUser, content: Value) -> Option<Envelope> {
         let RoomMessageEventContent { mut msgtype, relates_to, .. } = serde_json::from_value(content).ok()?;
-        let (mut relation, mut reply_to) = (None, None);
+        let mut relation = None;
+        let mut reply_to = None;
         match relates_to {
             Some(Relation::Replacement(edit)) => {
                 let is_other_author = self
@@ -219,7 +220,8 @@ impl Service {
         target: &str,
         change: impl FnOnce(&mut Vec<(String, String)>),
     ) -> Option<Envelope> {
-        let (stanza_id, key) = (self.stanza_id(xmpp, target).await?, (target.to_owned(), sender.id.clone()));
+        let stanza_id = self.stanza_id(xmpp, target).await?;
+        let key = (target.to_owned(), sender.id.clone());
         let mut state = self.state.lock();
         let mut all = state.reactions.get(&key).cloned().unwrap_or_default();
         change(&mut all);

@@ -54,7 +54,8 @@ impl Worker<'_> {
     where
         F: Future<Output = Result<T, ApiError>>,
     {
-        let (mut retries, part) = (0, Part::Queue(Direction::ToRemote));
+        let mut retries = 0;
+        let part = Part::Queue(Direction::ToRemote);
         let outcome = loop {
             let error = match request().await {
                 Ok(value) => break Ok(value),
@@ -165,8 +166,8 @@ impl Worker<'_> {
     }
 
     async fn send_notice(&self, room: &LinkedRoom, text: &str) {
-        let (notice, transaction) =
-            (RoomMessageEventContent::notice_plain(text).add_mentions(ruma_events::Mentions::new()), new_id());
+        let notice = RoomMessageEventContent::notice_plain(text).add_mentions(ruma_events::Mentions::new());
+        let transaction = new_id();
         let sent = self.with_retries(0, || self.service.api.send_event(&room.id, None, &transaction, &notice)).await;
         if let Err(error) = sent {
             tracing::debug!(?error, room = room.id, "cannot send a notice to Matrix");

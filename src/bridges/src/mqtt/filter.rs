@@ -33,7 +33,8 @@ impl Filter {
 
     /// The unshared filters that match a topic, the shortest first.
     pub(super) fn all_matching(topic: &str) -> Vec<Self> {
-        let (mut prefixes, mut patterns) = (vec![String::new()], vec!["#".to_owned()]);
+        let mut prefixes = vec![String::new()];
+        let mut patterns = vec!["#".to_owned()];
         for level in topic.split('/').take(ENUMERATED_LEVELS_MAX) {
             prefixes = prefixes.iter().flat_map(|it| [format!("{it}{level}/"), format!("{it}+/")]).collect();
             patterns.extend(prefixes.iter().map(|it| format!("{it}#")));
@@ -68,7 +69,9 @@ impl Filter {
         if self.pattern.starts_with('$') != other.pattern.starts_with('$') {
             return None;
         }
-        let (mut own, mut others, mut levels) = (self.pattern.split('/'), other.pattern.split('/'), Vec::new());
+        let mut own = self.pattern.split('/');
+        let mut others = other.pattern.split('/');
+        let mut levels = Vec::new();
         while levels.last() != Some(&"#") {
             levels.push(match (own.next(), others.next()) {
                 (None, None) => break,

@@ -46,7 +46,8 @@ impl Leftovers {
     }
 
     pub(super) fn on_answer(&mut self) {
-        (self.requested, self.disconnects) = (None, 0);
+        self.requested = None;
+        self.disconnects = 0;
     }
 
     pub(super) fn on_disconnect(&mut self) {

@@ -158,15 +158,24 @@ impl Protocol for Mqtt {
         let parse =
             |text: &String| Filter::parse(text).ok_or_else(|| format!("{text:?} in unsubscribe is not a topic filter"));
         let removed_filters = config.unsubscribe.iter().map(parse).collect::<Result<_, _>>()?;
-        let (subscriptions, outbox, echoes) = Default::default();
         Ok((
-            Self { version: config.version, endpoint, login, relay, subscriptions, removed_filters, outbox, echoes },
+            Self {
+                version: config.version,
+                endpoint,
+                login,
+                relay,
+                subscriptions: Default::default(),
+                removed_filters,
+                outbox: Default::default(),
+                echoes: Default::default(),
+            },
             links,
         ))
     }
 
     async fn run_session(&mut self, xmpp: &Arc<XmppHandle>, events: &mut Events) -> Result<Infallible, String> {
-        let (mut connection, mut session) = (self.endpoint.connect().await?, Session::default());
+        let mut connection = self.endpoint.connect().await?;
+        let mut session = Session::default();
         let Err(error) = self.run_connection(&mut *connection, xmpp, events, &mut session).await;
         let suspicion = (!session.is_outage).then_some(error.as_str());
         self.subscriptions.on_disconnect(&xmpp.status, &self.relay.routes, suspicion);
@@ -189,9 +198,11 @@ impl Mqtt {
         session: &mut Session,
     ) -> Result<Infallible, String> {
         session.write(self.version.encode_connect(&self.login))?;
-        let (mut input, mut finished, link_count) =
-            (PacketReader::default(), xmpp.watch_finished_actions(), self.relay.routes.len());
-        let (mut last_contact, mut last_ping) = (Instant::now(), Instant::now());
+        let mut input = PacketReader::default();
+        let mut finished = xmpp.watch_finished_actions();
+        let link_count = self.relay.routes.len();
+        let mut last_contact = Instant::now();
+        let mut last_ping = Instant::now();
         let mut ticks = tokio::time::interval_at(last_contact + TICK_INTERVAL, TICK_INTERVAL);
         let has_capacity = || (0..link_count).all(|link| xmpp.free_queue_capacity(link) > QUEUE_RESERVE);
         loop {

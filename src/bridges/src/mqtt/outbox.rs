@@ -137,6 +137,7 @@ impl Outbox {
             xmpp.drop_message(&origin, DropReason::Unconfirmed, "the connection to the broker was lost");
         }
         self.waiting.retain(|it| it.origin.is_some());
-        (self.pings, self.pongs) = (0, 0);
+        self.pings = 0;
+        self.pongs = 0;
     }
 }

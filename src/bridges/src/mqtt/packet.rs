@@ -188,7 +188,8 @@ impl Version {
     fn parse_publish(self, flags: u8, body: &[u8]) -> Result<Message, MqttError> {
         macro_rules! common {
             ($it:expr) => {{
-                let (topic, payload) = ($it.topic_name().into(), $it.payload().as_slice().into());
+                let topic = $it.topic_name().into();
+                let payload = $it.payload().as_slice().into();
                 Message { topic, payload, retain: $it.retain(), id: $it.packet_id(), ..Message::default() }
             }};
         }

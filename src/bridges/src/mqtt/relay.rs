@@ -40,10 +40,11 @@ impl Relay {
         links.sort_by_key(|(link, _)| {
             (self.routes[*link].filter.as_ref().is_some_and(Filter::is_shared), !self.routes[*link].requires_ack, *link)
         });
-        let (matching, mut actions) = (Vec::from_iter(links.iter().map(|(link, _)| &self.routes[*link])), Vec::new());
+        let matching = Vec::from_iter(links.iter().map(|(link, _)| &self.routes[*link]));
+        let mut actions = Vec::new();
         for (rank, (link, _)) in links.into_iter().enumerate().filter(|(_, (_, is_theirs))| *is_theirs) {
-            let (route, origin) =
-                (matching[rank], Origin::remote(Some(link), None).incidental(message.payload.is_empty()));
+            let route = matching[rank];
+            let origin = Origin::remote(Some(link), None).incidental(message.payload.is_empty());
             if message.payload.len() > PAYLOAD_BYTES_MAX {
                 xmpp.drop_message(&origin, DropReason::TooLarge, "an MQTT payload is larger than 64 KiB");
                 continue;

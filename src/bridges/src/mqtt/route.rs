@@ -121,9 +121,8 @@ impl Route {
     pub(super) fn to_link(&self) -> LinkConfig {
         let mut topics = Vec::from_iter(self.filter.iter().map(Filter::to_string).chain(self.topic.clone()));
         topics.dedup();
-        let (remote, list) = (topics.join(", "), |accounts: &[BareJid]| {
-            Vec::from_iter(accounts.iter().map(|it| it.as_str())).join(", ")
-        });
+        let remote = topics.join(", ");
+        let list = |accounts: &[BareJid]| Vec::from_iter(accounts.iter().map(|it| it.as_str())).join(", ");
         let (xmpp, node) = match &self.target {
             Target::Room(room) => return LinkConfig::for_room(room.clone(), &remote),
             Target::Node(service, node) => {
@@ -171,10 +170,8 @@ impl Route {
         Ok(match &self.target {
             _ if is_served(None) => Vec::new(),
             Target::Node(service, node) => {
-                let (item, request) =
-                    (Element::new(ns::PUBSUB, "item").with("id", strip_invalid_xml_chars(topic)), |verb| {
-                        Element::new(ns::PUBSUB, verb).with("node", node)
-                    });
+                let item = Element::new(ns::PUBSUB, "item").with("id", strip_invalid_xml_chars(topic));
+                let request = |verb| Element::new(ns::PUBSUB, verb).with("node", node);
                 let content = Element::new(NAMESPACE, "message")
                     .with("topic", strip_invalid_xml_chars(topic))
                     .with("by", xmpp.own_jid.domain());

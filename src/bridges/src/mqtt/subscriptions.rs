@@ -100,7 +100,8 @@ impl Subscriptions {
         for subscription in &mut self.all {
             // After a crash, a broker may restore an older state of the session, so each connection subscribes again.
             if subscription.state == State::Active {
-                (subscription.state, subscription.is_renewal) = (State::Wanted, !self.may_have_retained_backlog);
+                subscription.state = State::Wanted;
+                subscription.is_renewal = !self.may_have_retained_backlog;
                 if !has_session {
                     let error = "the broker did not keep the session, so messages published during the outage are lost";
                     subscription.links.iter().for_each(|link| status.record_error(Some(*link), error));
@@ -175,7 +176,8 @@ impl Subscriptions {
             return self.refuse(status, routes, at, &reason.to_string(), RETRY_TICKS);
         }
         let subscription = &mut self.all[at];
-        (subscription.state, subscription.disconnects) = (State::Active, 0);
+        subscription.state = State::Active;
+        subscription.disconnects = 0;
         subscription.is_in_effect |= !self.may_have_backlog || !self.has_ids;
         for link in subscription.links.iter().copied() {
             status.set_problem(Some(link), Part::Remote, None);
@@ -211,7 +213,8 @@ impl Subscriptions {
         for subscription in self.all.iter_mut().filter(|it| it.state == State::Active) {
             subscription.is_in_effect |= !self.may_have_backlog;
         }
-        (self.may_have_backlog, self.may_have_retained_backlog) = (false, false);
+        self.may_have_backlog = false;
+        self.may_have_retained_backlog = false;
     }
 
     /// Learns from a message which subscriptions the session has.
@@ -238,7 +241,8 @@ impl Subscriptions {
     /// The routes that get this message in some copy, each with whether this copy is theirs.
     pub(super) fn routes_for(&self, routes: &[Route], message: &Message) -> Vec<(LinkId, bool)> {
         let is_named = |it: &Subscription| message.subscription_ids.contains(&it.id);
-        let (is_known, mut links) = (self.all.iter().any(is_named), Vec::new());
+        let is_known = self.all.iter().any(is_named);
+        let mut links = Vec::new();
         // MQTT 3.1.1 repeats the retained messages after each SUBSCRIBE, and they would overwrite newer items.
         for subscription in self.all.iter().filter(|it| !(message.retain && it.is_renewal && !self.has_ids)) {
             // A copy for a filter of an earlier configuration is the only one until the current filter is in effect.

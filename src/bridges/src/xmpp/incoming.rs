@@ -47,8 +47,9 @@ fn remote_name(address: &Jid) -> String {
 impl XmppHandle {
     /// Converts a message to an event for the other network's side of the bridge. Returns the stanza to send in response, if any.
     pub(super) fn on_message(&self, Message { from, to, kind, body, stanza }: Message) -> Option<Envelope> {
-        let (mut state, room, nick) =
-            (self.state.lock(), from.to_bare(), from.resource().unwrap_or_default().to_owned());
+        let mut state = self.state.lock();
+        let room = from.to_bare();
+        let nick = from.resource().unwrap_or_default().to_owned();
         let event = match (kind, state.rooms.get(&room), body) {
             (MessageType::Error, ..) => {
                 *state.bounces.get_mut(stanza.id.as_deref()?)? = stanza::error(&stanza);
@@ -90,7 +91,8 @@ impl XmppHandle {
     }
 
     fn on_room_message(&self, state: &mut State, address: &BareJid, message: &Element) -> Option<RoomEvent> {
-        let (post, room) = (GroupchatMessage::parse(message, address), state.rooms.get_mut(address)?);
+        let post = GroupchatMessage::parse(message, address);
+        let room = state.rooms.get_mut(address)?;
         if let Some(subject) = message.child(ns::CLIENT, "subject").map(Element::text).filter(|_| post.body.is_empty())
         {
             // The room sends its subject on every join, so the first one is not a change.
@@ -135,7 +137,8 @@ impl XmppHandle {
         kind: PresenceType,
         stanza: &Envelope,
     ) -> Option<Event> {
-        let (element, nick) = (stanza.to_element().ok()?, from.resource().unwrap_or_default());
+        let element = stanza.to_element().ok()?;
+        let nick = from.resource().unwrap_or_default();
         let has_status = |code| {
             element.child(ns::MUC_USER, "x").is_some_and(|x| x.children().any(|it| it.attribute("code") == Some(code)))
         };

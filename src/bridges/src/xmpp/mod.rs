@@ -147,7 +147,8 @@ pub(crate) fn build_component(
             if must_join { &[Part::Xmpp, Part::Remote] } else { &[Part::Remote] },
         );
     }
-    let ((events, incoming), (queues, outgoing)) = (mpsc::channel(QUEUE_CAPACITY), queue::Queues::new(links.len()));
+    let (events, incoming) = mpsc::channel(QUEUE_CAPACITY);
+    let (queues, outgoing) = queue::Queues::new(links.len());
     let rooms =
         links.iter().filter_map(|it| it.room.clone()).map(|it| (it.room.clone(), rooms::Room::new(it))).collect();
     let xmpp = Arc::new(XmppHandle {
@@ -162,7 +163,8 @@ pub(crate) fn build_component(
         queues,
         notice_limit: Mutex::default(),
     });
-    let (component, handle) = (with_handlers(component, &xmpp), xmpp.clone());
+    let component = with_handlers(component, &xmpp);
+    let handle = xmpp.clone();
     let work = async move {
         let outboxes = join_all(outgoing.into_iter().map(|(link, actions)| handle.run_outbox(link, actions)));
         let nodes = join_all((0..handle.links.len()).map(|link| handle.stay_subscribed(link)));

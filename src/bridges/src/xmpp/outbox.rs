@@ -59,7 +59,8 @@ enum Confirmation {
 
 impl XmppHandle {
     pub(super) async fn run_outbox(&self, link: Option<LinkId>, mut actions: mpsc::Receiver<Action>) {
-        let (mut batch, mut failures) = (Vec::new(), Failures::default());
+        let mut batch = Vec::new();
+        let mut failures = Failures::default();
         let batch_size = (ACTIONS_IN_FLIGHT_MAX / self.links.len().max(1)).clamp(1, BATCH_SIZE_MAX);
         while let count @ 1.. = actions.recv_many(&mut batch, batch_size).await {
             failures = Failures { of_link: failures.of_link, ..Failures::default() };
@@ -79,7 +80,8 @@ impl XmppHandle {
         batch: &mut Vec<Action>,
         failures: &mut Failures,
     ) -> Option<String> {
-        let (connection, mut changes) = (self.wait_until_connected().await, self.connection_generation.subscribe());
+        let connection = self.wait_until_connected().await;
+        let mut changes = self.connection_generation.subscribe();
         if failures.connections.insert(connection) && failures.connections.len() > LOST_CONNECTIONS_MAX {
             self.drop_largest_stanza(batch);
         }
@@ -98,7 +100,8 @@ impl XmppHandle {
         failures.of_batch += u32::from(!is_outage);
         // A room's rate limit lets a few messages pass in each attempt, and the others keep waiting.
         if batch.iter().zip(&outcomes).any(|(action, outcome)| action.origin.is_some() && outcome.is_ok()) {
-            (failures.of_batch, failures.of_link) = (0, 0);
+            failures.of_batch = 0;
+            failures.of_link = 0;
         }
         let mut problem = None;
         for (action, outcome) in std::mem::take(batch).into_iter().zip(outcomes) {
@@ -194,7 +197,9 @@ impl XmppHandle {
     }
 
     async fn send_batch(&self, batch: &mut [Action]) -> Vec<Result<(), Error>> {
-        let (mut confirmations, mut pings, mut confirmed) = (Vec::new(), HashMap::new(), HashMap::new());
+        let mut confirmations = Vec::new();
+        let mut pings = HashMap::new();
+        let mut confirmed = HashMap::new();
         for action in batch {
             confirmations.push(self.start_action(&mut action.kind).await);
         }
@@ -207,8 +212,8 @@ impl XmppHandle {
         }));
         for sender_and_recipient in pairs {
             if let std::collections::hash_map::Entry::Vacant(entry) = pings.entry(sender_and_recipient) {
-                let (ping, (from, to)) =
-                    (Envelope::iq(IqType::Get, &new_id(), Some(&Element::new(ns::PING, "ping"))), entry.key().clone());
+                let ping = Envelope::iq(IqType::Get, &new_id(), Some(&Element::new(ns::PING, "ping")));
+                let (from, to) = entry.key().clone();
                 entry.insert(self.link.send_request(ping.with_from(from).with_to(to)).await);
             }
         }

@@ -35,10 +35,9 @@ impl GroupchatMessage {
             .find(|it| it.is(ns::STANZA_ID, "stanza-id") && it.attribute("by") == Some(room.as_str()));
         let file_url =
             message.child(OOB_NAMESPACE, "x").and_then(|it| it.child(OOB_NAMESPACE, "url")).map(Element::text);
-        let (id, body) = (
-            message.attribute("id").unwrap_or_default(),
-            message.child(ns::CLIENT, "body").map(Element::text).or_else(|| file_url.clone()).unwrap_or_default(),
-        );
+        let id = message.attribute("id").unwrap_or_default();
+        let body =
+            message.child(ns::CLIENT, "body").map(Element::text).or_else(|| file_url.clone()).unwrap_or_default();
         let quotation = message
             .children()
             .find(|it| it.is(FALLBACK_NAMESPACE, "fallback") && it.attribute("for") == Some(REPLY_NAMESPACE));

@@ -111,7 +111,8 @@ impl Queues {
             let (sender, receiver) = mpsc::channel(QUEUE_CAPACITY);
             (sender, (queue.checked_sub(1), receiver))
         });
-        let ((senders, receivers), counts) = (channels.unzip(), vec![0; link_count + 1]);
+        let (senders, receivers) = channels.unzip();
+        let counts = vec![0; link_count + 1];
         (
             Self { senders, queued_counts: Mutex::new(counts.clone()), finished_counts: watch::Sender::new(counts) },
             receivers,

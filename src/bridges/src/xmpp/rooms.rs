@@ -75,23 +75,23 @@ pub(super) struct Room {
 
 impl Room {
     pub(super) fn new(config: RoomConfig) -> Self {
-        let (bridged_occupants, pending_joins, occupants, subject, history_since_ms, seen_messages, hasher) =
-            Default::default();
         Self {
             config,
-            bridged_occupants,
-            pending_joins,
-            occupants,
-            subject,
-            history_since_ms,
-            seen_messages,
-            hasher,
+            bridged_occupants: Default::default(),
+            pending_joins: Default::default(),
+            occupants: Default::default(),
+            subject: Default::default(),
+            history_since_ms: Default::default(),
+            seen_messages: Default::default(),
+            hasher: Default::default(),
             is_unreachable: false,
         }
     }
 
     pub(super) fn reset(&mut self) {
-        (self.bridged_occupants, self.pending_joins, self.occupants) = Default::default();
+        self.bridged_occupants = Default::default();
+        self.pending_joins = Default::default();
+        self.occupants = Default::default();
     }
 
     /// Whether an address is in the room, or is joining it.
@@ -234,7 +234,9 @@ impl XmppHandle {
     }
 
     async fn try_join(&self, room: &BareJid, address: &Jid, nick: &str) -> Result<(), Error> {
-        let ((sender, joined), is_own, started) = (oneshot::channel(), *address == self.own_jid, now_ms());
+        let (sender, joined) = oneshot::channel();
+        let is_own = *address == self.own_jid;
+        let started = now_ms();
         let occupant = room.with_resource(nick).map_err(|_| StanzaError::new(Condition::JidMalformed))?;
         let mut presence = stanza::presence(PresenceType::Available, Some(occupant.into())).with_from(address.clone());
         presence.append(&self.bridge_marker());
