@@ -14,7 +14,8 @@ use vesta_client::calls::{Call, CallEvent, Incoming};
 
 #[tokio::main]
 async fn main() -> common::Result<()> {
-    let (ip, (client, events)) = (common::argument(1, "LOCAL_IP")?.parse()?, Client::connect(common::config()?).await?);
+    let ip = common::argument(1, "LOCAL_IP")?.parse()?;
+    let (client, events) = Client::connect(common::config()?).await?;
     let mut calls = client.incoming_calls();
     client.set_available().await?;
     println!("waiting for calls");
@@ -39,8 +40,9 @@ async fn main() -> common::Result<()> {
 
 /// Answers the call and echoes its media. Returns the reason why the call ended.
 async fn answer_and_echo_media(mut call: Call, offer: &str, ip: IpAddr) -> common::Result<String> {
-    let (socket, mut rtc, mut packet) =
-        (UdpSocket::bind((ip, 0)).await?, Rtc::new(Instant::now().into_std()), vec![0; 2000]);
+    let socket = UdpSocket::bind((ip, 0)).await?;
+    let mut rtc = Rtc::new(Instant::now().into_std());
+    let mut packet = vec![0; 2000];
     rtc.add_local_candidate(Candidate::host(socket.local_addr()?, "udp")?);
     let answer = rtc.sdp_api().accept_offer(SdpOffer::from_sdp_string(offer)?)?;
     call.answer(&answer.to_sdp_string()).await?;

@@ -8,8 +8,8 @@ use vesta_client::xmpp::Jid;
 
 #[tokio::main]
 async fn main() -> common::Result<()> {
-    let (to, file) =
-        (Jid::parse(&common::argument(1, "FULL_JID")?)?, OutgoingFile::open(common::argument(2, "PATH")?).await?);
+    let to = Jid::parse(&common::argument(1, "FULL_JID")?)?;
+    let file = OutgoingFile::open(common::argument(2, "PATH")?).await?;
     let (client, events) = Client::connect(common::config()?).await?;
     let size = file.info.size;
     let options = Options::default().on_progress(move |bytes| eprint!("\r{bytes} of {size} bytes"));

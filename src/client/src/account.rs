@@ -22,7 +22,8 @@ async fn next_item(stream: &mut Stream) -> Result<Item, Error> {
 
 /// Opens a stream, with TLS if the server offers it.
 async fn open_stream(config: &Config) -> Result<Stream, Error> {
-    let (mut stream, mut header) = (Stream::dial(config).await?, Vec::new());
+    let mut stream = Stream::dial(config).await?;
+    let mut header = Vec::new();
     framing::write_stream_start([("to", config.account.domain()), ("version", "1.0")], &mut header);
     loop {
         stream.send_raw(&header).await?;

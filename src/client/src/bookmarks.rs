@@ -45,10 +45,8 @@ impl Bookmark {
         let conference = item.payload.as_ref().filter(|it| it.is(NODE, "conference"))?;
         let [nick, password] = ["nick", "password"]
             .map(|name| conference.child(NODE, name).map(Element::text).filter(|it| !it.is_empty()));
-        let (name, autojoin) = (
-            conference.attribute("name").map(Into::into),
-            matches!(conference.attribute("autojoin"), Some("true" | "1")),
-        );
+        let name = conference.attribute("name").map(Into::into);
+        let autojoin = matches!(conference.attribute("autojoin"), Some("true" | "1"));
         Some(Self {
             room: BareJid::parse(&item.id).ok()?,
             name,
@@ -84,7 +82,8 @@ impl Client {
             .with_optional("name", bookmark.name.as_ref())
             .with("autojoin", bookmark.autojoin.to_string());
         let conference = conference.with_children(texts.into_iter().flatten().chain(bookmark.extensions.clone()));
-        let (node, id) = (self.personal_node(NODE), Some(bookmark.room.as_str()));
+        let node = self.personal_node(NODE);
+        let id = Some(bookmark.room.as_str());
         match node.publish_with(id, conference.clone(), &PUBLISH_OPTIONS).await {
             // The node is configured differently, or the server supports only some of these publish options.
             Err(Error::Refused(_)) => {

@@ -75,11 +75,14 @@ impl Client {
         let (commands, commands_rx) = mpsc::channel(QUEUED_COMMANDS_MAX);
         let (answers_tx, answers_rx) = mpsc::channel(UNANSWERED_REQUESTS_MAX);
         let (events, events_rx) = mpsc::channel(QUEUED_EVENTS_MAX);
-        let (jid, features) = (established.jid.clone(), established.features.clone());
+        let jid = established.jid.clone();
+        let features = established.features.clone();
         let info = SessionInfo { jid: jid.clone(), features, tls: stream.tls().cloned() };
         let (session, session_rx) = watch::channel(Some(Arc::new(info)));
-        let (close_token, tasks) = (CancellationToken::new(), TaskTracker::new());
-        let (timeouts, forged_stanza_count) = (config.timeouts, Arc::new(AtomicU64::new(0)));
+        let close_token = CancellationToken::new();
+        let tasks = TaskTracker::new();
+        let timeouts = config.timeouts;
+        let forged_stanza_count = Arc::new(AtomicU64::new(0));
         let registry = Arc::<Registry>::default();
         #[cfg(feature = "files")]
         let network = Arc::new(crate::transport::Connector::from_config(&config));

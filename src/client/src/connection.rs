@@ -132,8 +132,10 @@ impl Connection {
             let Some(pause) = backoff.and_then(|backoff| backoff.delay_for_attempt(attempt, random::next_u64())) else {
                 return Err(ConnectionEnd::Lost(error));
             };
-            let (config, unresponsive) = (self.config.clone(), unresponsive.clone());
-            let (resumption, location) = (self.management.resumption(), self.management.location().map(str::to_owned));
+            let config = self.config.clone();
+            let unresponsive = unresponsive.clone();
+            let resumption = self.management.resumption();
+            let location = self.management.location().map(str::to_owned);
             let connecting = async move {
                 sleep(pause).await;
                 Box::pin(Stream::resume(&config, resumption, location.as_deref(), unresponsive)).await

@@ -160,10 +160,8 @@ impl Client {
     /// # Errors
     /// As [`Client::get`].
     pub async fn capabilities(&self, presence: &Envelope) -> Result<Info, Error> {
-        let (from, element) = (
-            presence.from.clone().ok_or_else(|| Error::Malformed("the presence has no sender".into()))?,
-            presence.to_element()?,
-        );
+        let from = presence.from.clone().ok_or_else(|| Error::Malformed("the presence has no sender".into()))?;
+        let element = presence.to_element()?;
         let caps = element.child(ns::CAPS, "c").and_then(|it| it.attribute("node").zip(it.attribute("ver")));
         let Some((node, hash)) = caps else { return self.info(from, None).await };
         if let Some(info) = lock(&self.registry.discovery).info_by_caps_hash.get(hash) {

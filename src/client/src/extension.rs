@@ -205,8 +205,8 @@ impl<T: Send + 'static> Subscription<T> {
         intercept: Option<impl Fn(IqRequest, &SubscriptionSender<T>) -> Option<IqRequest> + Send + Sync + 'static>,
     ) -> Self {
         // The channel has spare capacity, because one stanza can yield several items.
-        let ((sender, items), missed_count) =
-            (mpsc::channel(2 * UNREAD_WHILE_AWAITING_IQ_MAX), Arc::<AtomicU64>::default());
+        let (sender, items) = mpsc::channel(2 * UNREAD_WHILE_AWAITING_IQ_MAX);
+        let missed_count = Arc::<AtomicU64>::default();
         let [first, second] = [(); 2].map(|()| SubscriptionSender(sender.clone(), missed_count.clone()));
         let observe =
             observe.map(|observe| Callback::Observe(Arc::new(move |stanza, is_own| observe(stanza, is_own, &first))));

@@ -46,7 +46,8 @@ pub(crate) fn parse_session_initiate(request: &IqRequest, application: &str) -> 
 impl Session {
     /// Starts receiving the Jingle actions of session `sid`. Only actions from `peer` are accepted (threat T23).
     pub(crate) fn new(client: &Client, peer: Jid, sid: &str) -> Self {
-        let (from, id) = (peer.clone(), sid.to_owned());
+        let from = peer.clone();
+        let id = sid.to_owned();
         let actions = Subscription::with_interceptor(client, move |request, subscription| {
             let is_candidate =
                 request.has_payload(JINGLE_NS, "jingle") && request.stanza().from.as_ref() == Some(&from);

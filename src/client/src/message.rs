@@ -148,9 +148,11 @@ impl Message {
     /// Parses a message. Returns `None` for other stanzas and for error messages.
     pub fn parse(stanza: &Envelope) -> Option<Self> {
         let StanzaType::Message(kind) = stanza.kind else { return None };
-        let (from, element) = (stanza.from.clone().filter(|_| kind != MessageType::Error)?, stanza.to_element().ok()?);
+        let from = stanza.from.clone().filter(|_| kind != MessageType::Error)?;
+        let element = stanza.to_element().ok()?;
         let id_of = |namespace, name| element.child(namespace, name)?.attribute("id").map(str::to_owned);
-        let (id, retracts) = (stanza.id.as_deref().map(str::to_owned), id_of(ns::RETRACTION, "retract"));
+        let id = stanza.id.as_deref().map(str::to_owned);
+        let retracts = id_of(ns::RETRACTION, "retract");
         let quotation = element
             .children()
             .find(|it| it.is(FALLBACK_NAMESPACE, "fallback") && it.attribute("for") == Some(REPLY_NAMESPACE));

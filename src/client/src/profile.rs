@@ -27,8 +27,8 @@ impl Client {
     /// # Errors
     /// As [`Client::set`].
     pub async fn set_avatar(&self, avatar: Option<&Avatar>) -> Result<(), Error> {
-        let (mut metadata, id) =
-            (Element::new(AVATAR_NODE, "metadata"), avatar.map(|it| encode_hex(&Hash::Sha1.compute_digest(&it.bytes))));
+        let mut metadata = Element::new(AVATAR_NODE, "metadata");
+        let id = avatar.map(|it| encode_hex(&Hash::Sha1.compute_digest(&it.bytes)));
         if let Some((Avatar { media_type, bytes }, id)) = avatar.zip(id.as_ref()) {
             self.personal_node(AVATAR_DATA_NODE)
                 .publish(Some(id), Element::new(AVATAR_DATA_NODE, "data").with_text(encode_base64(bytes)))

@@ -117,7 +117,8 @@ impl Client {
     /// Subscribes to incoming calls. This also advertises call support, so call it before [`Client::set_presence`].
     pub fn incoming_calls(&self) -> Subscription<Incoming> {
         self.advertise(FEATURES);
-        let (proposal_client, offer_client) = (self.clone(), self.clone());
+        let proposal_client = self.clone();
+        let offer_client = self.clone();
         let observe = move |stanza: &Envelope, subscription: &SubscriptionSender<Incoming>| {
             // Ignore delayed proposals: they come from offline storage and are stale.
             let Some((from, signal)) =
@@ -125,10 +126,8 @@ impl Client {
             else {
                 return;
             };
-            let (id, media) = (
-                signal.attribute("id").unwrap_or_default().to_owned(),
-                signal.children().filter_map(|it| it.attribute("media")),
-            );
+            let id = signal.attribute("id").unwrap_or_default().to_owned();
+            let media = signal.children().filter_map(|it| it.attribute("media"));
             match signal.name() {
                 "propose" => subscription.push(Incoming::Proposed(Proposal {
                     from,
@@ -161,8 +160,10 @@ impl Client {
     /// # Errors
     /// The offer is invalid, or as [`Client::set`].
     pub async fn ring(&self, callee: &BareJid, offer: &str) -> Result<Option<Call>, Error> {
-        let (id, local_description) = (random::id(), sdp::to_jingle(offer, true)?);
-        let (call_id, account) = (id.clone(), callee.clone());
+        let id = random::id();
+        let local_description = sdp::to_jingle(offer, true)?;
+        let call_id = id.clone();
+        let account = callee.clone();
         let mut answers = Subscription::with_observer(self, move |stanza, subscription| {
             let is_answer = |(from, it): &(Jid, Element)| {
                 from.bare_str() == account.as_str()

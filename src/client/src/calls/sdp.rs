@@ -140,7 +140,8 @@ pub(super) fn candidate_to_jingle(value: &str) -> Option<Element> {
 pub(super) fn to_jingle(sdp: &str, is_initiator: bool) -> Result<Vec<Element>, Error> {
     let lines: Vec<_> = sdp.lines().map(str::trim).collect();
     let mut sections = lines.chunk_by(|_, next| !next.starts_with("m=")).map(|it| Section(it.to_vec()));
-    let (session, mut children) = (sections.next().ok_or_else(|| invalid_sdp_error("is empty"))?, Vec::new());
+    let session = sections.next().ok_or_else(|| invalid_sdp_error("is empty"))?;
+    let mut children = Vec::new();
     for (number, media) in sections.enumerate() {
         let value = |name| media.attribute_values(name).chain(session.attribute_values(name)).next();
         let (hash, digest) =

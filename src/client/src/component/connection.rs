@@ -55,11 +55,14 @@ pub(super) async fn connect(config: &Config) -> Result<Stream, Error> {
 }
 
 pub(super) async fn serve(component: &mut Component, stream: Stream) -> Result<Infallible, Error> {
-    let ((mut reader, mut writer), mut pending) = (stream.split(), PendingRequests::default());
+    let (mut reader, mut writer) = stream.split();
+    let mut pending = PendingRequests::default();
     let own_jid = component.config.account.with_resource("component")?;
-    let (mut queued, mut requests) = (std::collections::VecDeque::new(), FuturesUnordered::new());
+    let mut queued = std::collections::VecDeque::new();
+    let mut requests = FuturesUnordered::new();
     let mut running = component.handlers.connect.as_ref().map(|handler| handler(component.link(), ()));
-    let (mut keepalive, mut commands) = (tokio::time::interval(KEEPALIVE_INTERVAL), Vec::new());
+    let mut keepalive = tokio::time::interval(KEEPALIVE_INTERVAL);
+    let mut commands = Vec::new();
     loop {
         while running.is_none()
             && let Some(stanza) = queued.pop_front()
@@ -109,7 +112,9 @@ fn log_failure(component: &Component, outcome: Result<(), Error>) {
 }
 
 fn start_handler(component: &Component, stanza: Envelope) -> Option<BoxFuture<'static, Result<(), Error>>> {
-    let (from, to, handlers) = (stanza.from.clone()?, stanza.to.clone()?, &component.handlers);
+    let from = stanza.from.clone()?;
+    let to = stanza.to.clone()?;
+    let handlers = &component.handlers;
     match stanza.kind {
         StanzaType::Message(kind) => {
             let body = stanza::body(&stanza).filter(|_| !stanza.kind.is_error());

@@ -112,7 +112,9 @@ impl OutgoingFile {
     /// # Errors
     /// The file cannot be read.
     pub async fn open(path: impl AsRef<Path>) -> std::io::Result<Self> {
-        let (mut file, mut chunk, mut size) = (tokio::fs::File::open(&path).await?, vec![0; CHUNK_BYTES], 0);
+        let mut file = tokio::fs::File::open(&path).await?;
+        let mut chunk = vec![0; CHUNK_BYTES];
+        let mut size = 0;
         let mut hashers: Vec<_> =
             ["sha-256", "md5"].into_iter().filter_map(|name| Some((name, Hasher::new(name)?))).collect();
         while let count @ 1.. = file.read(&mut chunk).await? {

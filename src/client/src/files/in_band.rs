@@ -20,7 +20,8 @@ pub(super) fn subscribe_to_requests(
     peer: &Jid,
     sid: &str,
 ) -> Subscription<IqRequest> {
-    let (peer, sid) = (peer.clone(), sid.to_owned());
+    let peer = peer.clone();
+    let sid = sid.to_owned();
     client.requests(move |request| {
         let is_candidate = request.stanza().from.as_ref() == Some(&peer)
             && request.stanza().payload.as_ref().is_some_and(|it| *it.namespace == *namespace);
@@ -53,7 +54,9 @@ impl InBandStream {
     }
 
     pub(super) async fn send(&mut self, file: &mut OutgoingFile, block_bytes: usize, options: &Options) -> Result<()> {
-        let (client, peer, mut sequence) = (self.client.clone(), Some(self.peer.clone()), 0_u16);
+        let client = self.client.clone();
+        let peer = Some(self.peer.clone());
+        let mut sequence = 0_u16;
         client
             .set(peer.clone(), &self.element("open").with("block-size", block_bytes.to_string()).with("stanza", "iq"))
             .await?;

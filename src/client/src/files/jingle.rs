@@ -149,10 +149,9 @@ impl Transfer {
         peer_transport: Option<&Element>,
         is_initiator: bool,
     ) -> Result<Option<TcpStream>> {
-        let (client, mut hosts) = (
-            self.session.client.clone(),
-            Vec::from_iter(peer_transport.into_iter().flat_map(Element::children).filter_map(StreamHost::parse)),
-        );
+        let client = self.session.client.clone();
+        let mut hosts =
+            Vec::from_iter(peer_transport.into_iter().flat_map(Element::children).filter_map(StreamHost::parse));
         hosts.sort_by_key(|it| Reverse(it.priority));
         let connected = connect_to_any(
             &client,
@@ -217,8 +216,9 @@ pub(super) async fn send(client: &Client, to: Jid, mut file: OutgoingFile, optio
         checksums: Vec::new(),
     };
     let outcome = async {
-        let (sid, info, text) =
-            (random::id(), &file.info, |name, text: &str| Element::new(FILE_TRANSFER_NS, name).with_text(text));
+        let sid = random::id();
+        let info = &file.info;
+        let text = |name, text: &str| Element::new(FILE_TRANSFER_NS, name).with_text(text);
         let hash = info
             .hash("sha-256")
             .map(|it| Element::new(HASHES_NS, "hash").with("algo", "sha-256").with_text(encode_base64(it)));
@@ -287,12 +287,10 @@ pub(super) struct JingleOffer {
 pub(super) fn parse_offer(client: &Client, request: IqRequest, jingle: &Element) -> Option<Offer> {
     // Ignore requests to download a file from us, which name the responder as the sender.
     let content = contents(jingle).next().filter(|it| it.attribute("senders") != Some("responder"))?;
-    let (description, transport) = (
-        content.child(FILE_TRANSFER_NS, "description")?.clone(),
-        transport_of(jingle)
-            .filter(|it| [SOCKS5_TRANSPORT_NS, IN_BAND_TRANSPORT_NS].contains(&it.namespace()))?
-            .clone(),
-    );
+    let description = content.child(FILE_TRANSFER_NS, "description")?.clone();
+    let transport = transport_of(jingle)
+        .filter(|it| [SOCKS5_TRANSPORT_NS, IN_BAND_TRANSPORT_NS].contains(&it.namespace()))?
+        .clone();
     let element = description.child(FILE_TRANSFER_NS, "file")?;
     let text = |name| element.child(FILE_TRANSFER_NS, name).map(Element::text);
     let file = FileInfo {
@@ -316,22 +314,22 @@ pub(super) fn parse_offer(client: &Client, request: IqRequest, jingle: &Element)
 impl JingleOffer {
     pub(super) async fn receive(self, mut sink: FileSink<'_>, options: &Options) -> Result<()> {
         let Self { mut transfer, description, mut transport } = self;
-        let (client, peer) = (transfer.session.client.clone(), transfer.session.peer.clone());
+        let client = transfer.session.client.clone();
+        let peer = transfer.session.peer.clone();
         let outcome = async {
-            let (sid_of, mut description, mut stream) =
-                (|it: &Element| it.attribute("sid").unwrap_or_default().to_owned(), Some(description), None);
+            let sid_of = |it: &Element| it.attribute("sid").unwrap_or_default().to_owned();
+            let mut description = Some(description);
+            let mut stream = None;
             if transport.namespace() == SOCKS5_TRANSPORT_NS {
-                let (sid, own_hosts) = (
-                    sid_of(&transport),
-                    OfferedHosts::gather(
-                        &client,
-                        &peer,
-                        &sid_of(&transport),
-                        options,
-                        transport.children().next().is_none(),
-                    )
-                    .await?,
-                );
+                let sid = sid_of(&transport);
+                let own_hosts = OfferedHosts::gather(
+                    &client,
+                    &peer,
+                    &sid_of(&transport),
+                    options,
+                    transport.children().next().is_none(),
+                )
+                .await?;
                 transfer
                     .send("session-accept", description.take().into_iter().chain([socks5_transport(&sid, &own_hosts)]))
                     .await?;
@@ -349,10 +347,8 @@ impl JingleOffer {
             if let Some(mut stream) = stream {
                 transfer.run_until_terminated(sink.read_from(&mut stream)).await?;
             } else {
-                let (mut in_band, action) = (
-                    InBandStream::new(&client, &peer, &sid_of(&transport)),
-                    if description.is_some() { "session-accept" } else { "transport-accept" },
-                );
+                let mut in_band = InBandStream::new(&client, &peer, &sid_of(&transport));
+                let action = if description.is_some() { "session-accept" } else { "transport-accept" };
                 transfer
                     .send(
                         action,

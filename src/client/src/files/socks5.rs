@@ -103,7 +103,9 @@ impl OfferedHosts {
         wants_proxies: bool,
     ) -> Result<Self> {
         let own_jid = Jid::from(client.own_jid()?);
-        let ((sender, direct_connection), mut listener, mut hosts) = (oneshot::channel(), JoinSet::new(), Vec::new());
+        let (sender, direct_connection) = oneshot::channel();
+        let mut listener = JoinSet::new();
+        let mut hosts = Vec::new();
         let socks5_destination = bytestreams::destination_address(sid, &own_jid, peer);
         if let Some(ip) = options.direct_address.filter(|_| !options.in_band_only) {
             let socket = TcpListener::bind((ip, 0)).await?;
@@ -170,7 +172,8 @@ async fn accept_direct_connection(
 ) {
     let addresses = &addresses;
     let handshake = |mut stream: TcpStream| async move {
-        let (mut greeting, mut request) = ([0; 2], [0; bytestreams::REQUEST_BYTES]);
+        let mut greeting = [0; 2];
+        let mut request = [0; bytestreams::REQUEST_BYTES];
         stream.read_exact(&mut greeting).await.ok()?;
         stream.read_exact(&mut vec![0; greeting[1].into()]).await.ok()?;
         stream.write_all(&bytestreams::METHOD_REPLY).await.ok()?;

@@ -33,7 +33,8 @@ fn feature_negotiation(kind: FormKind, field: Field) -> Element {
 }
 
 pub(super) async fn send(client: &Client, to: Jid, mut file: OutgoingFile, options: &Options) -> Result<()> {
-    let (sid, info) = (random::id(), &file.info);
+    let sid = random::id();
+    let info = &file.info;
     let mut own_hosts = OfferedHosts::gather(client, &to, &sid, options, true).await?;
     let offered =
         (!own_hosts.hosts.is_empty()).then_some(bytestreams::NAMESPACE).into_iter().chain([in_band::NAMESPACE]);
@@ -89,7 +90,8 @@ pub(super) struct SiOffer {
 }
 
 pub(super) fn parse_offer(client: &Client, request: IqRequest) -> Option<Offer> {
-    let (si, from) = (request.payload()?, request.stanza().from.clone()?);
+    let si = request.payload()?;
+    let from = request.stanza().from.clone()?;
     let description = si.child(FILE_PROFILE_NS, "file")?;
     let decode = |hex: &str| {
         (0..32).step_by(2).map(|at| u8::from_str_radix(hex.get(at..at + 2)?, 16).ok()).collect::<Option<Vec<_>>>()
@@ -128,10 +130,8 @@ impl SiOffer {
         let method = usable.into_iter().find(|it| self.methods.iter().any(|offered| offered == it));
         let method =
             method.ok_or_else(|| TransferError::Unsupported("the sender offers no usable stream method".into()))?;
-        let (mut in_band, mut queries) = (
-            InBandStream::new(&self.client, &self.from, &self.sid),
-            in_band::subscribe_to_requests(&self.client, bytestreams::NAMESPACE, &self.from, &self.sid),
-        );
+        let mut in_band = InBandStream::new(&self.client, &self.from, &self.sid);
+        let mut queries = in_band::subscribe_to_requests(&self.client, bytestreams::NAMESPACE, &self.from, &self.sid);
         let choice = Element::new(SI_NS, "si")
             .with_child(feature_negotiation(FormKind::Submit, Field::new(STREAM_METHOD_FIELD, [method])));
         self.request.take().into_iter().for_each(|request| request.answer(Some(&choice)));

@@ -24,10 +24,8 @@ impl Client {
         let service = self.find_services(ns::HTTP_UPLOAD).await?.into_iter().next();
         let (service, _) =
             service.ok_or_else(|| TransferError::Unsupported("the server offers no HTTP upload".into()))?;
-        let (size, media_type) = (
-            file.info.size.to_string(),
-            file.info.media_type.clone().unwrap_or_else(|| "application/octet-stream".into()),
-        );
+        let size = file.info.size.to_string();
+        let media_type = file.info.media_type.clone().unwrap_or_else(|| "application/octet-stream".into());
         let request = Element::new(ns::HTTP_UPLOAD, "request")
             .with("filename", file.info.safe_name())
             .with("size", &size)
@@ -38,7 +36,8 @@ impl Client {
                 .and_then(|it| it.attribute("url"))
                 .ok_or_else(|| malformed_error("the slot has no URL"))
         };
-        let (put, get) = (parse_url(url_of("put")?)?, url_of("get")?);
+        let put = parse_url(url_of("put")?)?;
+        let get = url_of("get")?;
         let slot_headers = slot
             .child(ns::HTTP_UPLOAD, "put")
             .into_iter()
@@ -85,7 +84,8 @@ impl Client {
         mut writer: impl AsyncWrite + Unpin,
         options: &Options,
     ) -> Result<u64> {
-        let (url, mut size) = (parse_url(url)?, 0);
+        let url = parse_url(url)?;
+        let mut size = 0;
         let (_connection, mut response) = Box::pin(self.network.get(url.clone())).await?;
         while let Some(frame) = with_stall_timeout(response.frame()).await? {
             let chunk = frame.map_err(|error| connect_error(&url, error))?.into_data().unwrap_or_default();

@@ -294,7 +294,8 @@ fn duplicate_stale_and_unsolicited_acks_are_harmless() {
 fn counts_wrap_around() {
     let mut transcript = Transcript::with_sm_enabled(policy());
     let max_count = u64::from(u32::MAX);
-    (transcript.0.sent_count, transcript.0.sent_count_at_last_ack_request) = (max_count - 1, max_count - 1);
+    transcript.0.sent_count = max_count - 1;
+    transcript.0.sent_count_at_last_ack_request = max_count - 1;
     transcript.0.received_count = max_count;
     for handled in [u32::MAX / 2, u32::MAX - 1] {
         transcript.receives_ack(handled, "");

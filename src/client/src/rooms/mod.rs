@@ -216,7 +216,8 @@ impl Room {
         affiliation: Affiliation,
         reason: Option<&str>,
     ) -> Result<(), Error> {
-        let (jid, reason) = (Some(account.clone().into()), reason.map(Into::into));
+        let jid = Some(account.clone().into());
+        let reason = reason.map(Into::into);
         self.send_admin_item(Item { affiliation: Some(affiliation), jid, reason, ..Item::default() }).await
     }
 

@@ -164,7 +164,8 @@ impl<'a> Session<'a> {
 
     /// Whether the event and subscription queues have capacity for more incoming stanzas (guarantee P7).
     fn may_read(&mut self) -> bool {
-        let (events, items) = (self.connection.buffered_events.len(), self.connection.registry.max_unread_count());
+        let events = self.connection.buffered_events.len();
+        let items = self.connection.registry.max_unread_count();
         (events < QUEUED_EVENTS_MAX && items < UNREAD_ITEMS_MAX)
             || (events < EVENTS_WHILE_AWAITING_SERVER_MAX
                 && items < UNREAD_WHILE_AWAITING_IQ_MAX

@@ -32,7 +32,8 @@ async fn send_page(server: &mut ScriptedServer, query: &str, ids: &[&str], is_co
         server.send(&result_xml("from='juliet@capulet.example'", query, id)).await;
     }
     let complete = if is_complete { "complete='true'" } else { "" };
-    let (first, last) = (ids.first().unwrap_or(&""), ids.last().unwrap_or(&""));
+    let first = ids.first().unwrap_or(&"");
+    let last = ids.last().unwrap_or(&"");
     let set = match ids {
         [] => "<set xmlns='http://jabber.org/protocol/rsm'/>".to_owned(),
         _ => format!("<set xmlns='http://jabber.org/protocol/rsm'><first>{first}</first><last>{last}</last></set>"),

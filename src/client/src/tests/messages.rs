@@ -129,7 +129,8 @@ async fn slow_subscriber_applies_backpressure_and_loses_nothing() {
 #[tokio::test]
 async fn new_messages_excludes_history_echoes_and_automatic_replies() {
     let (client, _events, mut server) = ScriptedServer::with_client(config()).await;
-    let (mut messages, own) = (client.new_messages(), client.jid().expect("a session"));
+    let mut messages = client.new_messages();
+    let own = client.jid().expect("a session");
     let delay = "<delay xmlns='urn:xmpp:delay' stamp='2002-09-10T23:08:25Z'/>";
     for (kind, from, extra) in [
         ("groupchat", "room@b/nurse", delay),

@@ -129,7 +129,8 @@ impl LoginServer {
             let bindings = self.accept_tls(&mut transport).await;
             actions = machine.handle(Event::TlsEstablished(bindings), &mut random::fill);
         }
-        let (mut scanner, mut unread) = (scanner(), Vec::new());
+        let mut scanner = scanner();
+        let mut unread = Vec::new();
         loop {
             let mut next = None;
             for action in actions {

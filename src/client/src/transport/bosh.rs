@@ -47,8 +47,9 @@ pub(super) async fn connect(
     url: Url,
     config: &Config,
 ) -> Result<(Box<dyn Transport>, Option<TlsInfo>), Error> {
-    let ((connection, tls), (pipe, task_end), mut task) =
-        (network.connect_http(&url).await?, tokio::io::duplex(PIPE_CAPACITY_BYTES), JoinSet::new());
+    let (connection, tls) = network.connect_http(&url).await?;
+    let (pipe, task_end) = tokio::io::duplex(PIPE_CAPACITY_BYTES);
+    let mut task = JoinSet::new();
     let target = BoshEndpoint { network, url, response_bytes_max: 8 * config.stanza_bytes_max };
     // Request ids must stay below 2^53.
     let session =
@@ -75,7 +76,8 @@ impl BoshEndpoint {
             sent_at.send_replace(None);
             let mut connection =
                 if let Some(idle) = idle { idle } else { self.network.connect_http(&self.url).await?.0 };
-            let (sent_at, length) = (sent_at.clone(), request.len().to_string());
+            let sent_at = sent_at.clone();
+            let length = request.len().to_string();
             let body = http::body_from_bytes(request.clone()).map_frame(move |frame| {
                 sent_at.send_replace(Some(Instant::now()));
                 frame
@@ -104,9 +106,13 @@ struct Session {
 
 impl Session {
     async fn run(mut self, target: &BoshEndpoint, first: Connection, pipe: DuplexStream) -> Result<(), Error> {
-        let ((mut from_client, mut to_client), mut requests) = (tokio::io::split(pipe), FuturesOrdered::new());
-        let (mut idle, mut output, mut input) = (vec![first], Vec::new(), Vec::new());
-        let (mut last_sent_at, mut has_last_arrived) = (watch::channel(None::<Instant>).1, false);
+        let (mut from_client, mut to_client) = tokio::io::split(pipe);
+        let mut requests = FuturesOrdered::new();
+        let mut idle = vec![first];
+        let mut output = Vec::new();
+        let mut input = Vec::new();
+        let mut last_sent_at = watch::channel(None::<Instant>).1;
+        let mut has_last_arrived = false;
         let mut poll_at = Instant::now();
         loop {
             let now = Instant::now();
@@ -116,10 +122,12 @@ impl Session {
                 1 if self.sid.is_some() => last_sent_at.borrow().map(|at| at + REQUEST_INTERVAL_MIN),
                 _ => None,
             };
-            let (may_send, may_poll) = (send_at.is_some_and(|at| at <= now), requests.is_empty() && poll_at <= now);
+            let may_send = send_at.is_some_and(|at| at <= now);
+            let may_poll = requests.is_empty() && poll_at <= now;
             if may_send && let Some(request) = self.next_request(&mut output, &mut input, may_poll) {
                 let sent_at = watch::Sender::new(None);
-                (last_sent_at, has_last_arrived) = (sent_at.subscribe(), false);
+                last_sent_at = sent_at.subscribe();
+                has_last_arrived = false;
                 requests.push_back(target.post(idle.pop(), request, sent_at));
                 continue;
             }
@@ -148,7 +156,9 @@ impl Session {
 
     /// Builds a request from the client's pending `output`. Without output, builds an empty poll if `may_poll` is set.
     fn next_request(&mut self, output: &mut Vec<u8>, input: &mut Vec<u8>, may_poll: bool) -> Option<Bytes> {
-        let (mut rest, mut content, mut attributes) = (&output[..], Vec::new(), Vec::new());
+        let mut rest = &output[..];
+        let mut content = Vec::new();
+        let mut attributes = Vec::new();
         while content.len() < REQUEST_BATCH_BYTES
             && attributes.is_empty()
             && let Some(part) = framing::next_part(&mut rest)
@@ -178,7 +188,8 @@ impl Session {
         if self.is_ending || (content.is_empty() && attributes.is_empty() && !(may_poll && self.sid.is_some())) {
             return None;
         }
-        (self.rid, self.is_ending) = (self.rid + 1, attributes.iter().any(|(name, _)| *name == "type"));
+        self.rid = self.rid + 1;
+        self.is_ending = attributes.iter().any(|(name, _)| *name == "type");
         attributes.extend(
             [("xmlns", ns::HTTP_BIND.into()), ("rid", self.rid.to_string())]
                 .into_iter()
@@ -191,8 +202,8 @@ impl Session {
 
     /// Appends the response's content to `input`. Returns `Some` if the BOSH session has ended cleanly.
     fn on_response(&mut self, url: &Url, body: &[u8], input: &mut Vec<u8>) -> Result<Option<()>, Error> {
-        let (body, malformed) =
-            (framing::without_declaration(body.trim_ascii()), || connect_error(url, "the response is not BOSH"));
+        let body = framing::without_declaration(body.trim_ascii());
+        let malformed = || connect_error(url, "the response is not BOSH");
         let (tag, rest) = body.split_at(framing::tag_length(body).ok_or_else(malformed)?);
         let header = Element::parse(&if tag.ends_with(b"/>") { tag.to_vec() } else { [tag, b"</body>"].concat() })
             .map_err(|_| malformed())?;

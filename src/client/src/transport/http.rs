@@ -40,7 +40,8 @@ pub(crate) struct Connection {
 impl Connector {
     /// Connects to a URL's host, with TLS for `https` and `wss`.
     pub(crate) async fn connect_url(&self, url: &Url) -> Result<(Box<dyn Transport>, Option<TlsInfo>), Error> {
-        let ((cache, trust, requires_tls), is_secure) = (&self.tls_settings, ["https", "wss"].contains(&url.scheme()));
+        let (cache, trust, requires_tls) = &self.tls_settings;
+        let is_secure = ["https", "wss"].contains(&url.scheme());
         if *requires_tls && !is_secure {
             return Err(Error::Tls(format!(
                 "{} has no TLS, which the configuration requires",
@@ -67,8 +68,9 @@ impl Connector {
 
     pub(crate) async fn connect_http(&self, url: &Url) -> Result<(Connection, Option<TlsInfo>), Error> {
         let (transport, tls) = self.connect_url(url).await?;
-        let ((sender, connection), mut driver) =
-            (handshake(TokioIo::new(transport)).await.map_err(|error| connect_error(url, error))?, JoinSet::new());
+        let (sender, connection) =
+            handshake(TokioIo::new(transport)).await.map_err(|error| connect_error(url, error))?;
+        let mut driver = JoinSet::new();
         driver.spawn(connection);
         Ok((Connection { sender, _driver: driver }, tls))
     }

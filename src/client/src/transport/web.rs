@@ -70,7 +70,8 @@ pub(super) async fn read_body(
 }
 
 async fn discover_urls(config: &Config) -> Result<Vec<String>, Error> {
-    let (domain, network) = (ascii_domain(config.account.domain())?, Connector::from_config(config));
+    let domain = ascii_domain(config.account.domain())?;
+    let network = Connector::from_config(config);
     let fetch = async |name: &str| {
         let url = parse_url(&format!("https://{domain}/.well-known/{name}"))?;
         let (_connection, response) = network.get(url.clone()).await?;
@@ -113,7 +114,8 @@ async fn discover_urls(config: &Config) -> Result<Vec<String>, Error> {
 }
 
 pub(crate) async fn connect(config: &Config, url: &str) -> Result<(Box<dyn Transport>, Option<TlsInfo>), Error> {
-    let (url, network) = (parse_url(url)?, Connector::from_config(config));
+    let url = parse_url(url)?;
+    let network = Connector::from_config(config);
     match url.scheme() {
         #[cfg(feature = "websocket")]
         "ws" | "wss" => {
