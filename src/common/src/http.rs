@@ -114,7 +114,8 @@ impl Client {
 /// The request fails, or the body is larger than `bytes_max`.
 pub async fn send(request: RequestBuilder, bytes_max: usize) -> Result<(StatusCode, Vec<u8>), String> {
     let failed = |error: reqwest::Error| format_error_chain(&error.without_url());
-    let (mut response, mut body) = (request.send().await.map_err(failed)?, Vec::new());
+    let mut response = request.send().await.map_err(failed)?;
+    let mut body = Vec::new();
     while let Some(chunk) = response.chunk().await.map_err(failed)? {
         if body.len() + chunk.len() > bytes_max {
             return Err(format!("the response is larger than {bytes_max} bytes"));
@@ -151,7 +152,8 @@ mod tests {
 
     #[test]
     fn retry_after_is_seconds_or_a_date() {
-        let (now, max) = ("Sun, 06 Nov 1994 08:49:00 GMT", Duration::from_secs(86_400));
+        let now = "Sun, 06 Nov 1994 08:49:00 GMT";
+        let max = Duration::from_secs(86_400);
         for (text, seconds) in [
             ("120", Some(120)),
             ("99999999999999999999999", Some(86_400)),

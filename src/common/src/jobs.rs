@@ -56,7 +56,8 @@ impl Schedule {
     /// Ends the previous run, and waits for the next.
     pub async fn wait(&self, pause: Duration) -> Trigger {
         self.0.send_modify(|it| it.runs += u64::from(std::mem::take(&mut it.is_running)));
-        let (due, mut changes) = (Instant::now() + pause, self.0.subscribe());
+        let due = Instant::now() + pause;
+        let mut changes = self.0.subscribe();
         let trigger = loop {
             let Status { is_requested, postponed_until, .. } = *changes.borrow_and_update();
             if is_requested {
@@ -85,7 +86,8 @@ pub fn list(name: Option<&str>) -> Vec<Status> {
 
 /// Starts the jobs of this name, and returns whether they have ended within `timeout`.
 pub async fn run(name: &str, timeout: Duration) -> bool {
-    let (deadline, mut have_ended) = (Instant::now() + timeout, true);
+    let deadline = Instant::now() + timeout;
+    let mut have_ended = true;
     for job in find(Some(name)) {
         job.send_modify(|it| it.is_requested = true);
         have_ended &= timeout_at(deadline, job.subscribe().wait_for(|it| !it.is_busy())).await.is_ok();
@@ -108,7 +110,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn postponed_job_runs_only_on_request() {
-        let (schedule, start) = (Schedule::new("test"), Instant::now());
+        let schedule = Schedule::new("test");
+        let start = Instant::now();
         postpone("test", 10 * MINUTE);
         let next = async || (schedule.wait(MINUTE).await, start.elapsed());
         let (runs, has_ended) = tokio::join!(async { [next().await, next().await, next().await] }, run("test", MINUTE));

@@ -158,7 +158,8 @@ impl LoginBuffer {
     }
 
     fn add(&self, attempt: LoginAttempt, new: Occurrences) {
-        let (mut state, is_failure) = (self.state.lock(), attempt.outcome != LoginOutcome::Success);
+        let mut state = self.state.lock();
+        let is_failure = attempt.outcome != LoginOutcome::Success;
         let limit = if is_failure { BUFFERED_MAX / 2 } else { BUFFERED_MAX };
         if state.logins.len() >= limit && !state.logins.contains_key(&attempt) {
             state.dropped += u64::from(new.count);
@@ -197,7 +198,8 @@ mod tests {
     use super::*;
 
     fn attempt(user: usize, outcome: LoginOutcome) -> LoginAttempt {
-        let (account, address) = (format!("{user}@example.com"), [192, 0, 2, 1].into());
+        let account = format!("{user}@example.com");
+        let address = [192, 0, 2, 1].into();
         LoginAttempt { account, address, method: "PLAIN".into(), outcome, was_delayed: false }
     }
 
@@ -215,7 +217,8 @@ mod tests {
 
     #[test]
     fn batches_are_rate_limited_after_a_burst() {
-        let (mut state, now) = (State::default(), Instant::now());
+        let mut state = State::default();
+        let now = Instant::now();
         (0..BATCH_BURST).for_each(|_| assert_eq!(state.reserve_batch(now), now));
         assert_eq!(state.reserve_batch(now), now + BATCH_INTERVAL);
     }

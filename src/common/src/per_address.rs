@@ -52,7 +52,8 @@ impl PerAddressLimiter {
         wait_max: Duration,
         now: Instant,
     ) -> Result<Duration, Refusal> {
-        let (rate, address) = (self.rate, self.state_of(network, now));
+        let rate = self.rate;
+        let address = self.state_of(network, now);
         if address.connection_count >= connections_max {
             return Err(Refusal::TooManyConnections);
         }
@@ -117,14 +118,16 @@ mod tests {
 
     #[test]
     fn connections_beyond_the_rate_wait_and_then_are_refused() {
-        let (mut table, now) = (PerAddressLimiter::new(Rate { per_second: 1.0, burst: 1.0 }), Instant::now());
+        let mut table = PerAddressLimiter::new(Rate { per_second: 1.0, burst: 1.0 });
+        let now = Instant::now();
         let outcomes = [(); 3].map(|()| table.admit([192, 0, 2, 7].into(), 9, Duration::from_secs(1), now));
         assert_eq!(outcomes, [Ok(Duration::ZERO), Ok(Duration::from_secs(1)), Err(Refusal::RateExceeded)]);
     }
 
     #[test]
     fn table_evicts_idle_addresses() {
-        let (mut table, mut now) = (PerAddressLimiter::new(Rate { per_second: 1.0, burst: 1.0 }), Instant::now());
+        let mut table = PerAddressLimiter::new(Rate { per_second: 1.0, burst: 1.0 });
+        let mut now = Instant::now();
         for number in 0..100_000u32 {
             now += Duration::from_millis(1);
             let network = IpAddr::V4((0x0a00_0000 + number).into());

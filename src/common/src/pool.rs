@@ -90,7 +90,8 @@ impl<P: Clone + Eq + Hash> Permit<P> {
         if !self.pool.budget.admits(usage.total, own, amount) {
             return false;
         }
-        (usage.total, self.amount) = (usage.total + amount, self.amount + amount);
+        usage.total = usage.total + amount;
+        self.amount = self.amount + amount;
         if let Some(party) = self.party.clone().filter(|_| amount > 0) {
             usage.by_party.insert(party, own + amount);
         }
@@ -136,7 +137,8 @@ mod tests {
     #[test]
     fn a_party_over_its_share_waits_for_its_own_permit() {
         let pool = Pool::new(Budget { capacity: 8, per_party_max: 2 });
-        let (first, mut waiting) = (pool.try_take(Some('a'), 3), pin!(pool.take(Some('a'), 1)));
+        let first = pool.try_take(Some('a'), 3);
+        let mut waiting = pin!(pool.take(Some('a'), 1));
         let mut is_ready = || waiting.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_ready();
         assert!(first.is_some() && !is_ready());
         drop(first);

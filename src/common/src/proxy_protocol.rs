@@ -38,7 +38,8 @@ pub async fn read_client_address(stream: &mut TcpStream) -> io::Result<Option<Ip
 }
 
 async fn read_v1(stream: &mut TcpStream) -> io::Result<Option<IpAddr>> {
-    let (mut line, mut length) = ([0; V1_BYTES_MAX], 0);
+    let mut line = [0; V1_BYTES_MAX];
+    let mut length = 0;
     while !line[..length].ends_with(b"\n") {
         if length == V1_BYTES_MAX {
             return Err(invalid_header_error("the version 1 header is too long"));

@@ -51,8 +51,8 @@ pub fn with_remedy(error: impl std::fmt::Display) -> String {
 }
 
 fn load_roots(path: &Path) -> Result<Arc<RootCertStore>, String> {
-    let (bytes, mut roots) =
-        (std::fs::read(path).map_err(|error| format!("{}: {error}", path.display()))?, RootCertStore::empty());
+    let bytes = std::fs::read(path).map_err(|error| format!("{}: {error}", path.display()))?;
+    let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(
         CertificateDer::pem_slice_iter(bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(&bytes)).flatten(),
     );
