@@ -68,7 +68,8 @@ impl AccountSource<'_> {
     }
 
     async fn update_contact(&self) -> Result<(), Error> {
-        let (key, contact) = (self.storage_key("contact"), self.contact());
+        let key = self.storage_key("contact");
+        let contact = self.contact();
         let value = serde_json::to_string(&contact)?;
         if self.state.get(&key).await?.as_ref() == Some(&value) {
             return Ok(());

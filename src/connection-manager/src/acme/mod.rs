@@ -68,7 +68,8 @@ impl Acme {
     }
 
     pub(crate) fn statuses(&self) -> HashMap<String, AcmeStatus> {
-        let (names, renewers) = (self.domain_names.borrow(), self.renewers.lock());
+        let names = self.domain_names.borrow();
+        let renewers = self.renewers.lock();
         names
             .iter()
             .map(|name| (name.clone(), renewers.get(name).map(RenewerHandle::status).unwrap_or_default()))
@@ -89,12 +90,14 @@ impl Acme {
     /// Runs one task per name, so that a slow or failing name delays no other.
     pub(crate) async fn run(self: Arc<Self>) {
         self.shared.uplink.wait_for_all_leaders().await;
-        let (mut changes, mut tasks) = (self.domain_names.subscribe(), JoinSet::new());
+        let mut changes = self.domain_names.subscribe();
+        let mut tasks = JoinSet::new();
         let permits = Arc::new(Semaphore::new(CONCURRENT_ORDERS_MAX));
         let acme = self.clone();
         tasks.spawn(async move { account::synchronize_contact(&acme.config, SharedState::new(&acme.shared)).await });
         loop {
-            let (names, mut added) = (changes.borrow_and_update().clone(), Vec::new());
+            let names = changes.borrow_and_update().clone();
+            let mut added = Vec::new();
             self.renewers.lock().retain(|name, _| names.contains(name));
             for name in names {
                 if !self.renewers.lock().contains_key(&name) {

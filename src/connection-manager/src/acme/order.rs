@@ -65,8 +65,10 @@ pub(super) async fn order_certificate(
 
 impl Attempt<'_> {
     async fn run(&mut self, replaces: Option<CertificateIdentifier<'static>>) -> Result<Certificate, Error> {
-        let (mut order, key) = (Box::pin(self.place_order(replaces)).await?, KeyPair::generate()?);
-        let (mut backoff, mut errors) = (Backoff::new(POLL_INTERVAL_MIN, POLL_INTERVAL_MAX), 0);
+        let mut order = Box::pin(self.place_order(replaces)).await?;
+        let key = KeyPair::generate()?;
+        let mut backoff = Backoff::new(POLL_INTERVAL_MIN, POLL_INTERVAL_MAX);
+        let mut errors = 0;
         loop {
             match Box::pin(self.advance(&mut order, &key)).await {
                 Ok(Some(certificate)) => return Ok(certificate),

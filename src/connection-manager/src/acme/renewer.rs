@@ -143,7 +143,8 @@ impl Renewer {
             return Ok(Duration::from_secs(seconds_left.unsigned_abs()).min(IDLE_INTERVAL));
         }
         let _permit = self.permits.clone().acquire_owned().await;
-        let (shared, lease) = (self.shared.clone(), self.key("lease"));
+        let shared = self.shared.clone();
+        let lease = self.key("lease");
         let outcome = SharedState::new(&shared).with_lease(&lease, Box::pin(self.contact_ca())).await?;
         Ok(outcome.transpose()?.map_or(BUSY_INTERVAL, |()| Duration::ZERO))
     }
@@ -224,7 +225,8 @@ impl Renewer {
         self.schedule.record_attempt(now());
         self.schedule.settings = self.config.digest();
         self.store_schedule().await?;
-        let (name, replaces) = (self.name.as_str(), self.certificate.as_ref().and_then(|it| it.id.clone()));
+        let name = self.name.as_str();
+        let replaces = self.certificate.as_ref().and_then(|it| it.id.clone());
         tracing::info!(name, directory = self.config.directory_url, "ordering a certificate by ACME");
         let result = match order_certificate(name, replaces, &self.config, SharedState::new(&self.shared)).await {
             Ok(certificate) => {

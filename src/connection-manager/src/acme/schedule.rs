@@ -106,7 +106,8 @@ impl Schedule {
             self.outages += 1;
             backoff(OUTAGE_BACKOFF, self.outages)
         } else {
-            (self.failures, self.outages) = (self.failures + 1, 0);
+            self.failures = self.failures + 1;
+            self.outages = 0;
             backoff(FAILURE_BACKOFF, self.failures)
         };
         // Leave time for several more attempts before the certificate expires.

@@ -83,7 +83,9 @@ impl Server {
         }
         let request = self.client.request(head.method, &url).map_err(Error::Other)?.headers(head.headers).body(body);
         let mut response = request.send().await.map_err(|error| unreachable(&error))?;
-        let (status, mut headers, mut body) = (response.status(), response.headers().clone(), Vec::new());
+        let status = response.status();
+        let mut headers = response.headers().clone();
+        let mut body = Vec::new();
         *self.retry_after.lock() = retry_after(&headers, RETRY_AFTER_MAX);
         headers.remove(http::header::RETRY_AFTER);
         while let Some(chunk) = response.chunk().await.map_err(|error| unreachable(&error))? {
@@ -101,7 +103,8 @@ impl Server {
             }
         }
         let mut response = Response::new(Bytes::from(body));
-        (*response.status_mut(), *response.headers_mut()) = (status, headers);
+        *response.status_mut() = status;
+        *response.headers_mut() = headers;
         Ok(response)
     }
 }
@@ -111,7 +114,8 @@ impl HttpClient for Server {
         &self,
         request: Request<BodyWrapper<Bytes>>,
     ) -> BoxFuture<'static, Result<BytesResponse, instant_acme::Error>> {
-        let (server, (head, body)) = (self.clone(), request.into_parts());
+        let server = self.clone();
+        let (head, body) = request.into_parts();
         Box::pin(async move {
             let Ok(body) = body.collect().await;
             let response = server.send(Request::from_parts(head, body.to_bytes())).await;

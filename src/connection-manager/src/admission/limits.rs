@@ -87,7 +87,8 @@ impl AdmissionControl {
         transport: TransportLabel,
         now: Instant,
     ) -> Option<AdmittedConnection> {
-        let (ip, network) = (ip.to_canonical(), network_of(ip));
+        let network = network_of(ip);
+        let ip = ip.to_canonical();
         let is_exempt = is_in_ranges(&self.limits.exempt_networks, ip);
         let source = if transport == TransportLabel::Http {
             AnonymousSource::Http(network)
@@ -365,7 +366,8 @@ mod tests {
 
     #[tokio::test]
     async fn t11_refused_tokens_count_only_for_their_address() {
-        let (admission, host) = (admission(|_| ()), BareJid::parse("capulet.example").expect("a JID"));
+        let admission = admission(|_| ());
+        let host = BareJid::parse("capulet.example").expect("a JID");
         let office = admit(&admission, "192.0.2.1".parse().expect("an address"), Instant::now()).expect("admitted");
         for failures in 1..=101 {
             office.record_login_failure(&host).await;
@@ -381,8 +383,9 @@ mod tests {
         let from =
             |text: &str| admit(&admission, text.parse().expect("an address"), now).expect("the connection is admitted");
         let juliet = BareJid::parse("juliet@capulet.example").expect("a JID");
-        let (phone, laptop, other_network) =
-            (from("2001:db8:1:2::1"), from("2001:db8:1:2::9"), from("2001:db8:1:3::1"));
+        let phone = from("2001:db8:1:2::1");
+        let laptop = from("2001:db8:1:2::9");
+        let other_network = from("2001:db8:1:3::1");
         for _ in 0..4 {
             phone.record_login_failure(&juliet).await;
         }
@@ -394,8 +397,10 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn t11_repeated_login_failures_ban_the_address_temporarily() {
-        let admission =
-            admission(|limits| (limits.auth_failures_before_ban, limits.ban_duration) = (5, Duration::from_secs(60)));
+        let admission = admission(|limits| {
+            limits.auth_failures_before_ban = 5;
+            limits.ban_duration = Duration::from_secs(60);
+        });
         let guesser = admit(&admission, CLIENT_IP, Instant::now()).expect("the connection is admitted");
         for number in 0..5 {
             assert!(admit(&admission, CLIENT_IP, Instant::now()).is_some());
@@ -426,12 +431,15 @@ mod tests {
     async fn exempt_address_is_bound_only_by_the_process_limit() {
         let admission = admission(|limits| {
             limits.exempt_networks = vec!["192.0.2.0/24".parse().unwrap()];
-            (limits.connections_per_address, limits.connections_max, limits.auth_failures_before_ban) = (1, 3, 1);
+            limits.connections_per_address = 1;
+            limits.connections_max = 3;
+            limits.auth_failures_before_ban = 1;
         });
         let admit = || admission.admit(CLIENT_IP, TransportLabel::Starttls, Instant::now());
         let first = admit().unwrap();
         first.record_login_failure(&BareJid::parse("juliet@capulet.example").unwrap()).await;
-        let (second, pending) = (admit(), admission.reserve_connection_slot());
+        let second = admit();
+        let pending = admission.reserve_connection_slot();
         assert!(second.is_some() && pending.is_some());
         assert!(admit().is_none() && admission.reserve_connection_slot().is_none());
         drop(pending);

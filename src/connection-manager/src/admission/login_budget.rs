@@ -225,7 +225,8 @@ impl LoginBudget {
     /// must not lower the estimate. Otherwise an overload that stalls these requests would admit more of them.
     pub(crate) fn record_cost(&self, stanzas: u64, is_complete: bool) {
         // Capped, so that one huge roster does not slow many later logins down.
-        let (sample, mut load) = ((stanzas as f64).min(4.0 * self.window_size()), self.load_estimate.lock());
+        let sample = (stanzas as f64).min(4.0 * self.window_size());
+        let mut load = self.load_estimate.lock();
         if is_complete || sample > load.stanzas_per_request {
             load.stanzas_per_request += EWMA_WEIGHT * (sample - load.stanzas_per_request);
         }
@@ -397,8 +398,10 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn unanswered_authentication_does_not_block_others() {
-        let (budget, started) = (LoginBudget::new(0, 1, WAIT_MAX), Instant::now());
-        let (unanswered, answered) = (pin!(pending::<()>()), pin!(ready(())));
+        let budget = LoginBudget::new(0, 1, WAIT_MAX);
+        let started = Instant::now();
+        let unanswered = pin!(pending::<()>());
+        let answered = pin!(ready(()));
         tokio::select! {
             biased;
             _ = budget.run_authentication(unanswered) => panic!("there is no answer"),
@@ -410,7 +413,8 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn resumption_and_resize_do_not_wait_for_queued_requests() {
         let budget = Arc::new(LoginBudget::new(1_280, 1, WAIT_MAX));
-        let (permits, old_cost) = (exhaust(&budget), budget.expected_cost(StartRequest::Presence));
+        let permits = exhaust(&budget);
+        let old_cost = budget.expected_cost(StartRequest::Presence);
         let request =
             async |_| budget.clone().admit_request(StartRequest::Presence).await.map(|it| it.num_permits() as u32);
         let mut queue = pin!(futures_util::future::join_all((0..20).map(request)));

@@ -128,7 +128,8 @@ impl LoginQueue {
         }
         let wait = {
             let mut state = self.state.lock();
-            let (rate, now) = (self.limits.login_rate, Instant::now());
+            let rate = self.limits.login_rate;
+            let now = Instant::now();
             let wait = state.rate_limit.time_until_available(rate, 1.0, now);
             if wait + self.expected_wait(&state, step) > self.limits.login_wait_max {
                 return Err(self.record_overload());
@@ -156,7 +157,9 @@ impl LoginQueue {
         work: impl Future<Output = T>,
     ) -> Result<T, Overloaded> {
         let slot = self.acquire_slot(step).await?;
-        let (mut work, start, permit) = (pin!(work), Instant::now(), permit());
+        let mut work = pin!(work);
+        let start = Instant::now();
+        let permit = permit();
         let is_over_quota = permit.is_none();
         let average_duration_s = self.state.lock().queues[step as usize].average_duration_s;
         let slot_time = Duration::from_secs_f64(average_duration_s * SLOT_HOLD_TIME_MULTIPLIER)
@@ -233,7 +236,8 @@ impl LoginQueue {
             .map(StepQueue::expected_wait)
             .max();
         drop(state);
-        let (waiting, peak) = (waiting + awaiting_budget, peak + awaiting_budget);
+        let waiting = waiting + awaiting_budget;
+        let peak = peak + awaiting_budget;
         let utilization =
             longest.unwrap_or_default().as_secs_f64() / self.limits.login_wait_max.as_secs_f64().max(0.001);
         crate::metrics::LOGIN_QUEUE.report_level(vesta_telemetry::QueueLevel { item_count: waiting, utilization });
@@ -308,7 +312,8 @@ mod tests {
         let done = Arc::new(Mutex::new(Vec::new()));
         let mut tasks = JoinSet::new();
         for step in [LoginStep::Handshake, LoginStep::Bind, LoginStep::Authenticate, LoginStep::Resume] {
-            let (login_queue, done) = (login_queue.clone(), done.clone());
+            let login_queue = login_queue.clone();
+            let done = done.clone();
             tasks.spawn(async move { login_queue.run(step, async { done.lock().push(step) }).await });
             yield_now().await;
         }
@@ -359,7 +364,8 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn login_step_blocked_on_io_releases_its_slot() {
         let login_queue = login_queue(|_| ());
-        let (one, two) = (login_queue.clone(), login_queue.clone());
+        let one = login_queue.clone();
+        let two = login_queue.clone();
         let mut tasks = JoinSet::new();
         tasks.spawn(async move { one.run(LoginStep::Handshake, std::future::pending::<()>()).await });
         yield_now().await;
@@ -399,8 +405,10 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn new_logins_are_rate_limited() {
         let rate = Rate { per_second: 1.0, burst: 2.0 };
-        let login_queue =
-            login_queue(|limits| (limits.login_rate, limits.login_wait_max) = (rate, Duration::from_secs(2)));
+        let login_queue = login_queue(|limits| {
+            limits.login_rate = rate;
+            limits.login_wait_max = Duration::from_secs(2);
+        });
         let start = Instant::now();
         for _ in 0..3 {
             assert_eq!(login_queue.admit(LoginStep::Handshake).await, Ok(()));
@@ -410,7 +418,9 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn stalled_handshake_over_its_quota_releases_its_slot_early() {
-        let (login_queue, mut tasks, start) = (login_queue(|_| ()), JoinSet::new(), Instant::now());
+        let login_queue = login_queue(|_| ());
+        let mut tasks = JoinSet::new();
+        let start = Instant::now();
         let staller = login_queue.clone();
         tasks.spawn(async move {
             staller.run_with_permit(LoginStep::Handshake, || None::<()>, std::future::pending::<()>()).await

@@ -57,7 +57,8 @@ mod tests {
 
     #[test]
     fn each_address_has_its_own_quota_which_refills_over_an_hour() {
-        let (mut registrations, now) = (RegistrationLimiter::new(2), Instant::now());
+        let mut registrations = RegistrationLimiter::new(2);
+        let now = Instant::now();
         let taken = [1, 1, 1, 2].map(|number| registrations.try_take(address(number), now));
         assert_eq!(taken, [true, true, false, true]);
         assert!(!registrations.try_take(address(1), now + Duration::from_secs(29 * 60)));
@@ -66,7 +67,8 @@ mod tests {
 
     #[test]
     fn addresses_with_a_full_quota_are_forgotten() {
-        let (mut registrations, mut now) = (RegistrationLimiter::new(2), Instant::now());
+        let mut registrations = RegistrationLimiter::new(2);
+        let mut now = Instant::now();
         for number in 0..20_000 {
             now += Duration::from_secs(10);
             assert!(registrations.try_take(address(number), now));

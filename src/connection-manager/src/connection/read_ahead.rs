@@ -62,8 +62,8 @@ mod tests {
     #[test]
     fn queue_is_bounded_by_count_and_by_bytes() {
         for (content_bytes, capacity) in [(0, READ_AHEAD_ITEMS_MAX), (READ_AHEAD_BYTES_MAX / 2, 2)] {
-            let (mut queue, mut stanza) =
-                (ReadAheadQueue::default(), Envelope::new(StanzaType::Presence(PresenceType::Available)));
+            let mut queue = ReadAheadQueue::default();
+            let mut stanza = Envelope::new(StanzaType::Presence(PresenceType::Available));
             stanza.content = vec![b' '; content_bytes].into();
             for _ in 0..capacity {
                 assert!(!queue.is_full());

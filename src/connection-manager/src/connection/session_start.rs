@@ -206,7 +206,8 @@ impl ThrottledRequests {
         shared: &ManagerState,
     ) {
         if self.in_flight.is_empty() {
-            (self.cost_counted_up_to, self.stall_check_count) = (session.watch_progress().last_received_sequence, 0);
+            self.cost_counted_up_to = session.watch_progress().last_received_sequence;
+            self.stall_check_count = 0;
             self.schedule_stall_check(self.cost_counted_up_to, shared);
         }
         self.in_flight.push_back(RequestInFlight { kind, sequence: session.submit(event), stanza_count: 1, permit });
@@ -230,7 +231,8 @@ impl ThrottledRequests {
                         StartRequest::Queries => shared.login_budget.record_query_count(request.stanza_count),
                         StartRequest::Presence => shared.login_budget.record_cost(stanzas, is_processed),
                     }
-                    (self.cost_counted_up_to, self.stall_check_count) = (progress.last_received_sequence, 0);
+                    self.cost_counted_up_to = progress.last_received_sequence;
+                    self.stall_check_count = 0;
                 }
             }
             self.schedule_stall_check(progress.last_received_sequence, shared);

@@ -19,7 +19,8 @@ pub(super) fn count_leading(bytes: &[u8]) -> usize {
 /// Reads from the kernel directly: the runtime may not know yet that the socket is readable.
 pub(super) fn discard_received(stream: &TcpStream, limit: usize) -> io::Result<bool> {
     let socket = SockRef::from(stream);
-    let (mut chunk, mut total) = ([0; CHUNK_BYTES], 0);
+    let mut chunk = [0; CHUNK_BYTES];
+    let mut total = 0;
     while total <= limit {
         match (&*socket).read(&mut chunk) {
             Ok(0) => return Ok(true),
@@ -34,7 +35,8 @@ pub(super) fn discard_received(stream: &TcpStream, limit: usize) -> io::Result<b
 
 /// Discards up to `limit` bytes of whitespace, and leaves the first other byte unread. No TLS record begins with whitespace.
 pub(super) async fn skip(stream: &mut TcpStream, limit: usize) -> io::Result<()> {
-    let (mut chunk, mut total) = ([0; CHUNK_BYTES], 0);
+    let mut chunk = [0; CHUNK_BYTES];
+    let mut total = 0;
     while total <= limit {
         let peeked = stream.peek(&mut chunk).await?;
         let count = count_leading(&chunk[..peeked]);

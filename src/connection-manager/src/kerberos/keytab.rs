@@ -17,7 +17,8 @@ pub(super) struct Keytab(BTreeMap<String, BTreeSet<u32>>);
 impl Keytab {
     /// Reads a keytab that has a key for XMPP.
     pub(super) fn read(path: &Path) -> Result<Self, String> {
-        let (mut bytes, name) = (Vec::new(), path.display());
+        let mut bytes = Vec::new();
+        let name = path.display();
         std::fs::File::open(path)
             .and_then(|file| file.take(FILE_BYTES_MAX).read_to_end(&mut bytes))
             .map_err(|error| format!("cannot read {name}: {error}; the user who runs Vesta needs this file"))?;
@@ -31,7 +32,8 @@ impl Keytab {
     }
 
     fn parse(bytes: &[u8]) -> Option<Self> {
-        let (mut rest, mut keytab) = (bytes.strip_prefix(&FORMAT_VERSION)?, Self::default());
+        let mut rest = bytes.strip_prefix(&FORMAT_VERSION)?;
+        let mut keytab = Self::default();
         // A length of zero ends the file, and a negative one marks a deleted entry.
         while let Some(length) = rest.try_get_i32().ok().filter(|length| *length != 0) {
             let entry = rest.split_off(..length.unsigned_abs() as usize)?;
@@ -76,7 +78,8 @@ fn parse_entry(mut entry: &[u8]) -> Option<(String, u32)> {
     let components: Vec<_> = (0..component_count).map(|_| text()).collect::<Option<_>>()?;
     let _name_type_and_time = entry.try_get_u64().ok()?;
     let short_version = entry.try_get_u8().ok()?;
-    let (_key_type, _key) = (entry.try_get_u16().ok()?, take_field(&mut entry)?);
+    let _key_type = entry.try_get_u16().ok()?;
+    let _key = take_field(&mut entry)?;
     let version = entry.try_get_u32().ok().filter(|version| *version != 0).unwrap_or(short_version.into());
     Some((format!("{}@{realm}", components.join("/")), version))
 }

@@ -176,7 +176,8 @@ impl Credential {
                 (api.gss_import_name)(minor, &array(principal.as_bytes()), &array(PRINCIPAL_NAME_OID), &mut name.handle)
             })?;
         }
-        let (keytab, replay_cache) = (typed_path("FILE:", keytab)?, typed_path("file2:", replay_cache)?);
+        let keytab = typed_path("FILE:", keytab)?;
+        let replay_cache = typed_path("file2:", replay_cache)?;
         let store = [[c"keytab".as_ptr(), keytab.as_ptr()], [c"rcache".as_ptr(), replay_cache.as_ptr()]];
         let mut credential = Self { api, handle: null_mut() };
         // SAFETY: the name is valid or null, and the store's strings outlive the call.
@@ -203,7 +204,8 @@ impl Credential {
             return Err("the client sent no ticket".into());
         }
         let api = self.api;
-        let (mut context, mut client) = (Context { api, handle: null_mut() }, Name { api, handle: null_mut() });
+        let mut context = Context { api, handle: null_mut() };
+        let mut client = Name { api, handle: null_mut() };
         // SAFETY: the credential is valid, and the new handles have owners that release them.
         let reply = api.call_for_bytes(|minor, reply| unsafe {
             (api.gss_accept_sec_context)(

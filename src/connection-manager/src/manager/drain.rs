@@ -202,7 +202,8 @@ mod tests {
     #[test]
     fn drain_delay_is_capped_at_half_the_timeout_and_batches_end_before_the_deadline() {
         let now = Instant::now();
-        let (timeout, accept_grace_period) = (Duration::from_secs(10), Duration::from_secs(60));
+        let timeout = Duration::from_secs(10);
+        let accept_grace_period = Duration::from_secs(60);
         let schedule = Schedule::new(&DrainTiming { timeout, accept_grace_period }, now);
         assert_eq!(schedule.accept_until, now + timeout / 2);
         assert!(schedule.accept_until + schedule.wave_interval * DISCONNECT_WAVES < schedule.resume_deadline);

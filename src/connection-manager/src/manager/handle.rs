@@ -215,7 +215,9 @@ impl Handle {
     /// reach the leaders of all shards. Afterwards one is enough, because a leaderless shard is equally unavailable from every other
     /// manager.
     pub fn readiness_check(&self) -> impl Fn() -> bool + Send + Sync + 'static {
-        let (shared, draining, acme) = (self.shared.clone(), self.drain_started.clone(), self.acme.clone());
+        let shared = self.shared.clone();
+        let draining = self.drain_started.clone();
+        let acme = self.acme.clone();
         let has_reached_all_leaders = AtomicBool::new(false);
         move || {
             if shared.uplink.reaches_all_leaders() {

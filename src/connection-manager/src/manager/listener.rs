@@ -72,14 +72,17 @@ impl Listener {
     }
 
     fn admit(&self, web: &Arc<WebServer>, stream: TcpStream, peer: SocketAddr) {
-        let (shared, peer) = (&web.shared, peer.ip().to_canonical());
+        let shared = &web.shared;
+        let peer = peer.ip().to_canonical();
         if !shared.trusted_proxies.contains(self.protocol, peer) {
             return serve(web, stream, peer, self.protocol);
         }
         let Some(reservation) = shared.admission.reserve_connection_slot() else { return };
-        let (web, protocol) = (web.clone(), self.protocol);
+        let web = web.clone();
+        let protocol = self.protocol;
         shared.connection_tasks.spawn(shared.stop.clone().run_until_cancelled_owned(async move {
-            let (mut stream, shared_context) = (stream, &web.shared);
+            let mut stream = stream;
+            let shared_context = &web.shared;
             let header = timeout(shared_context.limits.handshake_timeout, proxy_protocol::read_client_address(&mut stream)).await;
             drop(reservation);
             match header {
@@ -125,7 +128,8 @@ mod tests {
 
     #[tokio::test]
     async fn accepted_socket_has_tcp_nodelay_and_a_user_timeout() {
-        let (any, time_limit) = ("127.0.0.1:0".parse().expect("an address"), Duration::from_secs(7));
+        let any = "127.0.0.1:0".parse().expect("an address");
+        let time_limit = Duration::from_secs(7);
         let listener = Listener::bind(any, Protocol::Starttls, 1, time_limit).expect("a port");
         let address = listener.address().expect("it is bound");
         let (client, accepted) = tokio::join!(TcpStream::connect(address), listener.socket.accept());

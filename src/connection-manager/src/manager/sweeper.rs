@@ -24,7 +24,9 @@ pub(crate) async fn run(shared: Arc<ManagerState>, config: LivenessConfig, stop:
 }
 
 fn sweep(shared: &ManagerState, config: &LivenessConfig, now_s: u32) {
-    let (mut total, mut windows, mut outputs) = (QueueSizes::default(), QueueLevel::default(), QueueLevel::default());
+    let mut total = QueueSizes::default();
+    let mut windows = QueueLevel::default();
+    let mut outputs = QueueLevel::default();
     shared.uplink.for_each_session(|session| {
         let sizes = session.queue_sizes();
         windows = windows.merge(QueueLevel::new(sizes.unaccepted_stanzas, window::WINDOW_STANZAS_MAX));

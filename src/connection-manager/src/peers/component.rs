@@ -19,8 +19,8 @@ pub(super) async fn accept(
     if has_tls {
         tls::accept(context, xml, None).await?;
     }
-    let (name, id) =
-        (parse_domain(xml.read_header(ns::COMPONENT).await?.to.as_deref()), random::encode_hex(&random::bytes::<16>()));
+    let name = parse_domain(xml.read_header(ns::COMPONENT).await?.to.as_deref());
+    let id = random::encode_hex(&random::bytes::<16>());
     xml.write_header(ns::COMPONENT, &[("from", name.as_deref()), ("id", Some(&id))]);
     let name = name.unwrap_or_default();
     let known = BareJid::parse(&name).ok().zip(context.config.domain_policy.component_greeting_stanzas(&name));
@@ -41,7 +41,8 @@ pub(super) async fn accept(
     admitted.record_login_success(&queue_jid).await;
     tracing::info!(component = %queue_jid, "a component has connected");
     let mut negotiated = NegotiatedStream::new(queue_jid.clone(), "secret");
-    (negotiated.is_sending, negotiated.authenticated_domains, negotiated.greeting_stanzas) =
-        (true, vec![queue_jid.to_string()], Some(greeting));
+    negotiated.is_sending = true;
+    negotiated.authenticated_domains = vec![queue_jid.to_string()];
+    negotiated.greeting_stanzas = Some(greeting);
     Ok(negotiated)
 }

@@ -17,11 +17,9 @@ async fn answer_header(
 ) -> Result<(String, Option<String>, String), CloseCause> {
     xml.restart();
     let header = xml.read_header(ns::SERVER).await?;
-    let (local, remote, id) = (
-        parse_domain(header.to.as_deref()),
-        parse_domain(header.from.as_deref()),
-        random::encode_hex(&random::bytes::<16>()),
-    );
+    let local = parse_domain(header.to.as_deref());
+    let remote = parse_domain(header.from.as_deref());
+    let id = random::encode_hex(&random::bytes::<16>());
     xml.write_header(ns::SERVER, &[("from", local.as_deref()), ("to", remote.as_deref()), ("id", Some(&id))]);
     let local =
         local.filter(|local| context.config.domain_policy.is_local(local)).ok_or(StreamCondition::HostUnknown)?;
@@ -80,9 +78,11 @@ pub(super) async fn accept(
     }
     let mut negotiated =
         NegotiatedStream::new(queue_address(&local, remote.as_deref().unwrap_or(&local))?, "certificate");
-    (negotiated.sends_after_sm_negotiation, negotiated.is_incoming) = (is_bidi, true);
+    negotiated.sends_after_sm_negotiation = is_bidi;
+    negotiated.is_incoming = true;
     if !element.is(ns::SASL, "auth") {
-        (negotiated.first_element, negotiated.dialback_context) = (Some(element), Some((id, chain)));
+        negotiated.first_element = Some(element);
+        negotiated.dialback_context = Some((id, chain));
         return Ok(negotiated);
     }
     let identity =
@@ -96,7 +96,8 @@ pub(super) async fn accept(
         certificate_domain.filter(|remote| element.attribute("mechanism") == Some("EXTERNAL") && is_own(remote))
     else {
         xml.send(&Element::new(ns::SASL, "failure").with_child(Element::new(ns::SASL, "not-authorized")));
-        (negotiated.sends_after_sm_negotiation, negotiated.dialback_context) = (false, Some((id, chain)));
+        negotiated.sends_after_sm_negotiation = false;
+        negotiated.dialback_context = Some((id, chain));
         return Ok(negotiated);
     };
     xml.send(&Element::new(ns::SASL, "success"));
@@ -105,6 +106,7 @@ pub(super) async fn accept(
         return Err(StreamCondition::InvalidFrom.into());
     }
     write_features(context, xml, Some(&remote), Vec::new());
-    (negotiated.authenticated_domains, negotiated.dialback_context) = (vec![remote], Some((id, chain)));
+    negotiated.authenticated_domains = vec![remote];
+    negotiated.dialback_context = Some((id, chain));
     Ok(negotiated)
 }

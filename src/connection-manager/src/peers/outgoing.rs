@@ -134,7 +134,8 @@ pub(super) async fn connect(
     queue_jid: &BareJid,
     steps: &mut Vec<Notice>,
 ) -> Result<(XmlStream, NegotiatedStream), CloseCause> {
-    let (local, remote) = (queue_jid.local().unwrap_or_default(), queue_jid.domain());
+    let local = queue_jid.local().unwrap_or_default();
+    let remote = queue_jid.domain();
     let EncryptedStream { mut xml, id, mut features, chain, has_valid_certificate } =
         open_encrypted_stream(context, local, remote, steps).await?;
     // Use a bidirectional stream only with a valid certificate. Otherwise only DNS authenticates the peer, which must then send its stanzas
@@ -166,8 +167,8 @@ pub(super) async fn connect(
     let limit = features.child(ns::STREAM_LIMITS, "limits").and_then(|it| it.child(ns::STREAM_LIMITS, "max-bytes"));
     let mut negotiated =
         NegotiatedStream::new(queue_jid.clone(), if has_valid_certificate { "certificate" } else { "dialback" });
-    (negotiated.is_sending, negotiated.peer_stanza_bytes_max) =
-        (true, limit.and_then(|it| it.text().trim().parse().ok()));
+    negotiated.is_sending = true;
+    negotiated.peer_stanza_bytes_max = limit.and_then(|it| it.text().trim().parse().ok());
     negotiated.authenticated_domains.extend(is_bidi.then(|| remote.to_owned()));
     negotiated.dialback_context = is_bidi.then_some((id, chain));
     if features.child(MESSAGE_IDS_NAMESPACE, "ids").is_some() {

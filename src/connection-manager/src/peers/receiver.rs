@@ -168,9 +168,11 @@ impl Receiver {
             self.stanzas_accepted = self.stanzas_read;
             return None;
         }
-        let (stanzas, read, uplink) =
-            (std::mem::take(&mut self.pending_stanzas), self.stanzas_read, context.shared.uplink.clone());
-        let (queue_jid, authentication) = (negotiated.queue_jid.clone(), negotiated.auth_method.clone());
+        let stanzas = std::mem::take(&mut self.pending_stanzas);
+        let read = self.stanzas_read;
+        let uplink = context.shared.uplink.clone();
+        let queue_jid = negotiated.queue_jid.clone();
+        let authentication = negotiated.auth_method.clone();
         self.pending_bytes = 0;
         let call = move |is_repeated: bool| {
             let mut stanzas = stanzas.clone();

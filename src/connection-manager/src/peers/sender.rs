@@ -148,7 +148,8 @@ impl Sender {
     /// Resets the counts when stream management begins. Stanzas that were written earlier do not count.
     pub(super) fn start_sm_counting(&mut self) {
         self.mark_flushed();
-        (self.stanzas_sent, self.stanzas_acknowledged) = (0, 0);
+        self.stanzas_sent = 0;
+        self.stanzas_acknowledged = 0;
     }
 
     /// Applies the peer's `<a/>`. Fails if it acknowledges more stanzas than were sent.
@@ -178,7 +179,8 @@ mod tests {
 
     #[test]
     fn retransmitted_stanza_is_written_once_and_acked_with_the_original() {
-        let (mut sender, mut out) = (Sender::new(QueuePoll::default()), Vec::new());
+        let mut sender = Sender::new(QueuePoll::default());
+        let mut out = Vec::new();
         let negotiated = NegotiatedStream::new(BareJid::parse("a.example@b.example").unwrap(), "certificate");
         let queued = |position| QueuedStanza {
             id: Some(u128::from(position)),

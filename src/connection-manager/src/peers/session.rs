@@ -131,7 +131,8 @@ pub(super) async fn run(
     mut negotiated: NegotiatedStream,
     admitted: Option<AdmittedConnection>,
 ) {
-    let (stream_id, now) = (crate::random::next_u64(), Instant::now());
+    let stream_id = crate::random::next_u64();
+    let now = Instant::now();
     if negotiated.is_incoming {
         negotiated.negotiation_log =
             ConnectionLog::new(&["the peer has opened a bidirectional stream, with a valid certificate".into()]);
@@ -173,7 +174,8 @@ impl Session {
             self.mark_authenticated();
         }
         self.negotiated.first_element.take().map_or(Ok(()), |element| self.handle_element(&element))?;
-        let (stop, mut tick) = (self.context.shared.peers.stop.clone(), Instant::now() + TIMEOUT_CHECK_INTERVAL);
+        let stop = self.context.shared.peers.stop.clone();
+        let mut tick = Instant::now() + TIMEOUT_CHECK_INTERVAL;
         loop {
             self.follow_configuration()?;
             let mut may_read = false;
@@ -356,7 +358,8 @@ impl Session {
             }
             (MESSAGE_IDS_NAMESPACE, "ids") => self.negotiated.has_message_ids = true,
             (ns::STREAM_MANAGEMENT, name @ ("enabled" | "failed")) if self.negotiated.awaits_sm_enabled => {
-                (self.negotiated.awaits_sm_enabled, self.has_stream_management) = (false, name == "enabled");
+                self.negotiated.awaits_sm_enabled = false;
+                self.has_stream_management = name == "enabled";
                 self.receiver.start_sm_counting();
             }
             (dialback::NAMESPACE, "result" | "verify") if self.closes_at.is_none() => self.handle_dialback(element)?,
@@ -461,8 +464,8 @@ impl Session {
             let queue_jid = queue_address(&request.local_domain, &request.remote_domain)?;
             // Send on this stream only if dialback authenticated the domains in the stream header, for which the certificate was checked.
             self.negotiated.sends_after_sm_negotiation &= queue_jid == self.negotiated.queue_jid;
-            (self.negotiated.queue_jid, self.negotiated.auth_method) =
-                (queue_jid, if request.has_valid_certificate { "certificate" } else { "dialback" }.into());
+            self.negotiated.queue_jid = queue_jid;
+            self.negotiated.auth_method = if request.has_valid_certificate { "certificate" } else { "dialback" }.into();
         }
         self.negotiated.authenticated_domains.extend(is_new.then_some(request.remote_domain));
         self.mark_authenticated();
@@ -471,7 +474,8 @@ impl Session {
 
     /// Charges input to the rate limits, and pauses reading if one is exceeded. Components are trusted and never paused.
     fn rate_limit(&mut self, stanzas: usize, bytes: usize) {
-        let (now, [stanza_bucket, byte_bucket]) = (Instant::now(), &mut self.rate_limits);
+        let now = Instant::now();
+        let [stanza_bucket, byte_bucket] = &mut self.rate_limits;
         let wait = stanza_bucket.take(self.context.config.stanza_rate, stanzas as f64, now);
         let wait = wait.max(byte_bucket.take(self.context.config.byte_rate, bytes as f64, now));
         if !wait.is_zero() && !self.negotiated.is_component() {

@@ -31,7 +31,8 @@ pub(super) async fn accept(
     local: Option<&str>,
 ) -> Result<CertificateChain, CloseCause> {
     let started = LazyConfigAcceptor::new(Acceptor::default(), xml.take_io().await?).await.map_err(handshake_error)?;
-    let (hello, provider) = (started.client_hello(), &context.config.trust_store.provider);
+    let hello = started.client_hello();
+    let provider = &context.config.trust_store.provider;
     let identity =
         context.shared.certificates.for_domain(local.or(hello.server_name()).unwrap_or_default()).certified_key.clone();
     let mut config = ServerConfig::builder_with_provider(provider.clone())
@@ -39,7 +40,8 @@ pub(super) async fn accept(
         .map_err(handshake_error)?
         .with_client_cert_verifier(Arc::new(DeferredVerifier(provider.clone())))
         .with_cert_resolver(Arc::new(SingleCertAndKey::from(identity)));
-    (config.session_storage, config.send_tls13_tickets) = (Arc::new(NoServerSessionStorage {}), 0);
+    config.session_storage = Arc::new(NoServerSessionStorage {});
+    config.send_tls13_tickets = 0;
     config
         .alpn_protocols
         .extend(hello.alpn().into_iter().flatten().find(|protocol| *protocol == ALPN).map(<[u8]>::to_vec));

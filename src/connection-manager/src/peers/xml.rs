@@ -123,7 +123,8 @@ impl XmlStream {
 
     /// Begins a new stream on the same connection.
     pub(super) fn restart(&mut self) {
-        (self.scanner, self.has_header) = (SkippingScanner::new(Limits::BEFORE_AUTHENTICATION), false);
+        self.scanner = SkippingScanner::new(Limits::BEFORE_AUTHENTICATION);
+        self.has_header = false;
     }
 
     /// Takes the connection out for a TLS handshake. Data that came before the handshake must not count as protected (T6).
@@ -175,7 +176,8 @@ impl XmlStream {
             }
         }
         ready!(Pin::new(&mut self.io).poll_flush(cx))?;
-        (self.output, self.written_bytes) = (Vec::new(), 0);
+        self.output = Vec::new();
+        self.written_bytes = 0;
         Poll::Ready(Ok(()))
     }
 

@@ -45,13 +45,13 @@ pub(crate) struct Peers {
 
 impl Peers {
     pub(crate) fn new(config: &Config) -> Self {
-        let (config, (resolver, stop, tasks)) = (ArcSwapOption::from_pointee(config.peers.clone()), Default::default());
+        let config = ArcSwapOption::from_pointee(config.peers.clone());
         Self {
             config,
-            resolver,
+            resolver: Default::default(),
             dial_permits: Semaphore::new(CONCURRENT_DIALS_MAX),
-            stop,
-            tasks,
+            stop: Default::default(),
+            tasks: Default::default(),
             #[cfg(feature = "testing")]
             in_memory_dialer: Default::default(),
         }

@@ -326,7 +326,8 @@ fn t25_client_may_add_a_delay_element_only_from_its_own_jid() {
     run(async {
         let (_world, mut router, mut juliet) = Fixture::with_juliet().await;
         let delay = |from: &str| format!("<delay xmlns='urn:xmpp:delay' from='{from}' stamp='2004-09-29T01:54:37Z'/>");
-        let (own, others) = (delay("juliet@capulet.example/balcony"), ["capulet.example", "juliet@capulet.example"]);
+        let own = delay("juliet@capulet.example/balcony");
+        let others = ["capulet.example", "juliet@capulet.example"];
         let others = others.map(delay).concat();
         juliet.send(&format!("<message to='coven@rooms.capulet.example'>{own}{others}</message>")).await;
         assert_eq!(router.expect_stanza(7).await.1.content, own);
@@ -392,7 +393,8 @@ fn t61_unread_responses_apply_backpressure_to_the_client() {
         };
         let mut peak = 0;
         let receive = async {
-            let (mut answers, mut bytes) = (0, vec![0; 16 * 1024]);
+            let mut answers = 0;
+            let mut bytes = vec![0; 16 * 1024];
             loop {
                 let count = reader.read(&mut bytes).await.expect("answers");
                 if count == 0 {

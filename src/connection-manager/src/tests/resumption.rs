@@ -276,7 +276,8 @@ fn pending_resume_is_abandoned_when_the_client_disconnects() {
         };
         grant_resume(&router, request, 1, 0).await;
         retrying.expect(&resumed_xml(&id, 0)).await;
-        let (mut registry, mut text) = (prometheus_client::registry::Registry::default(), String::new());
+        let mut registry = prometheus_client::registry::Registry::default();
+        let mut text = String::new();
         crate::metrics::register(&world.metrics, &mut registry);
         prometheus_client::encoding::text::encode(&mut text, &registry).expect("the metrics are encoded");
         assert!(text.contains("login_duration_seconds_count{outcome=\"abandoned\"} 1"), "its wait counts as delay");

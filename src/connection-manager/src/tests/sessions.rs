@@ -189,7 +189,8 @@ fn request_is_retransmitted_if_its_answer_was_refused() {
 
 /// Reads receipts until `up_to`. Returns the last receipt number and the numbers of the refused frames.
 async fn read_receipts(router: &mut Router, up_to: u64) -> (u64, Vec<u64>) {
-    let (mut last, mut refused) = (0, Vec::new());
+    let mut last = 0;
+    let mut refused = Vec::new();
     while last < up_to {
         if let ToRouter::Taken { last_receipt, refused_receipts: more } = router.next_frame().await {
             last = last_receipt;
@@ -213,7 +214,8 @@ fn frame_addressed_only_to_ended_sessions_is_refused() {
         for (receipt_number, sessions) in frames {
             let target =
                 |session: &u64| DeliveryTarget { session_number: *session, epoch: Epoch(1), sequence: Sequence(1) };
-            let (targets, stanza) = (sessions.iter().map(target).collect(), chat_message("late"));
+            let targets = sessions.iter().map(target).collect();
+            let stanza = chat_message("late");
             router.send(delivery(1, targets, stanza, receipt_number)).await;
         }
         nurse.expect("late</body></message>").await;

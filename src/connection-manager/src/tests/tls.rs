@@ -44,7 +44,8 @@ fn sni_selects_the_certificate_and_an_unknown_name_gets_the_default() {
     run(async {
         let world = Fixture::start();
         // The client checks the names itself: a wrong certificate would fail its handshake.
-        let (capulet, montague) = (connect(&world, HOSTS[0]).await, connect(&world, HOSTS[1]).await);
+        let capulet = connect(&world, HOSTS[0]).await;
+        let montague = connect(&world, HOSTS[1]).await;
         assert_ne!(leaf_certificate(&capulet), leaf_certificate(&montague));
         let tcp = TcpStream::connect(world.direct_tls_address()).await.expect("a connection");
         assert!(handshake(tcp, tls_config(&world), "verona.example").await.is_err());

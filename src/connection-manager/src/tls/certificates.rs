@@ -81,7 +81,8 @@ impl Entry {
 
     /// Uses an uploaded chain and key if they cover this entry's name, and otherwise returns to the entry's own certificate.
     fn set_upload(&self, provider: &Arc<CryptoProvider>, pem: Option<&[u8]>) -> Result<(), TlsError> {
-        let (host, origin) = (&self.files.host, Path::new("(uploaded)"));
+        let host = &self.files.host;
+        let origin = Path::new("(uploaded)");
         let pem_digest = digest::digest(&digest::SHA256, pem.unwrap_or_default());
         if self.upload.load_full().is_some_and(|upload| upload.pem_digest.as_ref() == pem_digest.as_ref()) {
             return Ok(());
@@ -160,7 +161,8 @@ impl Certificates {
 
     /// The certificate of a domain, or else that of its nearest parent, or else the default one.
     pub(crate) fn for_domain(&self, domain: &str) -> Arc<HostTls> {
-        let (name, hosts) = (server_name(domain), self.hosts.read());
+        let name = server_name(domain);
+        let hosts = self.hosts.read();
         let mut names = std::iter::successors(Some(name.as_str()), |name| Some(name.split_once('.')?.1));
         names.find_map(|name| hosts.get(name)).unwrap_or(&self.default_entry).current()
     }

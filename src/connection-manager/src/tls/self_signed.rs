@@ -38,7 +38,8 @@ pub(crate) fn ensure_certificate(data: &Path, host: &str) -> Result<HostCertific
     if files.certificate.exists() && files.key.exists() {
         return Ok(files);
     }
-    let (IssuedCertificate { chain, key, ca }, ca_file) = (generate(host)?, local_ca_file(data, host));
+    let IssuedCertificate { chain, key, ca } = generate(host)?;
+    let ca_file = local_ca_file(data, host);
     fs::create_dir_all(data).map_err(|source| TlsError::File { path: data.to_owned(), source })?;
     // Write the key first, so that a certificate never exists without its key.
     write_file(&files.key, &key, 0o600)?;

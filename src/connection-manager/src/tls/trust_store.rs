@@ -29,8 +29,8 @@ impl TrustStore {
     /// # Errors
     /// A file is unreadable, or has no usable certificate.
     pub fn load(files: &[PathBuf]) -> Result<Self, TlsError> {
-        let (mut roots, provider) =
-            (RootCertStore::clone(&SYSTEM_ROOTS), Arc::new(rustls::crypto::aws_lc_rs::default_provider()));
+        let mut roots = RootCertStore::clone(&SYSTEM_ROOTS);
+        let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
         for path in files {
             let pem = std::fs::read(path).map_err(|source| TlsError::File { path: path.clone(), source })?;
             let pem = pem.strip_prefix(b"\xef\xbb\xbf").unwrap_or(&pem);

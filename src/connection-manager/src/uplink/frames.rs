@@ -136,7 +136,9 @@ impl Uplink {
         if term > known {
             self.update_leaders([Leader { shard, term, node: Some(link.node) }]);
         }
-        let (mut xml, mut is_refused, mut is_handled) = (SharedStanza::new(stanza, targets.len()), false, false);
+        let mut xml = SharedStanza::new(stanza, targets.len());
+        let mut is_refused = false;
+        let mut is_handled = false;
         let mut recipients = 0;
         for target in targets {
             let id = SessionId { shard, number: target.session_number };

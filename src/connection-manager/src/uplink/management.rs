@@ -86,7 +86,10 @@ impl StreamManagement {
     /// Continues counting on a resumed stream.
     pub(super) fn with_counters(counters: Counters, resumption: Resumption) -> Self {
         let ack_requested_up_to = counters.acknowledged();
-        let (owes_ack, awaits_ack, unacked_queue, restore_up_to) = (false, false, VecDeque::new(), None);
+        let owes_ack = false;
+        let awaits_ack = false;
+        let unacked_queue = VecDeque::new();
+        let restore_up_to = None;
         Self {
             counters,
             owes_ack,
@@ -190,7 +193,9 @@ impl StreamManagement {
     }
 
     fn record_ack_request(&mut self, sent: Sequence) {
-        (self.awaits_ack, self.ack_requested_up_to, self.bytes_since_ack_request) = (true, sent.0, 0);
+        self.awaits_ack = true;
+        self.ack_requested_up_to = sent.0;
+        self.bytes_since_ack_request = 0;
     }
 
     /// Handles the client's ack of `handled` stanzas.
@@ -212,7 +217,8 @@ impl StreamManagement {
         if self.unacked_queue.is_empty() {
             self.unacked_queue = VecDeque::new();
         }
-        (self.awaits_ack, self.ack_awaited_since_s) = (false, None);
+        self.awaits_ack = false;
+        self.ack_awaited_since_s = None;
         Ok(())
     }
 
@@ -368,7 +374,8 @@ mod tests {
 
     #[test]
     fn erased_stanza_is_restored_as_a_placeholder() {
-        let (mut management, mut erased) = (new(0, 0), ErasedStanzas::default());
+        let mut management = new(0, 0);
+        let mut erased = ErasedStanzas::default();
         let secret = Envelope { content: "<body>secret</body>".into(), ..Envelope::clone(&message(1)) };
         erased.insert(&secret);
         management.push_unacked(Arc::new(secret));

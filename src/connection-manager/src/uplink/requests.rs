@@ -56,7 +56,8 @@ impl Uplink {
         is_kerberos: bool,
         trace: Trace,
     ) -> (Verdict, Option<u64>) {
-        let (account, unavailable) = (&attempt.account, (Verdict::Denied(SaslCondition::TemporaryAuthFailure), None));
+        let account = &attempt.account;
+        let unavailable = (Verdict::Denied(SaslCondition::TemporaryAuthFailure), None);
         let timeout = if self.is_shard_unreachable(account) { LEADERLESS_TIMEOUT } else { self.request_timeout };
         let is_simple = attempt.agent.is_none() && attempt.upgrades.is_empty();
         let reply = match &attempt.credential {

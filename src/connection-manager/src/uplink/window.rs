@@ -194,8 +194,8 @@ impl Window {
         let done = u16::try_from(done).unwrap_or(u16::MAX);
         self.uncommitted_count = self.uncommitted_count.saturating_sub(done);
         self.is_commit_requested &= done == 0;
-        (self.sent_to_current_leader, self.sent_to_any_leader) =
-            (self.sent_to_current_leader.saturating_sub(done), self.sent_to_any_leader.saturating_sub(done));
+        self.sent_to_current_leader = self.sent_to_current_leader.saturating_sub(done);
+        self.sent_to_any_leader = self.sent_to_any_leader.saturating_sub(done);
         if self.events.is_empty() && self.events.capacity() > IDLE_CAPACITY {
             self.events = VecDeque::new();
         }
@@ -203,7 +203,9 @@ impl Window {
 
     /// Marks all queued client events for retransmission to the router.
     pub(super) fn rewind(&mut self) {
-        (self.sent_to_current_leader, self.uncommitted_count, self.is_commit_requested) = (0, 0, false);
+        self.sent_to_current_leader = 0;
+        self.uncommitted_count = 0;
+        self.is_commit_requested = false;
     }
 
     /// Drops all queued client events, once they are no longer needed.
@@ -292,7 +294,8 @@ mod tests {
 
     #[test]
     fn refused_join_is_not_retransmitted() {
-        let (room, user) = (Jid::parse("coven@rooms.example/ann").unwrap(), Jid::parse("ann@example/pc").unwrap());
+        let room = Jid::parse("coven@rooms.example/ann").unwrap();
+        let user = Jid::parse("ann@example/pc").unwrap();
         let join = Arc::new(Envelope::new(StanzaType::Presence(PresenceType::Available)).with_from(user).with_to(room));
         for (condition, is_kept) in [(Condition::Conflict, false), (Condition::ResourceConstraint, true)] {
             let mut window = Window::default();

@@ -76,19 +76,22 @@ impl Bytestreams {
     /// Serves one connection. Any failure closes it without an error reply.
     pub(crate) async fn serve(&self, shared: &Arc<ManagerState>, mut stream: TcpStream, client: IpAddr) -> Option<()> {
         shared.admission.check_request(client, true, Instant::now()).ok()?;
-        let (_slot, number, client) =
-            (shared.admission.reserve_connection_slot()?, crate::random::next_u64(), network_of(client));
+        let _slot = shared.admission.reserve_connection_slot()?;
+        let number = crate::random::next_u64();
+        let client = network_of(client);
         let count = *self.connections_per_address.lock().entry(client).and_modify(|count| *count += 1).or_insert(1);
         let _entry = Some(ConnectionGuard(self, client, number)).filter(|_| count <= CONNECTIONS_PER_ADDRESS_MAX)?;
         let (address, reply) = timeout(shared.limits.handshake_timeout, socks5_handshake(&mut stream)).await.ok()??;
-        let ((reads, read_queue), (writes, write_queue), host) =
-            (mpsc::channel(1), mpsc::channel(1), shared.feature_offer().hosts[0].clone());
+        let (reads, read_queue) = mpsc::channel(1);
+        let (writes, write_queue) = mpsc::channel(1);
+        let host = shared.feature_offer().hosts[0].clone();
         self.sockets.lock().insert(number, [reads, writes]);
         let entity = (Some(address.as_str()), "proxy", &*host);
         let connect = Connect { manager: shared.uplink.incarnation(), socket: number };
         let is_second_party = shared.uplink.call_service(entity, connect).await.ok()?.is_some();
         stream.write_all(&reply).await.ok()?;
-        let (deadline, (reader, writer)) = (Mutex::new(Instant::now() + ACTIVATION_TIMEOUT), stream.split());
+        let deadline = Mutex::new(Instant::now() + ACTIVATION_TIMEOUT);
+        let (reader, writer) = stream.split();
         let reset_idle_timer = || *deadline.lock() = Instant::now() + IDLE_TIMEOUT;
         let relay = async {
             if !is_second_party {
@@ -163,7 +166,8 @@ impl Bytestreams {
 }
 
 async fn socks5_handshake(stream: &mut TcpStream) -> Option<(String, [u8; REQUEST_BYTES])> {
-    let (mut greeting, mut request) = ([0; 2], [0; REQUEST_BYTES]);
+    let mut greeting = [0; 2];
+    let mut request = [0; REQUEST_BYTES];
     stream.read_exact(&mut greeting).await.ok().filter(|_| greeting[0] == 5)?;
     stream.read_exact(&mut vec![0; greeting[1].into()]).await.ok()?;
     stream.write_all(&METHOD_REPLY).await.ok()?;

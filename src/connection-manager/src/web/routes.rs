@@ -83,7 +83,8 @@ pub(super) fn start_request(
     if route != Route::Bosh {
         return Either::Left(async move { respond(&web, &connection, route, request).await });
     }
-    let (closed, (reply, response)) = (CancellationToken::new(), oneshot::channel());
+    let closed = CancellationToken::new();
+    let (reply, response) = oneshot::channel();
     request.extensions_mut().insert(bosh::ConnectionClosed(closed.clone()));
     let guard = closed.drop_guard();
     web.clone().spawn(async move { drop(reply.send(respond(&web, &connection, route, request).await)) });

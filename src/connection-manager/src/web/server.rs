@@ -68,7 +68,8 @@ impl WebServer {
             }
             Scheme::Http | Scheme::AcmeOnly => (Transport::Tcp(stream), false),
         };
-        let (web, request_connection) = (self.clone(), connection.clone());
+        let web = self.clone();
+        let request_connection = connection.clone();
         let service = service_fn(move |request| {
             request_connection.request_count.fetch_add(1, Ordering::Relaxed);
             let response = routes::start_request(web.clone(), request_connection.clone(), request);
@@ -102,7 +103,8 @@ impl WebServer {
     ) -> Option<F::Output> {
         let requests = || connection.request_count.load(Ordering::Relaxed);
         let idle = pin!(async {
-            let (mut seen, mut pause) = (0, self.shared.limits.authentication_timeout);
+            let mut seen = 0;
+            let mut pause = self.shared.limits.authentication_timeout;
             loop {
                 sleep(pause).await;
                 if std::mem::replace(&mut seen, requests()) == seen {

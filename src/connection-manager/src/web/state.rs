@@ -58,17 +58,16 @@ impl WebServer {
         files: Option<Files>,
         stop_accepting: CancellationToken,
     ) -> Arc<Self> {
-        let (bosh_sessions, bytestreams, stop, connection_tasks, tasks) = Default::default();
         Arc::new(Self {
             shared,
             config,
             files,
-            bosh_sessions,
-            bytestreams,
+            bosh_sessions: Default::default(),
+            bytestreams: Default::default(),
             stop_accepting,
-            stop,
-            connection_tasks,
-            tasks,
+            stop: Default::default(),
+            connection_tasks: Default::default(),
+            tasks: Default::default(),
         })
     }
 

@@ -20,7 +20,8 @@ impl WebServer {
     async fn serve_relayed_requests(self: Arc<Self>) {
         let mut requests = self.shared.uplink.relayed_requests();
         while let Some(request) = requests.recv().await {
-            let (web, payload) = (self.clone(), request.payload());
+            let web = self.clone();
+            let payload = request.payload();
             self.spawn(async move {
                 let response = match Bytestreams::is_request(&payload) {
                     true => web.bytestreams.handle_request(payload).await,

@@ -88,12 +88,14 @@ impl LoginWindow {
 
     /// Records that at least half of the window is in use. Only then does a fast answer show spare capacity.
     pub(super) fn mark_busy(&mut self, now: Instant) {
-        (self.busy_until, self.idle_period_start) = (now + BUSY_PERIOD, now);
+        self.busy_until = now + BUSY_PERIOD;
+        self.idle_period_start = now;
     }
 
     /// Adapts the window to a step that took `duration` and ended at `now`.
     pub(super) fn record(&mut self, probe: Probe, duration: Duration, now: Instant) {
-        let (sample_s, is_busy) = (duration.as_secs_f64(), now < self.busy_until);
+        let sample_s = duration.as_secs_f64();
+        let is_busy = now < self.busy_until;
         let first = Latency { average_s: sample_s, baseline_s: sample_s, headroom: 1.0, sampled_at: now };
         let last = self.latencies[probe as usize].unwrap_or(first);
         let elapsed_s = now.saturating_duration_since(last.sampled_at).as_secs_f64();

@@ -56,12 +56,18 @@ fn storm(logins_per_second: f64, manager_count: usize, service: [f64; 6]) -> (f6
     let new_manager =
         |_| Manager { window: calibrated_window(80_000, start), used_share: 0.0, waiting_steps: [0].into() };
     let mut managers: Vec<Manager> = (0..manager_count).map(new_manager).collect();
-    let (mut now, mut idle_at, mut serial, mut served_s) = (start, start, 0_u64, 0.0);
-    let (mut in_flight, mut delays_ms, mut runnable) = (BTreeMap::new(), Vec::new(), 0..manager_count);
+    let mut now = start;
+    let mut idle_at = start;
+    let mut serial = 0_u64;
+    let mut served_s = 0.0;
+    let mut in_flight = BTreeMap::new();
+    let mut delays_ms = Vec::new();
+    let mut runnable = 0..manager_count;
     while now < start + Duration::from_secs(24) {
         for index in runnable {
             while let Some((step, share)) = managers[index].admit(now) {
-                let (service_s, mut served_at) = (service[step] / logins_per_second, now);
+                let service_s = service[step] / logins_per_second;
+                let mut served_at = now;
                 if service_s > 0.0 {
                     if now > start + Duration::from_secs(20) {
                         delays_ms.push(idle_at.saturating_duration_since(now).as_secs_f64() * 1_000.0);

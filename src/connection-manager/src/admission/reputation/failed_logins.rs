@@ -146,7 +146,9 @@ mod tests {
 
     #[test]
     fn t11_login_delay_grows_with_failures_and_expires() {
-        let (failed_logins, juliet, now) = (FailedLogins::new(FAILURES_TTL), account("juliet"), Instant::now());
+        let failed_logins = FailedLogins::new(FAILURES_TTL);
+        let juliet = account("juliet");
+        let now = Instant::now();
         let delays: Vec<_> = (0..12)
             .map(|_| {
                 failed_logins.record_failure(ADDRESS, &juliet, now);
@@ -162,7 +164,8 @@ mod tests {
 
     #[test]
     fn t11_login_delay_applies_only_to_the_failing_address_and_account_pair() {
-        let (failed_logins, now) = (FailedLogins::new(FAILURES_TTL), Instant::now());
+        let failed_logins = FailedLogins::new(FAILURES_TTL);
+        let now = Instant::now();
         for _ in 0..20 {
             failed_logins.record_failure(ADDRESS, &account("juliet"), now);
         }
@@ -181,7 +184,8 @@ mod tests {
 
     #[test]
     fn t11_failures_across_many_accounts_delay_the_whole_address() {
-        let (failed_logins, now) = (FailedLogins::new(FAILURES_TTL), Instant::now());
+        let failed_logins = FailedLogins::new(FAILURES_TTL);
+        let now = Instant::now();
         for number in 0..UNDELAYED_FAILURES_PER_ADDRESS {
             failed_logins.record_failure(ADDRESS, &account(&format!("guest{number}")), now);
         }
@@ -195,7 +199,9 @@ mod tests {
 
     #[test]
     fn occasional_login_failures_never_cause_a_delay() {
-        let (failed_logins, juliet, mut now) = (FailedLogins::new(FAILURES_TTL), account("juliet"), Instant::now());
+        let failed_logins = FailedLogins::new(FAILURES_TTL);
+        let juliet = account("juliet");
+        let mut now = Instant::now();
         for _ in 0..100 {
             failed_logins.record_failure(ADDRESS, &juliet, now);
             assert_eq!(failed_logins.failures(ADDRESS, &juliet, now).delay(), Duration::ZERO);
@@ -205,7 +211,9 @@ mod tests {
 
     #[test]
     fn successful_login_resets_the_failure_delay() {
-        let (failed_logins, juliet, now) = (FailedLogins::new(FAILURES_TTL), account("juliet"), Instant::now());
+        let failed_logins = FailedLogins::new(FAILURES_TTL);
+        let juliet = account("juliet");
+        let now = Instant::now();
         for _ in 0..6 {
             failed_logins.record_failure(ADDRESS, &juliet, now);
         }
@@ -215,7 +223,8 @@ mod tests {
 
     #[test]
     fn full_failure_table_ignores_new_keys_until_entries_expire() {
-        let (mut table, now) = (FailureTable::default(), Instant::now());
+        let mut table = FailureTable::default();
+        let now = Instant::now();
         let newcomer = ENTRIES_MAX as u64;
         for key in 0..newcomer {
             table.add(key, FAILURES_TTL, now);

@@ -226,7 +226,8 @@ mod tests {
     async fn two_managers() -> (Arc<StallableStore>, ReputationTracker, ReputationTracker) {
         let shared = Arc::new(StallableStore::default());
         let tracker = || ReputationTracker::new(Some(shared.clone()), Metrics::default());
-        let (one, two) = (tracker(), tracker());
+        let one = tracker();
+        let two = tracker();
         for tracker in [&one, &two] {
             tracker.sync_with_shared_store(shared.as_ref(), Vec::new()).await;
         }

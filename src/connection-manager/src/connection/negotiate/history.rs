@@ -96,11 +96,13 @@ impl Negotiation {
 
     fn finish_attempt(&mut self, outcome: LoginOutcome) {
         let PendingAttempt { account, was_delayed } = std::mem::take(&mut self.pending_attempt);
-        let (address, method) = (self.admission_guard.address, self.state_machine.mechanism());
+        let address = self.admission_guard.address;
+        let method = self.state_machine.mechanism();
         if let Some((buffer, account)) = self.shared.login_buffer.get().zip(account)
             && method != "ANONYMOUS"
         {
-            let (account, method) = (account.as_str().into(), method.into());
+            let account = account.as_str().into();
+            let method = method.into();
             buffer.record(LoginAttempt { account, address, method, outcome, was_delayed });
         }
     }

@@ -45,7 +45,8 @@ impl Negotiation {
     async fn refuse_gssapi(&mut self, host: BareJid, Refusal { condition, account, reason }: Refusal) -> Step {
         let reason = &reason[..reason.floor_char_boundary(REASON_BYTES_MAX)];
         tracing::warn!(domain = %host, address = %self.admission_guard.address, reason, "Kerberos login failed");
-        let (account, verdict) = (account.unwrap_or(host), Verdict::Denied(condition));
+        let account = account.unwrap_or(host);
+        let verdict = Verdict::Denied(condition);
         self.delay_after_failures(&account).await;
         self.record_verdict(&account, &verdict, LoginOutcome::Refused);
         self.count_verdict(&account, &verdict).await;

@@ -42,7 +42,8 @@ pub(super) struct Login {
 impl Negotiation {
     /// Passes the TLS connection's properties to the state machine, with the accounts that the client certificate authenticates.
     pub(super) fn set_tls_properties(&mut self, certificate_accounts: Vec<BareJid>) {
-        let (tls, mut channel) = (self.transport.as_ref().and_then(Transport::tls), TlsProperties::default());
+        let tls = self.transport.as_ref().and_then(Transport::tls);
+        let mut channel = TlsProperties::default();
         let group = tls.and_then(|tls| tls.negotiated_key_exchange_group()).map(|group| group.name());
         channel.is_tls13 = tls.is_some_and(|tls| tls.protocol_version() == Some(ProtocolVersion::TLSv1_3));
         channel.is_post_quantum = matches!(group, Some(NamedGroup::X25519MLKEM768 | NamedGroup::secp256r1MLKEM768));
@@ -98,7 +99,8 @@ impl Negotiation {
 
     pub(super) async fn verify_credentials(&mut self, attempt: Box<Attempt>) -> Result<Verdict, AbortReason> {
         self.flush().await?;
-        let (account, is_upgrade) = (attempt.account.clone(), matches!(attempt.credential, Credential::Upgrade { .. }));
+        let account = attempt.account.clone();
+        let is_upgrade = matches!(attempt.credential, Credential::Upgrade { .. });
         let if_rejected = outcome_if_rejected(&attempt.credential);
         if !matches!(attempt.credential, Credential::Question(CredentialQuery::Salt { .. })) {
             // Delay before the request, so that right and wrong passwords wait equally long (T11).
@@ -170,8 +172,10 @@ impl Negotiation {
         flags: Vec<u16>,
     ) -> Result<Result<FullJid, StanzaError>, AbortReason> {
         self.flush().await?;
-        let (shared, stream_id, details, trace) =
-            (&self.shared, self.stream_id, self.stream_details(flags), self.login.trace);
+        let shared = &self.shared;
+        let stream_id = self.stream_id;
+        let details = self.stream_details(flags);
+        let trace = self.login.trace;
         let bound = shared.uplink.bind(account, resource, stream_id, details, trace);
         let bound = self.abort_on_disconnect(shared.admit_session(SessionRequest::Bind, bound)).await?;
         let bound = bound.map_err(|Overloaded| AbortReason::Failed(overload_error()))?;
@@ -203,8 +207,8 @@ impl Negotiation {
             Ok(jid) => jid,
             Err(error) => return Ok(Input::Bound(Err(error))),
         };
-        let (session, mut responses) =
-            (self.bound_session.as_ref().ok_or(AbortReason::ConnectionLost)?.session(), Vec::new());
+        let session = self.bound_session.as_ref().ok_or(AbortReason::ConnectionLost)?.session();
+        let mut responses = Vec::new();
         if let Some(Command::Enable { resume, max }) =
             requests.iter().find_map(|request| Command::read(request).ok().flatten())
         {

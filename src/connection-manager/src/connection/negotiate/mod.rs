@@ -234,7 +234,8 @@ impl Negotiation {
     }
 
     fn into_established(self) -> Option<EstablishedConnection> {
-        let (mut transport, bound) = (self.transport?, self.bound_session?);
+        let mut transport = self.transport?;
+        let bound = self.bound_session?;
         bound.session().record_mechanism(self.state_machine.mechanism());
         // Raise the stanza size limit only after binding. From then on, the limit on an account's sessions also bounds its number of large
         // buffers.
@@ -435,8 +436,8 @@ impl Negotiation {
         }
         let hello = Box::pin(self.read_client_hello()).await?;
         let shared = self.shared.clone();
-        let (quota_key, accepted) =
-            (self.admission_guard.quota_key(), async { Box::pin(self.accept_tls(hello)).await });
+        let quota_key = self.admission_guard.quota_key();
+        let accepted = async { Box::pin(self.accept_tls(hello)).await };
         shared.run_handshake_when_admitted(quota_key, accepted).await.map_err(refuse)?
     }
 

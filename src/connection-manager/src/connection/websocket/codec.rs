@@ -66,7 +66,10 @@ impl Codec {
                 Ok(Some(length)) => at += length,
                 Ok(None) if is_continued && at == 0 => return self.partial_frame = partial,
                 Ok(None) => return self.partial_frame = input[at..].to_vec(),
-                Err((code, error)) => (self.close_code, self.error) = (Some(code), Some(error)),
+                Err((code, error)) => {
+                    self.close_code = Some(code);
+                    self.error = Some(error);
+                }
             }
         }
     }
@@ -134,7 +137,8 @@ impl Codec {
 
     /// Encodes the complete XML stream parts at the start of `bytes` as frames, and returns the number of bytes consumed.
     pub(super) fn encode(&mut self, bytes: &[u8]) -> usize {
-        let (mut rest, mut document) = (bytes, Vec::new());
+        let mut rest = bytes;
+        let mut document = Vec::new();
         self.encoded_output.reserve(bytes.len() + bytes.len() / 4 + 32);
         while let Some(part) = framing::next_part(&mut rest) {
             // RFC 7395 §3.8: pings replace whitespace keepalives.

@@ -42,7 +42,8 @@ impl<T: AsyncWrite + Unpin> WebSocket<T> {
                 count => *sent_bytes += count,
             }
         }
-        (*encoded, *sent_bytes) = (Vec::new(), 0);
+        *encoded = Vec::new();
+        *sent_bytes = 0;
         Poll::Ready(Ok(()))
     }
 }

@@ -153,7 +153,8 @@ impl Planner {
 
     pub(super) fn step(&mut self, now: u32, cluster: &Cluster) -> Decision {
         self.track_membership(now, cluster);
-        let (excess, obstacle) = (cluster.excess(self.config.tolerance_percent), self.obstacle(now));
+        let excess = cluster.excess(self.config.tolerance_percent);
+        let obstacle = self.obstacle(now);
         if obstacle.is_some() {
             self.attempt = Attempt::default();
         }

@@ -65,7 +65,9 @@ impl Rebalancer {
 
     /// Acts on the routers' answers to a report. Call it at most every two seconds, over which it spreads its moves.
     pub async fn step(&mut self, answers: &[RouterAnswer]) {
-        let (now_s, routers, own) = (self.shared.clock.now_seconds(), self.shared.uplink.router_links(), self.load());
+        let now_s = self.shared.clock.now_seconds();
+        let routers = self.shared.uplink.router_links();
+        let own = self.load();
         let Some(planner) = &mut self.planner else { return };
         let has_new_leader = std::mem::replace(&mut self.term_sum, routers.term_sum) != routers.term_sum;
         if has_new_leader || !routers.are_complete || answers.iter().any(RouterAnswer::shows_disturbance) {

@@ -48,8 +48,8 @@ impl Session {
     ) -> Result<(), StreamError> {
         let mut state = self.state.lock();
         let state = &mut *state;
-        let (accepted, has_unaccepted) =
-            (state.inbound_window.last_accepted_sequence(), state.inbound_window.len() > 0);
+        let accepted = state.inbound_window.last_accepted_sequence();
+        let has_unaccepted = state.inbound_window.len() > 0;
         match (command, &mut state.stream_management) {
             (Command::Enable { resume, max }, None) => {
                 if state.enable_stream_management(self, config.granted_timeout_seconds(*resume, *max), config).is_none()
@@ -191,7 +191,8 @@ impl State {
         if self.phase != Phase::Live {
             return;
         }
-        let (accepted, has_unaccepted) = (self.inbound_window.last_accepted_sequence(), self.inbound_window.len() > 0);
+        let accepted = self.inbound_window.last_accepted_sequence();
+        let has_unaccepted = self.inbound_window.len() > 0;
         let Some(management) = &mut self.stream_management else { return };
         let granted = management.take_resumption_grant(accepted);
         let handled = management.handle_router_ack(accepted, has_unaccepted);

@@ -561,7 +561,8 @@ impl State {
 
     fn mark_delivered_up_to(&mut self, sequence: Sequence) {
         if sequence > self.last_delivered_sequence {
-            (self.last_delivered_sequence, self.has_unreported_delivery) = (sequence, true);
+            self.last_delivered_sequence = sequence;
+            self.has_unreported_delivery = true;
         }
     }
 

@@ -41,7 +41,8 @@ impl State {
 
     fn next_frame(&mut self, session: &Session) -> ToRouter {
         if let Attachment::PendingAnnouncement(to) = &self.attachment {
-            let (to, term) = (to.clone(), to.1);
+            let term = to.1;
+            let to = to.clone();
             self.attachment = Attachment::Announced(to);
             let (received_messages, marks) = self.received_messages.snapshot();
             return ToRouter::Announce {

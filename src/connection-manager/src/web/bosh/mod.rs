@@ -39,7 +39,8 @@ pub(super) async fn run(mut session: Session, mut requests: mpsc::Receiver<Event
     let (mut reader, mut writer) = tokio::io::split(pipe);
     let mut output = BytesMut::new();
     while !session.is_finished() {
-        let (deadline, has_capacity) = (session.deadline(), session.has_capacity());
+        let deadline = session.deadline();
+        let has_capacity = session.has_capacity();
         tokio::select! {
             biased;
             written = writer.write(&session.input), if !session.input.is_empty() => {

@@ -44,7 +44,8 @@ impl Request {
     }
 
     fn record_retransmission(&mut self, reply: ReplySender) {
-        (self.reply, self.attempts) = (reply, self.attempts.saturating_add(1));
+        self.reply = reply;
+        self.attempts = self.attempts.saturating_add(1);
     }
 }
 
@@ -221,7 +222,8 @@ impl Session {
         match (pause, report) {
             (Some(pause), _) => {
                 self.respond(Vec::new(), now);
-                (self.output, self.inactivity_timeout) = (kept, pause);
+                self.output = kept;
+                self.inactivity_timeout = pause;
             }
             (None, Some(report)) => self.respond(report, now),
             (None, None) => self.flush(now),
@@ -446,7 +448,8 @@ mod tests {
     #[test]
     fn late_abandon_does_not_affect_a_retransmitted_request() {
         let mut session = session();
-        let (_first, mut retransmitted) = (send_request(&mut session, 2, ""), send_request(&mut session, 2, ""));
+        let _first = send_request(&mut session, 2, "");
+        let mut retransmitted = send_request(&mut session, 2, "");
         session.handle_stream_output(b"<message/>", Instant::now());
         session.abandon_request(2, Instant::now());
         assert!(response_text(&mut retransmitted).contains("<message"));
@@ -455,7 +458,8 @@ mod tests {
 
     #[test]
     fn a_pause_is_answered_at_once_without_payload_and_extends_the_inactivity() {
-        let (mut session, start) = (session(), Instant::now());
+        let mut session = session();
+        let start = Instant::now();
         session.handle_stream_output(b"<message/>", start);
         assert!(
             response_text(&mut send_request_with_attributes(&mut session, 2, "pause='200'")).ends_with("'></body>")
@@ -477,8 +481,8 @@ mod tests {
             );
         }
         assert!(response_text(&mut send_request(&mut session, 2, "")).contains("<message"));
-        let (mut held, _next) =
-            (send_request(&mut session, 7, ""), send_request_with_attributes(&mut session, 8, "ack='6'"));
+        let mut held = send_request(&mut session, 7, "");
+        let _next = send_request_with_attributes(&mut session, 8, "ack='6'");
         assert!(response_text(&mut held).contains("ack='8'"));
     }
 }

@@ -57,8 +57,8 @@ impl Storage {
 impl FilesConfig {
     pub(crate) fn open(&self) -> Result<Files, String> {
         // 5 MiB is S3's smallest part.
-        let (store, part_bytes) =
-            (self.storage.open()?, if matches!(self.storage, Storage::S3(_)) { 5 << 20 } else { 256 << 10 });
+        let store = self.storage.open()?;
+        let part_bytes = if matches!(self.storage, Storage::S3(_)) { 5 << 20 } else { 256 << 10 };
         Ok(Files { store, part_bytes, sweep_interval: self.sweep_interval, health: Health::new() })
     }
 }

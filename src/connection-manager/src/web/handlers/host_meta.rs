@@ -40,7 +40,8 @@ pub(crate) fn respond(
     for (link, priority) in links.iter_mut().zip([10, 20]) {
         link["ips"] = web.config.public_ips.iter().map(|ip| Value::from(ip.to_string())).collect();
         link["sni"] = base.host_str().into();
-        (link["priority"], link["weight"]) = (priority.into(), 50.into());
+        link["priority"] = priority.into();
+        link["weight"] = 50.into();
     }
     Ok(axum::Json(json!({ "xmpp": { "ttl": TTL_SECONDS }, "links": links })).into_response())
 }

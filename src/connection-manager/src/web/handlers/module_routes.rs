@@ -19,7 +19,8 @@ const CONTENT_SECURITY_POLICY: &str =
 
 pub(crate) async fn respond(web: &WebServer, request: Request) -> Result<Response, HttpError> {
     let (head, body) = request.into_parts();
-    let (target, query) = (&head.uri.path()[PATH_PREFIX.len()..], head.uri.query().unwrap_or_default());
+    let target = &head.uri.path()[PATH_PREFIX.len()..];
+    let query = head.uri.query().unwrap_or_default();
     if target.len() + query.len() > REQUEST_TARGET_BYTES_MAX {
         return Err(HttpError::new(StatusCode::URI_TOO_LONG, "The URL is longer than 4 KiB."));
     }

@@ -207,7 +207,8 @@ fn cluster_of(own: u64, others: &[u64]) -> Cluster {
 
 #[test]
 fn disturbance_and_lost_manager_restart_the_delay() {
-    let (mut planner, mut cluster) = (Planner::new(CONFIG), cluster_of(100, &[0, 1]));
+    let mut planner = Planner::new(CONFIG);
+    let mut cluster = cluster_of(100, &[0, 1]);
     assert_eq!(planner.step(100, &cluster), Decision::hold(State::Waiting));
     assert_eq!(planner.step(130, &cluster), Decision { state: State::Moving, moves: 2 });
     planner.record_disturbance(132);

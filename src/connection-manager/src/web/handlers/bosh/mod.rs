@@ -59,10 +59,8 @@ impl Drop for AbandonGuard<'_> {
     fn drop(&mut self) {
         let Some(sid) = self.sid.take() else { return };
         let Some(manager) = remote_manager_of(self.web, &sid) else { return abandon_request(self.web, &sid, self.rid) };
-        let (uplink, notice) = (
-            self.web.shared.uplink.clone(),
-            [&[ABANDON_REQUEST_TAG][..], &self.rid.to_be_bytes(), sid.as_bytes()].concat(),
-        );
+        let uplink = self.web.shared.uplink.clone();
+        let notice = [&[ABANDON_REQUEST_TAG][..], &self.rid.to_be_bytes(), sid.as_bytes()].concat();
         self.web.spawn(async move {
             if !matches!(timeout(RESPONSE_TIMEOUT, uplink.relay(manager, notice.into())).await, Ok(Ok(_))) {
                 tracing::debug!("cannot tell another connection manager that a BOSH request was closed");

@@ -29,18 +29,19 @@ pub(super) fn incomplete_body_error() -> HttpError {
 }
 
 pub(super) async fn read(web: &WebServer, client: IpAddr, mut body: Incoming) -> Result<Bytes, Refusal> {
-    let (limits, admission) = (&web.shared.limits, &web.shared.admission);
-    let (pre_login_max, post_login_max) = (
-        web.shared.stanza_bytes_before_auth() + WRAPPER_BYTES_BEFORE_LOGIN,
-        limits.stanza_bytes_after_auth + WRAPPER_BYTES_AFTER_LOGIN,
-    );
+    let limits = &web.shared.limits;
+    let admission = &web.shared.admission;
+    let pre_login_max = web.shared.stanza_bytes_before_auth() + WRAPPER_BYTES_BEFORE_LOGIN;
+    let post_login_max = limits.stanza_bytes_after_auth + WRAPPER_BYTES_AFTER_LOGIN;
     let over_quota_error =
         |scope| Refusal::Http(web.over_quota_error(format!("Too many incomplete requests from this {scope}.")));
     let length = body.size_hint().exact();
     if length.is_some_and(|length| length > post_login_max as u64) {
         return Err(Refusal::Terminal(Condition::PolicyViolation));
     }
-    let (mut bytes, mut address_permit, mut account_permit) = (Vec::new(), None, None);
+    let mut bytes = Vec::new();
+    let mut address_permit = None;
+    let mut account_permit = None;
     while let Some(frame) = body.frame().await {
         let Ok(data) = frame.map_err(|_| Refusal::Http(incomplete_body_error()))?.into_data() else { continue };
         // Copied, because a few bytes could otherwise keep a whole receive buffer alive.
@@ -65,7 +66,8 @@ pub(super) async fn read(web: &WebServer, client: IpAddr, mut body: Incoming) ->
                 .budgets
                 .large_request_bytes
                 .try_take(Some(quota_key), length.unwrap_or(post_login_max as u64));
-            (address_permit, account_permit) = (None, Some(permit.ok_or_else(|| over_quota_error("account"))?));
+            address_permit = None;
+            account_permit = Some(permit.ok_or_else(|| over_quota_error("account"))?);
         }
         // A request that arrives in one piece is not buffered, so it needs no permit and is never refused.
         if address_permit.is_none() && account_permit.is_none() && !body.is_end_stream() {

@@ -52,7 +52,8 @@ async fn run_job(web: &WebServer, files: &Files, name: &str, folders: Folders) {
 }
 
 async fn sweep_if_due(web: &WebServer, files: &Files, folders: Folders, trigger: Trigger) -> Result<(), StanzaError> {
-    let (state, now) = (SharedState::new(&web.shared), SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs());
+    let state = SharedState::new(&web.shared);
+    let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
     let is_due = match folders {
         _ if trigger == Trigger::Request => true,
         Folders::Due => state.try_lease("file sweep", files.sweep_interval).await?,
@@ -65,7 +66,8 @@ async fn sweep_if_due(web: &WebServer, files: &Files, folders: Folders, trigger:
     if !is_due {
         return Ok(());
     }
-    let (mut has_failed, mut has_older_router) = (false, false);
+    let mut has_failed = false;
+    let mut has_older_router = false;
     for host in &web.shared.feature_offer().hosts {
         let mut sweep =
             HostSweep { web, files, host, deleted: 0, failures: 0, first_error: None, has_older_router: false };
@@ -136,7 +138,8 @@ impl HostSweep<'_> {
         // List the stored objects before the router's file metadata. Metadata is created before its object, so the second list covers every
         // object that must stay.
         let objects = self.list(folder).await?.objects;
-        let (owner, earlier_failures) = ((folder.filename(), SUBDOMAIN, self.host), self.failures);
+        let owner = (folder.filename(), SUBDOMAIN, self.host);
+        let earlier_failures = self.failures;
         let list = self.web.shared.uplink.call_service(owner, List {}).await?;
         let live: HashSet<_> = list.ids.into_iter().collect();
         for object in objects.iter().filter(|it| it.location.filename().is_some_and(|id| !live.contains(id))) {

@@ -54,7 +54,8 @@ async fn receive_upload(web: &WebServer, request: Request) -> Result<(), HttpErr
         return Err(web.over_quota_error(text));
     };
     let attempt = random::encode_hex(&random::bytes::<8>());
-    let (id, media_type) = (file.id.clone(), value(header::CONTENT_TYPE).map(Into::into));
+    let id = file.id.clone();
+    let media_type = value(header::CONTENT_TYPE).map(Into::into);
     let claim = Claim { id: id.clone(), attempt: attempt.clone(), name: file.name.clone(), size, media_type };
     file.call(web, claim).await.map_err(|error| forbidden(error.into()))?;
     if let Err(failure) = store_file(web, files, &file, body, size).await {
