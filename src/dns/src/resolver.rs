@@ -63,7 +63,8 @@ impl Resolver {
         options.negative_max_ttl = Some(Duration::from_secs(60));
         options.ip_strategy = LookupIpStrategy::Ipv4AndIpv6;
         // Lost datagrams are retransmitted within the timeout.
-        (options.timeout, options.attempts) = (timeout, 0);
+        options.timeout = timeout;
+        options.attempts = 0;
         // Otherwise Hickory can cache a CNAME's target as having no SRV records.
         options.preserve_intermediates = false;
         let build = |server: &NameServerConfig| {

@@ -26,7 +26,8 @@ pub struct ServiceRecords {
 impl Resolver {
     /// Looks up `_xmpps-ROLE` and `_xmpp-ROLE`, where `role` is `client` or `server`. `domain` is in ASCII.
     pub async fn service_records(&self, role: &str, domain: &str) -> ServiceRecords {
-        let (direct, starttls) = (format!("xmpps-{role}"), format!("xmpp-{role}"));
+        let direct = format!("xmpps-{role}");
+        let starttls = format!("xmpp-{role}");
         let (direct, starttls) = tokio::join!(self.srv_records(&direct, domain), self.srv_records(&starttls, domain));
         let mut found = ServiceRecords { targets: Vec::new(), uses_fallback: true, error: None };
         for (answer, is_direct_tls) in [(direct, true), (starttls, false)] {
