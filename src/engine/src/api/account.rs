@@ -275,7 +275,8 @@ impl Account {
             ports.load_archive_ids().await?;
             let mut state = ports
                 .yield_if_fenced(ports.store().log_state(ports.fence(), &self.jid, INITIAL_DEDUP_ENTRIES).await)?;
-            let (messages, since) = (ports.recent().for_account(&self.jid), ports.remembers_since());
+            let messages = ports.recent().for_account(&self.jid);
+            let since = ports.remembers_since();
             // The few entries loaded so far nearly always cover the deduplication window. Load more only if all of them lie inside it.
             if state.recent.len() == INITIAL_DEDUP_ENTRIES as usize && messages.all_in_window(&state.recent, since) {
                 let first_id = StoredId::first_at_or_after(since);

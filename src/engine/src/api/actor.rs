@@ -43,7 +43,8 @@ impl Context<'_> {
         if !stanza.from.iter().all(|from| hooks.admits(from)) {
             return Ok(false);
         }
-        let (mut account, mut rules) = (Account::new(recipient.clone()), Vec::new());
+        let mut account = Account::new(recipient.clone());
+        let mut rules = Vec::new();
         if let Some(mut context) = self
             .deployment
             .context(&mut account, None, self.ports)
@@ -55,7 +56,8 @@ impl Context<'_> {
                 rules.extend(filter.load(&mut context).await?);
             }
         }
-        let (mut rules, mut roster) = (RuleSet::new(rules), None);
+        let mut rules = RuleSet::new(rules);
+        let mut roster = None;
         if rules.uses_roster() {
             roster = Some(self.store().roster(recipient).await?.into());
             rules.groups = groups::load_for_account(self, recipient).await?;

@@ -71,7 +71,8 @@ impl Contacts<'_> {
 impl Context<'_> {
     /// The contacts of the context's account.
     pub async fn contacts(&mut self) -> Result<Contacts<'_>, StoreError> {
-        let (account, groups) = (self.account.jid.clone(), groups::get_or_load(self).await?);
+        let account = self.account.jid.clone();
+        let groups = groups::get_or_load(self).await?;
         Ok(Contacts { account, groups, roster: Cow::Borrowed(self.account.roster(self.ports).await?) })
     }
 

@@ -211,8 +211,8 @@ impl<'a> Context<'a> {
 
     /// How many offline messages are from `sender`. This costs a query, and a message that is being stored may count twice.
     pub async fn offline_message_count_from(&self, sender: &BareJid) -> Result<u64, StoreError> {
-        let (pending, peer) =
-            (self.account.message_store.offline_writes_from(sender) as u64, Some(sender.clone().into()));
+        let pending = self.account.message_store.offline_writes_from(sender) as u64;
+        let peer = Some(sender.clone().into());
         let query =
             StoredQuery { view: View::Waiting, peer, after: None, before: None, ids: None, limit: 0, backwards: false };
         Ok(pending + self.store().log_count(&self.account.jid, &query).await?)

@@ -43,7 +43,8 @@ impl Deployment {
         let claims = hooks_by_host.iter().flat_map(|(host, hooks)| {
             hooks.services.iter().map(move |(domain, service)| (domain.as_str(), host.as_str(), service.clone()))
         });
-        let (host_names, components) = (hooks_by_host.keys().map(String::as_str), settings.peers.components.keys());
+        let host_names = hooks_by_host.keys().map(String::as_str);
+        let components = settings.peers.components.keys();
         let (services, collisions) = assign_domains(host_names, components.map(String::as_str), claims);
         let services: BTreeMap<_, _> =
             services.into_iter().map(|(domain, (host, service))| (domain, HostedService { host, service })).collect();

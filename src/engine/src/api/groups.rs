@@ -179,7 +179,8 @@ fn show_in_group(item: &mut Item, group: &Group) {
         item.groups.push(group.name.clone());
     }
     let is_mutual = matches!(item.subscription, Subscription::From | Subscription::Both);
-    (item.subscription, item.ask) = (if is_mutual { Subscription::Both } else { Subscription::To }, false);
+    item.subscription = if is_mutual { Subscription::Both } else { Subscription::To };
+    item.ask = false;
 }
 
 fn as_subscriber(item: Item) -> Item {

@@ -498,7 +498,8 @@ impl Hooks {
     }
 
     pub(crate) fn add_module(&mut self, module: Arc<dyn crate::api::module::Module>) {
-        let (name, services_before) = (module.name(), self.services.len());
+        let name = module.name();
+        let services_before = self.services.len();
         module.register(self);
         self.modules.push((
             name,

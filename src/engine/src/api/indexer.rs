@@ -64,7 +64,8 @@ impl Context<'_> {
     }
 
     pub(crate) async fn index_message(&mut self, message: ArchivedMessage<'_>) -> Result<Vec<Change>, StoreError> {
-        let (hooks, mut changes) = (self.hooks, Vec::new());
+        let hooks = self.hooks;
+        let mut changes = Vec::new();
         for indexer in &hooks.indexers {
             let outcome = indexer.index(self, &message).await;
             changes.extend(outcome.inspect_err(|_| self.discard_indexes())?);

@@ -15,7 +15,8 @@ impl Context<'_> {
     /// Reports an event of the context's account or room to the webhooks that name it.
     pub fn emit_chat_event(&self, kind: MessageEventKind, data: impl FnOnce() -> EventData) {
         if let Some(observer) = self.settings.observer.as_ref().filter(|it| it.observes_messages(kind)) {
-            let (key, party) = (digest128(&[self.random_id().as_bytes()]), self.account.jid.to_string());
+            let key = digest128(&[self.random_id().as_bytes()]);
+            let party = self.account.jid.to_string();
             observer.observe_message(MessageEvent { kind, time: self.now(), key, party, data: data() });
         }
     }
@@ -69,7 +70,8 @@ impl Context<'_> {
         let (Some(observer), Some(from), Some(to)) = (&self.settings.observer, &message.from, &message.to) else {
             return;
         };
-        let (owner, element) = (&self.account.jid, message.to_element().ok());
+        let owner = &self.account.jid;
+        let element = message.to_element().ok();
         let fields = [
             ("id", message.id.as_deref().map(str::to_owned)),
             ("stanza_id", entry.filter(|it| it.is_archived).map(|it| self.ports.archive_ids().format(owner, it.id))),

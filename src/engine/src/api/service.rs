@@ -111,7 +111,8 @@ impl Context<'_> {
     /// The store failed.
     pub async fn create_entity(&mut self) -> Result<bool, StoreError> {
         let no_credentials = Credentials { verifiers: std::collections::BTreeMap::new() };
-        let (ports, entity) = (self.ports, self.account.jid.clone());
+        let ports = self.ports;
+        let entity = self.account.jid.clone();
         let created = ports
             .yield_if_fenced(ports.store().create_account(ports.fence(), &entity, &no_credentials, ports.now()).await);
         self.account.reset(created.is_ok().then_some(true));

@@ -145,7 +145,8 @@ mod tests {
     #[async_trait]
     impl Hook<Timer> for Pinger {
         async fn on(&self, context: &mut Context<'_>, _: &mut Timer) -> Flow {
-            let (to, ping) = (context.sessions()[0].jid.clone().into(), Element::new("urn:xmpp:ping", "ping"));
+            let to = context.sessions()[0].jid.clone().into();
+            let ping = Element::new("urn:xmpp:ping", "ping");
             context.request(IqType::Get, to, &ping, Duration::from_secs(5), Arc::new(Pinger)).expect("one request");
             Flow::Continue
         }

@@ -104,7 +104,8 @@ mod tests {
     /// Clients store these ids, so the encoding must never change.
     #[test]
     fn plain_and_opaque_ids_have_a_fixed_encoding() {
-        let (juliet, plain) = (jid("juliet@example.com"), StoredId::first_at_or_after(NOW));
+        let juliet = jid("juliet@example.com");
+        let plain = StoredId::first_at_or_after(NOW);
         for (id, text) in [(plain, "19b76daa80000000"), (plain.opaque(), "f67f032f1638bc7b88e57f298f730e11")] {
             assert_eq!(IDS.format(&juliet, id), text);
             assert_eq!(IDS.parse(&juliet, text), Some(id));
@@ -113,7 +114,8 @@ mod tests {
 
     #[test]
     fn an_opaque_id_is_valid_only_for_its_owner_and_key() {
-        let (juliet, id) = (jid("juliet@example.com"), StoredId::first_at_or_after(NOW).opaque());
+        let juliet = jid("juliet@example.com");
+        let id = StoredId::first_at_or_after(NOW).opaque();
         let text = IDS.format(&juliet, id);
         assert_eq!(IDS.parse(&jid("romeo@example.net"), &text), None);
         assert_eq!(ArchiveIds::new([0; 16]).parse(&juliet, &text), None);

@@ -247,7 +247,9 @@ mod tests {
 
     #[test]
     fn message_is_found_by_either_deduplication_key_within_its_account() {
-        let (table, juliet, nurse) = (DedupTable::default(), jid("juliet@example.com"), jid("nurse@example.com"));
+        let table = DedupTable::default();
+        let juliet = jid("juliet@example.com");
+        let nurse = jid("nurse@example.com");
         let messages = table.for_account(&juliet);
         messages.insert(StoredId(7), hashes(1, 2));
         messages.insert(StoredId(0), hashes(0, 3));
@@ -265,9 +267,11 @@ mod tests {
 
     #[test]
     fn deduplication_keys_from_the_previous_leader_are_claimed_once() {
-        let (table, juliet) = (DedupTable::default(), jid("juliet@example.com"));
+        let table = DedupTable::default();
+        let juliet = jid("juliet@example.com");
         let messages = table.for_account(&juliet);
-        let (new_id, old_id) = (StoredId::first_at_or_after(NOW), StoredId::first_at_or_after(Timestamp(1)));
+        let new_id = StoredId::first_at_or_after(NOW);
+        let old_id = StoredId::first_at_or_after(Timestamp(1));
         messages.insert(new_id, hashes(8, 0));
         let stored = [
             (new_id, Some(DedupHash(8)), None),

@@ -102,8 +102,11 @@ pub(crate) fn assign_domains<'a, S>(
     components: impl Iterator<Item = &'a str>,
     claims: impl Iterator<Item = (&'a str, &'a str, S)>,
 ) -> (BTreeMap<String, (String, S)>, Vec<DomainCollision>) {
-    let (hosts, components) = (BTreeSet::from_iter(hosts), BTreeSet::from_iter(components));
-    let (mut claims, mut services, mut collisions) = (Vec::from_iter(claims), BTreeMap::new(), Vec::new());
+    let hosts = BTreeSet::from_iter(hosts);
+    let components = BTreeSet::from_iter(components);
+    let mut claims = Vec::from_iter(claims);
+    let mut services = BTreeMap::new();
+    let mut collisions = Vec::new();
     claims.sort_by_key(|(_, host, _)| *host);
     for (domain, host, service) in claims {
         let mut parents = std::iter::successors(Some(domain), |domain| Some(domain.split_once('.')?.1));

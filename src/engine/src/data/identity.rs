@@ -65,8 +65,13 @@ impl Identity {
 
     /// Creates an identity with only the provider and the account set.
     pub fn new(provider: &str, account: BareJid) -> Self {
-        let (subject, password_stamp, profile) = Default::default();
-        Self { provider: provider.into(), account, subject, password_stamp, profile }
+        Self {
+            provider: provider.into(),
+            account,
+            subject: Default::default(),
+            password_stamp: Default::default(),
+            profile: Default::default(),
+        }
     }
 
     /// Adds the id that all of the user's credentials share, for a provider whose subject varies between them.
@@ -88,7 +93,8 @@ impl Identity {
     }
 
     fn add_ids_and_stamps_to(&self, element: Element) -> Element {
-        let ((subject, id), (password, keys)) = (split_values(&self.subject), split_values(&self.password_stamp));
+        let (subject, id) = split_values(&self.subject);
+        let (password, keys) = split_values(&self.password_stamp);
         let password = if self.is_stamp_withheld() { "" } else { password };
         [("subject", Some(subject)), ("shared-id", id), ("password", Some(password)), ("keys", keys)]
             .into_iter()
@@ -118,7 +124,8 @@ impl Identity {
         let Some(stored_subject) = link.attribute("subject").filter(|it| !it.is_empty()) else {
             return Some(merged.to_stored_element());
         };
-        let ((subject, id), stored_id) = (split_values(&self.subject), link.attribute("shared-id"));
+        let (subject, id) = split_values(&self.subject);
+        let stored_id = link.attribute("shared-id");
         let is_same_user = match (id, stored_id) {
             (Some(id), Some(stored_id)) => id == stored_id,
             _ => subject == stored_subject || id == Some(stored_subject) || stored_id == Some(subject),

@@ -166,7 +166,8 @@ mod tests {
 
     #[test]
     fn cached_login_is_single_use_and_requires_the_same_term_and_mechanism() {
-        let (logins, juliet) = (LoginCache::default(), account(0));
+        let logins = LoginCache::default();
+        let juliet = account(0);
         insert(&logins, &juliet);
         assert!(!take_succeeds(&logins, FENCE, &juliet, Hash::Sha256));
         assert!(take_succeeds(&logins, FENCE, &juliet, Hash::Sha1));
@@ -177,7 +178,9 @@ mod tests {
 
     #[test]
     fn account_change_invalidates_its_cache_entry_and_in_flight_reads() {
-        let (logins, juliet, romeo) = (LoginCache::default(), account(0), account(1));
+        let logins = LoginCache::default();
+        let juliet = account(0);
+        let romeo = account(1);
         insert(&logins, &juliet);
         insert(&logins, &romeo);
         let change_count = logins.change_count();

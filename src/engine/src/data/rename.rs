@@ -79,7 +79,8 @@ impl Rename {
         if from.is_none() && to.is_none() {
             return None;
         }
-        (stanza.from, stanza.to) = (from.or(stanza.from.take()), to.or(stanza.to.take()));
+        stanza.from = from.or(stanza.from.take());
+        stanza.to = to.or(stanza.to.take());
         let mut bytes = Vec::new();
         stanza.write_standalone(&mut bytes);
         Some(bytes.into())
@@ -94,7 +95,8 @@ impl Rename {
     pub(crate) fn parse_request(request: &Element) -> Option<(Self, RenameStep)> {
         let address = |name| BareJid::parse(request.attribute(name)?).ok().filter(|it| it.local().is_some());
         let step = RenameStep::ALL.into_iter().find(|it| request.attribute("step") == Some(it.name()))?;
-        let (old, new) = (address("old")?, address("new")?);
+        let old = address("old")?;
+        let new = address("new")?;
         (old != new && old.domain() == new.domain()).then_some((Self { old, new }, step))
     }
 }

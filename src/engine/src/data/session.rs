@@ -131,8 +131,16 @@ impl Slots {
 impl Session {
     /// A session that has just been bound.
     pub fn new(key: SessionKey, jid: FullJid, bound_at: Timestamp) -> Self {
-        let (slots, directed) = Default::default();
-        Self { key, jid, bound_at, available: None, interested: false, slots, reads_archive: None, directed }
+        Self {
+            key,
+            jid,
+            bound_at,
+            available: None,
+            interested: false,
+            slots: Default::default(),
+            reads_archive: None,
+            directed: Default::default(),
+        }
     }
 
     /// Applies a change. The replicated state and the tests share this one implementation.

@@ -238,7 +238,8 @@ impl MessageStoreCache {
 
     /// Drops the cached state, because the account was created or removed.
     pub(crate) fn invalidate(&mut self) {
-        (self.loaded_state, self.repairs) = (None, None);
+        self.loaded_state = None;
+        self.repairs = None;
     }
 
     /// The last id assigned, or 0 if the state is not loaded.

@@ -48,7 +48,8 @@ fn elements_match(actual: &Element, expected: &Element) -> bool {
         let found = actual.attribute_namespaced(namespace, name);
         found.is_some() && (value == "*" || found == Some(value))
     };
-    let (left, right) = (significant_nodes(actual), significant_nodes(expected));
+    let left = significant_nodes(actual);
+    let right = significant_nodes(expected);
     actual.is(expected.namespace(), expected.name())
         && attributes(actual) == attributes(expected)
         && expected.attributes().all(attribute_matches)

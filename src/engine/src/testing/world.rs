@@ -138,8 +138,10 @@ impl World {
 
     /// Writes an archived offline message directly to the store, unchecked, as an import or an earlier release may have done.
     pub fn put_offline_message(&self, account: &str, xml: &str) {
-        let (account, stanza) = (self.ensure_account(account), parse_stanza(xml));
-        let (mut bytes, peer) = (Vec::new(), stanza.from.clone().expect("a sender"));
+        let account = self.ensure_account(account);
+        let stanza = parse_stanza(xml);
+        let mut bytes = Vec::new();
+        let peer = stanza.from.clone().expect("a sender");
         stanza.write_standalone(&mut bytes);
         let entry = MessageEntry {
             id: StoredId(1),
@@ -288,7 +290,8 @@ impl World {
 
     /// Runs [`Engine::prune`] on `host`, and returns the number of messages removed.
     pub fn prune(&self, host: &str, limit: u32) -> u64 {
-        let (store, now) = (self.store(), self.ports.now());
+        let store = self.store();
+        let now = self.ports.now();
         let deleted = expect_ready(self.ports.engine.prune(host, store, now, limit)).expect("the store works");
         deleted + expect_ready(store.prune_entities(host, now, limit - deleted as u32)).expect("the store works")
     }

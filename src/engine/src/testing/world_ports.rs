@@ -389,7 +389,8 @@ impl StorePorts for WorldPorts {
     }
 
     fn log(&self, account: &BareJid, changes: Vec<Change>, continuation: WriteContinuation) {
-        let (state, owner) = (self.state.clone(), account.clone());
+        let state = self.state.clone();
+        let owner = account.clone();
         let ingress = self.ingress();
         let done =
             move |outcome| lock(&state).events.push_back(Event::WriteCompleted(owner, continuation, ingress, outcome));

@@ -50,7 +50,9 @@ impl IqHandler for AdminRequestHandler {
             Request::SetAsOwner { query } => return run_iq_as_owner(context, true, &query).await,
             Request::SetSubscription { contact, subscription } => {
                 let mut item = context.roster().await?.get(&contact).cloned().ok_or(Condition::ItemNotFound)?;
-                (item.subscription, item.pending_in, item.pending_out) = (subscription, None, false);
+                item.subscription = subscription;
+                item.pending_in = None;
+                item.pending_out = false;
                 saving::save_item(context, item).await?.send(context);
             }
             Request::Disable { provider } => {
@@ -106,7 +108,8 @@ async fn check_login(context: &mut Context<'_>, provider: &str, issued_at: Optio
 }
 
 async fn list_devices(context: &mut Context<'_>) -> IqAnswer {
-    let (devices, sessions) = (context.devices().await?, context.sessions());
+    let devices = context.devices().await?;
+    let sessions = context.sessions();
     let describe = |device: Device| {
         let connected = sessions.iter().any(|session| SessionLogin::from_session(session).device == device.id);
         let has_token = device.has_token(context.now());
@@ -118,7 +121,8 @@ async fn list_devices(context: &mut Context<'_>) -> IqAnswer {
 }
 
 pub(crate) async fn run_iq_as_owner(context: &mut Context<'_>, is_set: bool, query: &Element) -> IqAnswer {
-    let (from, kind) = (Jid::from(context.account.jid.clone()), if is_set { IqType::Set } else { IqType::Get });
+    let from = Jid::from(context.account.jid.clone());
+    let kind = if is_set { IqType::Set } else { IqType::Get };
     let stanza = Envelope::iq(kind, "administration", Some(query)).with_from(from.clone());
     match context.hooks.iq_responders.iter().find(|(namespace, _)| *namespace == query.namespace()) {
         Some((_, responder)) => {

@@ -150,7 +150,8 @@ async fn add_verifier(context: &mut Context<'_>, task: &Upgrade, salted_password
         return Ok(());
     }
     let Keys { stored_key, server_key } = Keys::from_salted_password(task.hash, salted_password);
-    let (salt, iterations) = (task.salt.clone(), task.iterations);
+    let salt = task.salt.clone();
+    let iterations = task.iterations;
     verifiers.insert(task.hash, Verifier { salt, iterations, stored_key, server_key, alternatives: Vec::new() });
     save_upgraded_credentials(context, Credentials { verifiers }).await
 }
@@ -161,7 +162,8 @@ async fn derive_missing_verifiers(context: &mut Context<'_>, password: &Secret) 
     if count == 0 || count == SCRAM_HASHES.len() {
         return Ok(());
     }
-    let (password, iterations) = (password.clone(), context.settings.scram_iterations);
+    let password = password.clone();
+    let iterations = context.settings.scram_iterations;
     let salts = SCRAM_HASHES.map(|_| lifecycle::random_salt(context.ports));
     let derived =
         run_blocking(context.ports, move || Credentials::from_existing_password(&password, salts, iterations));
@@ -169,7 +171,8 @@ async fn derive_missing_verifiers(context: &mut Context<'_>, password: &Secret) 
 }
 
 async fn save_upgraded_credentials(context: &Context<'_>, credentials: Credentials) -> Result<(), AccountError> {
-    let (ports, account) = (context.ports, &context.account.jid);
+    let ports = context.ports;
+    let account = &context.account.jid;
     let changed = ports.yield_if_fenced(ports.store().set_credentials(ports.fence(), account, &credentials).await);
     context.login_cache.invalidate(account);
     changed?;

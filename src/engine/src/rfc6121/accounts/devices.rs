@@ -239,11 +239,14 @@ pub(super) async fn record_login(
     request: Option<HashedToken>,
     generation: CredentialGeneration,
 ) -> Result<Option<Token>, StoreError> {
-    let (mut devices, id, now, policy) =
-        (context.devices().await?, agent.public_id(&context.account.jid), context.now(), context.login_policy());
+    let mut devices = context.devices().await?;
+    let id = agent.public_id(&context.account.jid);
+    let now = context.now();
+    let policy = context.login_policy();
     let known = devices.extract_if(.., |device| device.id == id).next();
     let (first_seen, tokens) = known.map_or((now, Vec::new()), |known| (known.first_seen, known.tokens));
-    let (software, name) = (agent.software.clone(), agent.device.clone());
+    let software = agent.software.clone();
+    let name = agent.device.clone();
     let mut device = Device { id, software, name, provider: provider.into(), first_seen, last_seen: now, tokens };
     let lifetime = if provider == INTERNAL_PROVIDER {
         policy.token_lifetime
@@ -276,8 +279,10 @@ pub(super) async fn log_in_with_token(
     proof: &TokenProof,
 ) -> Result<Verdict, StoreError> {
     let refused = Ok(Verdict::Denied(SaslCondition::NotAuthorized));
-    let (mut devices, key, now, policy) =
-        (context.devices().await?, fast_token_hmac_key(context).await?, context.now(), context.login_policy());
+    let mut devices = context.devices().await?;
+    let key = fast_token_hmac_key(context).await?;
+    let now = context.now();
+    let policy = context.login_policy();
     let id = attempt.agent.as_ref().map(|agent| agent.public_id(&attempt.account));
     let Some(device) =
         devices.iter_mut().find(|device| Some(&device.id) == id.as_ref() && policy.has(&device.provider))
@@ -323,7 +328,8 @@ pub(super) async fn log_in_with_token(
     } else {
         used_token.expires_at_ms
     };
-    (device.tokens, device.last_seen) = (Vec::from_iter((!proof.invalidate).then_some(used_token)), now);
+    device.tokens = Vec::from_iter((!proof.invalidate).then_some(used_token));
+    device.last_seen = now;
     grant.token = rotation.map(|mechanism| issue_token(context, &key, device, mechanism, expires, access.generation));
     match must_save {
         true => save_devices(context, devices).await?,

@@ -46,7 +46,8 @@ pub(crate) async fn revoke_all(context: &Context<'_>) -> Result<(), AccountError
 
 /// Searches for the holders once, and asks those that are not in `asked`.
 async fn revoke_listed(context: &Context<'_>, asked: &mut BTreeSet<BareJid>) -> Result<(), AccountError> {
-    let (store, account) = (context.store(), &context.account.jid);
+    let store = context.store();
+    let account = &context.account.jid;
     let mut after = None;
     loop {
         let grants = store.grants_to(account, after.as_ref(), PAGE_SIZE).await?;
@@ -69,7 +70,8 @@ async fn revoke_listed(context: &Context<'_>, asked: &mut BTreeSet<BareJid>) -> 
 /// Revokes a grant directly in the store. The account or room that stores it (`holder`) has no leader if its service is disabled or its
 /// host was removed, but may be served again later.
 async fn revoke_in_store(context: &Context<'_>, holder: &BareJid, key: Option<&String>) -> Result<(), AccountError> {
-    let (ports, contact) = (context.ports, Jid::from(context.account.jid.clone()));
+    let ports = context.ports;
+    let contact = Jid::from(context.account.jid.clone());
     let change = match key {
         Some(key) => Change::DataRemove { key: key.clone() },
         None => {
@@ -91,7 +93,9 @@ pub(crate) async fn revoke_grants_to(context: &mut Context<'_>, grantee: &BareJi
     {
         return Err(OutcomeUnknown.into());
     }
-    let (store, holder, mut removals) = (context.store(), context.account.jid.clone(), Vec::new());
+    let store = context.store();
+    let holder = context.account.jid.clone();
+    let mut removals = Vec::new();
     for (key, value) in store.data_granted_to(&holder, grantee).await? {
         if !is_ban(Some(hooks), &key, &value) {
             removals.push(Change::DataRemove { key });
@@ -135,7 +139,8 @@ mod tests {
     #[test]
     fn unknown_modules_grant_is_revoked_before_account_name_is_reused() {
         let world = World::new(Vec::new());
-        let (juliet, _) = (world.ensure_account("juliet@example.com"), world.ensure_account("romeo@example.com"));
+        let juliet = world.ensure_account("juliet@example.com");
+        let _ = world.ensure_account("romeo@example.com");
         let keys = ["future:reader:ex-romeo@example.com", "future:reader:romeo@example.com"];
         let grants = keys.map(|key| Change::DataPut { key: key.into(), value: "yes".into() });
         expect_ready(world.store().write(Fence { shard: u32::MAX, generation: 1, term: 1 }, &juliet, grants.into()));

@@ -29,7 +29,8 @@ pub(crate) async fn answer_sasl_question(
     if deployment.login_policy(question.account().domain()).is_some_and(|policy| !policy.allows_scram()) {
         return (CredentialAnswer::Denied(SaslCondition::NotAuthorized), None);
     }
-    let (account, cache_change_count) = (question.account().clone(), deployment.login_cache.change_count());
+    let account = question.account().clone();
+    let cache_change_count = deployment.login_cache.change_count();
     let (answer, generation) = try_answer_sasl_question(deployment, question, ports).await.unwrap_or_else(|error| {
         log_lookup_failure(&error);
         (CredentialAnswer::Denied(SaslCondition::TemporaryAuthFailure), None)
@@ -238,11 +239,13 @@ mod tests {
     #[test]
     fn a_password_works_however_the_client_prepares_it() {
         let world = world();
-        let (account, typed) = ("juliet@example.com", "5\u{b5}m-cafe\u{301}");
+        let account = "juliet@example.com";
+        let typed = "5\u{b5}m-cafe\u{301}";
         world
             .administer(account, AdminCommand::SetPassword { password: Secret::from(typed) })
             .expect("the password is changed");
-        let (opaque_string, saslprep) = ("5\u{b5}m-caf\u{e9}", "5\u{3bc}m-caf\u{e9}");
+        let opaque_string = "5\u{b5}m-caf\u{e9}";
+        let saslprep = "5\u{3bc}m-caf\u{e9}";
         for form in [typed, opaque_string, saslprep] {
             for hash in HASHES {
                 assert!(

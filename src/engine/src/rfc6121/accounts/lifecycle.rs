@@ -64,7 +64,8 @@ async fn create_with_credentials(context: &mut Context<'_>, credentials: &Creden
         return Err(AccountError::Exists);
     }
     context.account.reset(None);
-    let (store, name) = (ports.store(), &context.account.jid);
+    let store = ports.store();
+    let name = &context.account.jid;
     // A guest's name is never used again.
     let created = if context.is_guest(name) || !ports.supports_account_ids() {
         store.create_account(ports.fence(), name, credentials, ports.now()).await

@@ -55,7 +55,8 @@ pub(super) fn decide_claim(
     access: &AccountAccess,
     claim_context: OwnershipContext<'_>,
 ) -> ClaimDecision {
-    let (policy, owner) = (claim_context.policy, access.owning_provider());
+    let policy = claim_context.policy;
+    let owner = access.owning_provider();
     let is_sso = !policy.password_providers().any(|name| name == provider);
     let is_linked = access.provider_link(provider).is_some();
     let has_password = access.has_password && !access.is_external();
@@ -153,8 +154,8 @@ pub(crate) async fn set_owner(
         Some(password) => lifecycle::derive_credentials(context, password).await?,
         None => Credentials { verifiers: BTreeMap::new() },
     };
-    let (access, link) =
-        (context.reload_access().await?.ok_or(AccountError::NotFound)?, put_empty_provider_link(context, provider));
+    let access = context.reload_access().await?.ok_or(AccountError::NotFound)?;
+    let link = put_empty_provider_link(context, provider);
     app_tokens::revoke_all(context).await?;
     if provider == JWT_PROVIDER {
         app_tokens::accept_undated(context).await?;

@@ -46,8 +46,9 @@ pub(crate) async fn provision(
     identity: &Identity,
     lookup: Option<&DirectoryLookup>,
 ) -> Result<Result<(), ProvisioningRefusal>, AccountError> {
-    let (access, provider, mut new_link) =
-        (context.reload_access().await?, &identity.provider, identity.to_stored_element());
+    let access = context.reload_access().await?;
+    let provider = &identity.provider;
+    let mut new_link = identity.to_stored_element();
     if !lookup.map_or(Ok(true), |lookup| lookup.allows_login(provider, access.as_ref()))? {
         return Ok(Err(ProvisioningRefusal::Disabled));
     }

@@ -25,7 +25,8 @@ pub(super) async fn run_step(
     holder: Option<BareJid>,
 ) -> IqAnswer {
     let pending = context.store().pending_rename(&rename.old).await?.filter(|it| it.rename == rename);
-    let (is_old, is_new) = (context.account.jid == rename.old, context.account.jid == rename.new);
+    let is_old = context.account.jid == rename.old;
+    let is_new = context.account.jid == rename.new;
     match (step, pending.map(|it| it.blocks_login)) {
         (RenameStep::Drain, _) if is_old => {
             close_sessions(context, &rename).await;
@@ -89,7 +90,8 @@ async fn move_account(context: &mut Context<'_>, rename: &Rename) -> Result<(), 
 
 /// Replaces the old address in the data of the current account or service entity.
 async fn update_references(context: &mut Context<'_>, rename: &Rename) -> Result<(), StanzaError> {
-    let (hooks, holder) = (context.hooks, context.account.jid.clone());
+    let hooks = context.hooks;
+    let holder = context.account.jid.clone();
     let is_account = context.routes.is_host(holder.domain());
     // The holder may itself have been renamed a moment ago.
     if context.account.is_known_missing() {
@@ -123,7 +125,8 @@ async fn update_references(context: &mut Context<'_>, rename: &Rename) -> Result
 
 /// Like [`update_references`], for a holder that has no leader, because its service is disabled or its host was removed.
 async fn update_in_store(context: &Context<'_>, holder: &BareJid, rename: &Rename) -> Result<(), StoreError> {
-    let (ports, mut changes) = (context.ports, value_changes(context, holder, rename).await?);
+    let ports = context.ports;
+    let mut changes = value_changes(context, holder, rename).await?;
     let roster = ports.store().roster(holder).await?;
     let version = saving::next_version(ports, roster.version);
     for item in roster.items.iter().flat_map(|item| replacement_items(item, rename)) {

@@ -33,7 +33,8 @@ fn password_outcome_for_owner(owner: Option<&str>, external: Outcome, internal: 
         providers: vec![Provider::External(Arc::new(FixedAuthenticator(external))), Provider::Internal],
         ..Policy::default()
     };
-    let (account, password) = (BareJid::parse("ann@example.com").expect("a JID"), Secret::from(password));
+    let account = BareJid::parse("ann@example.com").expect("a JID");
+    let password = Secret::from(password);
     let decision =
         std::pin::pin!(async { policy.check_password_with_providers(owner, &account, &password, internal).await.0 });
     format!("{:?}", decision.poll(&mut std::task::Context::from_waker(std::task::Waker::noop())))
@@ -121,7 +122,8 @@ fn provider_login_claims_only_the_users_own_account() {
         ("internal",      "password role",            "certificate", "Allow"),
     ] {
         let entry = |name| if name == "internal" { Provider::Internal } else { Provider::External(Arc::new(NamedAuthenticator(name))) };
-        let (policy, facts) = (Policy { providers: providers.split(' ').map(entry).collect(), ..Policy::default() }, Vec::from_iter(facts.split_whitespace()));
+        let policy = Policy { providers: providers.split(' ').map(entry).collect(), ..Policy::default() };
+        let facts = Vec::from_iter(facts.split_whitespace());
         let provider_links = facts.iter().filter(|fact| !["password", "role", "registration"].contains(fact));
         let provider_links = provider_links.map(|name| (identity_key(name), Default::default())).collect();
         let access = AccountAccess { has_password: facts.contains(&"password"), has_role: facts.contains(&"role"), provider_links, ..AccountAccess::default() };

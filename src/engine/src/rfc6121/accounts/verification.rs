@@ -47,9 +47,16 @@ pub(crate) async fn verify_login(deployment: &Deployment, attempt: Attempt, port
     let denied = |condition| Verification::Decided(Verdict::Denied(condition));
     let account = &attempt.account.clone();
     let Some(policy) = deployment.login_policy(account.domain()) else { return denied(SaslCondition::NotAuthorized) };
-    let (identity, signature, generation, directory_lookup) = Default::default();
-    let mut verified =
-        Box::new(VerifiedLogin { attempt, identity, signature, generation, directory_lookup, is_internal: false });
+    let identity = Default::default();
+    let generation = Default::default();
+    let mut verified = Box::new(VerifiedLogin {
+        attempt,
+        identity,
+        signature: Default::default(),
+        generation,
+        directory_lookup: Default::default(),
+        is_internal: false,
+    });
     let accept_if_enabled = |provider| match policy.has(provider) {
         true => Outcome::Accepted(Some(Identity::new(provider, account.clone()))),
         false => Outcome::Rejected,
@@ -60,7 +67,8 @@ pub(crate) async fn verify_login(deployment: &Deployment, attempt: Attempt, port
         }
         Credential::Question(question) => match internal::answer_sasl_question(deployment, question, ports).await {
             (CredentialAnswer::Accepted { server_signature }, generation) => {
-                (verified.signature, verified.generation) = (server_signature, generation);
+                verified.signature = server_signature;
+                verified.generation = generation;
                 Outcome::Accepted(None)
             }
             (answer, _) => return Verification::Decided(Verdict::from_answer(account, answer)),
@@ -110,7 +118,8 @@ async fn check_password(
     password: &Secret,
     ports: &dyn Ports,
 ) -> Outcome {
-    let (account, has_other_providers) = (&verified.attempt.account, policy.password_providers().next().is_some());
+    let account = &verified.attempt.account;
+    let has_other_providers = policy.password_providers().next().is_some();
     let (internal, generation) = match policy.has(INTERNAL_PROVIDER) {
         true => internal::check_password(deployment, account, password, ports).await,
         false => (Outcome::Unknown, None),
@@ -121,7 +130,8 @@ async fn check_password(
         access.as_ref().and_then(|access| policy.sole_password_provider(access, deployment.is_privileged(account)));
     let (outcome, is_complete) = policy.check_password_with_providers(owner, account, password, internal).await;
     if matches!(outcome, Outcome::Accepted(None)) {
-        (verified.generation, verified.is_internal) = (generation, has_other_providers && is_complete);
+        verified.generation = generation;
+        verified.is_internal = has_other_providers && is_complete;
     }
     outcome
 }

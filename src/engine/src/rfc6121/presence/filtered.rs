@@ -16,13 +16,15 @@ use crate::rfc6121::routing::deliver;
 /// Updates presence after a filter change. A newly blocked peer and the account get unavailable presence from each other. A newly unblocked
 /// peer and the account exchange their current presence.
 fn send_visibility_changes(context: &Context<'_>, before: &RuleSet) {
-    let (account, sessions) = (&*context.account, available_sessions(context));
+    let account = &*context.account;
+    let sessions = available_sessions(context);
     let change = |direction, stanza: &Envelope| {
         (before.allows(account, direction, stanza), account.rules_allow(direction, stanza))
     };
     let presence = |kind| Envelope::new(StanzaType::Presence(kind));
     let roster = account.last_known_roster();
-    let (groups, group_subscriptions) = (groups::cached_groups(context), group_subscriptions(context));
+    let groups = groups::cached_groups(context);
+    let group_subscriptions = group_subscriptions(context);
     let named = account.filter_rules.iter().chain([before]).filter_map(|it| it.named_accounts(account)).flatten();
     let mut group_subscribers = BTreeSet::from_iter(named.filter(|it| groups.is_viewer(it)));
     group_subscribers.extend(groups.listed_viewers(&account.jid));

@@ -15,8 +15,9 @@ const REQUESTS_BYTES_MAX: usize = 2 << 20;
 /// requests beyond a quarter of `REQUESTS_BYTES_MAX` lose their content, and those beyond the full limit are omitted until others have been
 /// answered.
 pub(crate) fn pending_subscription_requests(roster: &Roster) -> Vec<Envelope> {
-    let (pending, mut requests, mut bytes) =
-        (roster.items().filter_map(|item| item.pending_in.as_ref()), Vec::new(), 0);
+    let pending = roster.items().filter_map(|item| item.pending_in.as_ref());
+    let mut requests = Vec::new();
+    let mut bytes = 0;
     for request in pending.filter_map(|stanza| Envelope::read_standalone(stanza).ok()) {
         let mut request =
             if bytes + request.content_size() > REQUESTS_BYTES_MAX / 4 { without_content(&request) } else { request };

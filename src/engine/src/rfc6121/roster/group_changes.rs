@@ -25,7 +25,8 @@ impl Context<'_> {
         mut viewers: Audience,
     ) -> Result<(), StoreError> {
         self.account.groups = None;
-        let (groups, account) = (get_or_load(self).await?, self.account.jid.clone());
+        let groups = get_or_load(self).await?;
+        let account = self.account.jid.clone();
         let roster = self.account.roster(self.ports).await?;
         viewers.set(&account, false);
         contacts.remove(account.as_str());

@@ -34,7 +34,8 @@ pub(crate) struct RosterPush(Option<Jid>);
 /// The store failed. Nothing is changed.
 pub(crate) async fn save_item(context: &mut Context<'_>, item: RosterItem) -> Result<RosterPush, StoreError> {
     groups::load(context).await?;
-    let (ports, account) = (context.ports, context.account.jid.clone());
+    let ports = context.ports;
+    let account = context.account.jid.clone();
     let roster = context.account.roster(ports).await?;
     let before = roster.get(&item.contact);
     let unchanged = before.map_or(item.is_blank(), |before| *before == item);

@@ -128,7 +128,8 @@ pub(crate) async fn handle_inbound(context: &mut Context<'_>, stanza: &Arc<Envel
 
 /// Handles a contact's subscription request (§3.1.3). A missing account sends no reply, just like a user who has not answered.
 async fn handle_subscribe(context: &mut Context<'_>, contact: BareJid, stanza: &Envelope) -> Result<(), StoreError> {
-    let (limit, is_foreign) = (context.settings.roster_items_max, contact.domain() != context.account.jid.domain());
+    let limit = context.settings.roster_items_max;
+    let is_foreign = contact.domain() != context.account.jid.domain();
     let roster = context.account.roster(context.ports).await?;
     // A remote domain can invent any number of senders, so it gets only a quarter of the limit on pending requests.
     let requests_from_domain = || roster.items().filter(|it| !it.listed && it.contact.domain() == contact.domain());

@@ -47,7 +47,8 @@ pub(crate) async fn store_and_send(
     let previous = context.account.message_store.last_assigned_id();
     let mut posted = None;
     let new = NewEntry { direction: MessageDirection::In, dedup_hashes, is_archived: true, is_offline: false };
-    let (owner, ids) = (context.account.jid.clone(), context.ports.archive_ids());
+    let owner = context.account.jid.clone();
+    let ids = context.ports.archive_ids();
     append_indexed(context, stored_form, cause.from.as_ref(), new, |entry| {
         let mut message = message;
         attach_stanza_id(&mut message, &owner, ids, entry.id, true);

@@ -36,7 +36,8 @@ pub(super) fn private_message_key(context: &Context<'_>, stanza: &Envelope) -> O
 }
 
 fn origin_key(context: &Context<'_>, stanza: &Envelope, recipient: fn(&Jid) -> &str) -> Option<DedupHash> {
-    let (from, to) = (stanza.from.as_ref()?, stanza.to.as_ref()?);
+    let from = stanza.from.as_ref()?;
+    let to = stanza.to.as_ref()?;
     // Use a client's bare JID, because its resource may change before a retransmission. Use an occupant's full JID, because the nickname
     // identifies it.
     let sender = if is_from_occupant(context, stanza) { from.as_str() } else { from.bare_str() };

@@ -38,7 +38,10 @@ pub(crate) async fn handle_outbound(context: &mut Context<'_>, mut stanza: Arc<E
     if !hook_point.is_empty() {
         let mut event = OutboundMessage { stanza, archived };
         match hook_point.run(context, &mut event).await {
-            Flow::Continue => (stanza, archived) = (event.stanza, event.archived),
+            Flow::Continue => {
+                stanza = event.stanza;
+                archived = event.archived;
+            }
             Flow::Handled => return,
             Flow::Reject(error) => return bounce(context, &event.stanza, &error),
         }

@@ -130,7 +130,8 @@ async fn flush_for_resource(context: &mut Context<'_>, from: &Jid, stanza: &Enve
     let before = Some(StoredId(stanza.stored_id()))
         .filter(|id| *id > StoredId(0))
         .or(context.account.message_store.first_live_inbound_id(from));
-    let (mut query, mut is_fully_flushed) = (offline_query(from, PAGE_SIZE), true);
+    let mut query = offline_query(from, PAGE_SIZE);
+    let mut is_fully_flushed = true;
     loop {
         let page = context.ports.store().log_page(&context.account.jid, &query).await?;
         let is_last = page.len() < PAGE_SIZE as usize;
@@ -507,7 +508,8 @@ async fn flush_offline(context: &mut Context<'_>) -> Result<(), StoreError> {
 
 /// Truncates a page to about [`PAGE_BYTES_MAX`]. Returns whether any message was removed.
 fn truncate_page(page: &mut Vec<StoredMessage>) -> bool {
-    let (all, mut bytes) = (page.len(), 0);
+    let all = page.len();
+    let mut bytes = 0;
     let within_limit = page.iter().take_while(|message| {
         let has_capacity = bytes < PAGE_BYTES_MAX;
         bytes += message.stanza.len();

@@ -40,7 +40,8 @@ pub(super) fn index_sent_later(context: &mut Context<'_>, stanza: &Envelope, id:
 }
 
 fn sent_entry(stanza: &Envelope, id: StoredId) -> Option<MessageEntry> {
-    let (peer, stanza) = (stanza.to.clone()?, serialize(stanza));
+    let peer = stanza.to.clone()?;
+    let stanza = serialize(stanza);
     Some(MessageEntry { id, peer, ingress: None, origin: None, archived: true, waiting: false, stanza })
 }
 
@@ -146,7 +147,8 @@ impl Hook<Timer> for Attempt {
         match context.account.message_store.repairs.as_ref().filter(|_| !context.store().is_away()) {
             // Even without changes, the write shows that the deletion will not block the account's events.
             Some(repairs) => {
-                let (changes, step) = (repairs.changes.clone(), AfterWriteStep::Repaired(repairs.changes.clone()));
+                let changes = repairs.changes.clone();
+                let step = AfterWriteStep::Repaired(repairs.changes.clone());
                 submit_write(context, changes, None, StoredId(0), OfflineState::NotOffline, step);
             }
             None => schedule(context),

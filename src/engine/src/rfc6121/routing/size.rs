@@ -30,7 +30,9 @@ pub(crate) fn enforce_limit(context: &mut Context<'_>, stanza: Arc<Envelope>) ->
     StanzaError::new(Condition::PolicyViolation)
         .with_text(format!("The response has more than {limit} bytes."))
         .write(&mut content);
-    let (from, to, id) = (stanza.from.clone(), stanza.to.clone(), stanza.id.clone());
+    let from = stanza.from.clone();
+    let to = stanza.to.clone();
+    let id = stanza.id.clone();
     Some(Arc::new(Envelope { from, to, id, content: content.into(), ..Envelope::new(StanzaType::Iq(IqType::Error)) }))
 }
 

@@ -185,7 +185,8 @@ pub(super) fn is_duplicate(
 pub(super) async fn check_and_mark_handled(context: &mut Context<'_>, stanza: &Envelope) -> bool {
     // If the store cannot be read, return `false` and leave deduplication to the sessions.
     let is_loaded = context.account.load_message_store(context.ports).await.is_ok();
-    let (keys, messages) = (dedup_keys(context, stanza), account_dedup_table(context));
+    let keys = dedup_keys(context, stanza);
+    let messages = account_dedup_table(context);
     is_loaded && messages.find(keys) == Some(StoredId(stanza.stored_id())) && !messages.claim_from_previous_leader(keys)
 }
 

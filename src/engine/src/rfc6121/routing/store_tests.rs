@@ -98,7 +98,8 @@ fn archived_and_offline_flags(world: &World, account: &str) -> Vec<(bool, bool)>
 fn message_waits_until_durable_without_blocking_unstored_stanzas() {
     let world = world();
     world.befriend("romeo@example.net", JULIET);
-    let (orchard, field) = (world.connect_available(ROMEO_FULL_JID), world.connect_available(ROMEO_SECOND_JID));
+    let orchard = world.connect_available(ROMEO_FULL_JID);
+    let field = world.connect_available(ROMEO_SECOND_JID);
     let juliet = world.connect_available(JULIET_FULL_JID);
     world.forget_received();
     world.pause_store_writes();
@@ -490,11 +491,9 @@ fn a_reused_origin_id_drops_only_an_identical_message() {
     let id = "<origin-id xmlns='urn:xmpp:sid:0' id='1'/>";
     for hint in ["", "<no-store xmlns='urn:xmpp:hints'/>"] {
         let world = world();
-        let (romeo, juliet, nurse) = (
-            world.connect_available(ROMEO_FULL_JID),
-            world.connect_available(JULIET_FULL_JID),
-            world.connect_available("nurse@example.com/a"),
-        );
+        let romeo = world.connect_available(ROMEO_FULL_JID);
+        let juliet = world.connect_available(JULIET_FULL_JID);
+        let nurse = world.connect_available("nurse@example.com/a");
         let send = |to: &str, content: &str| send_chat(&romeo, to, &format!("{content}{hint}{id}"));
         send(JULIET, "<body>one</body>");
         send(JULIET, "<body>two</body>");

@@ -259,8 +259,8 @@ fn unacked_message_of_lost_session_is_rerouted_or_bounced() {
 fn message_to_offline_resource_reaches_each_other_resource_once() {
     let world = World::new(Vec::new());
     let romeo = world.connect_available("romeo@example.net/orchard");
-    let (balcony, garden) =
-        (world.connect_available(MATCHING_JID), world.connect_available("juliet@example.com/garden"));
+    let balcony = world.connect_available(MATCHING_JID);
+    let garden = world.connect_available("juliet@example.com/garden");
     world.forget_received();
     romeo.sends(&format!("<message to='{UNMATCHED_JID}' type='chat' id='1'/>"));
     garden.receives(&format!("<message from='romeo@example.net/orchard' to='{UNMATCHED_JID}' type='chat' id='1'/>"));

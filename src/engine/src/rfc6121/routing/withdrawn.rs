@@ -32,7 +32,8 @@ pub(crate) async fn find(context: &mut Context<'_>, stanzas: &[Arc<Envelope>]) -
 
 async fn deleted_from_store(context: &mut Context<'_>, stanzas: &[Arc<Envelope>]) -> Result<Vec<usize>, StoreError> {
     context.load_former_names().await?;
-    let (ids, store) = (context.load_archive_ids().await?, context.store());
+    let ids = context.load_archive_ids().await?;
+    let store = context.store();
     let mut by_owner = BTreeMap::<BareJid, Vec<(usize, StoredId)>>::new();
     for (index, stanza) in stanzas.iter().enumerate().filter(|(_, it)| it.stored_id() > 0) {
         let id = StoredId(stanza.stored_id());
@@ -51,7 +52,8 @@ async fn deleted_from_store(context: &mut Context<'_>, stanzas: &[Arc<Envelope>]
     for (owner, entries) in by_owner {
         let mut missing = Vec::new();
         for entries in entries.chunks(PAGE_MESSAGES) {
-            let (ids, limit) = (Some(entries.iter().map(|(_, id)| *id).collect()), entries.len() as u32);
+            let ids = Some(entries.iter().map(|(_, id)| *id).collect());
+            let limit = entries.len() as u32;
             let query = StoredQuery { ids, ..StoredQuery::oldest(View::Archived, limit) };
             let page = store.log_page(&owner, &query).await?;
             for (index, id) in entries {
@@ -74,7 +76,8 @@ async fn deleted_from_store(context: &mut Context<'_>, stanzas: &[Arc<Envelope>]
 /// A message that has no stored entry is withdrawn if its retraction follows it in the queue.
 fn retracted_by_later(stanzas: &[Arc<Envelope>]) -> BTreeSet<usize> {
     let end = stanzas.iter().rposition(|it| retraction::is_mentioned(&it.content)).map_or(0, |last| last + 1);
-    let (mut targets, mut withdrawn) = (BTreeSet::<[String; 3]>::new(), BTreeSet::new());
+    let mut targets = BTreeSet::<[String; 3]>::new();
+    let mut withdrawn = BTreeSet::new();
     for (index, stanza) in stanzas[..end].iter().enumerate().rev() {
         let Some(message) = inner_message(stanza) else { continue };
         let (from, occupant) = author(&message);
