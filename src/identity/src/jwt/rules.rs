@@ -55,7 +55,8 @@ pub(super) fn algorithm(header: &Value) -> Result<Algorithm, String> {
 }
 
 pub(super) fn check_issuer_and_audience(config: &Config, host: &String, claims: &Value) -> Result<(), String> {
-    let (issuer, audience) = (&claims["iss"], audience(claims));
+    let issuer = &claims["iss"];
+    let audience = audience(claims);
     if !config.issuer.is_empty() && *issuer != config.issuer {
         return Err(format!("the token's issuer is {issuer}; set \"iss\" to {:?}", config.issuer));
     }

@@ -14,7 +14,8 @@ const NO_PASSWORD_CHANGES: &str = "no user has a date of the last password chang
 impl Ldap {
     /// Tests the connection to each server and its users and groups, and optionally one user's login.
     pub async fn run_diagnostics(&self, account: Option<&BareJid>, password: Option<&Secret>) -> DiagnosticSteps {
-        let (mut steps, mut is_readable) = (DiagnosticSteps::default(), false);
+        let mut steps = DiagnosticSteps::default();
+        let mut is_readable = false;
         for server in 0..self.config.urls.len() {
             is_readable |= self.diagnose_server(server, &mut steps).await.is_some();
         }

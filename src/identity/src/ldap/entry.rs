@@ -69,8 +69,8 @@ fn is_disabled(entry: &SearchEntry, unix_seconds: u64) -> bool {
 /// Parses a Generalized Time (RFC 4517 §3.3.13), without its fraction.
 fn parse_time(text: &str) -> Option<DateTime> {
     let (time, zone) = text.split_at(text.find(['Z', '+', '-']).filter(|_| text.is_ascii())?);
-    let (digits, offset) =
-        (format!("{:0<14}", time.split(['.', ',']).next()?), format!("{:0<5}", zone.replace('Z', "+")));
+    let digits = format!("{:0<14}", time.split(['.', ',']).next()?);
+    let offset = format!("{:0<5}", zone.replace('Z', "+"));
     let [year, month, day, hour, minute, second] = [0..4, 4..6, 6..8, 8..10, 10..12, 12..14].map(|part| &digits[part]);
     DateTime::parse(&format!("{year}-{month}-{day}T{hour}:{minute}:{second}{}:{}", &offset[..3], &offset[3..]))
 }

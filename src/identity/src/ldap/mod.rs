@@ -89,7 +89,8 @@ impl Ldap {
     /// Finds the users with exactly this account name. The server's matching rules may return more entries, which are filtered out.
     /// Also returns the index of the server that has answered.
     async fn find_users(&self, account: &BareJid) -> Result<(Vec<User>, usize), String> {
-        let (filter, attributes) = (&self.filter_for(account), &self.user_attributes());
+        let filter = &self.filter_for(account);
+        let attributes = &self.user_attributes();
         let search = |mut ldap: ldap3::Ldap| async move {
             ldap.with_timeout(self.config.timeout.0)
                 .search(&self.config.base_dn, Scope::Subtree, filter, attributes)

@@ -55,8 +55,8 @@ struct Failure {
 impl Pool {
     pub(super) fn new(config: Arc<Config>) -> Result<Self, String> {
         let tls = Arc::new(vesta_common::tls::client_config(config.ca_file.as_deref())?);
-        let (permits, last_failure_by_server) =
-            (Semaphore::new(config.pool_size), Mutex::new(vec![None; config.urls.len()]));
+        let permits = Semaphore::new(config.pool_size);
+        let last_failure_by_server = Mutex::new(vec![None; config.urls.len()]);
         Ok(Self { config, tls, permits, idle_connections: Default::default(), last_failure_by_server })
     }
 
@@ -124,9 +124,11 @@ impl Pool {
     {
         let permit = tokio::time::timeout(self.config.timeout.0, self.permits.acquire()).await;
         let _permit = permit.map_err(|_| "too many logins are waiting for the directory; raise pool_size")?;
-        let (idle, request) = (&self.idle_connections[purpose as usize], &request);
+        let idle = &self.idle_connections[purpose as usize];
+        let request = &request;
         let attempt = |connection: Connection| async move {
-            let (server, outcome) = (connection.server_index, request(connection.ldap.clone()).await);
+            let server = connection.server_index;
+            let outcome = request(connection.ldap.clone()).await;
             metrics::count_request(
                 "ldap",
                 if matches!(purpose, ConnectionPurpose::Search) { "search" } else { "bind" },
@@ -147,7 +149,8 @@ impl Pool {
                 Err(_) => {}
             }
         }
-        let (mut servers, mut causes) = (Vec::from_iter(0..self.config.urls.len()), Vec::new());
+        let mut servers = Vec::from_iter(0..self.config.urls.len());
+        let mut causes = Vec::new();
         servers.sort_by_key(|server| Some(*server) != preferred_server);
         for server in servers {
             if let Some(cause) = self.recent_failure(server) {

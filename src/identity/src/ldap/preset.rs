@@ -58,7 +58,8 @@ impl Preset {
 impl Config {
     /// Gives the preset's values to the keys that the operator has not set. `is_set` gets a key such as `vcard.phone`.
     pub fn apply_preset(&mut self, is_set: impl Fn(&str) -> bool) {
-        let (preset, generic) = (self.preset.defaults(), Self::default());
+        let preset = self.preset.defaults();
+        let generic = Self::default();
         macro_rules! apply {
             ($($field:ident).+) => {
                 if self.$($field).+ == generic.$($field).+ && !is_set(&[$(stringify!($field)),+].join(".")) {

@@ -38,7 +38,9 @@ impl WithheldState {
     }
 
     fn into_problem(self) -> Option<String> {
-        let (count, dn, attributes) = (self.user_count, self.example_dn?, Vec::from_iter(self.attributes).join(", "));
+        let count = self.user_count;
+        let dn = self.example_dn?;
+        let attributes = Vec::from_iter(self.attributes).join(", ");
         Some(format!(
             "cannot read {attributes} for {count} of the users, such as {dn:?}, so their sessions may outlast a new password or a \
              disabled or expired account; use port 636 or 389 instead of the global catalog, and give the service account read access"
@@ -136,7 +138,8 @@ impl Ldap {
         groups: &[SearchEntry],
         listing: &mut DirectoryListing,
     ) -> Result<MemberIndex, LdapError> {
-        let (mut index, mut by_account) = (MemberIndex::default(), BTreeMap::<BareJid, Vec<User>>::new());
+        let mut index = MemberIndex::default();
+        let mut by_account = BTreeMap::<BareJid, Vec<User>>::new();
         let mut withheld = WithheldState::default();
         let query = Query {
             base: &self.config.base_dn,
@@ -217,8 +220,8 @@ impl Ldap {
             member_dns
                 .extend(GroupId::of_group(entry).filter_map(|id| index.by_primary_group.get(&id)).flatten().cloned());
         }
-        let (mut member_uid_accounts, is_named_by_uid) =
-            (Vec::new(), self.config.username_attribute.eq_ignore_ascii_case("uid"));
+        let mut member_uid_accounts = Vec::new();
+        let is_named_by_uid = self.config.username_attribute.eq_ignore_ascii_case("uid");
         for uid in attribute_values(entry, "memberUid") {
             match index.by_lowercase_uid.get(&uid.to_lowercase()).map(Vec::as_slice) {
                 Some([dn]) if !is_named_by_uid => member_dns.push(dn.clone()),
@@ -231,7 +234,8 @@ impl Ldap {
 
     /// Active Directory returns a large group's members in ranges, as `member;range=0-1499` and so on until `member;range=N-*`.
     async fn ranged_members(&self, ldap: &mut ldap3::Ldap, entry: &SearchEntry) -> Result<Vec<String>, LdapError> {
-        let (mut members, mut next) = (Vec::new(), None);
+        let mut members = Vec::new();
+        let mut next = None;
         while let Some((end, more)) =
             member_range(next.as_ref().unwrap_or(entry)).filter(|_| members.len() < ENTRIES_MAX)
         {

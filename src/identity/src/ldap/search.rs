@@ -134,7 +134,8 @@ impl<'a, F: FnMut(SearchEntry)> Search<'a, F> {
 
     /// Returns whether the parts have covered all entries.
     async fn read_parts(&mut self, names: &[String]) -> Result<bool, LdapError> {
-        let (attribute, started_at) = (self.query.name_attribute, Instant::now());
+        let attribute = self.query.name_attribute;
+        let started_at = Instant::now();
         let mut parts = Part::default().divide(attribute, names);
         for _ in 0..PARTS_MAX {
             let Some(part) = parts.pop() else {
@@ -157,7 +158,8 @@ impl<'a, F: FnMut(SearchEntry)> Search<'a, F> {
 
     /// Reads the entries with these names.
     pub(super) async fn read_named(&mut self, names: &[String]) -> Result<(), LdapError> {
-        let (attribute, mut batches) = (self.query.name_attribute, Vec::from_iter(names.chunks(NAMES_PER_REQUEST)));
+        let attribute = self.query.name_attribute;
+        let mut batches = Vec::from_iter(names.chunks(NAMES_PER_REQUEST));
         while let Some(batch) = batches.pop() {
             let any = String::from_iter(batch.iter().map(|name| format!("({attribute}={})", ldap_escape(name))));
             match self.request(&format!("(|{any})"), "").await? {
@@ -182,7 +184,8 @@ impl<'a, F: FnMut(SearchEntry)> Search<'a, F> {
             .with_timeout(self.config.timeout.0)
             .streaming_search_with(adapters, self.query.base, Scope::Subtree, &filter, self.query.attributes.clone())
             .await?;
-        let (mut dns, mut names) = (Vec::new(), Vec::new());
+        let mut dns = Vec::new();
+        let mut names = Vec::new();
         while let Some(entry) = stream.next().await? {
             if self.seen.len().max(dns.len()) >= ENTRIES_MAX {
                 return Err(std::io::Error::other(format!("more than {ENTRIES_MAX} entries match {filter}")).into());

@@ -57,7 +57,8 @@ impl Oidc {
         if secret.is_empty() || !Secret::from(state).matches(derive_from_secret("state", secret).as_bytes()) {
             return Err(refusal_error("the login has expired, or was begun in another browser"));
         }
-        let (config, verifier) = (&self.config, derive_from_secret("verifier", secret));
+        let config = &self.config;
+        let verifier = derive_from_secret("verifier", secret);
         let tokens = self.redeem_code(code, redirect_uri, &verifier).await?;
         let id_token = tokens["id_token"].as_str().and_then(Jwt::parse).ok_or_else(|| {
             refusal_error(
@@ -67,7 +68,8 @@ impl Oidc {
         rules::check_issuer(config, &id_token.claims)?;
         rules::check_audience(std::slice::from_ref(&config.client_id), &id_token.claims)?;
         self.verify_signature(&id_token).await?;
-        let (mut claims, access_token) = (id_token.claims, tokens["access_token"].as_str().unwrap_or_default());
+        let mut claims = id_token.claims;
+        let access_token = tokens["access_token"].as_str().unwrap_or_default();
         if claims["nonce"] != *derive_from_secret("nonce", secret) {
             return Err(refusal_error("the ID token belongs to another login"));
         }

@@ -43,7 +43,8 @@ impl Oidc {
         url: &str,
         fields: &[(&str, &str)],
     ) -> Result<(StatusCode, Value), Failure> {
-        let (id, secret) = (self.config.client_id.as_str(), self.client_secret()?);
+        let id = self.config.client_id.as_str();
+        let secret = self.client_secret()?;
         let mut fields = fields.to_vec();
         if let Some(secret) = &secret {
             let encoded = |text: &str| byte_serialize(text.as_bytes()).collect::<String>();

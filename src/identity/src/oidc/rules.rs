@@ -12,7 +12,8 @@ const MICROSOFT_GRAPH_AUDIENCES: [&str; 2] = ["00000003-0000-0000-c000-000000000
 
 /// Accepts claims without an issuer, which introspection may omit.
 pub(super) fn check_issuer(config: &Config, claims: &Value) -> Result<(), Failure> {
-    let (issuer, expected) = (&claims["iss"], config.issuer.as_str());
+    let issuer = &claims["iss"];
+    let expected = config.issuer.as_str();
     if issuer.is_null() || issuer == expected || (expected == GOOGLE_ISSUER && issuer == "accounts.google.com") {
         return Ok(());
     }

@@ -13,7 +13,8 @@ use crate::token::kind::TokenKind;
 
 impl Oidc {
     pub(super) async fn authenticate_token(&self, token: &Secret, needs_role: bool) -> Result<User, Failure> {
-        let (config, token) = (&self.config, String::from_utf8_lossy(token.expose()));
+        let config = &self.config;
+        let token = String::from_utf8_lossy(token.expose());
         if token.is_empty() || !token.bytes().all(|byte| byte.is_ascii_graphic()) {
             return Err(refusal_error(
                 "the token contains invalid characters; send it without \"Bearer\" and line breaks",
@@ -70,7 +71,8 @@ impl Oidc {
 
     /// Verifies a JWT's signature and lifetime. If no cached key fits, the keys are reloaded, because a new key need not have a new id.
     pub(super) async fn verify_signature(&self, jwt: &Jwt<'_>) -> Result<(), Failure> {
-        let (algorithm, started_at) = (jwt.algorithm()?, Instant::now());
+        let algorithm = jwt.algorithm()?;
+        let started_at = Instant::now();
         if jwt.verify(algorithm, &self.discover(None).await?.keys)?
             || jwt.verify(algorithm, &self.discover(Some(started_at)).await?.keys)?
         {

@@ -108,7 +108,9 @@ impl UserClaims<'_> {
     /// The user, if the settings admit them.
     pub(super) fn to_user(&self, host: &str) -> Result<User, Failure> {
         self.check_required_claims()?;
-        let (config, identity, groups) = (self.config, self.identity(host)?, self.groups());
+        let config = self.config;
+        let identity = self.identity(host)?;
+        let groups = self.groups();
         if !config.allowed_groups.is_empty() {
             let groups = groups.clone().map_err(Failure::Refused)?;
             if !is_member(&groups, &config.allowed_groups) {

@@ -58,7 +58,9 @@ impl<'a> Jwt<'a> {
         let mut validation = Validation::new(algorithm);
         validation.set_required_spec_claims(&["exp", "iss"]);
         // The caller checks the audience, in the same way for introspected tokens.
-        (validation.leeway, validation.validate_nbf, validation.validate_aud) = (LEEWAY_SECONDS, true, false);
+        validation.leeway = LEEWAY_SECONDS;
+        validation.validate_nbf = true;
+        validation.validate_aud = false;
         for key in self.candidates(algorithm, keys) {
             let Err(error) = jsonwebtoken::decode::<Value>(self.text, key, &validation) else { return Ok(true) };
             return Err(Failure::Refused(match error.kind() {

@@ -72,7 +72,8 @@ impl TokenKind {
 
     /// The kind of a JWT without a label. The first matching rule wins, and a token that could be an ID token counts as one.
     fn infer(claims: &Value, client_id: &str) -> Self {
-        let (has, audience) = (|names: &[&str]| has_any(claims, names), &claims["aud"]);
+        let has = |names: &[&str]| has_any(claims, names);
+        let audience = &claims["aud"];
         let has_authentik_uid = claims["uid"].as_str().is_some_and(|id| id.len() == AUTHENTIK_UID_LENGTH);
         // The audience of an ID token is a client. At Google that need not be `azp`, and elsewhere a client's id may be a URL.
         let is_for_resource = !has_value(audience, client_id)
