@@ -181,9 +181,11 @@ impl CommandContext {
 
     /// Replaces a renamed account's address in the roster and values of an account or service entity, even if its domain is not served.
     pub async fn update_renamed_address(&self, holder: &BareJid, rename: &Rename) -> Result<()> {
-        let (mut to, mut request) = (holder, rename.step(RenameStep::Update));
+        let mut to = holder;
+        let mut request = rename.step(RenameStep::Update);
         if !self.engine().routes().is_local(holder.domain()) {
-            (to, request.holder) = (&rename.new, Some(holder.clone()));
+            to = &rename.new;
+            request.holder = Some(holder.clone());
         }
         Ok(self.request(to, request).await.map(drop)?)
     }

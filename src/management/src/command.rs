@@ -190,7 +190,8 @@ impl<C: Send + 'static> DeclaredCommand<C> {
         let handler: Handler<C> =
             Box::new(move |call, input| Box::pin(plain(call, input).map_ok(in_english).err_into()));
         let coded = Some((std::ptr::from_ref(&*handler).addr(), coded));
-        let (back_end, group_description) = (BackEndAccess::Denied, None);
+        let back_end = BackEndAccess::Denied;
+        let group_description = None;
         Self {
             name,
             route,
@@ -227,7 +228,8 @@ impl<C: Send + 'static> DeclaredCommand<C> {
 
     /// Lets a back end's token with this scope run the command. Only a deletion is audited at each call.
     pub fn allow_scope(&mut self, scope: BackEndScope) -> &mut Self {
-        (self.back_end, self.back_end_scope) = (scope.access(), Some(scope));
+        self.back_end = scope.access();
+        self.back_end_scope = Some(scope);
         self
     }
 

@@ -29,7 +29,8 @@ pub fn problem_response(status: StatusCode, detail: &str) -> Response {
 }
 
 fn problem_with(status: StatusCode, mut body: Value) -> Response {
-    (body["type"], body["title"]) = ("about:blank".into(), status.canonical_reason().into());
+    body["type"] = "about:blank".into();
+    body["title"] = status.canonical_reason().into();
     body["status"] = status.as_u16().into();
     let mut response = (status, [(header::CONTENT_TYPE, "application/problem+json")], body.to_string()).into_response();
     if status == StatusCode::UNAUTHORIZED {
@@ -47,7 +48,9 @@ impl IntoResponse for Error {
 impl coded::Error {
     /// The HTTP response, with another status than that of the error's kind.
     pub fn into_response_with(self, status: StatusCode) -> Response {
-        let (code, field, arguments) = (self.code(), self.notice.field(), in_english(json!(self.notice.arguments())));
+        let code = self.code();
+        let field = self.notice.field();
+        let arguments = in_english(json!(self.notice.arguments()));
         problem_with(
             status,
             json!({ "detail": self.to_string(), "code": code, "field": field, "arguments": arguments }),

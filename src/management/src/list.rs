@@ -176,7 +176,8 @@ impl Listing {
         let schema = schema.generate(Default::default());
         let fields = schema.get("properties").and_then(Value::as_object);
         let names = Vec::from_iter(fields.into_iter().flat_map(|fields| fields.keys().map(String::as_str)));
-        let (is_known, names) = (names.contains(&field), names.join(", "));
+        let is_known = names.contains(&field);
+        let names = names.join(", ");
         match is_known {
             true => Ok(Some(field)),
             false => {

@@ -47,7 +47,8 @@ macro_rules! text_type {
 
         impl<'de> Deserialize<'de> for $name {
             fn deserialize<D: Deserializer<'de>>(deserializer: D) -> std::result::Result<Self, D::Error> {
-                let (text, parse): (_, fn(&str) -> Option<$inner>) = (String::deserialize(deserializer)?, $parse);
+                let text = String::deserialize(deserializer)?;
+                let parse: fn(&str) -> Option<$inner> = $parse;
                 parse(&text).map(Self).ok_or_else(|| D::Error::custom(format!("{text:?} is not {}", $expected)))
             }
         }
