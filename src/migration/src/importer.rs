@@ -139,8 +139,9 @@ impl Importer {
         progress: Box<dyn Progress>,
         report: Report,
     ) -> Result<Self> {
-        let (mut accounts, mut writer_thread, mut room_secret_seed) =
-            (HashMap::new(), None, Secret::new(random_bytes::<32>()));
+        let mut accounts = HashMap::new();
+        let mut writer_thread = None;
+        let mut room_secret_seed = Secret::new(random_bytes::<32>());
         let mut ids = HashMap::new();
         if let Some(store) = &store {
             ids = runtime.block_on(load_ids(store))?;
@@ -152,12 +153,12 @@ impl Importer {
             if !accounts.values().any(|state| matches!(state, AccountState::Unfinished(_))) {
                 writer.reject_duplicates();
             }
-            let (runtime, report) = (runtime.clone(), report.new_part());
+            let runtime = runtime.clone();
+            let report = report.new_part();
             let batch_writer = BatchWriter { runtime, writer, report, rejected_accounts: Default::default() };
             let (sender, batches) = sync_channel(1);
             writer_thread = Some((sender, std::thread::spawn(move || batch_writer.run(batches))));
         }
-        let (batch, batch_bytes, pending_passwords, settings) = Default::default();
         Ok(Self {
             options,
             report,
@@ -169,11 +170,11 @@ impl Importer {
             rename_map: None,
             renames: Renames::None,
             recent_rows: RecentRows::default(),
-            batch,
-            batch_bytes,
-            pending_passwords,
+            batch: Default::default(),
+            batch_bytes: Default::default(),
+            pending_passwords: Default::default(),
             writer_thread,
-            settings,
+            settings: Default::default(),
             room_secret_seed,
         })
     }
@@ -410,7 +411,8 @@ impl Importer {
     }
 
     fn flush(&mut self) -> Result<()> {
-        let (mut batch, passwords) = (std::mem::take(&mut self.batch), std::mem::take(&mut self.pending_passwords));
+        let mut batch = std::mem::take(&mut self.batch);
+        let passwords = std::mem::take(&mut self.pending_passwords);
         self.batch_bytes = 0;
         self.save_settings()?;
         let Some((sender, _)) = &self.writer_thread else { return Ok(()) };
@@ -447,7 +449,8 @@ pub(crate) fn message_entry(
     let is_sent = message.from.as_ref().is_none_or(|from| from.bare_str() == owner.as_str());
     let other = if is_sent && list != MessageCategory::Offline { &message.to } else { &message.from };
     let peer = peer.or_else(|| other.clone()).unwrap_or_else(|| owner.clone().into());
-    let (stanza, is_offline) = (xml::serialize(&message).into(), list == MessageCategory::Offline);
+    let stanza = xml::serialize(&message).into();
+    let is_offline = list == MessageCategory::Offline;
     Ok(MessageEntry { id, peer, ingress: None, origin: None, archived: !is_offline, waiting: is_offline, stanza })
 }
 
@@ -469,7 +472,8 @@ fn derive_credentials(passwords: &[(BareJid, Secret)], iterations: u32) -> Batch
 }
 
 async fn load_ids(store: &SqlStore) -> Result<HashMap<BareJid, AccountId>, StoreError> {
-    let (mut ids, mut after) = (HashMap::new(), String::new());
+    let mut ids = HashMap::new();
+    let mut after = String::new();
     loop {
         let page = store.account_ids_after(&after).await?;
         let Some((last, _)) = page.last() else { return Ok(ids) };
@@ -479,7 +483,8 @@ async fn load_ids(store: &SqlStore) -> Result<HashMap<BareJid, AccountId>, Store
 }
 
 async fn load_account_states(store: &SqlStore, source: &str) -> Result<HashMap<BareJid, AccountState>, StoreError> {
-    let (mut accounts, mut after) = (HashMap::new(), String::new());
+    let mut accounts = HashMap::new();
+    let mut after = String::new();
     loop {
         let rows = store.all_account_values_after(UNFINISHED_IMPORT_KEY, &after).await?;
         if rows.is_empty() {

@@ -37,7 +37,8 @@ pub fn export(
     account: &BareJid,
     out: impl Write,
 ) -> Result<usize> {
-    let (mut zip, options) = (ZipWriter::new_stream(out), SimpleFileOptions::default().large_file(true));
+    let mut zip = ZipWriter::new_stream(out);
+    let options = SimpleFileOptions::default().large_file(true);
     zip.start_file("account.xml", options).map_err(std::io::Error::other)?;
     exporter.write_account(&mut zip, account)?;
     zip.start_file("elsewhere.xml", options).map_err(std::io::Error::other)?;
@@ -98,7 +99,8 @@ fn write_elsewhere(
     account: &BareJid,
     out: &mut dyn Write,
 ) -> Result<Vec<Upload>> {
-    let (mut parts, mut uploads) = (std::pin::pin!(modules.export(exporter.store, account)), Vec::new());
+    let mut parts = std::pin::pin!(modules.export(exporter.store, account));
+    let mut uploads = Vec::new();
     writeln!(out, "<elsewhere xmlns='{NS_VESTA}'>")?;
     while let Some(part) = exporter.runtime.block_on(parts.next()) {
         let element = match part.map_err(std::io::Error::other)? {

@@ -32,9 +32,11 @@ fn parse_rule(item: &Element) -> Result<(i64, Rule, bool), SkipReason> {
 
 /// Imports an account's `<list/>` elements. A `<default/>` among them names the default list.
 pub(crate) fn import(importer: &mut Importer, account: &BareJid, elements: &[Element]) -> Result<()> {
-    let (mut lists, report) = (PrivacyLists::default(), &mut importer.report);
+    let mut lists = PrivacyLists::default();
+    let report = &mut importer.report;
     for list in elements.iter().filter(|it| it.name() == "list") {
-        let (name, mut rules) = (list.attribute("name").unwrap_or_default(), Vec::new());
+        let name = list.attribute("name").unwrap_or_default();
+        let mut rules = Vec::new();
         if name.is_empty() || lists.by_name.contains_key(name) {
             report.record_skipped(KIND, format_args!("{account} {name:?}"), "the list's name is missing or repeated");
             continue;

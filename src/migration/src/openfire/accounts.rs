@@ -34,7 +34,8 @@ pub(super) fn import(import: &mut Import<'_>, security: &SecurityConfig) -> Resu
     profiles::import(import, users.profiles)?;
     rosters::import(import)?;
     import.for_each_row("ofpresence", "times of last logout", &["username"], |context, row| {
-        let (account, at) = (context.row_account(row)?, row.time("offlinedate")?);
+        let account = context.row_account(row)?;
+        let at = row.time("offlinedate")?;
         context.importer.add_row(&account, Imported::Seen(at))?;
         Ok(context.importer.add_changes(&account, [stored::put_last_activity(at)])?)
     })?;

@@ -43,7 +43,8 @@ fn truncate(text: &str, bytes_max: usize) -> &str {
 fn read_bookmark(context: &mut Context<'_>, row: &Row<'_>) -> RowResult<Bookmark> {
     let [original, address] = ["bookmarkname", "bookmarkvalue"].map(|column| xml::sanitize(row.text(column).trim()));
     let name = if original.is_empty() { &address } else { &original }.replace(char::is_control, " ");
-    let (name, report) = (truncate(name.trim(), NAME_BYTES_MAX), &mut context.importer.report);
+    let name = truncate(name.trim(), NAME_BYTES_MAX);
+    let report = &mut context.importer.report;
     let target = match (row.text("bookmarktype").trim(), Target::parse(&address)) {
         ("group_chat", Ok(target @ Target::Room(_))) | ("url", Ok(target @ Target::Url(_))) => target,
         ("group_chat", _) => return Err("the room's address is invalid".into()),
@@ -90,7 +91,8 @@ fn add_recipient(context: &mut Context<'_>, groups: &Groups, bookmark: &mut Book
 }
 
 fn save(context: &mut Context<'_>, bookmarks: Bookmarks) -> Result<()> {
-    let (importer, domain) = (&mut *context.importer, &context.domain);
+    let importer = &mut *context.importer;
+    let domain = &context.domain;
     let Some(entity) = bookmarks_address(domain) else {
         importer.report.record_skipped(KIND, domain, "the domain is too long");
         return Ok(());
@@ -101,7 +103,8 @@ fn save(context: &mut Context<'_>, bookmarks: Bookmarks) -> Result<()> {
     let mut list = BookmarkList::default();
     for mut bookmark in bookmarks.into_values() {
         // Names need not be unique in Openfire. Clients still see the original.
-        let (name, mut number) = (bookmark.name.clone(), 1);
+        let name = bookmark.name.clone();
+        let mut number = 1;
         while list.contains(&bookmark.name) {
             number += 1;
             let suffix = format!(" ({number})");

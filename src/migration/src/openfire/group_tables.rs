@@ -80,7 +80,8 @@ fn external_origin(context: &Context<'_>) -> Option<Origin> {
 }
 
 pub(super) fn read(import: &mut Import<'_>) -> Result<Groups> {
-    let (mut groups, external) = (read_database_groups(import)?, external_origin(&import.context));
+    let mut groups = read_database_groups(import)?;
+    let external = external_origin(&import.context);
     import.for_each_row("ofgroupprop", "group properties", &["groupname", "name"], |_, row| {
         let name = row.text("groupname");
         let origin = groups.get(name).map(|it| it.origin).or(external).ok_or("the group is not in the database")?;
@@ -113,8 +114,8 @@ fn read_database_groups(import: &mut Import<'_>) -> Result<Groups> {
         Ok(())
     })?;
     import.for_each_row("ofgroupuser", "group members", &["groupname", "username"], |context, row| {
-        let (group, name) =
-            (groups.get_mut(row.text("groupname")).ok_or("their group is not imported")?, row.text("username"));
+        let group = groups.get_mut(row.text("groupname")).ok_or("their group is not imported")?;
+        let name = row.text("username");
         let member = if name.contains('@') { xml::parse_jid(name)?.to_bare() } else { context.account_jid(name)? };
         if row.flag("administrator") {
             let list = group.properties.entry("administrators".into()).or_default();

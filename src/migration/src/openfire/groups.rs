@@ -18,7 +18,8 @@ const SHARING_PROPERTIES: [&str; 3] =
 const LABEL_BYTES_MAX: usize = 255;
 
 pub(super) fn import(import: &mut Import<'_>) -> Result<Groups> {
-    let (mut groups, mut created) = (group_tables::read(import)?, Vec::new());
+    let mut groups = group_tables::read(import)?;
+    let mut created = Vec::new();
     // A group's sharing depends on which other groups are imported.
     for (name, group) in &mut groups {
         remove_unknown_members(&mut import.context, name, group)?;
@@ -41,7 +42,8 @@ fn remove_unknown_members(context: &mut Context<'_>, name: &str, group: &mut Gro
 
 /// Returns the group's address if this import may write its data.
 fn create_group(context: &mut Context<'_>, name: &str, group: &mut Group) -> Result<Option<BareJid>> {
-    let (importer, new_name) = (&mut *context.importer, xml::sanitize(name.trim()));
+    let importer = &mut *context.importer;
+    let new_name = xml::sanitize(name.trim());
     let entity = shared_group_changes(&new_name, None, Sharing::Nobody, &[])
         .and_then(|_| group_address(&context.domain, Some(&new_name)).ok_or("the domain is too long"));
     let Ok(entity) = entity.map_err(|reason| importer.report.record_skipped("groups", name, reason)) else {
@@ -103,9 +105,10 @@ fn label_of(name: &str, group: &Group, report: &mut Report) -> Option<String> {
 }
 
 fn save_group(context: &mut Context<'_>, name: &str, entity: &BareJid, groups: &Groups) -> Result<()> {
-    let (group, importer) = (&groups[name], &mut *context.importer);
-    let (sharing, label) =
-        (sharing_of(name, groups, &mut importer.report), label_of(name, group, &mut importer.report));
+    let group = &groups[name];
+    let importer = &mut *context.importer;
+    let sharing = sharing_of(name, groups, &mut importer.report);
+    let label = label_of(name, group, &mut importer.report);
     let name_of = |member| context.full_names.get(member).cloned().unwrap_or_default();
     let members = Vec::from_iter(group.members.iter().map(|member| (member.clone(), name_of(member))));
     let members_max = importer.ensure_host(&context.domain).group_members_max;

@@ -116,8 +116,8 @@ impl LiveDatabase {
         };
         let connected = runtime.block_on(async { tokio::time::timeout(CONNECT_TIMEOUT, connect).await });
         let (connection, list) = connected.map_err(|_| read_error("no answer within 20 seconds"))??;
-        let (mut live, mut tables) =
-            (Self { runtime, connection: Some(connection), quoted_table_names: BTreeMap::new() }, BTreeMap::new());
+        let mut live = Self { runtime, connection: Some(connection), quoted_table_names: BTreeMap::new() };
+        let mut tables = BTreeMap::new();
         live.query(list.into(), &mut |row| {
             let row = row.map_err(read_error)?;
             tables.insert(row.text("name").to_lowercase(), row.text("quoted").to_owned());
@@ -154,7 +154,8 @@ where
     usize: sqlx::ColumnIndex<R>,
     for<'r> &'r str: sqlx::Decode<'r, R::Database>,
 {
-    let (mut columns, mut number) = (Vec::new(), 0);
+    let mut columns = Vec::new();
+    let mut number = 0;
     while let Some(row) = runtime.block_on(rows.try_next()).map_err(read_error)? {
         if columns.is_empty() {
             columns.extend(row.columns().iter().map(|column| column.name().to_lowercase()));

@@ -126,8 +126,16 @@ pub fn import(importer: &mut Importer, source: &Source, installation: &dyn Insta
     importer.progress.begin(
         LARGE_TABLES.iter().chain(&archive::MESSAGE_TABLES).map(|table| tables.count(table)).sum::<Result<_>>()?,
     );
-    let (domain, properties, full_names, photo_digests, without_ldap_login) = Default::default();
-    let context = Context { importer, domain, properties, full_names, photo_digests, without_ldap_login };
+    let domain = Default::default();
+    let properties = Default::default();
+    let context = Context {
+        importer,
+        domain,
+        properties,
+        full_names: Default::default(),
+        photo_digests: Default::default(),
+        without_ldap_login: Default::default(),
+    };
     let mut import = Import { tables, context };
     access::check_restrictions_are_readable(&mut import)?;
     properties::load(&mut import, &security, security_xml, source.location.as_ref())?;
@@ -176,7 +184,8 @@ impl Import<'_> {
         key: &[&str],
         mut each: impl FnMut(&mut Context<'_>, &Row<'_>) -> RowResult,
     ) -> Result<()> {
-        let (context, weight) = (&mut self.context, LARGE_TABLES.contains(&table).into());
+        let context = &mut self.context;
+        let weight = LARGE_TABLES.contains(&table).into();
         let mut columns = inventory::ColumnCheck::new(table, key);
         self.tables.scan(table, order, &mut |row| {
             context.importer.progress.advance(weight);

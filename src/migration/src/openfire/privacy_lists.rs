@@ -11,8 +11,8 @@ use crate::{Result, xml};
 pub(super) fn import(import: &mut Import<'_>) -> Result<()> {
     let mut by_account = BTreeMap::<_, Vec<_>>::new();
     import.for_each_row("ofprivacylist", "privacy lists", &["username", "name"], |context, row| {
-        let (elements, name) =
-            (by_account.entry(context.row_account(row)?).or_default(), xml::sanitize(row.text("name")));
+        let elements = by_account.entry(context.row_account(row)?).or_default();
+        let name = xml::sanitize(row.text("name"));
         let named = |element| Element::new(NS_PRIVACY, element).with("name", &name);
         elements.push(named("list").with_children(xml::parse_payload(row.text("list"))?.children().cloned()));
         elements.extend(row.flag("isdefault").then(|| named("default")));

@@ -77,8 +77,10 @@ pub(super) fn import(import: &mut Import<'_>) -> Result<()> {
         private.entry(context.row_account(row)?).or_default().push(element);
         Ok(())
     })?;
-    let (mut owner_key, mut items) = (OwnerKey::default(), Vec::new());
-    let (order, key) = (["serviceid", "nodeid"], ["serviceid", "nodeid", "id"]);
+    let mut owner_key = OwnerKey::default();
+    let mut items = Vec::new();
+    let order = ["serviceid", "nodeid"];
+    let key = ["serviceid", "nodeid", "id"];
     import.for_each_row_ordered("ofpubsubitem", &order, "pubsub items", &key, |context, row| {
         if OwnerKey::from_row(row) != owner_key {
             let done = std::mem::replace(&mut owner_key, OwnerKey::from_row(row));
@@ -128,9 +130,11 @@ fn node_options(row: &Row<'_>) -> Options {
 }
 
 fn read_nodes(import: &mut Import<'_>) -> Result<BTreeMap<OwnerKey, Vec<Node>>> {
-    let (mut nodes, mut shared): (BTreeMap<OwnerKey, Vec<Node>>, HashSet<Rc<Options>>) = Default::default();
+    let mut nodes: BTreeMap<OwnerKey, Vec<Node>> = Default::default();
+    let mut shared: HashSet<Rc<Options>> = Default::default();
     import.for_each_row("ofpubsubnode", "pubsub nodes", &["serviceid", "nodeid"], |context, row| {
-        let (service, name) = (row.text("serviceid"), row.text("nodeid"));
+        let service = row.text("serviceid");
+        let name = row.text("nodeid");
         if !row.flag("leaf") {
             // Openfire creates a root collection for each service, which is skipped without a report.
             return if name.trim().is_empty() || name == service {
@@ -246,7 +250,8 @@ fn save_nodes(
 }
 
 fn save_service_node(context: &mut Context<'_>, service: &BareJid, node: NodeSnapshot) -> Result<()> {
-    let (importer, name) = (&mut *context.importer, node.name.clone());
+    let importer = &mut *context.importer;
+    let name = node.name.clone();
     let Some(entity) = node_address(service, &name) else {
         importer.report.record_skipped("pubsub nodes", name, "the name is invalid");
         return Ok(());

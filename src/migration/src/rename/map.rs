@@ -109,7 +109,8 @@ impl Header {
         SEPARATORS.into_iter().find_map(|separator| {
             let cells = split_cells(line, separator)?;
             let find = |words: &[&str]| cells.iter().position(|cell| is_heading(cell, words));
-            let (old_column, new_column) = (find(&OLD_HEADINGS)?, find(&NEW_HEADINGS)?);
+            let old_column = find(&OLD_HEADINGS)?;
+            let new_column = find(&NEW_HEADINGS)?;
             Some(Self { separator, width: cells.len(), old_column, new_column })
         })
     }

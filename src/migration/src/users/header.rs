@@ -155,7 +155,8 @@ impl Header {
             let [best, others @ ..] = rivals else { continue };
             for other in others {
                 if rank_of(&other.key) == rank_of(&best.key) {
-                    let (first, second) = (&best.text, &other.text);
+                    let first = &best.text;
+                    let second = &other.text;
                     let reason = notice!(
                         "csv-columns-ambiguous",
                         "the columns {first:?} and {second:?} mean the same; keep one",

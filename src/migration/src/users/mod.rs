@@ -76,7 +76,8 @@ pub fn import(
 
 fn import_user(importer: &mut Importer, user: &User) -> Result<()> {
     importer.progress.advance(1);
-    let (account, label) = (&user.account, user.report_label.english());
+    let account = &user.account;
+    let label = user.report_label.english();
     let is_update = importer.options.overwrite && importer.exists(account);
     if is_update {
         update_existing(importer, user)?;

@@ -8,7 +8,8 @@ fn parse(bytes: &[u8]) -> Result<(Vec<String>, String)> {
     let users =
         read(bytes, &Target { domain: "example.com", rules: &rules, now: vesta_engine::Timestamp(0) }, &mut report)?;
     let describe = |user: &User| {
-        let (password, name) = (user.password.as_deref().unwrap(), user.name.as_deref().unwrap_or_default());
+        let password = user.password.as_deref().unwrap();
+        let name = user.name.as_deref().unwrap_or_default();
         format!("{} {password:?} {name:?}", user.account)
     };
     Ok((users.iter().map(describe).collect(), report.to_string()))

@@ -198,7 +198,8 @@ impl Exporter<'_> {
     fn account_elements(&self, account: &BareJid) -> Result<Vec<Element>> {
         let user = self.runtime.block_on(self.store.user(account))?;
         let user = user.ok_or_else(|| Error::Input(format!("there is no account {account}")))?;
-        let (is_locked, role) = (user.is_locked, self.runtime.block_on(self.store.granted_role(account))?);
+        let is_locked = user.is_locked;
+        let role = self.runtime.block_on(self.store.granted_role(account))?;
         let owner = self.runtime.block_on(self.store.name_owner(account))?;
         let state = Element::new(NS_VESTA, "account")
             .with_optional("id", owner.as_ref().map(|it| it.id.as_str()))

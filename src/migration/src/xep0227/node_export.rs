@@ -12,7 +12,8 @@ fn with_time(mut element: Element, time: Timestamp) -> Element {
 }
 
 pub(super) fn to_elements(nodes: Vec<NodeSnapshot>) -> [Element; 2] {
-    let (mut owner, mut items) = (Element::new(ns::PUBSUB_OWNER, "pubsub"), Element::new(ns::PUBSUB, "pubsub"));
+    let mut owner = Element::new(ns::PUBSUB_OWNER, "pubsub");
+    let mut items = Element::new(ns::PUBSUB, "pubsub");
     for node in nodes {
         let part = |name| Element::new(ns::PUBSUB_OWNER, name).with("node", &node.name);
         let member =

@@ -181,8 +181,8 @@ impl Reader {
     /// Reads the rest of the element that was just entered. The outer error is fatal. The inner error means that only this element is
     /// invalid.
     pub(super) fn read_element(&mut self) -> Result<Result<Element, String>> {
-        let (mut text, mut depth) =
-            (self.open_elements.last().map(|it| format!("<{}>", it.start_tag)).unwrap_or_default(), 1);
+        let mut text = self.open_elements.last().map(|it| format!("<{}>", it.start_tag)).unwrap_or_default();
+        let mut depth = 1;
         while depth > 0 {
             depth += self.read_event(&mut text)?.unwrap_or(-1);
         }

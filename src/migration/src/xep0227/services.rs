@@ -32,7 +32,8 @@ fn read_group_name(reader: &mut Reader) -> Result<Option<String>> {
 
 impl Import<'_> {
     pub(super) fn import_entity(&mut self, reader: &mut Reader, host: &BareJid, start_element: &Element) -> Result<()> {
-        let (text, importer) = (|name| start_element.attribute(name).unwrap_or_default(), &mut *self.importer);
+        let text = |name| start_element.attribute(name).unwrap_or_default();
+        let importer = &mut *self.importer;
         let (kind, subdomain) = match text("kind") {
             "room" => ("rooms", text("service").to_owned()),
             "node" => ("pubsub nodes", importer.ensure_host(host.as_str()).pubsub_subdomain),
@@ -77,8 +78,8 @@ impl Import<'_> {
 }
 
 fn entity_row(element: &Element) -> Result<Row, xml::SkipReason> {
-    let (text, value) =
-        (|name| element.attribute(name).unwrap_or_default().to_owned(), parse_stored_value(element)?.into());
+    let text = |name| element.attribute(name).unwrap_or_default().to_owned();
+    let value = parse_stored_value(element)?.into();
     Ok(match element.name() {
         "value" => Row::Change(Change::DataPut { key: text("key"), value }),
         "properties" => Row::Properties(element.text()),

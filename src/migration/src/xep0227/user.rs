@@ -276,8 +276,9 @@ impl PendingUser {
         if item.listed {
             return Err("duplicate entry in the input".into());
         }
-        (item.subscription, item.listed, item.approved) =
-            (subscription, true, matches!(text("approved"), "true" | "1"));
+        item.subscription = subscription;
+        item.listed = true;
+        item.approved = matches!(text("approved"), "true" | "1");
         item.pending_out =
             text("ask") == "subscribe" && matches!(subscription, Subscription::None | Subscription::From);
         item.name = element.attribute("name").filter(|name| !name.is_empty()).map(xml::sanitize);
@@ -312,7 +313,8 @@ impl PendingUser {
 
     pub(super) fn write(mut self, import: &mut Import<'_>) -> Result<()> {
         self.nodes.values_mut().for_each(|node| nodes::check_options(import, node));
-        let (importer, account) = (&mut *import.importer, &self.account);
+        let importer = &mut *import.importer;
+        let account = &self.account;
         privacy::import(importer, account, &self.privacy)?;
         self.access.provider = external_provider(&self.rows);
         self.rows.into_iter().try_for_each(|row| importer.add_row(account, row))?;

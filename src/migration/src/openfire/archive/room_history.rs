@@ -88,7 +88,8 @@ fn retracted_id(message: &Element) -> Option<Digest> {
 
 impl History {
     pub(super) fn push(&mut self, room: &Room, message: RoomMessage<'_>, importer: &mut Importer) -> RowResult {
-        let (sender, report) = (message.sender.as_ref().map(|it| (it, importer.id_of(it))), &mut importer.report);
+        let sender = message.sender.as_ref().map(|it| (it, importer.id_of(it)));
+        let report = &mut importer.report;
         let jid = &room.stored.jid;
         let stanza = without_real_address(message.content.stanza)?;
         let element = stanza.to_element().map_err(|error| format!("invalid XML: {error}"))?;

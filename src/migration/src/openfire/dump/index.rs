@@ -55,7 +55,8 @@ impl Table {
         let columns = &self.definition.columns;
         let can_extend = self.ranges.last().is_some_and(|last| last.input == input && last.columns == *columns);
         if !can_extend || !is_adjacent && self.ranges.len() < RANGES_PER_TABLE_MAX {
-            let (session, columns) = (session.clone(), columns.clone());
+            let session = session.clone();
+            let columns = columns.clone();
             self.ranges.push(RowRange { input, start, session, columns, has_header: false, row_count: 0 });
         }
     }

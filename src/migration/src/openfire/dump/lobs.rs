@@ -40,9 +40,8 @@ impl Lobs {
         for table in ["lob_ids", "lobs"] {
             dump.read(table, &mut |row| {
                 let row = row.map_err(|place| input_error(&dump.path, place))?;
-                let (lob, number) = (lobs.entry(row.text("lob_id").to_owned()).or_default(), |column| {
-                    row.number(column).unwrap_or(0).unsigned_abs()
-                });
+                let lob = lobs.entry(row.text("lob_id").to_owned()).or_default();
+                let number = |column| row.number(column).unwrap_or(0).unsigned_abs();
                 match table {
                     "lob_ids" => lob.size_bytes = number("lob_length").saturating_mul(2),
                     _ => lob.parts.push(

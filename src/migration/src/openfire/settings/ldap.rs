@@ -140,7 +140,9 @@ fn unquote_dn(text: &str) -> Value {
 }
 
 pub(super) fn configure_groups(plan: &mut Plan<'_>, properties: &Properties, groups: &Groups) {
-    let (mut shared, mut unshared, mut room_members) = (Vec::new(), Vec::new(), Vec::new());
+    let mut shared = Vec::new();
+    let mut unshared = Vec::new();
+    let mut room_members = Vec::new();
     for group in groups.values().filter(|group| group.origin == Origin::Directory) {
         let Some(name) = group.imported_name.as_deref() else { continue };
         if name == "*" {
