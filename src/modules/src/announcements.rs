@@ -73,7 +73,8 @@ impl Hook<SessionAvailable> for Announcements {
 
 impl Announcements {
     async fn send_motd_if_unseen(&self, context: &mut Context<'_>, event: &SessionAvailable) -> Result<(), StoreError> {
-        let (last_hash, current) = (context.read_value(LAST_MOTD_KEY).await?, hash_name(&self.0.motd));
+        let last_hash = context.read_value(LAST_MOTD_KEY).await?;
+        let current = hash_name(&self.0.motd);
         if last_hash.as_deref() == Some(current.as_bytes()) {
             return Ok(());
         }

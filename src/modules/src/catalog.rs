@@ -66,7 +66,8 @@ pub(crate) fn has_search(listing: &Listing) -> bool {
 /// The query for a command's search and direction, without a bound or limit.
 pub(crate) fn listing_query(listing: &Listing, order: usize) -> CatalogQuery {
     let search = fold(listing.search.as_deref().unwrap_or_default());
-    let (words, searches_domain) = (search_words(&search).map(str::to_owned).collect(), search.contains('@'));
+    let words = search_words(&search).map(str::to_owned).collect();
+    let searches_domain = search.contains('@');
     CatalogQuery { order, descending: listing.descending, bound: None, words, searches_domain, limit: usize::MAX }
 }
 
@@ -113,7 +114,9 @@ impl Catalog {
         query: &CatalogQuery,
         filter: Filter<'_>,
     ) -> Result<Vec<CatalogRow>, StoreError> {
-        let (mut rows, mut stale_names, mut after) = (Vec::new(), BTreeSet::new(), None);
+        let mut rows = Vec::new();
+        let mut stale_names = BTreeSet::new();
+        let mut after = None;
         // The stale entries come first, so that a concurrent update cannot hide one from both reads.
         loop {
             for (_, entry) in self.next_stale(store, service.domain(), &mut after).await? {
@@ -129,7 +132,8 @@ impl Catalog {
                 break;
             }
         }
-        let (wanted, mut next) = (query.limit.saturating_add(rows.len()), query.clone());
+        let wanted = query.limit.saturating_add(rows.len());
+        let mut next = query.clone();
         let batch_size = if query.words.is_empty() { ROW_BATCH_SIZE_MAX } else { FIRST_SEARCH_BATCH_SIZE };
         next.limit = query.limit.saturating_add(stale_names.len()).min(batch_size);
         while rows.len() < wanted {
@@ -180,7 +184,8 @@ impl Catalog {
         let limit = listing.paging.fetch_limit() as usize;
         let query = CatalogQuery { bound: cursor_bound(listing)?, limit, ..listing_query(listing, order) };
         let rows = self.read_merged(store, services, &query, filter.unwrap_or(&|_| true)).await?;
-        let (size, is_last) = (self.size(store, services).await?, rows.len() < limit);
+        let size = self.size(store, services).await?;
+        let is_last = rows.len() < limit;
         let total = match filter {
             None => size,
             Some(_) if is_last && query.bound.is_none() => rows.len() as u64,

@@ -72,8 +72,8 @@ fn stanzas_with_shape(StanzaShape { attributes, children }: &StanzaShape) -> [St
 
 /// Romeo and Juliet are in a room, and she is subscribed to his node. The nurse is offline.
 fn set_up(world: &World) -> [Actor<'_>; 2] {
-    let (romeo, juliet) =
-        (world.connect_available("romeo@example.com/r"), world.connect_available("juliet@example.com/j"));
+    let romeo = world.connect_available("romeo@example.com/r");
+    let juliet = world.connect_available("juliet@example.com/j");
     world.ensure_account("nurse@example.com");
     world.add_remote_domain("elsewhere.example");
     let pubsub = |request: &str| {
@@ -117,8 +117,10 @@ proptest! {
 
     #[test]
     fn memory_and_output_are_proportional_to_the_stanza(shape in expensive_shapes()) {
-        let (world, stanzas) = (world(""), stanzas_with_shape(&shape));
-        let (actors, size) = (set_up(&world), (shape.attributes.len() + shape.children.len()) as u64);
+        let world = world("");
+        let stanzas = stanzas_with_shape(&shape);
+        let actors = set_up(&world);
+        let size = (shape.attributes.len() + shape.children.len()) as u64;
         for stanza in &stanzas {
             let written = check_cost(&world, &actors, size, &stanza[..50], || actors[0].sends(stanza));
             prop_assert!(written > 0 || stanza.contains("nurse@"), "{}", &stanza[..50]);

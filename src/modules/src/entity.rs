@@ -105,7 +105,9 @@ pub(crate) fn parse_boolean(text: &str) -> Option<bool> {
 
 /// Removes a child from a stanza, and returns it.
 pub(crate) fn take_child(stanza: &mut Envelope, namespace: &str, name: &str) -> Option<Element> {
-    let (child, flags, mut is_first) = (stanza.to_element().ok()?.take_child(namespace, name)?, stanza.flags, true);
+    let child = stanza.to_element().ok()?.take_child(namespace, name)?;
+    let flags = stanza.flags;
+    let mut is_first = true;
     stanza
         .remove_children(|child_namespace, child_name| {
             (child_namespace, child_name) == (namespace, name) && std::mem::take(&mut is_first)

@@ -101,7 +101,8 @@ impl NewAccounts {
 
     /// Whether a stanza is within the limit. If so, its strangers are counted.
     async fn admit(&self, context: &mut Context<'_>, usage: &mut Usage, stanza: &Envelope) -> Result<bool, StoreError> {
-        let (now, mut strangers) = (context.now().0, BTreeMap::new());
+        let now = context.now().0;
+        let mut strangers = BTreeMap::new();
         let used = usage.contacted.values().filter(|time| **time > 0 && **time + DAY_MS > now).count();
         for peer in addressed_people(context, stanza) {
             let hash = hash_name(peer.as_str());

@@ -56,7 +56,8 @@ pub(crate) fn select_page<T>(
         Some(Position::Before(id)) => until(find(id)?),
         Some(Position::Last) => until(all.len()),
     };
-    let (items, id) = (&all[range.clone()], |item| describe(item).0.to_owned());
+    let items = &all[range.clone()];
+    let id = |item| describe(item).0.to_owned();
     let first_index = items.first().map(|_| range.start as u32);
     let set =
         Page { first: items.first().map(id), first_index, last: items.last().map(id), count: Some(all.len() as u32) };
@@ -98,7 +99,8 @@ impl CatalogPaging {
         content_size: fn(&CatalogRow) -> u64,
     ) -> Result<(Vec<CatalogRow>, Option<Element>), StoreError> {
         let mut rows = read(self.query.clone()).await?;
-        let (found, is_unbounded) = (rows.len(), self.query.bound.is_none());
+        let found = rows.len();
+        let is_unbounded = self.query.bound.is_none();
         let is_complete = found < self.query.limit;
         rows.drain(..self.skipped.min(found));
         let length = count_fitting(rows.iter().take(self.max).map(|row| (row.name.as_str(), content_size(row))));
@@ -113,7 +115,8 @@ impl CatalogPaging {
             (Some(found), Vec::new())
         } else {
             let counting = counting_query(&self.query, size);
-            let (limit, counted) = (counting.limit, read(counting).await?);
+            let limit = counting.limit;
+            let counted = read(counting).await?;
             ((counted.len() < limit).then_some(counted.len()), counted)
         };
         let index = |first: &CatalogRow| {

@@ -134,7 +134,8 @@ impl StrangerFilter {
         let Some(mut user) = stanza.to_element().ok().as_ref().and_then(User::from_stanza) else { return Ok(false) };
         let passes = is_known || (is_local_room && user.invitations.is_empty());
         for it in user.invitations.iter_mut().chain(&mut user.decline) {
-            (it.reason, it.goes_on) = (None, None);
+            it.reason = None;
+            it.goes_on = None;
         }
         let user =
             User { invitations: user.invitations, decline: user.decline, password: user.password, ..User::default() };
@@ -190,8 +191,8 @@ mod tests {
     fn stranger_is_refused_until_the_user_messages_them() {
         let world = world("strangers = { enabled = true, allowed_domains = ['example.net'] }");
         world.befriend("juliet@example.com", "nurse@example.com");
-        let ([juliet, romeo, nurse], allowed) =
-            (online_users(&world, ["juliet", "romeo", "nurse"]), world.connect_available("friar@example.net/pc"));
+        let [juliet, romeo, nurse] = online_users(&world, ["juliet", "romeo", "nurse"]);
+        let allowed = world.connect_available("friar@example.net/pc");
         for to in ["juliet@example.com", "juliet@example.com/pc", "nobody@example.com"] {
             send_chat(&romeo, to);
             assert_receives(&romeo, &["policy-violation"]);

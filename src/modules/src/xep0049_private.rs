@@ -118,7 +118,8 @@ impl PrivateStorage {
         if submitted.elements.len() > self.config.elements_max {
             return Err(too_large_error());
         }
-        let (mut stored, provider) = (load_private_xml(context).await?, self.provider_for(&submitted));
+        let mut stored = load_private_xml(context).await?;
+        let provider = self.provider_for(&submitted);
         let mut provided = None;
         if let Some(provider) = provider
             && let Some(element) = submitted.elements.iter_mut().rfind(|element| provider.handles_element(element))

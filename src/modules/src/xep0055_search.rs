@@ -234,14 +234,16 @@ impl UserSearch {
             );
             text.unwrap_or_default().trim().to_lowercase()
         };
-        let (any_field_term, terms) = (term("search"), SEARCH_FIELDS.map(|(name, ..)| term(name)));
+        let any_field_term = term("search");
+        let terms = SEARCH_FIELDS.map(|(name, ..)| term(name));
         if any_field_term.is_empty() && terms.iter().all(|it| it.trim_matches('*').is_empty()) {
             return Err(Refusal::from(Condition::BadRequest).with_text("Fill in at least one field."));
         }
         let switches = OPENFIRE_FIELDS.map(|name| parse_boolean(&term(name)));
         let has_switches = !any_field_term.is_empty() && switches.iter().any(Option::is_some);
         let matches = |account: &BareJid, values: &SearchableValues| {
-            let ([user, name, _], [first, last, nick, email, _]) = (openfire_values(account, values), values);
+            let [user, name, _] = openfire_values(account, values);
+            let [first, last, nick, email, _] = values;
             let local = account.local().unwrap_or_default();
             // The user name counts as a nickname.
             let in_field = |index: usize| {
@@ -254,7 +256,8 @@ impl UserSearch {
         };
         let mut directory = context.account.take_cached::<UserDirectory>().unwrap_or_default();
         let text = format!("{any_field_term} {}", terms.join(" ")).replace('*', " ");
-        let (mut found, mut after) = (Vec::new(), None);
+        let mut found = Vec::new();
+        let mut after = None;
         for _ in 0..EXTRA_BATCHES_MAX + self.config.results_max / BATCH_ACCOUNTS as usize {
             let page =
                 context.store().search_accounts(&context.host.domain, &text, after.as_ref(), BATCH_ACCOUNTS).await?;
@@ -280,7 +283,8 @@ impl UserSearch {
         let (range, set) = paging::select_page(query, &found, |(account, values)| {
             (account.as_str(), 256 + paging::escaped_size(values.iter().map(String::as_str)))
         })?;
-        let (found, query) = (&found[range], Element::new(NAMESPACE, "query"));
+        let found = &found[range];
+        let query = Element::new(NAMESPACE, "query");
         let query = match form {
             None => query.with_children(found.iter().map(result_item)),
             Some(_) if has_switches => {
@@ -298,10 +302,8 @@ impl UserSearch {
         let is_local = stanza.from.as_ref().is_some_and(|from| from.domain() == context.host.domain);
         match (payload.namespace(), stanza.kind) {
             (ns::DISCO_INFO, StanzaType::Iq(IqType::Get)) => {
-                let (identities, features) = (
-                    vec![Identity::new("directory", "user").with_name("User search")],
-                    [ns::DISCO_INFO, ns::RSM, NAMESPACE],
-                );
+                let identities = vec![Identity::new("directory", "user").with_name("User search")];
+                let features = [ns::DISCO_INFO, ns::RSM, NAMESPACE];
                 Ok(Info { identities, features: features.map(str::to_owned).into(), ..Info::default() }.to_element())
             }
             (ns::DISCO_ITEMS, StanzaType::Iq(IqType::Get)) => Ok(Element::new(ns::DISCO_ITEMS, "query")),
@@ -367,7 +369,8 @@ mod tests {
             let payload = format!("<query xmlns='jabber:iq:search'>{fields}</query>");
             assert_iq_response(actor, "set", "search.example.com", &payload, pattern)
         };
-        let (disabled_world, world) = (world(""), world("search.enabled = true"));
+        let disabled_world = world("");
+        let world = world("search.enabled = true");
         search(&online_users(&disabled_world, ["juliet"])[0], "<nick>j</nick>", "'error'");
         let [juliet, romeo] = online_users(&world, ["juliet", "romeo"]);
         let card = |family| format!("<vCard xmlns='vcard-temp'><N><FAMILY>{family}</FAMILY></N></vCard>");
@@ -392,8 +395,8 @@ mod tests {
         for number in 0..11_000 {
             world.ensure_account(&format!("user{number}@example.com"));
         }
-        let ([juliet], query) =
-            (online_users(&world, ["juliet"]), "<query xmlns='jabber:iq:search'><last>user</last></query>");
+        let [juliet] = online_users(&world, ["juliet"]);
+        let query = "<query xmlns='jabber:iq:search'><last>user</last></query>";
         assert_iq_response(&juliet, "set", "search.example.com", query, "resource-constraint");
     }
 }

@@ -81,10 +81,8 @@ impl Proxy {
             stanza.from.as_ref().is_some_and(|from| context.domain_kind(from.domain()) == Some(DomainKind::Host));
         match (query.namespace(), context.account.jid.local()) {
             (ns::DISCO_INFO, None) => {
-                let (identity, features) = (
-                    Identity::new("proxy", "bytestreams").with_name("File transfer proxy"),
-                    [ns::DISCO_INFO, NAMESPACE],
-                );
+                let identity = Identity::new("proxy", "bytestreams").with_name("File transfer proxy");
+                let features = [ns::DISCO_INFO, NAMESPACE];
                 Ok(Some(
                     Info {
                         identities: vec![identity],
@@ -165,8 +163,9 @@ impl Service for Proxy {
     }
 
     async fn call(&self, context: &mut Context<'_>, request: &Element) -> IqAnswer {
-        let (stream, now, mut pairings) =
-            (context.account.jid.local().ok_or(Condition::BadRequest)?, context.now().0, self.pairings());
+        let stream = context.account.jid.local().ok_or(Condition::BadRequest)?;
+        let now = context.now().0;
+        let mut pairings = self.pairings();
         if pairings.len() >= PAIRINGS_MAX || pairings.get(stream).is_some_and(|it| it.expires_at_ms <= now) {
             pairings.retain(|_, it| it.expires_at_ms > now);
         }

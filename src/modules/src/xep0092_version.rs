@@ -108,7 +108,8 @@ impl Respond<AskClients, Error> for SoftwareVersion {
         sessions.retain(|it| it.slots.get(CLIENT_SLOT).is_none() && context.activity(it) == Activity::Active);
         for session in &sessions {
             context.set_slot(session, CLIENT_SLOT, Some(Default::default())).await.map_err(failed)?;
-            let (query, handler) = (Element::new(ns::VERSION, "query"), Arc::new(StoreAnswer(session.key)));
+            let query = Element::new(ns::VERSION, "query");
+            let handler = Arc::new(StoreAnswer(session.key));
             context
                 .request(IqType::Get, session.jid.clone().into(), &query, CLIENT_TIMEOUT, handler)
                 .map_err(failed)?;

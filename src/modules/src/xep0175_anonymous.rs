@@ -170,7 +170,8 @@ mod tests {
 
     #[test]
     fn sweep_page_wraps_around_without_repeating_a_guest() {
-        let (store, fence) = (MemoryStore::default(), Fence { shard: 0, generation: 1, term: 1 });
+        let store = MemoryStore::default();
+        let fence = Fence { shard: 0, generation: 1, term: 1 };
         let guest = |name| BareJid::parse(&format!("{name}@guests.example")).unwrap();
         let credentials = Credentials { verifiers: [].into() };
         for account in [2, 4, 6].map(guest) {

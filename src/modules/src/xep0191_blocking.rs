@@ -192,14 +192,16 @@ fn blocked_error(stanza: &Envelope) -> Option<Envelope> {
 #[async_trait]
 impl IqHandler for Blocking {
     async fn answer(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> IqAnswer {
-        let (payload, list) = (request.payload()?, BlockList::load(context).await?);
+        let payload = request.payload()?;
+        let list = BlockList::load(context).await?;
         if !request.is_set() {
             if let Some(session) = context.session {
                 context.set_slot(session, LIST_REQUESTED_SLOT, Some(Default::default())).await?;
             }
             return Ok(Some(element_with_jid_items("blocklist", &list.items)));
         }
-        let (items, blocks) = (parse_items(&payload)?, payload.name() == "block");
+        let items = parse_items(&payload)?;
+        let blocks = payload.name() == "block";
         if blocks && items.is_empty() {
             return Err(StanzaError::new(Condition::BadRequest).with_text("Specify at least one address to block."));
         }

@@ -424,7 +424,8 @@ mod tests {
     #[test]
     fn the_recipient_gets_the_private_element() {
         let world = world();
-        let (romeo, juliet) = (world.connect_available(ROMEO_FULL_JID), world.connect_available(JULIET_FULL_JID));
+        let romeo = world.connect_available(ROMEO_FULL_JID);
+        let juliet = world.connect_available(JULIET_FULL_JID);
         let content = "<body>Hi</body><private xmlns='urn:xmpp:carbons:2'/><no-copy xmlns='urn:xmpp:hints'/>";
         romeo.sends(&format!("<message type='chat' to='{JULIET_FULL_JID}' id='m'>{content}</message>"));
         juliet.receives(&format!("<message type='chat' from='{ROMEO_FULL_JID}' id='m'>{content}</message>"));
@@ -441,7 +442,8 @@ mod tests {
             ("headline", "", "m", false),
         ] {
             let world = world();
-            let (romeo, juliet) = (world.connect_available(ROMEO_FULL_JID), world.connect_available(JULIET_FULL_JID));
+            let romeo = world.connect_available(ROMEO_FULL_JID);
+            let juliet = world.connect_available(JULIET_FULL_JID);
             let field = log_in_with_carbons(&world, "romeo@example.net/field");
             let chamber = log_in_with_carbons(&world, "juliet@example.com/chamber");
             romeo.sends(&format!(

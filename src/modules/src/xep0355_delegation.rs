@@ -80,7 +80,8 @@ impl Delegation {
 
     /// The component that a request is delegated to. The component's own requests in that namespace are answered by the server.
     fn delegate_for(&self, request: &Envelope) -> Option<&Jid> {
-        let (namespace, from) = (&request.payload.as_ref()?.namespace, request.from.as_ref()?);
+        let namespace = &request.payload.as_ref()?.namespace;
+        let from = request.from.as_ref()?;
         let component = self.components.iter().find(|it| it.delegations.iter().any(|it| **it == **namespace))?;
         let is_for_session = request.to.as_ref().is_some_and(Jid::is_full);
         (!is_for_session && from.domain() != component.address.domain()).then_some(&component.address)
@@ -113,7 +114,9 @@ impl Delegation {
         let (signature, fields) = wrapper.id.as_deref()?.strip_prefix(ID_PREFIX)?.split_once(':')?;
         let expected = self.sign(context, wrapper.from.as_ref()?, fields).await.ok()?;
         let mut fields = fields.split(':').map(|field| percent_decode_str(field).decode_utf8_lossy());
-        let (from, to, id) = (Jid::parse(&fields.next()?).ok()?, Jid::parse(&fields.next()?).ok(), fields.next()?);
+        let from = Jid::parse(&fields.next()?).ok()?;
+        let to = Jid::parse(&fields.next()?).ok();
+        let id = fields.next()?;
         if !Secret::from(expected.as_str()).matches(signature.as_bytes()) {
             return None;
         }

@@ -69,16 +69,14 @@ fn avatar_publications(card: &Element) -> Vec<Publication> {
     let text = |name| photo.and_then(|photo| photo.child(ns::VCARD, name)).map(Element::text);
     let image = text("BINVAL").and_then(|text| decode_base64(&text.split_whitespace().collect::<String>()).ok());
     let Some(image) = image.filter(|image| !image.is_empty()) else { return Vec::new() };
-    let (id, kind) =
-        (hex::encode(Hash::Sha1.compute_digest(&image)), text("TYPE").filter(|kind| !kind.trim().is_empty()));
+    let id = hex::encode(Hash::Sha1.compute_digest(&image));
+    let kind = text("TYPE").filter(|kind| !kind.trim().is_empty());
     let info = Element::new(METADATA_NODE, "info")
         .with("id", &id)
         .with("bytes", image.len().to_string())
         .with("type", kind.as_deref().map_or("image/png", str::trim));
-    let (data, metadata) = (
-        Element::new(DATA_NODE, "data").with_text(encode_base64(&image)),
-        Element::new(METADATA_NODE, "metadata").with_child(info),
-    );
+    let data = Element::new(DATA_NODE, "data").with_text(encode_base64(&image));
+    let metadata = Element::new(METADATA_NODE, "metadata").with_child(info);
     vec![
         Publication { node: DATA_NODE, options: OPEN_ACCESS_PRESET, id: id.clone(), payload: data },
         Publication { node: METADATA_NODE, options: OPEN_ACCESS_PRESET, id, payload: metadata },
@@ -123,8 +121,8 @@ async fn load_photo(
 #[async_trait]
 impl VCardExtension for Avatars {
     async fn before_save(&self, context: &mut Context<'_>, saved: &SavedCard<'_>) -> Result<(), StanzaError> {
-        let (mut nodes, mut publications) =
-            (self.0.open_transaction(context).await?, avatar_publications(saved.public));
+        let mut nodes = self.0.open_transaction(context).await?;
+        let mut publications = avatar_publications(saved.public);
         match (current_hash(context, &mut nodes).await?, publications.first()) {
             (Some(hash), Some(new)) if hash == new.id => publications.clear(),
             (Some(_), None) => publications.push(Publication {
@@ -139,7 +137,8 @@ impl VCardExtension for Avatars {
     }
 
     async fn strip_derived_parts(&self, context: &mut Context<'_>, card: &mut Element) -> Result<(), StanzaError> {
-        let (mut nodes, owner) = (self.0.open_transaction(context).await?, context.account.jid.clone().into());
+        let mut nodes = self.0.open_transaction(context).await?;
+        let owner = context.account.jid.clone().into();
         let avatar = Element::new(ns::VCARD, "vCard").with_children(load_photo(context, &mut nodes, &owner).await?);
         nodes.close(context);
         let hash = |card: &Element| avatar_publications(card).pop().map(|it| it.id);

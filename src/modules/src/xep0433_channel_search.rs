@@ -160,7 +160,9 @@ async fn search(context: &Context<'_>, request: &IqRequest<'_>) -> Result<Elemen
     let mut paging = CatalogPaging::parse(&search, PUBLIC_ROOMS)?;
     paging.query.words = terms.iter().map(|term| fold(term)).collect();
     paging.query.searches_domain = in_address;
-    let (store, service, matches) = (context.store(), &context.account.jid, &matches);
+    let store = context.store();
+    let service = &context.account.jid;
+    let matches = &matches;
     let read = |query| async move {
         if wants_rooms { ROOMS.read(store, service, &query, matches).await } else { Ok(Vec::new()) }
     };
@@ -224,7 +226,8 @@ mod tests {
             ("<index>1</index>", "feast@ !ball@ <count>2<"),
             ("<max>0</max>", "<count>2< !<item"),
         ] {
-            let (form, set) = (form_xml("", "all=true"), format!("<set xmlns='{}'>{set}</set>", super::ns::RSM));
+            let form = form_xml("", "all=true");
+            let set = format!("<set xmlns='{}'>{set}</set>", super::ns::RSM);
             let payload = format!("<search xmlns='{}'>{form}{set}</search>", super::NAMESPACE);
             assert_iq_response(&juliet, "get", "rooms.example.com", &payload, expected);
         }

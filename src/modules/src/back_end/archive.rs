@@ -142,7 +142,8 @@ impl<'a> Archive<'a> {
 
     /// The real sender. Earlier releases have stored it only in rooms that show real addresses.
     pub(super) async fn sender(&mut self, message: &Element) -> Result<Sender> {
-        let (store, (from, occupant_id)) = (self.call.database(), retraction::author(message));
+        let store = self.call.database();
+        let (from, occupant_id) = retraction::author(message);
         let real_address =
             message.child(ns::MUC_USER, "x").and_then(|it| it.child(ns::MUC_USER, "item")?.attribute("jid"));
         let sender = match (self.nick(message), audit::author(message), real_address) {
@@ -179,8 +180,8 @@ impl Respond<ConvertIds, Error> for IdConverter {
         context.load_former_names().await?;
         let days = context.read_value(RETENTION_DAYS_KEY).await?.and_then(|it| parse_retention_days(&it));
         let cutoff = StoredId::first_at_or_after(retention_cutoff(days.unwrap_or(0), context.now()));
-        let (cutoff, ids) =
-            (cutoff.max(context.archive_cutoff(&context.host.domain)), context.load_archive_ids().await?);
+        let cutoff = cutoff.max(context.archive_cutoff(&context.host.domain));
+        let ids = context.load_archive_ids().await?;
         let unexpired = request.format.into_iter().map(StoredId).take_while(|id| *id >= cutoff);
         Ok((
             unexpired.map(|id| context.format_archive_id(ids, id)).collect(),

@@ -17,7 +17,8 @@ pub(super) enum Refuser {
 }
 
 pub(super) fn explain(refuser: Refuser, message: &Envelope, error: &StanzaError) -> Error {
-    let (from, to) = (format_optional_jid(&message.from), format_optional_jid(&message.to));
+    let from = format_optional_jid(&message.from);
+    let to = format_optional_jid(&message.to);
     let kind = match (error.condition, refuser) {
         (Condition::ItemNotFound, Refuser::Room) => return no_room(to),
         (Condition::BadRequest | Condition::JidMalformed, Refuser::Room) => ErrorKind::Invalid,

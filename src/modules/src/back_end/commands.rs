@@ -106,7 +106,8 @@ async fn send_to_room(call: CommandContext, RoomMessage { room, from, nick, cont
 
 /// The virtual host of an account or room. Fails if the module is off there.
 pub(super) fn enabled_host(call: &CommandContext, address: &BareJid) -> Result<String> {
-    let (engine, domain) = (call.engine(), address.domain());
+    let engine = call.engine();
+    let domain = address.domain();
     let host = engine.host_of(domain).ok_or_else(|| no_domain(domain))?;
     if !engine.hooks(host).is_some_and(|hooks| hooks.has_module(NAME)) {
         let notice = notice!(

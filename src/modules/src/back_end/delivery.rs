@@ -44,7 +44,8 @@ impl Attempt {
             )
             .at("to"));
         };
-        let (recipient, is_direct) = (recipient.to_bare(), message.kind == StanzaType::Message(MessageType::Chat));
+        let recipient = recipient.to_bare();
+        let is_direct = message.kind == StanzaType::Message(MessageType::Chat);
         let routes = engine.routes();
         if routes.is_host(recipient.domain()) {
             // Routing would accept the message, to hide from clients which accounts exist (T14).

@@ -117,7 +117,8 @@ fn parse_payload(payload: &str) -> Result<Element> {
         return Err(malformed());
     }
     for child in message.children() {
-        let (namespace, name) = (child.namespace(), child.name());
+        let namespace = child.namespace();
+        let name = child.name();
         if RESERVED_NAMESPACES.contains(&namespace) || namespace.starts_with("urn:vesta:") {
             return Err(invalid!(
                 "payload-reserved",

@@ -137,7 +137,8 @@ async fn read_page(call: &CommandContext, mut archive: Archive<'_>, paging: &Pag
     let mut page = Page { items: Vec::new(), next: next.filter(|_| ids.len() == messages.len()), total: None };
     for (id, (first_id, versions)) in ids.into_iter().zip(messages) {
         let first = &versions[&first_id];
-        let (sender, nick) = (archive.sender(first).await?, archive.nick(first).map(str::to_owned));
+        let sender = archive.sender(first).await?;
+        let nick = archive.nick(first).map(str::to_owned);
         let origin_id = sender_assigned_ids(first).next().map(str::to_owned);
         let deleted = first.child(ns::RETRACTION, "retracted").is_some() && first.child(ns::CLIENT, "body").is_none();
         let sent_at = vesta_engine::audit::arrival_time(first_id, first);

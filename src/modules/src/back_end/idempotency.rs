@@ -30,7 +30,8 @@ pub(super) async fn send_once(call: &CommandContext, host: &str, draft: &Draft, 
 
     let holder = take_key(call, host, key, draft, &attempt).await?;
     if holder.message_id != attempt.message_id {
-        let (message_id, first_started_at) = (holder.message_id.clone(), Timestamp(holder.created_at));
+        let message_id = holder.message_id.clone();
+        let first_started_at = Timestamp(holder.created_at);
         attempt = Attempt { message_id, first_started_at, is_repeat: true, may_have_delivered: false };
         if holder.is_complete {
             return Ok(attempt);

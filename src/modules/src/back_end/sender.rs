@@ -51,7 +51,8 @@ pub(super) struct SenderChecks;
 #[async_trait]
 impl Respond<CheckSender, Error> for SenderChecks {
     async fn respond(&self, context: &mut Context<'_>, request: CheckSender) -> Result<Option<Checked>> {
-        let (sender, message) = (&context.account.jid, parse(&request.message)?);
+        let sender = &context.account.jid;
+        let message = parse(&request.message)?;
         let access = context.store().access(sender).await?.ok_or_else(|| no_account(sender))?;
         if access.check_credential(None).is_err() {
             return Err(failure!(Forbidden, "sender-locked", "the account {sender} is locked or disabled", sender));

@@ -115,7 +115,8 @@ mod tests {
             StoredMessage { id: StoredId(id), archived: true, stanza: message.to_bytes("") }
         }));
         for limit in 1..7 {
-            let (mut next, mut listed) = (Some(String::new()), Vec::new());
+            let mut next = Some(String::new());
+            let mut listed = Vec::new();
             while let Some(cursor) = next {
                 let (mut builder, carried) = PageBuilder::new(&cursor, limit).unwrap();
                 let mut unread = Vec::from_iter(

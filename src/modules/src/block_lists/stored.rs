@@ -107,14 +107,17 @@ impl Source {
         mut status: Status,
         entries: Option<Entries>,
     ) -> Result<(), StoreError> {
-        let (store, entity, mut changes) = (context.store(), entity(context), Vec::new());
+        let store = context.store();
+        let entity = entity(context);
+        let mut changes = Vec::new();
         if status.version.is_empty() {
             store
                 .create_account(context.fence(), &entity, &Credentials { verifiers: Default::default() }, context.now())
                 .await?;
         }
         if let Some(entries) = entries {
-            (status.version, status.count) = (context.random_id(), entries.len() as u64);
+            status.version = context.random_id();
+            status.count = entries.len() as u64;
             changes.push(Change::DataPut { key: self.key("entries"), value: entries.into_iter().flatten().collect() });
         }
         changes.push(Change::DataPut { key: self.key("status"), value: status.encode().to_bytes("") });

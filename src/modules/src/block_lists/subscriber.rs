@@ -67,7 +67,8 @@ impl Respond<Refresh, Error> for Subscriber {
     ) -> Result<Vec<(String, Status)>, Error> {
         let mut statuses = Vec::new();
         for source in &self.sources {
-            let (status, now) = (source.status(context).await?, context.now().0);
+            let status = source.status(context).await?;
+            let now = context.now().0;
             if is_forced || is_due(&status, now) {
                 source.save(context, Status { attempted_at: now, retry_at: None, ..status }, None).await?;
                 if context.domain_kind(source.service.domain()).is_none() {
@@ -229,7 +230,8 @@ fn apply(change: &Element, entries: &mut Entries) {
 }
 
 fn request(context: &Context<'_>, source: &Source, step: &str, after: Option<String>) {
-    let (host, is_set) = (&context.account.jid, step == "subscribe");
+    let host = &context.account.jid;
+    let is_set = step == "subscribe";
     let verb =
         Element::new(ns::PUBSUB, step).with("node", &source.node).with_optional("jid", is_set.then(|| host.as_str()));
     let bounds = [("max", Some(PAGE_SIZE.to_string())), ("after", after)].into_iter();

@@ -91,10 +91,16 @@ impl GroupCache {
     fn host(&self, domain: &str) -> Arc<HostGroups> {
         let mut hosts = lock(&self.0);
         hosts.get(domain).cloned().unwrap_or_else(|| {
-            let (index, read_gate) = (Mutex::new(GroupIndex::new(domain, false)), Semaphore::new(1));
-            let (bookmarks, validity, next_read) = Default::default();
-            let host =
-                Arc::new(HostGroups { host: domain.to_owned(), index, bookmarks, validity, read_gate, next_read });
+            let index = Mutex::new(GroupIndex::new(domain, false));
+            let read_gate = Semaphore::new(1);
+            let host = Arc::new(HostGroups {
+                host: domain.to_owned(),
+                index,
+                bookmarks: Default::default(),
+                validity: Default::default(),
+                read_gate,
+                next_read: Default::default(),
+            });
             hosts.insert(domain.to_owned(), host.clone());
             host
         })
@@ -126,7 +132,8 @@ impl GroupCache {
 
     /// The shared bookmarks that the context's account gets.
     pub(crate) async fn bookmarks_of_account(&self, context: &Context<'_>) -> Result<Vec<Arc<Bookmark>>, StoreError> {
-        let (host, account) = (self.current(context).await?, &context.account.jid);
+        let host = self.current(context).await?;
+        let account = &context.account.jid;
         let groups = host.query(context, |it| it.headers_of(account)).await?;
         let groups = Vec::from_iter(groups.iter().map(|it| it.name.as_str().into()));
         Ok(host.bookmarks().for_account(account, &groups))
@@ -165,7 +172,8 @@ impl HostGroups {
 
     /// Returns how many groups this call has loaded.
     async fn read_missing(&self, store: &dyn Store) -> Result<usize, StoreError> {
-        let (shared, mut count) = (lock(&self.next_read).clone(), 0);
+        let shared = lock(&self.next_read).clone();
+        let mut count = 0;
         let read = async {
             let permit = self.enter_gate(store).await;
             *lock(&self.next_read) = SharedRead::default();
@@ -207,7 +215,8 @@ impl HostGroups {
         }
         self.read_changed_bookmarks(store).await?;
         let mut validity = lock(&self.validity);
-        (validity.finished, validity.position) = (validity.started, Some(changes.position));
+        validity.finished = validity.started;
+        validity.position = Some(changes.position);
         Ok(())
     }
 
@@ -244,7 +253,8 @@ impl HostGroups {
         name: &str,
         cause: Cause,
     ) -> Result<Option<Arc<Header>>, StoreError> {
-        let (_permit, id) = (self.enter_gate(store).await?, GroupId::of_name(name));
+        let _permit = self.enter_gate(store).await?;
+        let id = GroupId::of_name(name);
         lock(&self.index).evict_after(ADDITIONS_PER_EVICTION);
         Box::pin(self.loader(store).read_headers(&[id].into(), cause)).await?;
         Ok(lock(&self.index).known(id).and_then(|it| it.header))

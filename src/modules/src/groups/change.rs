@@ -80,7 +80,8 @@ impl PendingBookmarks {
         self.earlier.extend(created.map(|it| Bookmark::new(it.name.clone(), it.target.clone())));
         let names = BTreeSet::from_iter(self.earlier.iter().map(|it| &it.name));
         let current = names.into_iter().filter_map(|name| after.by_name.get(name)).map(|it| Bookmark::clone(it));
-        let (from, to) = (before.version_text(), after.version_after(before));
+        let from = before.version_text();
+        let to = after.version_after(before);
         self.latest = vec![BookmarkEdit { from, to, current: current.collect() }];
         store_pending(self)
     }
@@ -111,7 +112,9 @@ mod tests {
             }
             list
         };
-        let (before, after, mut pending) = (list(["a", "b"]), list(["b", "c"]), PendingBookmarks::default());
+        let before = list(["a", "b"]);
+        let after = list(["b", "c"]);
+        let mut pending = PendingBookmarks::default();
         pending.record(&before, &after);
         let stored = PendingBookmarks::decode(&pending.encode()).unwrap();
         assert_eq!(stored.apply_to(&before).unwrap().by_name, after.by_name);

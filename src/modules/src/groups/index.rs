@@ -249,7 +249,8 @@ impl GroupIndex {
     }
 
     pub(super) fn forget_all_accounts(&mut self) {
-        (self.accounts, self.views) = Default::default();
+        self.accounts = Default::default();
+        self.views = Default::default();
     }
 
     /// Keeps the members that a room, a rule or an online account holds, because evicting them would free nothing.
@@ -257,7 +258,8 @@ impl GroupIndex {
         if self.additions < additions {
             return;
         }
-        (self.additions, self.views) = Default::default();
+        self.additions = Default::default();
+        self.views = Default::default();
         self.accounts.retain(|_, it| std::mem::take(&mut it.is_used));
         self.shown_to.retain(|_, it| std::mem::take(&mut it.is_used));
         self.groups.retain(|_, it| std::mem::take(&mut it.is_used) || Arc::strong_count(&it.value.roster) > 1);

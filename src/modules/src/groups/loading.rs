@@ -65,9 +65,10 @@ impl GroupLoader<'_> {
     /// Reads the entries that queries have lacked, with one statement for each kind. Returns the number of member lists.
     pub(super) async fn read_missing(&self) -> Result<usize, StoreError> {
         lock(self.index).evict_after(ADDITIONS_PER_EVICTION);
-        let (mut missing, service) = (lock(self.index).take_missing(), service_domain(self.host));
-        let (keys, viewers) =
-            (Vec::from_iter(missing.accounts.iter().map(member_key)), Vec::from_iter(missing.shown_to));
+        let mut missing = lock(self.index).take_missing();
+        let service = service_domain(self.host);
+        let keys = Vec::from_iter(missing.accounts.iter().map(member_key));
+        let viewers = Vec::from_iter(missing.shown_to);
         let mut own = ids_by_key(self.store.groups_with_keys(&service, &keys).await?);
         let mut shown = ids_by_key(self.store.groups_shown_to(&service, &viewers).await?);
         missing.headers.extend(own.values().chain(shown.values()).flatten());
@@ -139,7 +140,8 @@ impl GroupLoader<'_> {
                 if known.header.as_deref() == Some(&change.before)
                     && change.new_version.as_ref() == Some(&header.version) =>
             {
-                let (written, is_loaded) = (&change.added | &change.renamed, lock(self.index).has_members_of(id));
+                let written = &change.added | &change.renamed;
+                let is_loaded = lock(self.index).has_members_of(id);
                 let mut members = match is_loaded {
                     true => read_members(self.store, address, &written).await?,
                     false => written.into_iter().map(|it| (it, Some(String::new()))).collect(),

@@ -241,7 +241,8 @@ impl LoadedGroup {
     ) {
         let roster = Arc::make_mut(&mut self.roster);
         roster.name = header.label.as_ref().unwrap_or(&header.name).clone();
-        (roster.version, roster.is_hidden) = (header.version.clone(), header.sharing == Sharing::Nobody);
+        roster.version = header.version.clone();
+        roster.is_hidden = header.sharing == Sharing::Nobody;
         self.header = header;
         for (member, name) in members {
             let update =

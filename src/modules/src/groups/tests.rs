@@ -133,7 +133,8 @@ fn pushes_and_presence_follow_the_sharing_rules_through_random_changes() {
     let mut draws = (0u32..).map(|number| vesta_xmpp::hash::digest128(&[&number.to_be_bytes()]));
     let mut pick = |count: usize| (draws.next().unwrap() % count as u128) as usize;
     for step in 0..600 {
-        let (name, users) = (GROUPS[pick(3)], [USERS[pick(6)], USERS[pick(6)]]);
+        let name = GROUPS[pick(3)];
+        let users = [USERS[pick(6)], USERS[pick(6)]];
         let (label, sharing, members) = groups.get_mut(name).unwrap();
         match pick(9) {
             0..3 => {
@@ -153,7 +154,8 @@ fn pushes_and_presence_follow_the_sharing_rules_through_random_changes() {
             7 => {
                 delete_group(&world, name);
                 create_group(&world, name, sharing.clone(), &users);
-                (*label, *members) = (name.into(), users.into());
+                *label = name.into();
+                *members = users.into();
             }
             _ => {
                 world.forget_caches();
@@ -219,8 +221,8 @@ fn one_new_member_costs_one_push_per_viewer_and_no_read_per_viewer() {
 #[test]
 fn presence_to_everybody_skips_blocked_users_and_other_domains() {
     let world = world("");
-    let ([juliet, romeo, tybalt], outsider) =
-        (online_users(&world, ["juliet", "romeo", "tybalt"]), world.connect_available("x@example.net/pc"));
+    let [juliet, romeo, tybalt] = online_users(&world, ["juliet", "romeo", "tybalt"]);
+    let outsider = world.connect_available("x@example.net/pc");
     create_group(&world, "Desk", Sharing::Everybody, &["juliet"]);
     world.forget_received();
     send_iq(&juliet, "set", "", "<block xmlns='urn:xmpp:blocking'><item jid='tybalt@example.com'/></block>");
@@ -233,7 +235,8 @@ fn presence_to_everybody_skips_blocked_users_and_other_domains() {
 #[test]
 fn member_on_another_domain_is_asked_once_and_is_approved_without_a_roster_item() {
     let world = world("");
-    let ([juliet], romeo) = (online_users(&world, ["juliet"]), world.connect_available("romeo@example.net/pc"));
+    let [juliet] = online_users(&world, ["juliet"]);
+    let romeo = world.connect_available("romeo@example.net/pc");
     create_group(&world, "Staff", Sharing::Members, &["juliet", "romeo@example.net"]);
     assert_receives(&juliet, &["'set' romeo@example.net 'both'"]);
     assert_receives(&romeo, &["<presence juliet@example.com/pc", "'subscribe'"]);

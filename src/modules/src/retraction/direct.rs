@@ -77,7 +77,8 @@ impl Retractor {
         let Some(((request, target), peer)) = retraction::parse(stanza).zip(peer.map(Jid::to_bare)) else {
             return Ok(());
         };
-        let (store, is_own) = (context.store(), author(&request).0 == context.account.jid.as_str());
+        let store = context.store();
+        let is_own = author(&request).0 == context.account.jid.as_str();
         // A name's next owner cannot retract the messages of an earlier one.
         let owner =
             if !is_own && context.routes.is_host(peer.domain()) { store.name_owner(&peer).await? } else { None };
@@ -211,13 +212,15 @@ pub(crate) async fn remove_from_both_archives(
     let is_managed = |peer: &BareJid| {
         call.require_host(peer.domain()).is_ok() && call.caller_domain().is_none_or(|it| it == peer.domain())
     };
-    let (mut peer, mut known_as) = (query.peer.map(|it| it.to_bare()), account.clone());
+    let mut peer = query.peer.map(|it| it.to_bare());
+    let mut known_as = account.clone();
     // The sender of a private message in a room has stored it under the room's address.
     if let Some(room) =
         peer.take_if(|_| is_local_occupant(call.engine().routes(), message.attribute("from").unwrap_or_default()))
     {
         let sender = Senders::default().name(call.database(), audit::author(&message)).await?.sender;
-        (peer, known_as) = (sender.and_then(|it| BareJid::parse(&it).ok()), room);
+        peer = sender.and_then(|it| BareJid::parse(&it).ok());
+        known_as = room;
     }
     let peer = peer.filter(is_managed);
     // The peer's copy comes first, because a second attempt could not recognise it by a tombstone.
@@ -248,7 +251,8 @@ async fn find_copy(
             audit::body(it),
         )
     };
-    let (time, mut copies) = (id.arrival_time().0, Vec::new());
+    let time = id.arrival_time().0;
+    let mut copies = Vec::new();
     let [start, end] = [time.saturating_sub(COPY_DELAY_MS_MAX), time + COPY_DELAY_MS_MAX]
         .map(|it| Some(StoredId::first_at_or_after(Timestamp(it))));
     for view in VIEWS {

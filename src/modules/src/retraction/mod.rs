@@ -52,7 +52,8 @@ pub(crate) struct Tombstone {
 
 impl Tombstone {
     fn replace(&self, stored: &StoredMessage, message: &Element, is_correction: bool) -> StoredMessage {
-        let (is_direct, was_retracted) = (message.attribute("type") != Some("groupchat"), is_tombstone(&stored.stanza));
+        let is_direct = message.attribute("type") != Some("groupchat");
+        let was_retracted = is_tombstone(&stored.stanza);
         let kept = message.children().filter_map(|it| match (it.namespace(), it.name()) {
             (ns::OCCUPANT_ID, "occupant-id") | (audit::NAMESPACE, "author" | "correction") => {
                 Some(it.without_content())
@@ -74,9 +75,11 @@ impl Tombstone {
         stored: &StoredMessage,
         conversation: StoredQuery,
     ) -> Result<Vec<StoredMessage>, StoreError> {
-        let (store, owner) = (context.store(), &context.account.jid);
+        let store = context.store();
+        let owner = &context.account.jid;
         let conversation = StoredQuery { ids: None, limit: BATCH_SIZE, ..conversation };
-        let (mut stored, mut original) = (stored.clone(), crate::entity::parse_stored_xml(&stored.stanza)?);
+        let mut original = crate::entity::parse_stored_xml(&stored.stanza)?;
+        let mut stored = stored.clone();
         let mut earlier = Scan::new(StoredQuery { before: Some(stored.id), backwards: true, ..conversation.clone() });
         while corrected_id(&original).is_some()
             && let Some(batch) = earlier.next(store, owner).await?
@@ -85,8 +88,8 @@ impl Tombstone {
                 batch.into_iter().rev().filter_map(|it| Element::parse(&it.stanza).ok().map(|message| (it, message)));
             (stored, original) = first_version(&original, batch).unwrap_or((stored, original));
         }
-        let (mut replaced, mut corrections) =
-            (vec![self.replace(&stored, &original, false)], Corrections::of(&original));
+        let mut replaced = vec![self.replace(&stored, &original, false)];
+        let mut corrections = Corrections::of(&original);
         let mut later =
             Scan::new(StoredQuery { after: Some(stored.id), before: None, backwards: false, ..conversation });
         while let Some(batch) = later.next(store, owner).await? {

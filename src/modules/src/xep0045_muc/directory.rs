@@ -70,7 +70,8 @@ impl<'a> RoomSummary<'a> {
 }
 
 fn describe(stored: &StaleValue) -> CatalogEntry {
-    let (address, room) = (&stored.owner, Element::parse(&stored.value).ok());
+    let address = &stored.owner;
+    let room = Element::parse(&stored.value).ok();
     let form = room.as_ref().and_then(|room| Form::parse(room.child(ns::DATA_FORMS, "x")?).ok());
     let config = form.and_then(|form| RoomConfig::default().with_form(&form).ok()).unwrap_or_else(|| {
         tracing::warn!(room = %address, "a room's stored configuration is corrupt; only administrators can list it");
@@ -90,9 +91,11 @@ fn describe(stored: &StaleValue) -> CatalogEntry {
     let mut sort_keys = vec![Some(String::new()), config.is_public.then(String::new)];
     let keys = [text_key(address.as_str()), text_key(&config.name), number_key(stored.created_at.0)];
     sort_keys.extend(keys.into_iter().chain(flags.clone()).take(SORT_FIELDS.len()).map(Some));
-    let (name, description) = (config.name.as_str(), if config.is_public { config.description.as_str() } else { "" });
-    let (flags, created_at, generation) =
-        (flags.concat(), stored.created_at.0.to_string(), attribute("generation").unwrap_or_default());
+    let name = config.name.as_str();
+    let description = if config.is_public { config.description.as_str() } else { "" };
+    let flags = flags.concat();
+    let created_at = stored.created_at.0.to_string();
+    let generation = attribute("generation").unwrap_or_default();
     CatalogEntry {
         name: address.to_string(),
         sort_keys,

@@ -36,7 +36,8 @@ fn check_key(now: Timestamp) -> String {
 
 /// Moves the messages of the context's room aside, if it is temporary and the policy keeps them.
 pub(super) async fn keep(context: &mut Context<'_>, policy: TemporaryRooms) -> Result<(), StoreError> {
-    let (store, room) = (context.store(), context.account.jid.clone());
+    let store = context.store();
+    let room = context.account.jid.clone();
     // A router of an earlier release would take the archive for an incomplete room, and delete it.
     if policy == TemporaryRooms::Delete || !context.supports_account_ids() {
         return Ok(());
@@ -58,7 +59,8 @@ pub(super) async fn keep(context: &mut Context<'_>, policy: TemporaryRooms) -> R
 }
 
 fn new_address(context: &Context<'_>) -> Result<BareJid, StoreError> {
-    let (name, domain) = (context.account.jid.local().unwrap_or_default(), context.account.jid.domain());
+    let name = context.account.jid.local().unwrap_or_default();
+    let domain = context.account.jid.domain();
     let digits = String::from_iter(DateTime::from_unix_ms(context.now().0).to_string().matches(char::is_numeric));
     let suffix = format!("~{digits:0<17}~{}@{domain}", &hash_name(&context.random_id())[..6]);
     // A name in a right-to-left script cannot be followed by Latin letters.

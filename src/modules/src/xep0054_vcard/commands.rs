@@ -82,7 +82,8 @@ impl Profile {
 /// may have written it. Neither does a back end's, because a back end may not replace passwords.
 pub async fn save_profile(call: &CommandContext, account: &BareJid, profile: Profile) -> Result<()> {
     let email_of = |profile: &Profile| profile.email.as_deref().unwrap_or_default().trim().to_owned();
-    let (old_email, email) = (email_of(&Profile::load_from_database(call, account).await?), email_of(&profile));
+    let old_email = email_of(&Profile::load_from_database(call, account).await?);
+    let email = email_of(&profile);
     write_profile(call, account, profile).await?;
     if email != old_email && !call.is_back_end_caller() {
         call.database().set_default_recovery_email(account, &email).await?;

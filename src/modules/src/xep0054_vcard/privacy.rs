@@ -22,7 +22,9 @@ fn contact_details(card: &Element) -> Vec<&Element> {
 
 /// Stores the source of a vCard's contact details. Call it before the vCard is stored.
 pub(crate) async fn record_source(context: &Context<'_>, card: &Element, is_from_app: bool) -> Result<(), StoreError> {
-    let (store, account, new) = (context.store(), &context.account.jid, contact_details(card));
+    let store = context.store();
+    let account = &context.account.jid;
+    let new = contact_details(card);
     if new.is_empty() {
         return Ok(());
     }

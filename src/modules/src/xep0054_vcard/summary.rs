@@ -38,7 +38,8 @@ impl Summary {
 
     fn from_vcard(card: &Element) -> Self {
         let parts = card.child(ns::VCARD, "N").map(|name| ["GIVEN", "MIDDLE", "FAMILY"].map(|it| child_text(name, it)));
-        let (full, structured) = (child_text(card, "FN"), one_line(&parts.unwrap_or_default().join(" ")));
+        let full = child_text(card, "FN");
+        let structured = one_line(&parts.unwrap_or_default().join(" "));
         let emails = card.children().filter(|it| it.is(ns::VCARD, "EMAIL"));
         let mut emails = emails.map(|it| child_text(it, "USERID")).filter(|it| !it.is_empty());
         let email = emails.next().unwrap_or_default();

@@ -43,7 +43,8 @@ fn parse_node(value: &[u8]) -> Result<Option<(String, Node)>, StoreError> {
 }
 
 fn entry(name: String, node: &Node) -> CatalogEntry {
-    let (title, is_public) = (node.options.get("title"), may_discover(&Member::default(), node.options.access_model()));
+    let title = node.options.get("title");
+    let is_public = may_discover(&Member::default(), node.options.access_model());
     CatalogEntry {
         sort_keys: vec![Some(String::new()), is_public.then(String::new), Some(text_key(&name)), Some(text_key(title))],
         search_text: fold(&format!("{title} {name}")),
@@ -66,7 +67,8 @@ pub(super) async fn read_discoverable(
     query: &CatalogQuery,
     mut memberships: BTreeMap<String, Member>,
 ) -> Result<Vec<CatalogRow>, StoreError> {
-    let (store, service) = (context.store(), &context.account.jid);
+    let store = context.store();
+    let service = &context.account.jid;
     let is_admitted =
         |row: &CatalogRow| memberships.get(&row.name).is_none_or(|it| may_discover(it, AccessModel::Open));
     let mut rows = NODES.read(store, service, query, &is_admitted).await?;

@@ -43,8 +43,8 @@ impl Item {
 
     pub(super) fn parse((entry, value): (ItemEntry, bytes::Bytes)) -> Result<Self, StoreError> {
         let element = parse_stored_xml(&value)?;
-        let (payload, publisher) =
-            (element.children().next().cloned(), element.attribute("publisher").unwrap_or_default().to_owned());
+        let payload = element.children().next().cloned();
+        let publisher = element.attribute("publisher").unwrap_or_default().to_owned();
         Ok(Self { id: entry.key, payload, publisher, published_at: Timestamp(entry.position / 1_000) })
     }
 
@@ -78,13 +78,14 @@ impl Transaction<'_> {
         context: &mut Context<'_>,
         request: &Request<'_>,
     ) -> Result<Option<Element>, Refusal> {
-        let (name, conditions) =
-            (request.node()?, submitted_form(request.pubsub.child(ns::PUBSUB, "publish-options"))?);
+        let name = request.node()?;
+        let conditions = submitted_form(request.pubsub.child(ns::PUBSUB, "publish-options"))?;
         if self.node(name).is_err() {
             let options = self.initial_options(name, conditions.as_ref())?;
             self.add_node(context, name, request.from, options)?;
         }
-        let (node, rights) = (self.node(name)?, self.check_write_access(context, request)?);
+        let node = self.node(name)?;
+        let rights = self.check_write_access(context, request)?;
         conditions.map_or(Ok(()), |form| node.options.check_preconditions(&form, &self.profile.limits))?;
         let Some(item) = self.validate_published_item(request, node)? else {
             self.notify_subscribers(context, name, Element::new(ns::PUBSUB_EVENT, "items").with("node", name)).await?;
@@ -106,8 +107,8 @@ impl Transaction<'_> {
 
     /// Validates a publish request against the node's options (§7.1.3.4 to §7.1.3.6), and returns its item, if any.
     fn validate_published_item<'r>(&self, request: &Request<'r>, node: &Node) -> Result<Option<&'r Element>, Refusal> {
-        let (has_payloads, is_persistent) =
-            (node.options.is_enabled("deliver_payloads"), node.options.is_enabled("persist_items"));
+        let has_payloads = node.options.is_enabled("deliver_payloads");
+        let is_persistent = node.options.is_enabled("persist_items");
         let refuse = |name| Err(pubsub_error(Condition::BadRequest, name));
         let item = match request.action_element.children().collect::<Vec<_>>()[..] {
             [] if is_persistent => return refuse("item-required"),
@@ -206,8 +207,8 @@ impl Transaction<'_> {
         if options.get("publish_node_full") != "retract-oldest" {
             return Ok(());
         }
-        let (max_items, should_notify) =
-            (options.capped_number("max_items", self.profile.limits.items_max), options.is_enabled("notify_retract"));
+        let max_items = options.capped_number("max_items", self.profile.limits.items_max);
+        let should_notify = options.is_enabled("notify_retract");
         let index = self.load_index(context, name).await?;
         let is_full = index.len() as u64 >= max_items && index.iter().all(|entry| entry.key != id);
         if let Some(oldest) = index.first().filter(|_| is_full).map(|entry| entry.key.clone()) {
@@ -225,11 +226,12 @@ impl Transaction<'_> {
         let replaced =
             index.iter().position(|entry| entry.key == item.id).map(|at| item_bytes(name, &index.remove(at)));
         let entry = ItemEntry { key: item.id.clone(), position, bytes: value.len() as u64 };
-        let (bytes, count) = (item_bytes(name, &entry), index.len() as u64 + 1);
+        let bytes = item_bytes(name, &entry);
+        let count = index.len() as u64 + 1;
         index.push(entry);
         let node = self.node(name)?;
-        let (max_items, valid_positions) =
-            (node.options.capped_number("max_items", limits.items_max), unexpired_positions(node, context.now()));
+        let max_items = node.options.capped_number("max_items", limits.items_max);
+        let valid_positions = unexpired_positions(node, context.now());
         // A personal node with `max_items = max` holds data such as bookmarks, so no item may be dropped silently.
         let keeps_all = self.profile.is_pep && node.options.get("max_items") == "max";
         let unexpired =
@@ -297,8 +299,9 @@ impl Transaction<'_> {
         context: &mut Context<'_>,
         request: &Request<'_>,
     ) -> Result<Option<Element>, Refusal> {
-        let (name, rights, ids) =
-            (request.node()?, self.check_write_access(context, request)?, requested_ids(request.action_element)?);
+        let name = request.node()?;
+        let rights = self.check_write_access(context, request)?;
+        let ids = requested_ids(request.action_element)?;
         let options = &self.node(name)?.options;
         if !options.is_enabled("persist_items") {
             return Err(unsupported("persistent-items"));
@@ -360,7 +363,8 @@ impl Transaction<'_> {
         context: &mut Context<'_>,
         request: &Request<'_>,
     ) -> Result<Option<Element>, Refusal> {
-        let (name, ids) = (request.node()?, requested_ids(request.action_element)?);
+        let name = request.node()?;
+        let ids = requested_ids(request.action_element)?;
         self.check_access(context, name, request.from).await?;
         let newest = requested_count(request.action_element)?;
         let mut entries = self.unexpired_entries(context, name).await?;

@@ -44,7 +44,8 @@ impl Transaction<'_> {
 
     /// Sends the newest item with its time of publication, unless the node's or the subscription's options disable that.
     pub(super) async fn send_last_item(&mut self, context: &Context<'_>, name: &str, to: &Jid) -> Result<(), Refusal> {
-        let (node, now) = (self.node(name)?, context.now());
+        let node = self.node(name)?;
+        let now = context.now();
         let is_muted = node.subscription(to, now).is_some_and(|it| !it.delivery_enabled);
         if node.options.get("send_last_published_item") == "never"
             || !node.options.is_enabled("deliver_notifications")
@@ -71,7 +72,8 @@ impl Transaction<'_> {
 
     /// The node's newest committed item, which may have expired since it was cached.
     async fn last_item(&mut self, context: &Context<'_>, name: &str) -> Result<Option<LastItem>, Refusal> {
-        let (node, module) = (self.node(name)?, if self.profile.is_pep { "pep" } else { "pubsub" });
+        let node = self.node(name)?;
+        let module = if self.profile.is_pep { "pep" } else { "pubsub" };
         if let Some(cached) = &node.last_item {
             context.count_event(module, "last_item_hit", 1);
             return Ok(cached.clone());
@@ -114,7 +116,8 @@ impl Transaction<'_> {
 }
 
 fn serialize_last_item(item: Item, name: &str, node: &Node) -> LastItem {
-    let (published_at, mut content) = (item.published_at, Vec::new());
+    let published_at = item.published_at;
+    let mut content = Vec::new();
     let items = Element::new(ns::PUBSUB_EVENT, "items")
         .with("node", name)
         .with_child(item.into_element(ns::PUBSUB_EVENT, node));

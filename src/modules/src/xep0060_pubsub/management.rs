@@ -135,7 +135,8 @@ impl Transaction<'_> {
         is_set: bool,
     ) -> Result<Option<Element>, Refusal> {
         let (name, node) = self.owned_node(request)?;
-        let (model, had_owner) = (node.options.access_model(), node.owners().next().is_some());
+        let model = node.options.access_model();
+        let had_owner = node.owners().next().is_some();
         if !is_set {
             let members = node
                 .members

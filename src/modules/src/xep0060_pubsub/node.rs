@@ -177,10 +177,8 @@ impl Node {
         let node = || {
             let options =
                 Options::default().with_form_applied(&Form::parse(element.child(ns::DATA_FORMS, "x")?).ok()?).ok()?;
-            let (creator, created_at) = (
-                BareJid::parse(element.attribute("creator")?).ok()?,
-                Timestamp(element.attribute("created")?.parse().ok()?),
-            );
+            let creator = BareJid::parse(element.attribute("creator")?).ok()?;
+            let created_at = Timestamp(element.attribute("created")?.parse().ok()?);
             Some((
                 element.attribute("name")?.to_owned(),
                 Self { options, creator, created_at, members: BTreeMap::new(), item_index: None, last_item: None },

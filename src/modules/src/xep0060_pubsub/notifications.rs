@@ -87,7 +87,8 @@ impl Transaction<'_> {
         name: &str,
         change: Element,
     ) -> Result<(), Refusal> {
-        let (node, now) = (self.node(name)?, context.now());
+        let node = self.node(name)?;
+        let now = context.now();
         if !node.options.is_enabled("deliver_notifications") {
             return Ok(());
         }
@@ -100,15 +101,18 @@ impl Transaction<'_> {
             if skips_access_check { subscribers } else { self.filter_by_access(context, node, subscribers).await? };
         let contacts =
             if self.profile.is_pep { self.contacts_with_access(context, node).await? } else { Audience::default() };
-        let (kind, event) = (message_type(node), Element::new(ns::PUBSUB_EVENT, "event").with_child(change));
+        let kind = message_type(node);
+        let event = Element::new(ns::PUBSUB_EVENT, "event").with_child(change);
         self.queue_notification(name, kind, &[event], subscribers).pep_contacts = contacts;
         Ok(())
     }
 
     /// The account and those of its presence subscribers who may read a personal node, but have not subscribed to it.
     async fn contacts_with_access(&self, context: &mut Context<'_>, node: &Node) -> Result<Audience, Refusal> {
-        let (now, contacts) = (context.now(), context.contacts().await?);
-        let (mut candidates, mut audience) = (contacts.subscribers(), Audience::default());
+        let now = context.now();
+        let contacts = context.contacts().await?;
+        let mut candidates = contacts.subscribers();
+        let mut audience = Audience::default();
         candidates.push(self.address.clone().into());
         if contacts.is_visible_to_domain() {
             candidates

@@ -35,7 +35,9 @@ fn items_event(node: &str, change: Element) -> Element {
 impl Transaction<'_> {
     /// Sends an `<item/>` or `<retract/>` to the account's interested or subscribed sessions. The node need not exist.
     pub(crate) fn notify_account(&mut self, context: &Context<'_>, name: &str, change: Element) {
-        let (node, account, now) = (self.state.nodes.get(name), &context.account.jid, context.now());
+        let node = self.state.nodes.get(name);
+        let account = &context.account.jid;
+        let now = context.now();
         if node.is_some_and(|it| !it.options.is_enabled("deliver_notifications")) {
             return;
         }
@@ -69,7 +71,9 @@ impl Notification {
         let event = rest.take_child(ns::PUBSUB_EVENT, "event")?;
         let item = event.child(ns::PUBSUB_EVENT, "items")?.child(ns::PUBSUB_EVENT, "item")?;
         let payload = replace(item.children().next()?.clone());
-        let (mut message, mut content, mut pep_contacts) = (self.message.clone(), Vec::new(), Audience::default());
+        let mut message = self.message.clone();
+        let mut content = Vec::new();
+        let mut pep_contacts = Audience::default();
         items_event(&self.node, item.without_content().with_child(payload)).write(&mut content, ns::CLIENT);
         rest.children().for_each(|child| child.write(&mut content, ns::CLIENT));
         message.content = content.into();

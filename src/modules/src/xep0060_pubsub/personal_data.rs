@@ -32,10 +32,11 @@ impl PersonalData for PubsubPersonalData {
 
     /// Makes the new address the publisher of the account's items, and updates the accounts that have muted it.
     async fn rename(&self, call: &CommandContext, rename: &Rename) -> Result<()> {
-        let ([old, new], mut after) = ([&rename.old, &rename.new].map(stored_item_prefix), database::Item::default());
+        let [old, new] = [&rename.old, &rename.new].map(stored_item_prefix);
+        let mut after = database::Item::default();
         loop {
-            let (mut items, mut owners) =
-                (call.database().items_about(&rename.old, &after, old.len()).await?, BTreeSet::new());
+            let mut items = call.database().items_about(&rename.old, &after, old.len()).await?;
+            let mut owners = BTreeSet::new();
             for item in &items {
                 if item.value_prefix == old && node_of_collection(&item.collection).is_some() {
                     call.database().rewrite_item_prefix(rename, item, &new).await?;
@@ -64,7 +65,8 @@ impl PersonalData for PubsubPersonalData {
 
 /// Retracts the account's items from all nodes, and others' read markers (XEP-0490) and notification settings (XEP-0492) for it.
 async fn retract_items(data: &PubsubPersonalData, call: &CommandContext, erasure: &mut Erasure) -> Result<()> {
-    let (head, mut after) = (stored_item_prefix(&erasure.account), database::Item::default());
+    let head = stored_item_prefix(&erasure.account);
+    let mut after = database::Item::default();
     loop {
         let mut items = call.database().items_about(&erasure.account, &after, head.len()).await?;
         for item in &items {

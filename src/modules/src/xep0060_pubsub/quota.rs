@@ -109,7 +109,8 @@ impl Transaction<'_> {
         node: &str,
         before: MetadataSize,
     ) -> Result<(), Refusal> {
-        let (after, limit) = (self.metadata_size(), self.profile.limits.bytes_max);
+        let after = self.metadata_size();
+        let limit = self.profile.limits.bytes_max;
         if after.member_bytes > before.member_bytes.max(limit) {
             return Err(quota_exceeded(format!("The subscriptions and affiliations would exceed {limit} bytes.")));
         }

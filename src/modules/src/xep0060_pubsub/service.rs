@@ -86,7 +86,8 @@ impl Service for Pubsub {
     }
 
     async fn administer(&self, context: &mut Context<'_>, request: &Arc<Envelope>) -> IqAnswer {
-        let (from, mut notifications) = (Jid::from(context.account.jid.to_domain()), Vec::new());
+        let from = Jid::from(context.account.jid.to_domain());
+        let mut notifications = Vec::new();
         let payload = payload_of(request).ok_or(Condition::BadRequest)?;
         let target = || node_address(&context.account.jid, &target_node_name(request)?);
         let answer = match InternalRequest::decode(true, &payload) {
@@ -172,7 +173,8 @@ impl Pubsub {
         notifications: &mut Vec<Notification>,
     ) -> Result<Option<Element>, Refusal> {
         let mut nodes = Transaction::open(context, &self.profile).await?;
-        let (was_new, was_member) = (nodes.is_new(), nodes.has_member(from));
+        let was_new = nodes.is_new();
+        let was_member = nodes.has_member(from);
         let is_disco =
             stanza.payload.as_ref().is_some_and(|it| [ns::DISCO_INFO, ns::DISCO_ITEMS].contains(&&*it.namespace));
         let mut outcome = match (authorization_form(stanza), is_disco.then(|| payload_of(stanza)).flatten()) {
@@ -197,7 +199,8 @@ impl Pubsub {
 
     /// Checks that `from` may create a node. Requests to other nodes run concurrently, so requests in progress can exceed the quotas.
     async fn check_may_create_node(&self, context: &Context<'_>, from: &Jid) -> Result<(), Refusal> {
-        let (store, domain) = (context.store(), context.account.jid.domain());
+        let store = context.store();
+        let domain = context.account.jid.domain();
         if self.is_administrator(context, from) {
             return Ok(());
         }
@@ -262,7 +265,8 @@ impl Pubsub {
 
     /// §5.2: the nodes that are public or that the requester is a member of, by name.
     async fn list_nodes(&self, context: &Context<'_>, from: &Jid, query: &Element) -> Result<Element, Refusal> {
-        let (service, sees_all) = (&context.account.jid, self.is_administrator(context, from));
+        let service = &context.account.jid;
+        let sees_all = self.is_administrator(context, from);
         let paging = CatalogPaging::parse(query, if sees_all { ALL_NODES } else { PUBLIC_NODES })?;
         let memberships = &if sees_all { Vec::new() } else { load_memberships(context, service, from).await? };
         let read = |query| async move {

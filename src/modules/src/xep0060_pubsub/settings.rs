@@ -27,7 +27,9 @@ pub struct Config {
 
 impl Default for Config {
     fn default() -> Self {
-        let (subdomain, creation, administrators) = ("pubsub".into(), Creation::Local, Vec::new());
+        let subdomain = "pubsub".into();
+        let creation = Creation::Local;
+        let administrators = Vec::new();
         Self {
             enabled: true,
             subdomain,

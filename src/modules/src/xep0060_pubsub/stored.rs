@@ -35,8 +35,10 @@ pub struct NodeSnapshot {
 impl NodeSnapshot {
     /// A node with default options and nothing in it.
     pub fn new(name: &str, creator: BareJid, created_at: Timestamp) -> Self {
-        let (options, affiliations, subscriptions, items) =
-            (Form::new(FormKind::Submit), Vec::new(), Vec::new(), Vec::new());
+        let options = Form::new(FormKind::Submit);
+        let affiliations = Vec::new();
+        let subscriptions = Vec::new();
+        let items = Vec::new();
         Self { name: name.into(), creator, created_at, options, affiliations, subscriptions, items }
     }
 
@@ -69,8 +71,10 @@ pub(crate) fn store_changes_for_nodes(
     owner: &BareJid,
     nodes: Vec<NodeSnapshot>,
 ) -> (Vec<Change>, Vec<String>) {
-    let (mut list, mut records, mut changes, mut invalid) =
-        (Element::new("", "nodes"), BTreeMap::new(), Vec::new(), Vec::new());
+    let mut list = Element::new("", "nodes");
+    let mut records = BTreeMap::new();
+    let mut changes = Vec::new();
+    let mut invalid = Vec::new();
     for whole in nodes {
         let mut options = profile.default_options(&whole.name);
         for field in &whole.options.fields {
@@ -103,7 +107,8 @@ pub(crate) fn store_changes_for_nodes(
         );
         let mut next = 0;
         for item in whole.items {
-            let (position, value) = (next.max(item.published_at.0.saturating_mul(1_000)), item.to_bytes());
+            let position = next.max(item.published_at.0.saturating_mul(1_000));
+            let value = item.to_bytes();
             changes.push(Change::ItemPut { collection: item_collection(&whole.name), key: item.id, position, value });
             next = position + 1;
         }

@@ -79,7 +79,8 @@ impl Transaction<'_> {
             .attribute("jid")
             .and_then(|jid| Jid::parse(jid).ok())
             .filter(|jid| jid.bare_str() == request.from.bare_str());
-        let (name, jid) = (request.node()?, jid.ok_or_else(|| pubsub_error(Condition::BadRequest, "invalid-jid"))?);
+        let name = request.node()?;
+        let jid = jid.ok_or_else(|| pubsub_error(Condition::BadRequest, "invalid-jid"))?;
         let is_pending = self.read_access_for(context, name, &jid).await? == Access::NeedsApproval;
         if !is_pending {
             self.check_access(context, name, &jid).await?;
@@ -152,7 +153,8 @@ impl Transaction<'_> {
         context: &Context<'_>,
         request: &Request<'_>,
     ) -> Result<Option<Element>, Refusal> {
-        let (name, jid) = (request.node()?, self.subscription_for_request(context, request)?.jid);
+        let name = request.node()?;
+        let jid = self.subscription_for_request(context, request)?.jid;
         self.change_member(name, &jid, |member| member.subscriptions.retain(|it| it.jid != jid))?;
         self.announce_subscription(name, &jid, "none", Vec::new())?;
         Ok(wrap_in_pubsub(
@@ -169,7 +171,8 @@ impl Transaction<'_> {
         request: &Request<'_>,
         is_set: bool,
     ) -> Result<Option<Element>, Refusal> {
-        let (name, subscription) = (request.node()?, self.subscription_for_request(context, request)?);
+        let name = request.node()?;
+        let subscription = self.subscription_for_request(context, request)?;
         if is_set {
             return self
                 .save_subscription(context, name, with_options(subscription, Some(request.action_element))?)

@@ -124,16 +124,15 @@ impl<'p> Transaction<'p> {
             None => load_state(context, profile).await?,
         };
         let address = if profile.is_pep { context.account.jid.clone() } else { context.account.jid.to_domain() };
-        let (changes, has_node_changes, changed_members, changed_item_nodes, notifications) = Default::default();
         Ok(Self {
             profile,
             address,
             state,
-            changes,
-            has_node_changes,
-            changed_members,
-            changed_item_nodes,
-            notifications,
+            changes: Default::default(),
+            has_node_changes: Default::default(),
+            changed_members: Default::default(),
+            changed_item_nodes: Default::default(),
+            notifications: Default::default(),
         })
     }
 
@@ -172,8 +171,8 @@ impl<'p> Transaction<'p> {
         let verb = action_element(pubsub).ok_or_else(|| bad_request("The request is empty."))?;
         let request =
             &Request { from, pubsub, action_element: verb, is_retransmitted: stanza.flags.has(Flags::MAYBE_APPLIED) };
-        let (is_owner_request, is_set) =
-            (pubsub.namespace() == ns::PUBSUB_OWNER, stanza.kind == StanzaType::Iq(IqType::Set));
+        let is_owner_request = pubsub.namespace() == ns::PUBSUB_OWNER;
+        let is_set = stanza.kind == StanzaType::Iq(IqType::Set);
         let before = is_set.then(|| self.metadata_size());
         let answer = match (is_owner_request, verb.name(), is_set) {
             (false, "create", true) => self.create_node(context, request),
@@ -209,7 +208,8 @@ impl<'p> Transaction<'p> {
         for jid in &self.changed_members {
             let nodes =
                 self.state.nodes.iter().filter_map(|(name, node)| Some(node.members.get(jid)?.to_element(name)));
-            let (key, record) = (member_key(jid), Element::new("", "member").with_children(nodes));
+            let key = member_key(jid);
+            let record = Element::new("", "member").with_children(nodes);
             self.changes.push(if record.nodes().is_empty() {
                 Change::DataRemove { key }
             } else {
@@ -299,7 +299,8 @@ impl<'p> Transaction<'p> {
         node: &Node,
         jids: &[Jid],
     ) -> Result<Vec<Access>, StoreError> {
-        let (model, now) = (node.options.access_model(), context.now());
+        let model = node.options.access_model();
+        let now = context.now();
         let is_contact = |roster: &Contacts<'_>, jid: &Jid| match model {
             AccessModel::Roster => roster.is_in_any_group(jid, node.options.allowed_roster_groups()),
             _ => roster.is_presence_subscriber(jid),
@@ -372,10 +373,12 @@ impl<'p> Transaction<'p> {
         jid: &Jid,
         change: impl FnOnce(&mut Member),
     ) -> Result<(), Refusal> {
-        let (bare, limit) = (jid.to_bare(), self.profile.limits.subscribers_max);
+        let bare = jid.to_bare();
+        let limit = self.profile.limits.subscribers_max;
         let is_full = self.state.nodes.values().map(|node| node.members.len() as u64).sum::<u64>() >= limit;
         let node = self.node_mut(name)?;
-        let (before, was_empty) = (node.members.get(&bare), node.members.is_empty());
+        let before = node.members.get(&bare);
+        let was_empty = node.members.is_empty();
         let mut member = before.cloned().unwrap_or_default();
         change(&mut member);
         if member == Member::default() {

@@ -67,13 +67,14 @@ fn with_domain(name: &BareJid, domain: &str) -> Result<BareJid, StoreError> {
 
 /// Stores a registration of the context's account.
 pub(super) async fn enqueue(context: &mut Context<'_>, password: &Secret) -> Result<(), StanzaError> {
-    let (store, domain) = (context.store(), pending_domain(&context.host.domain));
+    let store = context.store();
+    let domain = pending_domain(&context.host.domain);
     if store.accounts(&domain, None, PENDING_MAX).await?.len() >= PENDING_MAX as usize {
         return Err(StanzaError::new(Condition::ResourceConstraint)
             .with_text("Too many registrations wait for approval. Try again later."));
     }
-    let (credentials, pending) =
-        (context.prepare_registration(password).await?, with_domain(&context.account.jid, &domain)?);
+    let credentials = context.prepare_registration(password).await?;
+    let pending = with_domain(&context.account.jid, &domain)?;
     if context.account_exists().await?
         || !store.create_account(context.fence(), &pending, &credentials, context.now()).await?
     {
@@ -114,7 +115,8 @@ impl PersonalData for Approvals {
 #[async_trait]
 impl Respond<Decide, Error> for Approvals {
     async fn respond(&self, context: &mut Context<'_>, Decide { is_approved }: Decide) -> coded::Result<()> {
-        let (store, account) = (context.store(), context.account.jid.clone());
+        let store = context.store();
+        let account = context.account.jid.clone();
         let pending = with_domain(&account, &pending_domain(account.domain()))?;
         let mut credentials = Credentials { verifiers: Default::default() };
         for hash in [Hash::Sha1, Hash::Sha256, Hash::Sha512] {

@@ -31,7 +31,8 @@ impl AdvertisedCaps {
     /// Reads the capabilities in `parent`. Prefers XEP-0390's if their hash function is supported, otherwise XEP-0115's.
     pub(super) fn parse(parent: &Element) -> Option<Self> {
         let version_2 = |element: &Element| {
-            let (name, hash) = (element.attribute("algo")?, element.text().trim().to_owned());
+            let name = element.attribute("algo")?;
+            let hash = element.text().trim().to_owned();
             Some(Self {
                 node: format!("{CAPS2_NAMESPACE}#{name}.{hash}"),
                 is_version_2: true,
@@ -40,7 +41,8 @@ impl AdvertisedCaps {
             })
         };
         let version_1 = parent.child(ns::CAPS, "c").and_then(|c| {
-            let (node, hash) = (c.attribute("node")?, c.attribute("ver")?.to_owned());
+            let node = c.attribute("node")?;
+            let hash = c.attribute("ver")?.to_owned();
             Some(Self {
                 node: format!("{node}#{hash}"),
                 is_version_2: false,
@@ -113,7 +115,8 @@ fn has_form_type(form: &Form) -> bool {
 
 /// The hash input of XEP-0115 §5.1. `None` if `info` fails the checks of §5.4.
 fn hash_input_v1(info: &Info) -> Option<String> {
-    let (identities, features) = (identities(info), sorted(info.features.iter().map(String::as_str)));
+    let identities = identities(info);
+    let features = sorted(info.features.iter().map(String::as_str));
     let mut forms: Vec<_> = info.forms.iter().filter(|form| has_form_type(form)).collect();
     forms.sort_by_key(|form| form.form_type());
     let identity_parts: Vec<_> = identities.iter().map(|identity| identity.join("/")).collect();

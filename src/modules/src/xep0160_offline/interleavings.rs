@@ -163,8 +163,9 @@ fn run_scenario(steps: &[Step], ordered_kind: MessageKind, is_slow: bool) -> Tes
 #[test]
 fn unarchived_message_does_not_flush_later_messages_before_an_undelivered_one() -> TestCaseResult {
     let send = |kind, to_resource| Step::Send { kind, to_resource };
-    let (to_bare, to_full, unarchived) =
-        (send(MessageKind::Archived, false), send(MessageKind::Archived, true), send(MessageKind::OfflineOnly, true));
+    let to_bare = send(MessageKind::Archived, false);
+    let to_full = send(MessageKind::Archived, true);
+    let unarchived = send(MessageKind::OfflineOnly, true);
     run_scenario(
         &[Step::Bind, to_bare, unarchived, to_full, Step::LoseConnection { after_stanzas: 0 }, to_full, Step::Bind],
         MessageKind::Archived,

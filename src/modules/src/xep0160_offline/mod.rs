@@ -114,7 +114,8 @@ impl OfflineMessages {
         }
         // A remote domain can invent any number of senders, so remote senders may use only half of the extra capacity above the limit.
         let is_local = sender.as_ref().is_some_and(|sender| sender.domain() == context.host.domain);
-        let (reserve, per_sender_quota) = (self.messages_max / if is_local { 1 } else { 2 }, self.messages_max / 10);
+        let reserve = self.messages_max / if is_local { 1 } else { 2 };
+        let per_sender_quota = self.messages_max / 10;
         let mut counts = cached.map(|it| it.counts).unwrap_or_default();
         let mut has_capacity = false;
         if let Some(sender) = sender.filter(|_| per_sender_quota > 0 && offline_count - self.messages_max < reserve) {

@@ -70,7 +70,8 @@ async fn begin<'a>(context: &Context<'a>, request: &IqRequest<'_>) -> Result<&'a
 
 /// The id and the sender of each offline message. A message that the session may not see has no sender.
 async fn headers(context: &mut Context<'_>, session: &Session) -> Result<Vec<(StoredId, Option<String>)>, StoreError> {
-    let (mut all, mut query) = (Vec::new(), OFFLINE_QUERY);
+    let mut all = Vec::new();
+    let mut query = OFFLINE_QUERY;
     loop {
         let page = read(context, &query).await?;
         query.after = page.get(PAGE_SIZE - 1).map(|it| it.0);
@@ -98,10 +99,8 @@ impl DiscoNodes for Retrieval {
             return Ok(Some(Items { node, items: headers.map(item).collect() }.to_element()));
         }
         let count = Field::new("number_of_messages", [headers.count().to_string()]);
-        let (identities, forms) = (
-            vec![Identity::new("automation", "message-list")],
-            vec![Form::of_type(FormKind::Result, NAMESPACE).with(count)],
-        );
+        let identities = vec![Identity::new("automation", "message-list")];
+        let forms = vec![Form::of_type(FormKind::Result, NAMESPACE).with(count)];
         Ok(Some(Info { node, identities, features: vec![NAMESPACE.into()], forms }.to_element()))
     }
 }
@@ -116,7 +115,8 @@ impl IqResponder for Retrieval {
 }
 
 async fn handle(context: &mut Context<'_>, request: &IqRequest<'_>) -> Result<(), StanzaError> {
-    let (payload, session) = (request.payload()?, begin(context, request).await?);
+    let payload = request.payload()?;
+    let session = begin(context, request).await?;
     // Openfire ignores the IQ's type, and older clients rely on that.
     let (ids, removes) = match payload.children().next().map(|it| (it.name(), it.attribute("action"))) {
         Some(("item", action)) => {
@@ -138,7 +138,8 @@ async fn handle(context: &mut Context<'_>, request: &IqRequest<'_>) -> Result<()
 
 /// The messages that the items name, if all exist.
 async fn named_ids(context: &Context<'_>, payload: &Element, removes: bool) -> Result<Vec<StoredId>, StanzaError> {
-    let (action, mut ids) = (if removes { "remove" } else { "view" }, Vec::new());
+    let action = if removes { "remove" } else { "view" };
+    let mut ids = Vec::new();
     for item in payload.children() {
         let text = || {
             StanzaError::new(Condition::BadRequest).with_text(format!("Each item needs a node and action='{action}'."))

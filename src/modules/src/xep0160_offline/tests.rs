@@ -205,8 +205,8 @@ fn sender_gets_wait_error_while_store_is_unavailable() {
 #[test]
 fn failed_count_of_a_senders_messages_does_not_bounce_the_message() {
     let world = world(10);
-    let (romeo, nurse) =
-        (world.connect_available("romeo@example.net/orchard"), world.connect_available("nurse@example.com/a"));
+    let romeo = world.connect_available("romeo@example.net/orchard");
+    let nurse = world.connect_available("nurse@example.com/a");
     (0..10).for_each(|_| romeo.sends(&message("juliet@example.com", "<body>Hello</body>")));
     world.store().pause_writes();
     world.store().set_unavailable(true);
@@ -481,10 +481,8 @@ fn resource_without_presence_gets_messages_to_its_full_jid() {
 #[test]
 fn unacked_messages_of_a_removed_account_are_not_stored() {
     for world in [world(500), world_with_archive()] {
-        let (romeo, juliet) = (
-            world.connect_available("romeo@example.net/orchard"),
-            world.connect_available("juliet@example.com/balcony"),
-        );
+        let romeo = world.connect_available("romeo@example.net/orchard");
+        let juliet = world.connect_available("juliet@example.com/balcony");
         (0..10).for_each(|_| romeo.sends(&message("juliet@example.com/balcony", "<body>Hi</body>")));
         world.administer("juliet@example.com", vesta_engine::engine::AdminCommand::Remove).expect("removed");
         world.store().take_calls();

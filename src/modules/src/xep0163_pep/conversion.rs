@@ -174,10 +174,8 @@ async fn update_mirror(
     nodes: &mut Transaction<'_>,
     mirror: &NodeMirror,
 ) -> Result<(), Refusal> {
-    let (source, target) = (
-        nodes.newest_items(context, mirror.source_node, u32::MAX).await?,
-        nodes.newest_items(context, mirror.target_node, u32::MAX).await?,
-    );
+    let source = nodes.newest_items(context, mirror.source_node, u32::MAX).await?;
+    let target = nodes.newest_items(context, mirror.target_node, u32::MAX).await?;
     let Some(mut wanted) = (mirror.convert)(&source, &target) else { return Ok(()) };
     for item in target.iter().filter(|item| !wanted.iter().any(|(id, _)| *id == item.id)) {
         nodes.remove_item(context, mirror.target_node, &item.id, true).await?;

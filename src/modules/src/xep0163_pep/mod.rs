@@ -182,7 +182,8 @@ impl Pep {
             if notification.pep_contacts.is_empty() {
                 continue;
             }
-            let (account, content) = (context.account.jid.clone(), notification.message.content.clone());
+            let account = context.account.jid.clone();
+            let content = notification.message.content.clone();
             if notification.pep_contacts.contains(&account) {
                 notification.pep_contacts.set(&account, false);
                 self.deliver_event(context, account, &notification.node, content.clone()).await;
@@ -378,8 +379,8 @@ impl InterestListener for Pep {
             return;
         }
         let outcome = async {
-            let ((contacts, group_members), body) =
-                (context.contacts().await?.subscriptions(), interests::encode(nodes.iter().copied()));
+            let (contacts, group_members) = context.contacts().await?.subscriptions();
+            let body = interests::encode(nodes.iter().copied());
             context.fan_out_signal(INTEREST_SIGNAL, session.jid.resource(), body.clone(), &contacts);
             group_members::request_for_session(context, session, body, group_members.into());
             let mut unsent = Vec::new();

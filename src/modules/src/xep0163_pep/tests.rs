@@ -50,7 +50,8 @@ pub(crate) fn advertise_caps(actor: &Actor<'_>, claimed: &str, answered: &str) -
     actor.sends(&format!("<presence><c xmlns='{}' hash='sha-1' node='app' ver='{hash}'/></presence>", ns::CAPS));
     let mut all = take_received_xml(actor);
     if let Some(query) = all.iter().find(|it| it.starts_with("<iq")) {
-        let (id, to) = (text_between(query, " id='", '\''), text_between(query, " from='", '\''));
+        let id = text_between(query, " id='", '\'');
+        let to = text_between(query, " from='", '\'');
         let info = format!(
             "<query xmlns='{}'><identity category='client' type='pc'/><feature var='{answered}+notify'/></query>",
             ns::DISCO_INFO
@@ -70,7 +71,8 @@ fn mutual_contacts(world: &World) -> [Actor<'_>; 2] {
 #[test]
 fn only_interested_sessions_of_contacts_get_the_last_item_and_later_ones() {
     let world = world("");
-    let ([juliet, romeo], [stranger]) = (mutual_contacts(&world), online_users(&world, ["tybalt"]));
+    let [juliet, romeo] = mutual_contacts(&world);
+    let [stranger] = online_users(&world, ["tybalt"]);
     let uninterested = world.connect_available("romeo@example.com/other");
     assert_iq_response(&juliet, "set", "", &nick_publication("Jules", ""), IQ_RESULT_PATTERN);
     let last = advertise_caps(&romeo, NICK_NODE, NICK_NODE);
@@ -93,7 +95,8 @@ fn only_interested_sessions_of_contacts_get_the_last_item_and_later_ones() {
 #[test]
 fn caps_answer_with_wrong_hash_is_not_cached_for_other_clients() {
     let world = world("");
-    let ([juliet, romeo], [liar]) = (mutual_contacts(&world), online_users(&world, ["tybalt"]));
+    let [juliet, romeo] = mutual_contacts(&world);
+    let [liar] = online_users(&world, ["tybalt"]);
     assert_iq_response(&juliet, "set", "", &nick_publication("Jules", ""), IQ_RESULT_PATTERN);
     advertise_caps(&liar, NICK_NODE, "other");
     assert_eq!(advertise_caps(&romeo, NICK_NODE, NICK_NODE).len(), 1);
@@ -118,7 +121,8 @@ fn new_contact_gets_the_last_item_and_a_blocked_one_gets_nothing() {
 #[test]
 fn whitelist_nodes_refuse_contacts_and_open_nodes_serve_strangers() {
     let world = world("");
-    let ([juliet, romeo], [stranger]) = (mutual_contacts(&world), online_users(&world, ["tybalt"]));
+    let [juliet, romeo] = mutual_contacts(&world);
+    let [stranger] = online_users(&world, ["tybalt"]);
     advertise_caps(&romeo, NICK_NODE, NICK_NODE);
     world.forget_received();
     let payload = nick_publication("Secret", "access_model=whitelist persist_items=true");
@@ -280,7 +284,8 @@ fn bookmarks_are_converted_both_ways() {
 
 #[test]
 fn legacy_photo_and_bookmarks_are_imported_into_pep() {
-    let (old, new) = (world("pep.enabled = false"), world(""));
+    let old = world("pep.enabled = false");
+    let new = world("");
     let [before] = online_users(&old, ["juliet"]);
     assert_iq_response(&before, "set", "", CARD, IQ_RESULT_PATTERN);
     assert_iq_response(&before, "set", "", &private_storage_query(OLD_BOOKMARKS), IQ_RESULT_PATTERN);
@@ -310,7 +315,8 @@ fn displayed_marker_is_published_and_hidden_from_the_contact() {
 #[test]
 fn vcard4_iqs_read_and_write_the_pep_node() {
     let world = world("");
-    let ([juliet, romeo], [stranger]) = (mutual_contacts(&world), online_users(&world, ["tybalt"]));
+    let [juliet, romeo] = mutual_contacts(&world);
+    let [stranger] = online_users(&world, ["tybalt"]);
     let card = |content| format!("<vcard xmlns='urn:ietf:params:xml:ns:vcard-4.0'>{content}</vcard>");
     assert_iq_response(&juliet, "set", "", &card("<fn><text>Capulet</text></fn>"), IQ_RESULT_PATTERN);
     assert_iq_response(&romeo, "get", JULIET, &items_request("urn:xmpp:vcard4"), "Capulet");
@@ -354,8 +360,10 @@ fn publish_avatar(actor: &Actor<'_>, image: &[u8]) -> String {
 #[test]
 fn default_avatar_is_visible_in_rooms_but_not_to_other_strangers() {
     let world = world("");
-    let ([juliet, stranger], room) = (online_users(&world, ["juliet", "stranger"]), "ball@rooms.example.com");
-    let (id, card) = (publish_avatar(&juliet, b"abc"), "<vCard xmlns='vcard-temp'/>");
+    let [juliet, stranger] = online_users(&world, ["juliet", "stranger"]);
+    let room = "ball@rooms.example.com";
+    let id = publish_avatar(&juliet, b"abc");
+    let card = "<vCard xmlns='vcard-temp'/>";
     juliet.sends(&format!("<presence to='{room}/J'><x xmlns='{}'/></presence>", ns::MUC));
     send_iq(&juliet, "set", room, &format!("<query xmlns='{}'>{}</query>", ns::MUC_OWNER, form_xml("", "")));
     stranger.sends(&format!("<presence to='{room}/S'><x xmlns='{}'/></presence>", ns::MUC));

@@ -117,7 +117,9 @@ async fn search_unretracted(
     text: &str,
     mut query: StoredQuery,
 ) -> Result<Vec<StoredId>, StanzaError> {
-    let (store, owner, mut found) = (context.store(), &context.account.jid, Vec::new());
+    let store = context.store();
+    let owner = &context.account.jid;
+    let mut found = Vec::new();
     loop {
         let ids = store.log_search(owner, text, &query).await?.ok_or(Condition::FeatureNotImplemented)?;
         let page = store
@@ -220,7 +222,8 @@ impl QueryHandler {
         query: &Query,
         paging: &rsm::Request,
     ) -> Result<StoredQuery, StanzaError> {
-        let (mut after, mut before) = (None, None);
+        let mut after = None;
+        let mut before = None;
         match &paging.position {
             Position::First | Position::Last => {}
             Position::After(id) => after = Some(id),
@@ -308,7 +311,8 @@ async fn newest_read_id(
     let query_start = after_ids.chain(start).max();
     // There may be offline messages that the client has seen neither on this page nor on earlier ones.
     if let Some(from) = query_start.filter(|from| offline_count > 0 && session.reads_archive < Some(*from)) {
-        let (after, before) = (session.reads_archive, Some(StoredId(from.0 + 1)));
+        let after = session.reads_archive;
+        let before = Some(StoredId(from.0 + 1));
         let between = StoredQuery { view: View::Waiting, after, before, limit: 1, ..unfiltered_query() };
         if !context.store().log_page(&context.account.jid, &between).await?.is_empty() {
             return Ok(None);
@@ -351,7 +355,8 @@ async fn count_only_fin(context: &Context<'_>, store_query: &StoredQuery) -> Res
 
 /// The messages of a page in chronological order, and whether it is the last page.
 async fn read_page(context: &Context<'_>, store_query: StoredQuery) -> Result<(Vec<StoredMessage>, bool), StanzaError> {
-    let (limit, backwards) = (store_query.limit as usize, store_query.backwards);
+    let limit = store_query.limit as usize;
+    let backwards = store_query.backwards;
     let store_query = StoredQuery { limit: store_query.limit + 1, ..store_query };
     let mut messages = context.store().log_page(&context.account.jid, &store_query).await?;
     if backwards {

@@ -32,7 +32,8 @@ fn stanza_id(by: &str, id: &str) -> String {
 
 /// Romeo sends Juliet five messages, at 1, 2, 3, 4 and 5 seconds. All received stanzas are discarded.
 fn send_five_messages(world: &World) -> (Actor<'_>, Actor<'_>) {
-    let (romeo, juliet) = (world.connect_available(ROMEO), world.connect_available(JULIET));
+    let romeo = world.connect_available(ROMEO);
+    let juliet = world.connect_available(JULIET);
     for number in 1..=5 {
         world.advance(1_000);
         send_chat(&romeo, "juliet@example.com", &number.to_string());
@@ -108,7 +109,8 @@ fn expect_query_error(actor: &Actor<'_>, content: &str, kind: &str, condition: &
 #[test]
 fn delivered_message_carries_the_recipients_archive_id() {
     let world = world(Config::default());
-    let (romeo, juliet) = (world.connect_available(ROMEO), world.connect_available(JULIET));
+    let romeo = world.connect_available(ROMEO);
+    let juliet = world.connect_available(JULIET);
     world.advance(1_000);
     romeo.sends(
         "<message type='chat' to='juliet@example.com'><body>Hi</body><origin-id xmlns='urn:xmpp:sid:0' id='o1'/></message>",
@@ -317,7 +319,8 @@ fn metadata_has_first_and_last_message() {
 #[test]
 fn message_is_archived_once_per_account() {
     let world = world(Config::default());
-    let (romeo, _) = (world.connect_available(ROMEO), world.connect_available("romeo@example.net/field"));
+    let romeo = world.connect_available(ROMEO);
+    let _ = world.connect_available("romeo@example.net/field");
     world.connect_available(JULIET);
     world.connect_available("juliet@example.com/chamber");
     send_chat(&romeo, "juliet@example.com", "Hi");
@@ -354,7 +357,8 @@ fn sent_message_is_stored_in_the_senders_archive() {
 #[test]
 fn archiving_preferences_are_stored_and_size_limited() {
     let world = world(Config { preferences_max: 2, ..Config::default() });
-    let (romeo, juliet) = (world.connect_available(ROMEO), world.connect_available(JULIET));
+    let romeo = world.connect_available(ROMEO);
+    let juliet = world.connect_available(JULIET);
     let prefs = |default: &str, always: &str, never: &str| {
         format!(
             "<prefs xmlns='urn:xmpp:mam:2' default='{default}'><always>{always}</always><never>{never}</never></prefs>"
@@ -502,7 +506,8 @@ fn unacked_archived_message_returns_to_offline_queue_as_the_same_entry() {
 #[test]
 fn unacked_message_reaches_a_session_started_before_it_was_requeued() {
     let world = world(Config::default());
-    let (romeo, juliet) = (world.connect_available(ROMEO), world.connect_available(JULIET));
+    let romeo = world.connect_available(ROMEO);
+    let juliet = world.connect_available(JULIET);
     world.advance(1_000);
     send_chat(&romeo, "juliet@example.com", "1");
     juliet.sends("<presence type='unavailable'/>");
@@ -538,7 +543,8 @@ fn unacked_message_reaches_a_session_started_before_it_was_requeued() {
 #[test]
 fn unacked_message_is_not_redelivered_to_a_session_that_read_the_archive() {
     let world = world(Config::default());
-    let (romeo, phone) = (world.connect_available(ROMEO), world.connect_available("juliet@example.com/phone"));
+    let romeo = world.connect_available(ROMEO);
+    let phone = world.connect_available("juliet@example.com/phone");
     world.advance(1_000);
     send_chat(&romeo, "juliet@example.com/phone", "1");
     world.advance(1_000);
@@ -555,7 +561,8 @@ fn unacked_message_is_not_redelivered_to_a_session_that_read_the_archive() {
 #[test]
 fn unacked_message_is_flushed_before_newer_offline_messages() {
     let world = world(Config::default());
-    let (romeo, juliet) = (world.connect_available(ROMEO), world.connect_available(JULIET));
+    let romeo = world.connect_available(ROMEO);
+    let juliet = world.connect_available(JULIET);
     world.advance(1_000);
     send_chat(&romeo, "juliet@example.com", "1");
     juliet.sends("<presence type='unavailable'/>");
@@ -579,7 +586,8 @@ fn unacked_message_is_flushed_before_newer_offline_messages() {
 #[test]
 fn new_leader_completes_delivery_of_an_already_stored_message() {
     let world = world(Config::default());
-    let (romeo, balcony) = (world.connect_available(ROMEO), world.connect_available(JULIET));
+    let romeo = world.connect_available(ROMEO);
+    let balcony = world.connect_available(JULIET);
     let message = "<message type='chat' to='juliet@example.com'><body>Hi</body><origin-id xmlns='urn:xmpp:sid:0' id='o1'/></message>";
     romeo.sends(message);
     balcony.take_received().expect("the message");
@@ -653,7 +661,8 @@ fn undelivered_query_results_are_not_rerouted() {
 #[test]
 fn retransmitted_message_is_stored_and_delivered_once() {
     let world = world(Config::default());
-    let (romeo, juliet) = (world.connect_available(ROMEO), world.connect_available(JULIET));
+    let romeo = world.connect_available(ROMEO);
+    let juliet = world.connect_available(JULIET);
     let message = "<message type='chat' to='juliet@example.com'><body>Hi</body><origin-id xmlns='urn:xmpp:sid:0' id='o1'/></message>";
     let counts = || {
         ["romeo@example.net", "juliet@example.com"]

@@ -137,7 +137,8 @@ impl AppServer {
         context: &mut Context<'_>,
         mut new: Registration,
     ) -> Result<Registration, StanzaError> {
-        let (all, token_hash) = (stored::load_valid(context).await?, new.token_hash());
+        let all = stored::load_valid(context).await?;
+        let token_hash = new.token_hash();
         let (replaced, kept): (Vec<_>, Vec<_>) = all.iter().cloned().partition(|it| {
             it.platform() == new.platform()
                 && (it.token() == new.token() || it.is_same_installation(&new) == Some(true))

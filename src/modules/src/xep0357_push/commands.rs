@@ -87,7 +87,8 @@ impl Respond<ListApps, Error> for AppServer {
     async fn respond(&self, _: &mut Context<'_>, _: ListApps) -> Result<Vec<App>> {
         let rows = self.gateway.apps().into_iter().map(|app| {
             let Health { queued, sent, failed, last_error } = self.gateway.health(&app);
-            let (provider, vapid_public_key) = (app.platform.name().into(), app.vapid_public_key);
+            let provider = app.platform.name().into();
+            let vapid_public_key = app.vapid_public_key;
             App { app: app.name, provider, queued, sent, failed, last_error, vapid_public_key }
         });
         Ok(rows.collect())
@@ -115,7 +116,8 @@ fn device_id(registration: &Registration) -> Option<String> {
 async fn list_devices(call: CommandContext, OneAccount { account }: OneAccount) -> Result<Page<Device>> {
     call.require_account(&account).await?;
     let row = |registration: Registration| {
-        let (id, native) = (device_id(&registration)?, registration.native?);
+        let id = device_id(&registration)?;
+        let native = registration.native?;
         Some(Device {
             id,
             provider: native.address.platform.name(),
@@ -217,7 +219,8 @@ impl Respond<SendTest, Error> for AppServer {
             id: Some(context.random_id()),
             ..Content::default()
         };
-        let (account, node) = (device.account.0, target.node.unwrap_or_default());
+        let account = device.account.0;
+        let node = target.node.unwrap_or_default();
         Ok(match self.gateway.send_now(Notification { account, node, device: native.address, content }).await {
             Ok(()) => TestOutcome { answer: "The provider accepted the notification.".into(), delivered: true },
             Err(answer) => TestOutcome { answer, delivered: false },

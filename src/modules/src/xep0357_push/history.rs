@@ -89,7 +89,8 @@ impl History {
 
     /// Starts a new period, and returns the deferred notifications.
     pub(super) fn end_period(&mut self, now: Timestamp) -> Vec<Content> {
-        (self.period_start, self.has_timer) = (now, false);
+        self.period_start = now;
+        self.has_timer = false;
         std::mem::take(&mut self.quotas).into_iter().flat_map(|quota| quota.deferred).collect()
     }
 
@@ -100,7 +101,8 @@ impl History {
 
     /// The device has become active, so it gets its messages directly and sets its own badge.
     pub(super) fn device_returned(&mut self) {
-        (self.missed_messages, self.badge) = (0, None);
+        self.missed_messages = 0;
+        self.badge = None;
         self.quotas.iter_mut().for_each(|quota| quota.deferred.clear());
     }
 }

@@ -75,7 +75,8 @@ async fn is_muted(context: &mut Context<'_>, registration: &Registration, summar
 }
 
 fn message_key(stanza: &Envelope, Content { sender, id, body, .. }: &Content) -> Option<MessageKey> {
-    let (stored_id, hasher) = (stanza.stored_id(), BuildHasherDefault::<DefaultHasher>::new());
+    let stored_id = stanza.stored_id();
+    let hasher = BuildHasherDefault::<DefaultHasher>::new();
     match is_groupchat(stanza) {
         true => {
             (stored_id > 0 || id.is_some()).then(|| MessageKey::Room(hasher.hash_one((stored_id, sender, id, body))))
@@ -114,12 +115,14 @@ impl Notifier {
         }
         let Some(summary) = Summary::new(context, stanza) else { return context.count_event("push", "dropped", 1) };
         selected.retain(|it| takes(it, &summary, &all));
-        let (key, mut histories) = (message_key(stanza, &summary.content), Histories::take(context.account, &all));
+        let key = message_key(stanza, &summary.content);
+        let mut histories = Histories::take(context.account, &all);
         if let Some(retracted) = summary.retracted_key {
             cancellation::cancel_retracted(context, &self.0, &mut histories, retracted);
         }
         for registration in selected {
-            let (history, is_native) = (histories.of(&registration.target), registration.native.is_some());
+            let history = histories.of(&registration.target);
+            let is_native = registration.native.is_some();
             // A third-party notification is a wake-up, which the client needs again when it loses its connection.
             let may_repeat = !is_native && (is_unacked || !is_groupchat(stanza));
             if !may_repeat && key.is_some_and(|key| !history.insert(key)) {
@@ -176,7 +179,8 @@ impl Notifier {
             _ => {}
         }
         history.badge = content.badge;
-        let (account, node) = (context.account.jid.clone(), registration.target.node.clone().unwrap_or_default());
+        let account = context.account.jid.clone();
+        let node = registration.target.node.clone().unwrap_or_default();
         let notification = Notification { account, node, device: native.address.clone(), content };
         match Box::pin(self.1.get(context, notification.content.conversation.as_deref())).await {
             Some(title) => gateway.0.send_from_room(notification, title),
@@ -257,7 +261,8 @@ async fn unacked_to_notify(
     session: &Session,
     registration: &Registration,
 ) -> Vec<Arc<Envelope>> {
-    let (mut kinds, mut found) = (Vec::new(), Vec::new());
+    let mut kinds = Vec::new();
+    let mut found = Vec::new();
     let unacked = context.unacked_stanzas(session).into_iter().rev().filter(|it| is_notifiable(context, it));
     let unacked = Vec::from_iter(unacked.take(UNACKED_EXAMINED_MAX));
     for stanza in unacked {

@@ -21,7 +21,8 @@ pub(super) struct Requests {
 impl IqHandler for Requests {
     async fn answer(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> IqAnswer {
         let payload = request.payload()?;
-        let (target, options) = (Target::parse(&payload)?, payload.child(ns::DATA_FORMS, "x"));
+        let target = Target::parse(&payload)?;
+        let options = payload.child(ns::DATA_FORMS, "x");
         if payload.name() == "disable" {
             return Ok(disable(context, &target).await.map(|()| None)?);
         }

@@ -50,7 +50,8 @@ fn is_valid(registration: &Registration, access: Option<&AccountAccess>) -> bool
 /// Reads the valid registrations outside the account's events.
 pub(super) async fn read_valid(store: &dyn Store, account: &BareJid) -> Result<Vec<Registration>, StoreError> {
     let Some(value) = store.data(account, STORAGE_KEY).await? else { return Ok(Vec::new()) };
-    let (mut all, access) = (parse(&value)?, store.access(account).await?);
+    let mut all = parse(&value)?;
+    let access = store.access(account).await?;
     all.retain(|it| is_valid(it, access.as_ref()));
     Ok(all)
 }
@@ -97,9 +98,11 @@ fn cache(context: &mut Context<'_>, all: Vec<Registration>, stored_bytes: usize)
 pub(super) async fn save(context: &mut Context<'_>, all: Vec<Registration>) -> Result<(), StoreError> {
     let tokens = |all: &[Registration]| BTreeSet::from_iter(all.iter().filter_map(Registration::token_hash));
     let earlier = load_all(context).await?;
-    let (before, after) = (tokens(&earlier), tokens(&all));
+    let before = tokens(&earlier);
+    let after = tokens(&all);
     let value = Element::new("", "push").with_children(all.iter().map(Registration::to_element)).to_bytes("");
-    let (key, stored_bytes) = (STORAGE_KEY.to_owned(), value.len());
+    let key = STORAGE_KEY.to_owned();
+    let stored_bytes = value.len();
     let mut changes = vec![if all.is_empty() { Change::DataRemove { key } } else { Change::DataPut { key, value } }];
     changes.extend(before.difference(&after).map(|it| Change::DataRemove { key: token_key(it) }));
     changes.extend(after.difference(&before).map(|it| Change::DataPut { key: token_key(it), value: "".into() }));

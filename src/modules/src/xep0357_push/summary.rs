@@ -65,8 +65,8 @@ fn has_child_in(message: &Element, namespaces: &[&str]) -> bool {
 /// The keys by which a retraction can name a message, and the key that the message names if it is a retraction itself. A key covers the
 /// author and an id. The last key is for the room, which announces a moderator's retraction.
 fn retraction_keys(message: &Element, from: &Jid, is_from_occupant: bool) -> ([u64; 4], Option<u64>) {
-    let (summary, author) =
-        (inbox::Summary::of(message), if is_from_occupant { from.as_str() } else { from.bare_str() });
+    let summary = inbox::Summary::of(message);
+    let author = if is_from_occupant { from.as_str() } else { from.bare_str() };
     let key =
         |author: &str, id: u64| if id == 0 { 0 } else { digest128(&[author.as_bytes(), &id.to_be_bytes()]) as u64 };
     if let inbox::Kind::Retraction(target) = summary.kind {
@@ -99,8 +99,8 @@ impl Summary {
             false => None,
         };
         let inner_from = inner.as_ref().and_then(|it| Jid::parse(it.attribute("from")?).ok());
-        let (from, message) =
-            (inner_from.or_else(|| stanza.from.clone())?, inner.or_else(|| stanza.to_element().ok())?);
+        let from = inner_from.or_else(|| stanza.from.clone())?;
+        let message = inner.or_else(|| stanza.to_element().ok())?;
         let is_private = !is_groupchat(stanza) && is_local_room(context, &from);
         let is_from_occupant = is_private || is_groupchat(stanza);
         let is_encrypted = has_child_in(&message, &ENCRYPTION_NAMESPACES);

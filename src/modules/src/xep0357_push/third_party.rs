@@ -32,7 +32,8 @@ fn summary_form(config: &Config, content: &Content) -> Form {
 }
 
 pub(super) fn publish(context: &mut Context<'_>, config: &Config, registration: &Registration, content: &Content) {
-    let (Registration { target, publish_options, .. }, summary) = (registration, summary_form(config, content));
+    let Registration { target, publish_options, .. } = registration;
+    let summary = summary_form(config, content);
     let item = Element::new(ns::PUBSUB, "item")
         .with_child(Element::new(NAMESPACE, "notification").with_child(summary.to_element()));
     let publish = Element::new(ns::PUBSUB, "publish").with_optional("node", target.node.as_ref()).with_child(item);

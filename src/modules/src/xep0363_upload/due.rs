@@ -39,7 +39,8 @@ fn replace_markers(context: &Context<'_>, old: Vec<String>, seconds: u64) -> Vec
 
 /// The changes that make the current entity due at this time or earlier.
 pub(super) async fn no_later_than(context: &Context<'_>, seconds: u64) -> Result<Vec<Change>, StoreError> {
-    let (old, early_enough) = (markers(context).await?, marker_key(context, 0)..=marker_key(context, seconds));
+    let old = markers(context).await?;
+    let early_enough = marker_key(context, 0)..=marker_key(context, seconds);
     Ok(if old.iter().any(|key| early_enough.contains(key)) {
         Vec::new()
     } else {
@@ -65,7 +66,8 @@ pub(super) async fn owners(context: &Context<'_>, after: Option<String>) -> Resu
 
 /// Schedules the current entity's next sweep after one that has kept `kept` files, or removes an entity without records.
 pub(super) async fn reschedule(context: &mut Context<'_>, kept: u64) -> Result<(), StoreError> {
-    let (live, old) = (records::load_unexpired(context).await?, markers(context).await?);
+    let live = records::load_unexpired(context).await?;
+    let old = markers(context).await?;
     if live.len() as u64 != kept && !old.is_empty() {
         // A record may have ended during the sweep.
         return Ok(());

@@ -110,7 +110,8 @@ impl Module for Upload {
         let Some(service) = service.filter(|_| !self.config.url.is_empty()) else { return };
         hooks.server.item(DiscoItem { jid: service.clone().into(), node: None, name: Some("File upload".into()) });
         if let Some(plain_url) = self.config.plain_url.clone() {
-            let (service, url) = (service.clone(), self.config.url.clone());
+            let service = service.clone();
+            let url = self.config.url.clone();
             hooks.interceptors.push(Arc::new(plain::PlainHttpSlots { service, url, plain_url }));
         }
         hooks.service(service.domain().to_owned(), self);

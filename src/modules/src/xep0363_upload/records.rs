@@ -67,7 +67,8 @@ impl FileRecord {
 /// Returns the records of one account's unexpired files and upload slots, and deletes the expired ones.
 pub(super) async fn load_unexpired(context: &Context<'_>) -> Result<Vec<FileRecord>, StoreError> {
     context.wait_for_fence().await?;
-    let (mut live, mut expired) = (Vec::new(), Vec::new());
+    let mut live = Vec::new();
+    let mut expired = Vec::new();
     for (key, value) in context.store().data_with_prefix(&context.account.jid, FILE_KEY_PREFIX).await? {
         match FileRecord::parse(&value)? {
             record if record.expires_at > now_seconds(context) => live.push(record),

@@ -150,7 +150,8 @@ impl Upload {
         let (Claim { id, .. } | Stored { id, .. } | Release { id, .. } | Get { id, .. }) = &request;
         let value = context.store().data(&context.account.jid, &[FILE_KEY_PREFIX, id].concat()).await?;
         let mut record = FileRecord::parse(&value.ok_or(Condition::ItemNotFound)?)?;
-        let (now, keep_seconds) = (records::now_seconds(context), self.config.keep_seconds);
+        let now = records::now_seconds(context);
+        let keep_seconds = self.config.keep_seconds;
         let is_claimant = |attempt| record.attempt_id.as_ref() == Some(attempt);
         match &request {
             _ if record.expires_at <= now => return Err(Condition::ItemNotFound.into()),
@@ -158,7 +159,8 @@ impl Upload {
             Get { .. } => return Err(Condition::ItemNotFound.into()),
             Claim { attempt, name, size, media_type, .. } if record.attempt_id.is_none() => {
                 record.check_upload(name, *size, media_type.as_deref())?;
-                (record.attempt_id, record.expires_at) = (Some(attempt.clone()), now + TRANSFER_SECONDS_MAX);
+                record.attempt_id = Some(attempt.clone());
+                record.expires_at = now + TRANSFER_SECONDS_MAX;
             }
             // A retransmitted request has already taken effect.
             Claim { attempt, .. } if is_claimant(attempt) => return Ok(None),
@@ -168,7 +170,8 @@ impl Upload {
                 record.expires_at = if keep_seconds == 0 { u64::MAX } else { now.saturating_add(keep_seconds) };
             }
             Release { attempt, .. } if is_claimant(attempt) && !record.is_stored => {
-                (record.attempt_id, record.expires_at) = (None, record.slot_expires_at);
+                record.attempt_id = None;
+                record.expires_at = record.slot_expires_at;
             }
             _ => return Err(StanzaError::new(Condition::Conflict).with_text("The slot has been used.")),
         }
@@ -248,7 +251,8 @@ impl Upload {
         if media_type.is_some_and(|it| it.len() > NAME_BYTES_MAX || !is_header_value(it)) {
             return Err(bad_request("The content type is not a media type.").into());
         }
-        let (name, media_type) = (name.to_owned(), media_type.map(str::to_owned));
+        let name = name.to_owned();
+        let media_type = media_type.map(str::to_owned);
         let expires_at = now.saturating_add(self.config.slot_seconds);
         Ok(FileRecord {
             id,

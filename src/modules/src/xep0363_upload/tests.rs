@@ -133,7 +133,8 @@ fn slots_and_files_expire_and_free_the_quota() {
     let world = world_with_uploads("account_bytes_max = 250\nkeep_seconds = 1000");
     let [romeo] = online_users(&world, ["romeo"]);
     world.forget_received();
-    let (file, unused) = (Slot::new(&world, &romeo), Slot::new(&world, &romeo));
+    let file = Slot::new(&world, &romeo);
+    let unused = Slot::new(&world, &romeo);
     file.upload();
     request_slot(&romeo, "filename='a' size='100'", "resource-constraint <retry");
     world.advance(301_000);
@@ -162,7 +163,8 @@ fn folder_is_due_from_an_expiry_or_removal_until_it_is_swept() {
     let world = world_with_uploads("keep_seconds = 1000");
     let [romeo] = online_users(&world, ["romeo"]);
     world.forget_received();
-    let (file, _unused) = (Slot::new(&world, &romeo), Slot::new(&world, &romeo));
+    let file = Slot::new(&world, &romeo);
+    let _unused = Slot::new(&world, &romeo);
     file.upload();
     let is_due = || call_service(&world, SERVICE, "<due xmlns='urn:vesta:upload'/>").contains(&file.owner);
     let is_due_after_sweep = |kept: u64| {

@@ -54,10 +54,12 @@ async fn catalog_page(
 ) -> Result<Page<Invitation>> {
     let limit = listing.paging.fetch_limit() as usize;
     let mut query = CatalogQuery { bound: cursor_bound(listing)?, limit, ..listing_query(listing, order) };
-    let (mut items, mut positions) = (Vec::new(), BTreeMap::new());
+    let mut items = Vec::new();
+    let mut positions = BTreeMap::new();
     while items.len() < limit {
         let rows = call.database().catalog_rows(service.as_str(), CATALOG_KEY, &query).await?;
-        let (last, mut found) = (rows.get(query.limit - 1).map(|it| it.position.clone()), Vec::new());
+        let last = rows.get(query.limit - 1).map(|it| it.position.clone());
+        let mut found = Vec::new();
         for entry in rows {
             let invitation: requests::Invitation = decode_stored(entry.summary.as_bytes())?;
             positions.insert(invitation.id.clone(), entry.position);

@@ -269,8 +269,8 @@ impl IqHandler for Invitations {
 #[async_trait]
 impl DiscoNodes for Invitations {
     async fn node(&self, context: &mut Context<'_>, request: &IqRequest<'_>, query: &Element) -> IqAnswer {
-        let (node, commands) =
-            (query.attribute("node").filter(|_| request.scope == Scope::Server), self.available_commands(context));
+        let node = query.attribute("node").filter(|_| request.scope == Scope::Server);
+        let commands = self.available_commands(context);
         if node == Some(ns::COMMANDS) && query.namespace() == ns::DISCO_ITEMS {
             let item = |(node, name): (&str, &str)| Item {
                 jid: context.account.jid.to_domain().into(),
@@ -285,10 +285,8 @@ impl DiscoNodes for Invitations {
             .into_iter()
             .find(|(command_node, _)| Some(*command_node) == node && query.namespace() == ns::DISCO_INFO);
         Ok(command.map(|(node, name)| {
-            let (identities, features) = (
-                vec![Identity::new("automation", "command-node").with_name(name)],
-                vec![ns::COMMANDS.into(), ns::DATA_FORMS.into()],
-            );
+            let identities = vec![Identity::new("automation", "command-node").with_name(name)];
+            let features = vec![ns::COMMANDS.into(), ns::DATA_FORMS.into()];
             Info { node: Some(node.into()), identities, features, forms: Vec::new() }.to_element()
         }))
     }

@@ -70,7 +70,9 @@ pub(super) async fn partition_usable(
     now: Timestamp,
     invitations: Vec<Invitation>,
 ) -> Result<(Vec<Invitation>, Vec<Invitation>), StoreError> {
-    let (mut usable, mut unusable, mut issuers) = (Vec::new(), Vec::new(), BTreeMap::new());
+    let mut usable = Vec::new();
+    let mut unusable = Vec::new();
+    let mut issuers = BTreeMap::new();
     for invitation in invitations {
         let terms = &invitation.terms;
         let is_valid = match issuers.entry((terms.issuer.clone(), terms.generation, terms.api_token.clone())) {
@@ -99,7 +101,8 @@ async fn load(
     context: &Context<'_>,
     account: Option<&BareJid>,
 ) -> Result<(Vec<Invitation>, Vec<Invitation>), StoreError> {
-    let (store, service) = (context.store(), &context.account.jid);
+    let store = context.store();
+    let service = &context.account.jid;
     let values = match account {
         Some(account) => store.data_mentioning(service, KEY_PREFIX, account).await?,
         None => store.data_with_prefix(service, KEY_PREFIX).await?,
@@ -129,10 +132,12 @@ impl Invitations {
             let limits = format!("at most {} per account and {OPEN_INVITATIONS_MAX} in total", self.config.open_max);
             return Ok(Creation(Err(notice!("invitation-limit-reached", "Too many open invitations ({limits})."))));
         }
-        let (token, host) = (hash_name(&context.random_id()), &context.host.domain);
+        let token = hash_name(&context.random_id());
+        let host = &context.host.domain;
         let expires_at = context.now().0 + u64::from(self.config.valid_days) * 86_400_000;
         let expires = DateTime::from_unix_ms(expires_at.min(not_after)).to_string();
-        let (uri, domain) = (invitation_uri(&terms, host, &token), utf8_percent_encode(host, URI_ESCAPE_SET));
+        let uri = invitation_uri(&terms, host, &token);
+        let domain = utf8_percent_encode(host, URI_ESCAPE_SET);
         let url = self.config.landing_url.as_ref().map(|page| format!("{page}?domain={domain}&token={token}"));
         let invitation = Invitation { id: hash_name(&token), expires, terms, claimed: None };
         if !context.account_exists().await? {
@@ -151,7 +156,8 @@ async fn use_invitation(context: &Context<'_>, request: TokenRequest) -> IqAnswe
         &request;
     let value = context.store().data(&context.account.jid, &storage_key(id)).await?;
     let mut invitation: Invitation = decode_stored(&value.ok_or(Condition::ItemNotFound)?)?;
-    let (terms, claimed) = (&invitation.terms, invitation.claimed.as_ref().filter(|name| !name.is_empty()));
+    let terms = &invitation.terms;
+    let claimed = invitation.claimed.as_ref().filter(|name| !name.is_empty());
     if !is_unexpired(context.now(), &invitation) || !has_valid_issuer(context.store(), terms).await? {
         return Err(Condition::ItemNotFound.into());
     }

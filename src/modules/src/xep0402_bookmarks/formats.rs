@@ -61,8 +61,8 @@ fn group_by_name<'a>(elements: impl Iterator<Item = &'a Element>) -> BTreeMap<(&
 /// (§3.4).
 fn update_native(conference: &Element, before: Option<&Element>) -> Element {
     let old = before.and_then(|it| it.child(NATIVE_NODE, "extensions"));
-    let (kept, mut changed) =
-        (group_by_name(old.into_iter().flat_map(Element::children)), group_by_name(conference.children()));
+    let kept = group_by_name(old.into_iter().flat_map(Element::children));
+    let mut changed = group_by_name(conference.children());
     changed.retain(|name, elements| name.0 != LEGACY_NODE && kept.get(name) != Some(&*elements));
     let translated = translate_conference(conference, NATIVE_NODE);
     if let Some(before) = before.filter(|it| changed.is_empty() && translate_conference(it, NATIVE_NODE) == translated)

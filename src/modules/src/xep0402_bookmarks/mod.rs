@@ -143,7 +143,8 @@ impl ElementProvider for Bookmarks {
     }
 
     async fn set(&self, context: &mut Context<'_>, submitted: &Element, part: Element) -> Result<(), StanzaError> {
-        let (mut view, owner) = (self.open(context).await?, context.account.jid.clone());
+        let mut view = self.open(context).await?;
+        let owner = context.account.jid.clone();
         view.shared.retain_listed(submitted);
         view.nodes.ensure_node(context, LEGACY_NODE, &[])?;
         view.nodes.put_item(context, LEGACY_NODE, LEGACY_ITEM_ID, Some(part), &owner).await?;

@@ -100,7 +100,8 @@ impl<'p> MergedView<'p> {
     }
 
     pub(super) async fn commit_and_notify(self, context: &mut Context<'_>) -> Result<(), Refusal> {
-        let (pep, mut notifications) = (self.pep, Vec::new());
+        let pep = self.pep;
+        let mut notifications = Vec::new();
         let outcome = self.commit(context, &mut notifications).await;
         pep.send_notifications(context, notifications).await;
         outcome

@@ -91,7 +91,8 @@ impl SharedBookmarks {
 
     /// Removes the unchanged shared bookmarks from a client's list, unless they are in the account's `stored` list too.
     pub(super) fn remove_from(&self, submitted: &Element, stored: &Element) -> Element {
-        let (own, mut kept) = (targets(stored), submitted.without_content());
+        let own = targets(stored);
+        let mut kept = submitted.without_content();
         for entry in submitted.children() {
             if target(entry).is_none_or(|it| own.contains(&it) || !self.is_repeated_by(&it, entry)) {
                 let mut entry = entry.clone();

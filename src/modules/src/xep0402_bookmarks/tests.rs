@@ -151,7 +151,8 @@ fn own_bookmark_wins_and_outlives_the_shared_one() {
 #[test]
 fn removal_by_a_client_succeeds_and_is_not_undone_by_its_notification() {
     let world = world("");
-    let ([juliet, _], [native, legacy]) = (juliet_and_romeo(&world), listeners(&world, JULIET));
+    let [juliet, _] = juliet_and_romeo(&world);
+    let [native, legacy] = listeners(&world, JULIET);
     let retract = |id| wrap_in_pubsub(&format!("<retract node='{NATIVE_NODE}' notify='1'><item id='{id}'/></retract>"));
     assert_accepted(&juliet, &retract(ROOM));
     assert_receives(&native, &["<retract desk@"]);
@@ -169,7 +170,8 @@ fn removal_by_a_client_succeeds_and_is_not_undone_by_its_notification() {
 fn only_affected_accounts_are_notified_of_a_change() {
     let world = world("");
     juliet_and_romeo(&world);
-    let (juliet, romeo) = (listeners(&world, JULIET), listeners(&world, "romeo@example.com"));
+    let juliet = listeners(&world, JULIET);
+    let romeo = listeners(&world, "romeo@example.com");
     let assert_told = |[native, legacy]: &[Actor<'_>; 2], name: Option<&str>| {
         assert_receives(native, &[name.unwrap_or("<retract desk@")]);
         assert_receives(legacy, &[name.unwrap_or("<storage !desk@")]);
@@ -216,7 +218,8 @@ fn readers_of_an_open_node_get_no_shared_bookmarks() {
 #[test]
 fn bookmark_follows_a_rename_and_reused_names_inherit_nothing() {
     let world = world("");
-    let ([juliet, romeo], [paris]) = (juliet_and_romeo(&world), online_users(&world, ["paris"]));
+    let [juliet, romeo] = juliet_and_romeo(&world);
+    let [paris] = online_users(&world, ["paris"]);
     let bookmark = Bookmark { accounts: [Jid::parse("paris@example.com").unwrap()].into(), ..desk() };
     request(&world, &Update { bookmark });
     delete_group(&world, "Staff");
@@ -253,7 +256,8 @@ fn invalid_bookmark_is_refused() {
 
 #[test]
 fn bookmark_past_the_size_limit_is_refused() {
-    let (mut list, url) = (BookmarkList::default(), format!("https://example.com/{}", "x".repeat(2_000)));
+    let mut list = BookmarkList::default();
+    let url = format!("https://example.com/{}", "x".repeat(2_000));
     let refusal = (0..300).find_map(|number| list.insert(for_staff(&number.to_string(), &url)).err());
     assert!(refusal.is_some_and(|it| it.english().contains("512 KiB")));
     assert_eq!(list.insert(for_staff("0", &url)), Ok(()));

@@ -82,7 +82,8 @@ impl Conversation {
     ) -> Result<Option<StoredMessage>, StoreError> {
         let after = cutoff.0.checked_sub(1).map(StoredId);
         let query = StoredQuery { after, limit: REPLACEMENT_MESSAGES_MAX, backwards: true, ..QUERY };
-        let (messages, mut timeline) = (self.read(context, query).await?, Timeline::default());
+        let messages = self.read(context, query).await?;
+        let mut timeline = Timeline::default();
         for message in messages.iter().filter(|it| !self.is_blocked(context, it)) {
             let Some(summary) = summarize(message) else { continue };
             let author = match self {
@@ -103,7 +104,8 @@ impl Conversation {
         id: &str,
     ) -> Result<Option<Position>, StoreError> {
         context.load_former_names().await?;
-        let (ids, read) = (context.load_archive_ids().await?, timeline.clamp(read));
+        let ids = context.load_archive_ids().await?;
+        let read = timeline.clamp(read);
         let archive_id = match self {
             Self::Chat(_) => context.parse_archive_id(ids, id),
             Self::Group(room) => ids.parse(room, id),
@@ -154,8 +156,10 @@ impl Search<'_> {
     }
 
     async fn scan(&self, context: &Context<'_>, backwards: bool, limit: u32) -> Result<Option<Position>, StoreError> {
-        let (after, before) = (Some(self.read.id), Some(StoredId(self.end.id.0.saturating_add(1))));
-        let (mut query, mut passed) = (StoredQuery { after, before, backwards, limit: SEARCH_PAGE_SIZE, ..QUERY }, 0);
+        let after = Some(self.read.id);
+        let before = Some(StoredId(self.end.id.0.saturating_add(1)));
+        let mut query = StoredQuery { after, before, backwards, limit: SEARCH_PAGE_SIZE, ..QUERY };
+        let mut passed = 0;
         for _ in 0..limit / SEARCH_PAGE_SIZE {
             let mut page = self.conversation.read(context, query.clone()).await?;
             if backwards {

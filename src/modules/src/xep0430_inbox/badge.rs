@@ -64,7 +64,8 @@ pub(crate) async fn unread_total(context: &mut Context<'_>) -> Result<Option<u64
     if !context.hooks.has_module(NAME) {
         return Ok(None);
     }
-    let (mut chats, cutoff) = (Chats::take(context).await?, context.archive_cutoff(&context.host.domain));
+    let mut chats = Chats::take(context).await?;
+    let cutoff = context.archive_cutoff(&context.host.domain);
     chats.load_hidden(context, cutoff).await?;
     let mut total: u64 = chats.visible(context).map(|(_, chat)| chat.timeline.unread(chat.read, cutoff)).sum();
     total += chats.unloaded.unread;
@@ -146,7 +147,8 @@ impl Hook<OutboundMessage> for Badge {
         let mut has_changed = false;
         GroupCounts::update(context, room.as_str(), |count| {
             if count.unread > 0 && stanza.to_element().is_ok_and(|it| Summary::of(&it).kind == Kind::Instant) {
-                (count.unread, has_changed) = (0, true);
+                count.unread = 0;
+                has_changed = true;
             }
         });
         if has_changed {

@@ -44,7 +44,8 @@ pub(super) struct Chat {
 impl Chat {
     fn from_numbers(numbers: &[u64]) -> Option<Self> {
         let ([is_accepted, read @ ..], timeline) = numbers.split_first_chunk::<3>()?;
-        let (read, timeline) = (Position::from_numbers(read)?, Timeline::from_numbers(timeline)?);
+        let read = Position::from_numbers(read)?;
+        let timeline = Timeline::from_numbers(timeline)?;
         Some(Self { timeline, read, is_accepted: *is_accepted != 0, is_with_guest: false })
     }
 
@@ -107,7 +108,8 @@ impl Chats {
     fn add_stored(&mut self, key: &str, value: &Bytes) {
         let Some((peer, is_with_guest)) = parse_key(key).filter(|(peer, _)| !self.knows(peer)) else { return };
         let chat = Chat { is_with_guest, ..decode(Some(value), Chat::from_numbers) };
-        let (rest, unread) = (self.unloaded, chat.indexed_unread());
+        let rest = self.unloaded;
+        let unread = chat.indexed_unread();
         self.unloaded = Totals {
             chats: rest.chats.saturating_sub(1),
             accepted: rest.accepted.saturating_sub(chat.is_accepted.into()),
@@ -122,8 +124,10 @@ impl Chats {
         if self.is_complete() || self.knows(peer) {
             return Ok(());
         }
-        let (store, account) = (context.store(), &context.account.jid);
-        let (user_key, guest_key) = (key(peer, false), key(peer, true));
+        let store = context.store();
+        let account = &context.account.jid;
+        let user_key = key(peer, false);
+        let guest_key = key(peer, true);
         match try_join(store.data(account, &user_key), store.data(account, &guest_key)).await? {
             (Some(value), _) => self.add_stored(&user_key, &value),
             (_, Some(value)) => self.add_stored(&guest_key, &value),

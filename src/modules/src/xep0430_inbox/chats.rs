@@ -86,11 +86,13 @@ pub(super) async fn record(
     let mut chats = Chats::take(context).await?;
     let mut changes = Vec::new();
     if let Some(peer) = load_peer(context, &mut chats, message).await? {
-        let (is_own, cutoff) = (is_own(context, message.stanza), context.archive_cutoff(&context.host.domain));
+        let is_own = is_own(context, message.stanza);
+        let cutoff = context.archive_cutoff(&context.host.domain);
         let mut chat =
             chats.loaded.get(&peer).filter(|it| !it.timeline.is_expired(cutoff)).cloned().unwrap_or_default();
         chat.is_with_guest = chats.loaded.get(&peer).map_or_else(|| context.is_guest(&peer), |it| it.is_with_guest);
-        let (is_new, was_accepted) = (chat.timeline.count == 0, chat.is_accepted);
+        let is_new = chat.timeline.count == 0;
+        let was_accepted = chat.is_accepted;
         let had_unread = chat.read.count < chat.timeline.count;
         let lowers_count = match summary.kind {
             Kind::Retraction(target) if had_unread => chat.timeline.retract(Some(is_own.into()), target, |_| None),
@@ -98,7 +100,8 @@ pub(super) async fn record(
         };
         if chat.timeline.record(message.id, is_own.into(), summary) {
             if is_own && summary.kind == Kind::Instant {
-                (chat.read, chat.is_accepted) = (chat.timeline.end(), true);
+                chat.read = chat.timeline.end();
+                chat.is_accepted = true;
                 if had_unread {
                     total_observer(context).await;
                 }

@@ -159,7 +159,8 @@ impl Respond<ListRequest, Error> for Lister {
             ),
         };
         let page = read_page(context, PageRequest { is_unread_only, wants_messages: true, place, limit }).await?;
-        let (settings, ids) = (xep0492_notification_settings::load(context).await?, context.load_archive_ids().await?);
+        let settings = xep0492_notification_settings::load(context).await?;
+        let ids = context.load_archive_ids().await?;
         let item = |entry: &Entry| Item::new(context, ids, entry, settings.is_muted(entry.conversation.as_str()));
         let has_more = page.first_index + page.entries.len() < page.matching;
         Ok(InboxPage {
@@ -195,7 +196,8 @@ struct Remaining {
 }
 
 async fn mark_read(call: CommandContext, input: MarkRead) -> Result<Saved<Remaining>> {
-    let (account, jid) = (input.account.clone(), input.jid.clone());
+    let account = input.account.clone();
+    let jid = input.jid.clone();
     check_available(&call, &account).await?;
     let (has_changed, unread) = call.send_json(&account, input).await?;
     let message = match (has_changed, unread) {

@@ -56,7 +56,8 @@ impl Group {
     }
 
     async fn load_timeline(&mut self, context: &Context<'_>) -> Result<(), StoreError> {
-        let (store, room) = (context.store(), &self.room);
+        let store = context.store();
+        let room = &self.room;
         let (timeline, days) =
             try_join(store.data_without_waiting(room, TIMELINE_KEY), store.data(room, RETENTION_DAYS_KEY)).await?;
         let own_cutoff = retention_cutoff(days.as_deref().and_then(parse_retention_days).unwrap_or(0), context.now());
@@ -86,7 +87,8 @@ impl Group {
 
     /// Reads one room. `None` if the account has neither subscribed to it nor joined it.
     pub(super) async fn load(context: &Context<'_>, room: BareJid) -> Result<Option<Self>, StoreError> {
-        let (store, account) = (context.store(), &context.account.jid);
+        let store = context.store();
+        let account = &context.account.jid;
         let keys = (subscription_key(account), reader_key(account.as_str()), marker_key(&room));
         let (subscription, reader, marker) = try_join3(
             store.data(&room, &keys.0),
@@ -141,7 +143,8 @@ pub(super) async fn load_all(context: &Context<'_>, selection: Selection) -> Res
     if selection == Selection::SubscribedOrJoined && !joined.is_empty() {
         groups.extend(accessible(context, joined).await?);
     }
-    let (mut remaining, mut groups) = (groups.into_iter(), Vec::new());
+    let mut remaining = groups.into_iter();
+    let mut groups = Vec::new();
     while remaining.len() > 0 {
         let batch = Vec::from_iter(remaining.by_ref().take(BATCH_SIZE).map(|group| group.complete(context)));
         groups.extend(try_join_all(batch).await?.into_iter().flatten());
@@ -151,7 +154,8 @@ pub(super) async fn load_all(context: &Context<'_>, selection: Selection) -> Res
 
 /// The account's rooms without their timelines, and the changes that delete its markers for all other rooms.
 async fn load_positions(context: &Context<'_>) -> Result<(Vec<Group>, Vec<Change>), StoreError> {
-    let (store, account) = (context.store(), &context.account.jid);
+    let store = context.store();
+    let account = &context.account.jid;
     let mut subscriptions = match context.hooks.has_module("mucsub") {
         true => BTreeMap::from_iter(subscriptions_of(store, account).await?),
         false => BTreeMap::new(),

@@ -105,17 +105,21 @@ pub(super) async fn read_page(context: &mut Context<'_>, request: PageRequest) -
     context.wait_for_writes().await?;
     context.load_former_names().await?;
     context.load_filters().await;
-    let (mut chats, cutoff) = (Chats::take(context).await?, context.archive_cutoff(&context.host.domain));
+    let mut chats = Chats::take(context).await?;
+    let cutoff = context.archive_cutoff(&context.host.domain);
     chats.load_hidden(context, cutoff).await?;
     load_page(context, &mut chats, &request, cutoff).await?;
-    let (unloaded, unloaded_above) = (chats.unloaded, count_unloaded_above(context, &chats, &request).await?);
+    let unloaded = chats.unloaded;
+    let unloaded_above = count_unloaded_above(context, &chats, &request).await?;
     let mut all = loaded_entries(context, chats, cutoff).await?;
     let total = all.len() + unloaded.chats as usize;
     let unread_messages = all.iter().map(|entry| entry.unread).sum::<u64>() + unloaded.unread;
     let unread_conversations = all.iter().filter(|entry| entry.unread > 0).count() + unloaded.unread_chats as usize;
     all.retain(|entry| entry.unread > 0 || !request.is_unread_only);
-    let (matching, range) = (all.len() + request.count_matching(unloaded), select(&all, &request));
-    let (mut entries, mut first_index) = (Vec::from_iter(all.drain(range.clone())), range.start);
+    let matching = all.len() + request.count_matching(unloaded);
+    let range = select(&all, &request);
+    let mut entries = Vec::from_iter(all.drain(range.clone()));
+    let mut first_index = range.start;
     if request.wants_messages && matches!(request.place, Place::Before(_) | Place::Last) {
         entries.reverse();
         add_messages(context, &mut entries).await?;
@@ -191,7 +195,8 @@ async fn count_unloaded_above(
 
 /// The groups and the loaded one-to-one conversations, newest first. Deletes those of the latter whose messages have expired.
 async fn loaded_entries(context: &mut Context<'_>, chats: Chats, cutoff: StoredId) -> Result<Vec<Entry>, StoreError> {
-    let (mut entries, mut expired) = (Vec::new(), Vec::new());
+    let mut entries = Vec::new();
+    let mut expired = Vec::new();
     for (peer, chat) in chats.visible(context) {
         let unread = chat.timeline.unread(chat.read, cutoff);
         match chat.timeline.is_expired(cutoff) {
@@ -228,7 +233,10 @@ fn select(all: &[Entry], request: &PageRequest) -> Range<usize> {
 
 /// Reads the last messages, and drops the entries beyond the page's size. Deletes the one-to-one conversations that have no message left.
 async fn add_messages(context: &mut Context<'_>, entries: &mut Vec<Entry>) -> Result<(), StoreError> {
-    let (ids, mut length, mut bytes, mut emptied) = (context.load_archive_ids().await?, 0, 0, Vec::new());
+    let ids = context.load_archive_ids().await?;
+    let mut length = 0;
+    let mut bytes = 0;
+    let mut emptied = Vec::new();
     'page: for batch in entries.chunks_mut(BATCH_SIZE) {
         let chat_messages = read_chat_messages(context, batch).await?;
         for entry in batch {

@@ -54,7 +54,8 @@ async fn store_marker(context: &mut Context<'_>, peer: &Jid, id: Option<&str>) -
         return Ok(Some(Marked { conversation, advanced_to: position.map(|it| it.id), unread: group.unread() }));
     }
     let mut chats = Chats::take(context).await?;
-    let (peer, mut marked) = (chats.load_for(context, peer).await?, None);
+    let peer = chats.load_for(context, peer).await?;
+    let mut marked = None;
     if let Some(mut chat) = chats.loaded.get(&peer).cloned() {
         let conversation = Conversation::Chat(peer.clone());
         let position = advance(context, &conversation, &chat.timeline, chat.read, id).await?;

@@ -25,7 +25,8 @@ impl IqHandler for QueryHandler {
     async fn answer(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> IqAnswer {
         let Some(session) = context.session else { return Err(Condition::NotAllowed.into()) };
         let page = read_page(context, parse_request(&request.payload()?)?).await?;
-        let (fin, ids) = (fin(&page), context.load_archive_ids().await?);
+        let fin = fin(&page);
+        let ids = context.load_archive_ids().await?;
         for entry in page.entries {
             context.deliver(session.key, entry_message(context, ids, request.stanza.id.as_deref(), entry));
         }

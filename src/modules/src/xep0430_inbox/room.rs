@@ -37,7 +37,8 @@ pub(super) async fn record(
     message: &ArchivedMessage<'_>,
     summary: &Summary,
 ) -> Result<Vec<Change>, StoreError> {
-    let (mut timeline, mut changes) = (take_timeline(context).await?, Vec::new());
+    let mut timeline = take_timeline(context).await?;
+    let mut changes = Vec::new();
     if timeline.is_expired(context.archive_cutoff(&context.host.domain)) {
         timeline = Timeline::default();
     }

@@ -283,7 +283,8 @@ fn search_for_an_unknown_marker_is_bounded() {
 #[test]
 fn read_state_is_synchronized_between_devices() {
     in_chat_and_group("", |world, [ann, ben], [to_ann, to_ben]| {
-        let (phone, feature) = (world.connect("ann@example.com/phone"), NODE);
+        let phone = world.connect("ann@example.com/phone");
+        let feature = NODE;
         advertise_caps(&phone, feature, feature);
         let displayed = |number| {
             send(world, ben, to_ann, number..=number);
@@ -299,7 +300,8 @@ fn read_state_is_synchronized_between_devices() {
         ann.sends(&message(to_ben, "assist", &second));
         assert_unread(&phone, 1);
         mark(ann, to_ben, "3");
-        let (received, id) = (take_received_xml(&phone), newest_id(ann));
+        let received = take_received_xml(&phone);
+        let id = newest_id(ann);
         assert!(received.iter().any(|it| it.contains(NODE) && it.contains(&id)), "{received:?}");
         assert_unread(&phone, 0);
     });
@@ -525,7 +527,8 @@ fn group_counts_from_the_subscription_until_its_end() {
     send(&world, &ben, DEN, 21..=22);
     subscribe(&ann, "Annie");
     assert_unread(&ann, 2);
-    let (id, retract) = (newest_id(&ann), format!("<retract xmlns='{}'/>", ns::RETRACTION));
+    let id = newest_id(&ann);
+    let retract = format!("<retract xmlns='{}'/>", ns::RETRACTION);
     set(&ben, DEN, &format!("<moderate xmlns='{}' id='{id}'>{retract}</moderate>", ns::MODERATION));
     assert_inbox(&ann, &["unread='1' <retracted !text-"]);
     set(&ann, DEN, "<unsubscribe xmlns='urn:xmpp:mucsub:0'/>");
@@ -664,7 +667,8 @@ fn room_keeps_a_limited_number_of_visitors_positions() {
     let [ann, ben, cat] = online_users(&world, ["ann", "ben", "cat"]);
     create_room(&ben);
     subscribe(&ann, "Ann");
-    let (room, store) = (BareJid::parse(DEN).expect("a JID"), world.store());
+    let room = BareJid::parse(DEN).expect("a JID");
+    let store = world.store();
     let positions = Vec::from_iter((1..=VISITORS_MAX + 1).map(|it| Change::DataPut {
         key: reader_key(&format!("v{it}@example.com")),
         value: format!("{it:x} 0").into(),

@@ -56,13 +56,15 @@ impl Timeline {
                 self.count = self.count.saturating_add(1);
                 self.keep_recent(RECENT_MAX as u64 - 1);
                 self.recent.push(Recent { id, author, id_hashes });
-                (self.shown, self.shown_id_hashes) = (id, id_hashes);
+                self.shown = id;
+                self.shown_id_hashes = id_hashes;
             }
             (_, None) => return false,
             (Kind::Correction(target) | Kind::Retraction(target), Some(last))
                 if author == last.author && [last.id_hashes, self.shown_id_hashes].as_flattened().contains(&target) =>
             {
-                (self.shown, self.shown_id_hashes) = (id, id_hashes);
+                self.shown = id;
+                self.shown_id_hashes = id_hashes;
             }
             _ => {}
         }

@@ -102,8 +102,17 @@ pub struct Bookmark {
 impl Bookmark {
     /// Creates a bookmark without options or recipients.
     pub fn new(name: String, target: Target) -> Self {
-        let (label, autojoin, is_feed, is_for_everybody, groups, accounts) = Default::default();
-        Self { name, label, target, autojoin, nickname: Nickname::None, is_feed, is_for_everybody, groups, accounts }
+        Self {
+            name,
+            label: Default::default(),
+            target,
+            autojoin: Default::default(),
+            nickname: Nickname::None,
+            is_feed: Default::default(),
+            is_for_everybody: Default::default(),
+            groups: Default::default(),
+            accounts: Default::default(),
+        }
     }
 
     pub(crate) fn display_name(&self) -> &str {

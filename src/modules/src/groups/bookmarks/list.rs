@@ -82,7 +82,8 @@ impl BookmarkList {
     }
 
     pub(crate) async fn read(store: &dyn Store, entity: &BareJid) -> Result<Self, StoreError> {
-        let (mut values, mut list) = (store.data_with_prefix(entity, KEY_PREFIX).await?, Self::default());
+        let mut values = store.data_with_prefix(entity, KEY_PREFIX).await?;
+        let mut list = Self::default();
         // An account's value refers to bookmarks, so those come first.
         values.sort_by_key(|(key, _)| key.starts_with(ACCOUNT_KEY_PREFIX));
         for (key, value) in values {
@@ -143,7 +144,8 @@ impl BookmarkList {
     pub fn changes_since(&self, before: &Self) -> Vec<Change> {
         let changed = before.differing_from(self).chain(self.differing_from(before));
         let accounts = changed.flat_map(|it| &it.accounts).cloned().collect();
-        let (mut old, mut changes) = (before.to_stored_values(self, &accounts), Vec::new());
+        let mut old = before.to_stored_values(self, &accounts);
+        let mut changes = Vec::new();
         for (key, value) in self.to_stored_values(before, &accounts) {
             if old.remove(&key).as_ref() != Some(&value) {
                 changes.push(Change::DataPut { key, value: value.to_bytes("") });

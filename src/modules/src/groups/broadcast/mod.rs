@@ -131,7 +131,8 @@ impl Broadcast {
 
     /// The addressed group, or `None` for [`ALL`]. Only a listed sender learns whether a group exists.
     async fn authorize(&self, context: &Context<'_>, sender: &BareJid) -> Result<Option<BareJid>, StanzaError> {
-        let (host, name) = (&context.host.domain, unescape_local(context.account.jid.local().unwrap_or_default()));
+        let host = &context.host.domain;
+        let name = unescape_local(context.account.jid.local().unwrap_or_default());
         let service = group_address(host, None).ok_or(Condition::ItemNotFound)?;
         let names = names_in_any_case(context.store(), &service, &name).await?;
         let group = if let [name] = &names[..] { group_address(host, Some(name)) } else { None };

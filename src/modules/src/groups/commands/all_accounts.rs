@@ -28,7 +28,9 @@ pub(super) async fn count(call: &CommandContext, host: &str) -> Result<usize> {
 
 /// Adds the accounts that the group lacks, from the host's first `pages_max` pages. A complete group costs only a comparison of counts.
 pub(super) async fn fill(call: &CommandContext, host: &str, group: &BareJid, pages_max: usize) -> Result<()> {
-    let (database, wanted, mut after) = (call.database(), count(call, host).await?, None);
+    let database = call.database();
+    let wanted = count(call, host).await?;
+    let mut after = None;
     if database.group_size(group).await? >= wanted as u64 {
         return Ok(());
     }

@@ -129,7 +129,8 @@ struct ListBookmarks {
 }
 
 async fn list(call: CommandContext, ListBookmarks { domain, listing }: ListBookmarks) -> Result<Page<Summary>> {
-    let (all, window) = (read_list(&call, &domain).await?, Window::of(&listing));
+    let all = read_list(&call, &domain).await?;
+    let window = Window::of(&listing);
     let found = all.by_name.range(window.start.to_owned()..).take(window.length).map(|(_, it)| &**it).filter(|it| {
         [it.name.as_str(), it.display_name(), it.target.as_str()].iter().any(|text| listing.matches_search(text))
     });

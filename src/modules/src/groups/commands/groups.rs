@@ -81,7 +81,8 @@ pub(crate) fn declare(it: &mut Declarations) {
 
 /// Publishes interrupted changes, updates the catalog, and completes the groups of all accounts.
 async fn maintain(call: CommandContext, host: BareJid) -> Result<()> {
-    let (service, mut outcome) = (resolve_group_address(&call, host.as_str(), None)?, Ok(()));
+    let service = resolve_group_address(&call, host.as_str(), None)?;
+    let mut outcome = Ok(());
     for (group, _) in stored_values(call.database(), service.domain(), PENDING_CHANGE_KEY).await? {
         outcome = outcome.and(call.request(&group, Request::Publish).await);
     }
@@ -220,9 +221,10 @@ impl Group {
 
     /// Makes the users' privacy rules for this group also match its future name in rosters.
     pub(super) async fn extend_privacy_rules(&self, call: &CommandContext, new: &str) -> Result<()> {
-        let (Header { name, label, sharing, .. }, host) = (self.header(call).await?, self.domain.as_str());
-        let (old, has_rules) =
-            (label.unwrap_or(name), call.engine().hooks(host).is_some_and(|it| it.has_module("blocking")));
+        let Header { name, label, sharing, .. } = self.header(call).await?;
+        let host = self.domain.as_str();
+        let old = label.unwrap_or(name);
+        let has_rules = call.engine().hooks(host).is_some_and(|it| it.has_module("blocking"));
         if old != new
             && sharing != Sharing::Nobody
             && has_rules
@@ -277,7 +279,8 @@ impl Group {
     /// Sets whether the group contains every account. On a large site, the job adds most of them.
     async fn include_all(&self, call: &CommandContext, is_wanted: bool) -> Result<()> {
         const PAGES_AT_ONCE: usize = 2;
-        let (host, address) = (self.domain.as_str(), self.address(call)?);
+        let host = self.domain.as_str();
+        let address = self.address(call)?;
         if is_wanted == all_accounts::is_marked(call, &address).await? {
             return Ok(());
         }
@@ -357,7 +360,8 @@ async fn groups_of_user(call: CommandContext, OneAccount { account }: OneAccount
 
 /// The account's groups at its own host.
 pub(crate) async fn names_of_groups(call: &CommandContext, account: &BareJid) -> Result<BTreeSet<String>> {
-    let (service, mut names) = (resolve_group_address(call, account.domain(), None)?, BTreeSet::new());
+    let service = resolve_group_address(call, account.domain(), None)?;
+    let mut names = BTreeSet::new();
     for (group, _) in stored_values(call.database(), service.domain(), &member_key(account)).await? {
         names.extend(Header::read(call.database(), &group).await?.map(|header| header.name));
     }
@@ -379,8 +383,8 @@ pub(super) struct Details {
 }
 
 pub(super) async fn get(call: CommandContext, group: Group) -> Result<Details> {
-    let (header, member_count) =
-        (group.header(&call).await?, call.database().group_size(&group.address(&call)?).await?);
+    let header = group.header(&call).await?;
+    let member_count = call.database().group_size(&group.address(&call)?).await?;
     let description = description::read(&call, &group.address(&call)?).await?;
     let directory_groups = call.synchronized_among(group.domain.as_str(), [group.name.clone()].into()).await?;
     let summary = GroupSummary::new(header, description, &directory_groups);
@@ -423,7 +427,8 @@ impl EditableFields {
 }
 
 async fn create(call: CommandContext, GroupUpdate { group, fields }: GroupUpdate) -> Result<Saved<Details>> {
-    let (description, all_accounts) = (fields.description.clone(), fields.all_accounts);
+    let description = fields.description.clone();
+    let all_accounts = fields.all_accounts;
     let (label, sharing) = fields.apply_to(Header::default())?;
     group.create(&call, label, sharing).await?;
     if all_accounts == Some(true)
@@ -439,7 +444,8 @@ async fn create(call: CommandContext, GroupUpdate { group, fields }: GroupUpdate
 }
 
 async fn update(call: CommandContext, GroupUpdate { group, fields }: GroupUpdate) -> Result<Saved<Details>> {
-    let (description, all_accounts) = (fields.description.clone(), fields.all_accounts);
+    let description = fields.description.clone();
+    let all_accounts = fields.all_accounts;
     let (label, sharing) = fields.apply_to(group.header(&call).await?)?;
     group.set_sharing(&call, label, sharing).await?;
     if let Some(is_wanted) = all_accounts {
@@ -537,7 +543,8 @@ async fn add_members(call: CommandContext, members: Members) -> Result<Done> {
         members.group.require_listed_members(&call).await?;
     }
     members.group.change_members(&call, Request::Add, members.addresses()?).await?;
-    let (count, name) = (members.accounts.len(), members.group.name);
+    let count = members.accounts.len();
+    let name = members.group.name;
     done!("group-members-added", "Added {count} to {name:?}.", count, name)
 }
 
@@ -545,7 +552,8 @@ async fn remove_members(call: CommandContext, members: Members) -> Result<Done> 
     call.require_unsynchronized(members.group.domain.as_str(), &members.group.name, None).await?;
     members.group.require_listed_members(&call).await?;
     members.group.change_members(&call, Request::Remove, members.addresses()?).await?;
-    let (count, name) = (members.accounts.len(), members.group.name);
+    let count = members.accounts.len();
+    let name = members.group.name;
     done!("group-members-removed", "Removed {count} from {name:?}.", count, name)
 }
 

@@ -43,8 +43,10 @@ pub(super) struct GroupSummary {
 impl GroupSummary {
     pub(super) fn new(header: Header, description: String, directory_groups: &BTreeSet<String>) -> Self {
         let Header { name, label, sharing, .. } = header;
-        let (shared_with, viewer_groups) = (SharedWith::of(&sharing), sharing.viewer_groups().cloned().collect());
-        let (hidden, from_directory) = (sharing == Sharing::Nobody, directory_groups.contains(&name));
+        let shared_with = SharedWith::of(&sharing);
+        let viewer_groups = sharing.viewer_groups().cloned().collect();
+        let hidden = sharing == Sharing::Nobody;
+        let from_directory = directory_groups.contains(&name);
         Self { name, label, hidden, shared_with, viewer_groups, description, from_directory }
     }
 }
@@ -69,7 +71,8 @@ fn describe(stored: &StaleValue) -> CatalogEntry {
             String::new()
         }
     };
-    let (label, size) = (header.label.as_deref().unwrap_or_default(), stored.group.size);
+    let label = header.label.as_deref().unwrap_or_default();
+    let size = stored.group.size;
     let sort_keys: [String; ORDERS.len()] = [
         String::new(),
         text_key(&header.name),
@@ -109,8 +112,8 @@ pub(super) async fn page(
         })
     };
     let field = listing.sorted_field::<GroupRow>()?.unwrap_or_default();
-    let (order, filter) =
-        (ORDERS.iter().position(|it| *it == field), has_search(listing).then_some::<Filter<'_>>(&matches));
+    let order = ORDERS.iter().position(|it| *it == field);
+    let filter = has_search(listing).then_some::<Filter<'_>>(&matches);
     let Page { items, next, total } = match order {
         Some(order) => GROUPS.page(call.database(), &[service], listing, order, filter).await?,
         // The catalog does not know which groups come from a directory.

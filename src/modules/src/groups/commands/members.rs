@@ -27,7 +27,8 @@ pub(super) async fn page(
     group: &BareJid,
     listing: &Listing,
 ) -> Result<Page<Member>> {
-    let (size, window) = (database.group_size(group).await?, Window::of(listing));
+    let size = database.group_size(group).await?;
+    let window = Window::of(listing);
     // A list that is sorted in memory has numbers as cursors. Later pages keep the first one's method, even if the size has changed.
     let uses_index = match listing.paging.cursor.is_some() && !listing.has_default_order() {
         true => listing.paging.position().is_err(),
@@ -57,8 +58,10 @@ async fn indexed_page(
     });
     // PostgreSQL's text cannot hold a NUL.
     let search = &listing.search.as_deref().unwrap_or_default().replace('\0', "\u{1}");
-    let (is_by_name, is_descending) = (listing.sorted_field::<Member>()? == Some("name"), listing.descending);
-    let (start, limit) = (start.transpose()?, listing.paging.fetch_limit());
+    let is_by_name = listing.sorted_field::<Member>()? == Some("name");
+    let is_descending = listing.descending;
+    let start = start.transpose()?;
+    let limit = listing.paging.fetch_limit();
     let query = MemberQuery { group, host, group_size, search, is_by_name, is_descending, start, limit };
     let cursor = |it: &FoundMember| match listing.has_default_order() {
         true => it.account.clone(),

@@ -31,7 +31,8 @@ struct NewName {
 }
 
 async fn rename(call: CommandContext, NewName { group: old, new_name }: NewName) -> Result<Saved<Details>> {
-    let (host, new) = (old.domain.as_str(), old.sibling(&new_name));
+    let host = old.domain.as_str();
+    let new = old.sibling(&new_name);
     let Header { label, sharing, .. } = old.header(&call).await?;
     check_name(&new.name).map_err(|cause| ErrorKind::Invalid.because(cause).at("new_name"))?;
     old.check_permitted(&call, &Request::Delete).await?;
@@ -58,7 +59,8 @@ async fn rename(call: CommandContext, NewName { group: old, new_name }: NewName)
 
 /// The rooms that refer to a group. Fails if the service of one is disabled.
 async fn rooms_of(call: &CommandContext, group: &Group) -> Result<Vec<BareJid>> {
-    let (engine, mut rooms) = (call.engine(), Vec::new());
+    let engine = call.engine();
+    let mut rooms = Vec::new();
     for domain in
         Vec::from_iter(engine.hooks(group.domain.as_str()).into_iter().flat_map(|it| it.claimed_domains("muc")))
     {
@@ -79,7 +81,8 @@ async fn rooms_of(call: &CommandContext, group: &Group) -> Result<Vec<BareJid>> 
 
 /// Creates a hidden group with the properties and marks of `old`, unless an interrupted rename has.
 async fn create_copy(call: &CommandContext, old: &Group, new: &Group) -> Result<()> {
-    let (source, copy) = (old.address(call)?, new.address(call)?);
+    let source = old.address(call)?;
+    let copy = new.address(call)?;
     if call.database().data(&copy, RENAMED_FROM_KEY).await?.is_none_or(|name| name != old.name) {
         new.create(call, None, Sharing::Nobody).await.map_err(|error| error.at("new_name"))?;
         if let Err(error) = new.send_request(call, Request::RenameFrom(Some(old.name.clone()))).await {
@@ -93,7 +96,8 @@ async fn create_copy(call: &CommandContext, old: &Group, new: &Group) -> Result<
 }
 
 async fn copy_members(call: &CommandContext, old: &Group, new: &Group) -> Result<()> {
-    let (source, existing) = (old.current(call).await?, new.members(call).await?);
+    let source = old.current(call).await?;
+    let existing = new.members(call).await?;
     new.change_members(call, Request::Remove, Vec::from_iter(&existing - &source.members)).await?;
     new.change_members(call, Request::Add, Vec::from_iter(&source.members - &existing)).await?;
     let copied_names = new.current(call).await?.names.clone();

@@ -44,7 +44,8 @@ async fn controls_rooms(call: &CommandContext, host: &str, name: &str) -> Result
     if call.caller_has_role(Role::Operator) {
         return Ok(true);
     }
-    let (key, domains) = (reference_key(name), call.engine().owning_hosts_by_domain());
+    let key = reference_key(name);
+    let domains = call.engine().owning_hosts_by_domain();
     for (domain, owner) in domains {
         if owner == host && domain != host && !call.database().data_by_account(&domain, &key, None, 1).await?.is_empty()
         {

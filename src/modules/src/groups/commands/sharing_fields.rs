@@ -39,7 +39,8 @@ pub(super) struct SharingFields {
 impl SharingFields {
     /// The new sharing. Only an explicit request reveals a group that is shared with nobody.
     pub(super) fn apply_to(self, current: &Sharing, hidden: Option<bool>) -> Result<Sharing> {
-        let (old_mode, old_viewers) = (SharedWith::of(current), BTreeSet::from_iter(current.viewer_groups().cloned()));
+        let old_mode = SharedWith::of(current);
+        let old_viewers = BTreeSet::from_iter(current.viewer_groups().cloned());
         let viewers = self.viewer_groups.map_or_else(|| old_viewers.clone(), BTreeSet::from_iter);
         let has_new_viewers = viewers != old_viewers && !viewers.is_empty();
         let mode = match (self.shared_with, hidden) {

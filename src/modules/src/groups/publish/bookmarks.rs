@@ -27,7 +27,8 @@ impl PendingBookmarks {
         for before in &self.earlier {
             let mut to = recipients(context, &groups, before).await?;
             if let Some(after) = list.by_name.get(&before.name) {
-                let (current, is_edited) = (recipients(context, &groups, after).await?, !after.looks_like(before));
+                let current = recipients(context, &groups, after).await?;
+                let is_edited = !after.looks_like(before);
                 match after.target == before.target {
                     true => to = to.combine(&current, |had, has| had != has || (has && is_edited)),
                     false => signal(context, &[after.target.as_str()], current).await?,

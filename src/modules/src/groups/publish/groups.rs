@@ -49,7 +49,8 @@ pub(crate) fn unreachable_router_error(context: &Context<'_>) -> StanzaError {
 impl PendingChange {
     /// Publishes the change in the group's context. An unreachable router or room does not keep the others from learning of it.
     pub(crate) async fn publish(&self, context: &mut Context<'_>, cache: &GroupCache) -> Result<(), StanzaError> {
-        let (groups, name) = (cache.current(context).await?, self.before.name.clone());
+        let groups = cache.current(context).await?;
+        let name = self.before.name.clone();
         let after = match groups.reload(context.store(), &name, Cause::Announcement).await? {
             // Nobody sees a hidden group, so its change does not concern the members who stay.
             Some(header) if header.sharing == Sharing::Nobody && self.before.sharing == Sharing::Nobody => {
@@ -67,7 +68,8 @@ impl PendingChange {
             }
         };
         let before = LoadedGroup::new(&context.host.domain, self.before.clone().into(), members);
-        let (event, after) = (GroupChanged { name, is_deleted: after.is_none() }, after.unwrap_or_default());
+        let event = GroupChanged { name, is_deleted: after.is_none() };
+        let after = after.unwrap_or_default();
         if !context.supports_group_signals() {
             signal_members(context, &before, &after);
         } else {
@@ -139,7 +141,8 @@ fn signal_members(context: &Context<'_>, before: &LoadedGroup, after: &LoadedGro
     if [before, after].iter().all(|it| it.roster.is_hidden || it.members().is_empty()) {
         return;
     }
-    let (all, moved) = (before.members() | after.members(), before.members() ^ after.members());
+    let all = before.members() | after.members();
+    let moved = before.members() ^ after.members();
     // An unknown previous version makes the recipient read the group from the store.
     let body = member_list("configure", if moved.is_empty() { &all } else { &moved }).with("before", "unknown");
     let body = body.with("name", &before.header.name).to_bytes("");

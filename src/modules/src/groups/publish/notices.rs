@@ -60,7 +60,8 @@ pub(super) struct Related {
 
 impl Related {
     pub(super) fn find(index: &mut GroupIndex, before: &Header, after: &Header) -> Option<Self> {
-        let (shown, is_other) = (index.shown_to(&before.name)?, |name: &&String| **name != before.name);
+        let shown = index.shown_to(&before.name)?;
+        let is_other = |name: &&String| **name != before.name;
         let viewers = before.sharing.viewer_groups().chain(after.sharing.viewer_groups()).filter(is_other);
         let (viewers, shown) =
             index.groups(BTreeSet::from_iter(viewers)).zip(index.groups(shown.iter().filter(is_other)))?;

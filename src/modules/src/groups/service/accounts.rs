@@ -43,8 +43,10 @@ impl Groups {
     }
 
     async fn read_legacy_signal(&self, context: &Context<'_>, signal: &Signal) -> Result<Notice, StanzaError> {
-        let (change, groups) = (parse_stored_xml(&signal.body)?, self.cache.current(context).await?);
-        let (name, mut contacts) = (attribute_or_empty(&change, "name"), members_of(&change)?);
+        let change = parse_stored_xml(&signal.body)?;
+        let groups = self.cache.current(context).await?;
+        let name = attribute_or_empty(&change, "name");
+        let mut contacts = members_of(&change)?;
         let known = groups.query(context, |it| Some(it.known(GroupId::of_name(&name)))).await?;
         if known.filter(|it| it.is_confirmed).and_then(|it| it.header).is_none_or(|it| it.version != *signal.topic) {
             groups.reload(context.store(), &name, Cause::Announcement).await?;

@@ -96,7 +96,8 @@ async fn check_new_recipients(
     before: Option<&Arc<Bookmark>>,
     after: &Bookmark,
 ) -> Result<(), StanzaError> {
-    let (host, store) = (&context.host.domain, context.store());
+    let host = &context.host.domain;
+    let store = context.store();
     for name in before.map_or_else(|| after.groups.clone(), |it| &after.groups - &it.groups) {
         let group = group_address(host, Some(&name)).ok_or(Condition::BadRequest)?;
         if Header::read(store, &group).await?.is_none() {

@@ -110,7 +110,8 @@ impl Groups {
     }
 
     async fn change(&self, context: &mut Context<'_>, before: &Header, request: Request) -> Result<(), StanzaError> {
-        let (mut header, mut roster_name) = (before.clone(), None);
+        let mut header = before.clone();
+        let mut roster_name = None;
         let mut known = read_members(context.store(), &context.account.jid, &request.users()).await?;
         known.retain(|_, name| name.is_some());
         let existing = BTreeSet::from_iter(known.keys().cloned());
@@ -136,10 +137,12 @@ impl Groups {
             Request::Remove(_) => change.removed = existing,
             Request::Replace { old, new } if old != new && existing.contains(&old) => {
                 roster_name = known.remove(&old).flatten().filter(|it| !it.is_empty());
-                (change.added, change.removed) = (&BTreeSet::from([new]) - &existing, [old].into());
+                change.added = &BTreeSet::from([new]) - &existing;
+                change.removed = [old].into();
             }
             Request::SetName { member, name } if existing.contains(&member) => {
-                (change.renamed, roster_name) = ([member].into(), Some(name))
+                change.renamed = [member].into();
+                roster_name = Some(name);
             }
             Request::Configure { label, sharing } => {
                 let checked = label.as_deref().map_or(Ok(()), check_name);
@@ -147,7 +150,8 @@ impl Groups {
                 if !matches!(sharing, Sharing::Nobody | Sharing::Members) && !context.supports_group_signals() {
                     return Err(upgrade_pending_error(context));
                 }
-                (header.label, header.sharing) = (label, sharing);
+                header.label = label;
+                header.sharing = sharing;
             }
             Request::Replace { .. }
             | Request::SetName { .. }

@@ -51,7 +51,8 @@ impl Groups {
                 send_subscription(context, PresenceType::Unsubscribed, member);
             }
         }
-        let (key, value) = (ASKED_KEY.into(), Vec::from_iter(wanted.iter().map(Jid::as_str)).join("\n").into());
+        let key = ASKED_KEY.into();
+        let value = Vec::from_iter(wanted.iter().map(Jid::as_str)).join("\n").into();
         context
             .write(vec![if wanted.is_empty() { Change::DataRemove { key } } else { Change::DataPut { key, value } }])
             .await

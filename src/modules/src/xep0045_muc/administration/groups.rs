@@ -93,7 +93,9 @@ async fn set_affiliation(
         exempt.extend(group.members_among(&call, &others).await?.iter().map(ToString::to_string));
     }
     set_group_affiliation(&call, &room, GroupAffiliation { group: group.name.clone(), affiliation }).await?;
-    let (group, count, affiliation) = (group.name, exempt.len(), name);
+    let group = group.name;
+    let count = exempt.len();
+    let affiliation = name;
     let saved =
         notice!("group-affiliation-set", "The affiliation of the group {group:?} is now {affiliation}.", affiliation);
     let names = exempt[..count.min(10)].join(", ");
@@ -133,7 +135,8 @@ async fn list_rooms(call: CommandContext, RoomsQuery { group, listing }: RoomsQu
     let mut rows = Vec::new();
     for service in services(&call, group.domain.as_str())? {
         for (room, value) in stored_values(call.database(), service.as_str(), &reference_key(&group.name)).await? {
-            let (grant, title) = (GroupAffiliation::decode(&parse_stored_xml(&value)?), String::new());
+            let grant = GroupAffiliation::decode(&parse_stored_xml(&value)?);
+            let title = String::new();
             rows.extend(grant.map(|it| RoomRow { room: Room(room), affiliation: it.affiliation.name(), title }));
         }
     }
@@ -162,7 +165,8 @@ pub(super) async fn add_titles(call: &CommandContext, rows: &mut [impl AsMut<Roo
 
 /// Lists the groups through which a user has an affiliation with a room. Empty if there are none.
 pub(super) async fn describe_groups_of(call: &CommandContext, room: &BareJid, user: &BareJid) -> Result<String> {
-    let (host, mut found) = (call.engine().host_of(room.domain()).unwrap_or_default().to_owned(), Vec::new());
+    let host = call.engine().host_of(room.domain()).unwrap_or_default().to_owned();
+    let mut found = Vec::new();
     for GroupAffiliation { group, affiliation } in groups_of(call, room).await? {
         if crate::groups::commands::is_member(call, &host, &group, user).await? {
             found.push(format!("{group:?} ({})", affiliation.name()));

@@ -47,7 +47,8 @@ struct Message {
 }
 
 async fn show(call: CommandContext, OneRoom { room }: OneRoom) -> Result<JoinHistory> {
-    let (mut messages, mut senders) = (Vec::new(), Senders::default());
+    let mut messages = Vec::new();
+    let mut senders = Senders::default();
     for HistoryItem { id, time, author, from, body } in send_to_room(&call, &room, GetHistory {}).await?.items {
         let sender = senders.name(call.database(), author.as_deref().map(AccountId::new)).await?;
         messages.push(Message { time: time.map(Time), from, body, sender, id });

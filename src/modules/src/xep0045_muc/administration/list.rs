@@ -117,7 +117,8 @@ async fn page_by_occupants(
     listing: &Listing,
     filter: Option<Filter<'_>>,
 ) -> Result<Page<RoomRow>> {
-    let (store, counts) = (call.database(), call.record_counts(services).await?);
+    let store = call.database();
+    let counts = call.record_counts(services).await?;
     let (found, total) = match (&counts, filter) {
         (Some(counts), None) => {
             (first_by_occupants(call, services, listing, counts).await?, Some(ROOMS.size(store, services).await?))

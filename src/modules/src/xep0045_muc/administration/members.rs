@@ -117,7 +117,8 @@ async fn add_members(
             .into_iter()
             .filter_map(|it| Some((it.jid?.to_bare(), (it.affiliation?, it.nick)))),
     );
-    let (mut items, mut subscriptions) = (Vec::new(), Vec::new());
+    let mut items = Vec::new();
+    let mut subscriptions = Vec::new();
     for Account(account) in members {
         let (affiliation, reserved) =
             current.get(account).map_or((Affiliation::None, None), |(it, nick)| (*it, nick.as_deref()));

@@ -60,7 +60,8 @@ pub(super) struct Details {
 }
 
 pub(super) async fn get(call: CommandContext, OneRoom { room }: OneRoom) -> Result<Details> {
-    let (form, subject) = (read_configuration(&call, &room).await?, read_subject(&call, &room).await?);
+    let form = read_configuration(&call, &room).await?;
+    let subject = read_subject(&call, &room).await?;
     let owners = form.field(OWNERS_FIELD).into_iter().flat_map(|field| &field.values);
     let owner = owners.filter_map(|owner| Jid::parse(owner).ok().map(Address)).collect();
     Ok(Details { room, owner, subject, configuration: Configuration::read(&form) })
@@ -237,8 +238,8 @@ async fn update(
     call: CommandContext,
     RoomUpdate { room, owner, mut fields }: RoomUpdate,
 ) -> Result<Saved<Option<Details>>> {
-    let (old, old_form) =
-        (get(call.clone(), OneRoom { room: room.clone() }).await?, read_configuration(&call, &room).await?);
+    let old = get(call.clone(), OneRoom { room: room.clone() }).await?;
+    let old_form = read_configuration(&call, &room).await?;
     fields.apply_preset();
     check_supported(&fields.configuration, &old.configuration)?;
     fields.configuration.keep_archiving(old.configuration.archived);

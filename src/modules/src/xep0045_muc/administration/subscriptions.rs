@@ -63,7 +63,8 @@ async fn subscribe(
     NewSubscription { room, member, nick, events }: NewSubscription,
 ) -> Result<Done> {
     check_room(&call, &room)?;
-    let (engine, account) = (call.engine(), member.to_bare());
+    let engine = call.engine();
+    let account = member.to_bare();
     let hooks = engine.host_of(room.domain()).and_then(|host| engine.hooks(host));
     if !hooks.is_some_and(|hooks| hooks.has_module(MODULE_NAME)) {
         return Err(ErrorKind::Conflict.because(disabled()));

@@ -56,7 +56,8 @@ impl AsMut<RoomRow> for Row {
 
 async fn list(call: CommandContext, UserListing { account, listing }: UserListing) -> Result<Page<Row>> {
     call.require_account(&account).await?;
-    let (mut affiliations, mut nicks) = (affiliations(&call, &account).await?, nicks(&call, &account).await?);
+    let mut affiliations = affiliations(&call, &account).await?;
+    let mut nicks = nicks(&call, &account).await?;
     let subscriptions =
         BTreeMap::from_iter(call.database().values_granted_to(&account, subscription::KEY_PREFIX, u32::MAX).await?);
     let mut rooms = BTreeSet::from_iter(affiliations.keys().chain(nicks.keys()).chain(subscriptions.keys()).cloned());
@@ -65,7 +66,8 @@ async fn list(call: CommandContext, UserListing { account, listing }: UserListin
     rooms.retain(|room| check_room(&call, room).is_ok() && is_visible(room));
     let mut rows = Vec::from_iter(rooms.into_iter().map(|room| {
         let (affiliation, group) = affiliations.remove(&room).unwrap_or_default();
-        let (nick, subscribed) = (nicks.remove(&room), subscriptions.contains_key(&room));
+        let nick = nicks.remove(&room);
+        let subscribed = subscriptions.contains_key(&room);
         Row {
             room: RoomRow { room: Room(room), affiliation: affiliation.name(), title: String::new() },
             group,

@@ -12,7 +12,8 @@ use crate::xep0045_muc::subscription::{Notification, wrap};
 /// Sends events that are not stored, after all stanzas that the room has sent so far.
 pub(crate) fn notify(context: &mut Context<'_>, cause: &Arc<Envelope>, notifications: Vec<Notification>) {
     for Notification { node, stanza, to, except } in notifications {
-        let (room, id) = (context.account.jid.clone(), context.random_id());
+        let room = context.account.jid.clone();
+        let id = context.random_id();
         let wrap = &|inner: &Envelope| wrap(&room, node, &id, inner);
         context.publish(cause, &stanza, Publication { subscribers: to, except, author: cause.sender_bare_jid(), wrap });
     }
@@ -30,7 +31,8 @@ pub(crate) async fn store_and_notify(
     let Some(Notification { node, to, except, .. }) = subscribers else {
         return context.store_and_send(cause, message, stored_form, occupants).await;
     };
-    let (room, ids) = (context.account.jid.clone(), context.load_archive_ids().await?);
+    let room = context.account.jid.clone();
+    let ids = context.load_archive_ids().await?;
     let wrap = &|inner: &Envelope| wrap(&room, node, &ids.format(&room, StoredId(inner.stored_id())), inner);
     let publication = Publication { subscribers: to, except, author: cause.sender_bare_jid(), wrap };
     context.store_and_publish(cause, message, stored_form, occupants, publication).await

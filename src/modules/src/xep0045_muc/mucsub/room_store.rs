@@ -57,7 +57,8 @@ impl SubscribedRoom {
 
     /// Like [`SubscribedRoom::load_all`], but a room with ended subscriptions is included, and begins with the first of those.
     pub(super) async fn load_all_with_ended(context: &Context<'_>) -> Result<Vec<Self>, StoreError> {
-        let (current, ended) = (Self::load_all(context).await?, Period::load_all(context).await?);
+        let current = Self::load_all(context).await?;
+        let ended = Period::load_all(context).await?;
         let ended = ended.iter().filter_map(|(room, periods)| Self::from_periods(context, room, periods));
         Ok(BTreeMap::from_iter(current.into_iter().chain(ended).map(|it| (it.jid.clone(), it))).into_values().collect())
     }

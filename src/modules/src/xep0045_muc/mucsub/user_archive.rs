@@ -41,7 +41,8 @@ impl QueryExtension for SubscribedRooms {
         if !is_range || !context.hooks.account.features().any(|it| it == USER_ARCHIVE_FEATURE) {
             return Ok(None);
         }
-        let (rooms, ids) = (SubscribedRoom::load_all(context).await?, context.load_archive_ids().await?);
+        let rooms = SubscribedRoom::load_all(context).await?;
+        let ids = context.load_archive_ids().await?;
         if rooms.is_empty() {
             return Ok(None);
         }

@@ -89,8 +89,8 @@ impl Room {
     pub(super) fn check_list_access(&self, requester: &Jid, list: Affiliation) -> Result<(), StanzaError> {
         let requester_affiliation = self.affiliation(requester);
         let role = self.participant(requester).map(|it| it.role);
-        let (is_member, is_non_anonymous) =
-            (requester_affiliation >= Affiliation::Member, self.config.is_non_anonymous);
+        let is_member = requester_affiliation >= Affiliation::Member;
+        let is_non_anonymous = self.config.is_non_anonymous;
         let may_read = match list {
             Affiliation::Outcast => false,
             Affiliation::Member => {
@@ -406,7 +406,8 @@ impl Room {
             _ => None,
         };
         for occupant in affected {
-            let (nick, role) = (occupant.nick(), occupant.role);
+            let nick = occupant.nick();
+            let role = occupant.role;
             if let Some(status) = removal {
                 let removed = PresenceUpdate { is_unavailable: true, statuses: vec![status], ..update.clone() };
                 self.remove_occupant(nick, &removed, effects);

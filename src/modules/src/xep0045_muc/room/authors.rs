@@ -90,7 +90,8 @@ mod tests {
 
     #[test]
     fn room_is_listed_until_its_last_copy_is_dropped() {
-        let (ids, room) = ([AccountId::new("listed")], BareJid::parse("den@rooms.example").unwrap());
+        let ids = [AccountId::new("listed")];
+        let room = BareJid::parse("den@rooms.example").unwrap();
         let [old, new] = [(); 2].map(|()| UnarchivedAuthor::new(ids[0].clone(), room.clone()));
         drop(old);
         assert_eq!(rooms_with_unarchived_messages(&ids), BTreeSet::from([room]));

@@ -120,8 +120,8 @@ impl Room {
         let before = self.groups.resolved.replace(groups.clone());
         self.compute_affiliations_version();
         if let Some(before) = before.filter(|_| !self.occupants.is_empty() || !self.subscribers.is_empty()) {
-            let (old, new) =
-                (BTreeSet::from_iter(before.iter().map(identity)), BTreeSet::from_iter(groups.iter().map(identity)));
+            let old = BTreeSet::from_iter(before.iter().map(identity));
+            let new = BTreeSet::from_iter(groups.iter().map(identity));
             let changed =
                 before.iter().chain(&groups).filter(|it| old.contains(&identity(it)) != new.contains(&identity(it)));
             let users = changed

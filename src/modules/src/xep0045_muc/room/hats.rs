@@ -135,8 +135,8 @@ impl Room {
 
     fn create_hat(&mut self, form: &Form, effects: &mut Effects) -> Result<(), StanzaError> {
         let text = |name| form.value(name).filter(|text| !text.is_empty() && text.len() <= TEXT_BYTES_MAX);
-        let (uri, title) =
-            (text(URI_FIELD).ok_or(Condition::BadRequest)?, text(TITLE_FIELD).ok_or(Condition::BadRequest)?);
+        let uri = text(URI_FIELD).ok_or(Condition::BadRequest)?;
+        let title = text(TITLE_FIELD).ok_or(Condition::BadRequest)?;
         let is_hue = |hue: &&str| hue.parse::<f64>().is_ok_and(|hue| (0.0..=360.0).contains(&hue));
         let hat = Hat { title: title.into(), hue: text(HUE_FIELD).filter(is_hue).map(str::to_owned) };
         if self.hats.len() >= HATS_MAX && !self.hats.contains_key(uri) {

@@ -89,7 +89,8 @@ impl History {
         let older = ages.take_while(|age| *age <= IN_FLIGHT_WINDOW_MS).count();
         let newest = self.0.iter().skip(self.0.len().saturating_sub(older + 1));
         newest.filter(|(_, message, _)| message.stored_id() > 0).scan(None, |previous, (_, message, _)| {
-            let (id, mut message) = (message.stored_id(), Envelope::clone(message));
+            let id = message.stored_id();
+            let mut message = Envelope::clone(message);
             set_direct_previous_id(&mut message, StoredId(previous.replace(id).unwrap_or(id - 1)));
             message.flags.set(Flags::MAYBE_DELIVERED);
             Some(message)
@@ -166,9 +167,10 @@ impl Room {
         let cutoff = self.expired_before(now);
         let messages = self.history.0.iter().rev().filter(|(at, message, _)| *at >= cutoff && !sets_subject(message));
         let items = messages.take(self.config.history_messages_max as usize).filter_map(|(at, message, author)| {
-            let (id, message) = (removal_id(*at, message), message.to_element().ok()?);
-            let (from, body) =
-                (message.attribute("from").map(str::to_owned), message.child(ns::CLIENT, "body")?.text());
+            let id = removal_id(*at, message);
+            let message = message.to_element().ok()?;
+            let from = message.attribute("from").map(str::to_owned);
+            let body = message.child(ns::CLIENT, "body")?.text();
             let author = author.as_ref().map(|it| it.as_str().to_owned());
             Some(HistoryItem { id: Some(id), time: Some(at.0), author, from, body })
         });
@@ -205,8 +207,8 @@ fn has_room_delay(message: &Envelope, room: &BareJid) -> bool {
 /// from the room, because clients look for the room's stamp.
 pub(super) fn with_imported_delay(message: Envelope, room: &BareJid) -> Envelope {
     let restamped = || {
-        let (delay, mut message) =
-            (Delay::parse(message.to_element().ok()?.child(ns::DELAY, "delay")?).ok()?, message.clone());
+        let delay = Delay::parse(message.to_element().ok()?.child(ns::DELAY, "delay")?).ok()?;
+        let mut message = message.clone();
         message.remove_children(|namespace, name| (namespace, name) == (ns::DELAY, "delay")).ok()?;
         message.append(&Delay { from: Some(room.clone().into()), ..delay }.to_element());
         message.flags.set(Flags::DELAY);

@@ -85,7 +85,8 @@ impl Room {
         let (banned, invited) = users.into_iter().partition(|user| self.affiliation(user) == Affiliation::Outcast);
         let invitation = Invitation { reason, ..Invitation::default() };
         let message = self.invitation_message(&self.jid, &invitation, self.config.password().filter(|_| with_password));
-        let (mut effects, banned) = (Effects::default(), Banned { users: banned });
+        let mut effects = Effects::default();
+        let banned = Banned { users: banned };
         invited.iter().for_each(|user| effects.send_to(user, message.clone()));
         (effects, banned)
     }

@@ -79,7 +79,8 @@ impl Room {
         self.rate_limiter.check_size(&self.jid, stanza.content_size(), now)?;
         self.rate_limiter.check_message(&self.jid, now)?;
         let message = without_room_elements(stanza, from.clone())?;
-        let (archive_copy, recipients) = (message.clone(), self.all_sessions());
+        let archive_copy = message.clone();
+        let recipients = self.all_sessions();
         Ok((AcceptedMessage { message, archive_copy, author: None, recipients, is_stored }, Effects::default()))
     }
 
@@ -89,7 +90,8 @@ impl Room {
             return Err(StanzaError::new(Condition::Forbidden)
                 .with_text("The user is banned from this room, or is not a member."));
         }
-        let (jid, nick) = (user.to_bare(), self.reserved_nick(user).or(nick).or(user.local()));
+        let jid = user.to_bare();
+        let nick = self.reserved_nick(user).or(nick).or(user.local());
         let address = self.occupant_jid(nick.unwrap_or_default())?;
         self.check_nick_available(address.resource(), &jid)
             .map_err(|error| error.with_text("Another user has this nickname."))?;
@@ -131,7 +133,8 @@ impl Room {
         }
         let is_stored = is_stored(stanza);
         let archive_copy = self.with_sender_real_jid(&message, &sender);
-        let (author, recipients) = (Some(sender.account_id), self.all_sessions());
+        let author = Some(sender.account_id);
+        let recipients = self.all_sessions();
         Ok((AcceptedMessage { message, archive_copy, author, recipients, is_stored }, effects))
     }
 
@@ -153,7 +156,8 @@ impl Room {
         let mut message =
             Envelope { flags: Flags::SUBJECT, ..Envelope::new(StanzaType::Message(MessageType::Groupchat)) };
         message.append(&Element::new(ns::CLIENT, "subject").with_text(text));
-        let (message, mut effects) = (message.with_from(self.jid.clone()), Effects::default());
+        let message = message.with_from(self.jid.clone());
+        let mut effects = Effects::default();
         self.subject = Some(with_delay(&message, &self.jid, now));
         self.store_subject(&mut effects);
         effects.notifications.extend(self.message_notification(&message));
@@ -256,7 +260,8 @@ impl Room {
     /// Drops an account's messages from the history in memory, and the subject if the account has set it. An earlier release's rename has left the
     /// subject with the old occupant id, so it is also compared with the account's last `archived_subject`.
     pub(crate) fn erase_messages(&mut self, accounts: &[AccountId], archived_subject: Option<&Element>) -> Effects {
-        let (ids, mut effects) = (Vec::from_iter(accounts.iter().map(|it| self.occupant_id(it))), Effects::default());
+        let ids = Vec::from_iter(accounts.iter().map(|it| self.occupant_id(it)));
+        let mut effects = Effects::default();
         let is_from_account = |message: &Envelope| {
             message.to_element().is_ok_and(|it| ids.iter().any(|id| super::stored::is_from_occupant(&it, id)))
         };

@@ -44,7 +44,8 @@ impl Room {
         let mut form = self.config.to_form(FormKind::Form);
         form.fields.retain(|it| self.subscribers.settings.enabled || it.name.as_deref() != Some(SUBSCRIPTION_FIELD));
         for (name, label, affiliation) in AFFILIATION_FIELDS {
-            let (kind, label) = (Some(FieldKind::JidMulti), Some(label.into()));
+            let kind = Some(FieldKind::JidMulti);
+            let label = Some(label.into());
             let people =
                 self.affiliates.iter().filter(|(_, it)| it.affiliation == affiliation).map(|(jid, _)| jid.as_str());
             form.fields.push(Field { kind, label, ..Field::new(name, people) });
@@ -74,7 +75,8 @@ impl Room {
             false => self.apply_changes(requester, &admin::Query { items }, true)?,
         };
         let before = std::mem::replace(&mut self.config, config);
-        let (old_days, new_days) = (before.retention_days, self.config.retention_days);
+        let old_days = before.retention_days;
+        let new_days = self.config.retention_days;
         if old_days != new_days {
             tracing::info!(room = %self.jid, by = requester.bare_str(), old_days, new_days, "a room's retention changes");
         }

@@ -319,7 +319,8 @@ impl Room {
     /// # Errors
     /// `jid-malformed` for an invalid nick.
     pub(crate) fn handle_retransmitted_leave(&self, session: &Jid, nick: &str) -> Result<Effects, StanzaError> {
-        let (address, affiliation) = (Jid::from(self.occupant_jid(nick)?), self.affiliation(session));
+        let address = Jid::from(self.occupant_jid(nick)?);
+        let affiliation = self.affiliation(session);
         let mut effects = Effects::default();
         let required = if self.config.is_members_only { Affiliation::Member } else { Affiliation::None };
         let role = initial_role(affiliation, &self.config);

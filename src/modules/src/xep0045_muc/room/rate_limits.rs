@@ -92,7 +92,8 @@ impl LeakyBucket {
 
 impl RateLimiter {
     pub(super) fn new(room: BareJid, limits: Limits) -> Self {
-        let (messages, presences) = (LeakyBucket::default(), LeakyBucket::default());
+        let messages = LeakyBucket::default();
+        let presences = LeakyBucket::default();
         Self {
             limits,
             clock: MonotonicClock::default(),
@@ -143,7 +144,8 @@ impl RateLimiter {
     /// # Errors
     /// `wait / policy-violation` if the limit is exceeded.
     pub(super) fn check_request(&mut self, account: &BareJid, now: Timestamp) -> Result<(), StanzaError> {
-        let (now, per_minute) = (self.clock.advance(now), self.limits.requests_per_minute);
+        let now = self.clock.advance(now);
+        let per_minute = self.limits.requests_per_minute;
         self.account_buckets(account).requests.take(per_minute, now)
     }
 
@@ -152,7 +154,8 @@ impl RateLimiter {
     /// # Errors
     /// `wait / policy-violation` if the limit is exceeded.
     pub(super) fn check_private_message(&mut self, account: &BareJid, now: Timestamp) -> Result<(), StanzaError> {
-        let (now, per_minute) = (self.clock.advance(now), self.limits.messages_per_minute);
+        let now = self.clock.advance(now);
+        let per_minute = self.limits.messages_per_minute;
         self.account_buckets(account).messages.take(per_minute, now)
     }
 
@@ -162,7 +165,8 @@ impl RateLimiter {
     /// `wait / policy-violation` if the limit is exceeded.
     pub(super) fn check_message(&mut self, account: &BareJid, now: Timestamp) -> Result<(), StanzaError> {
         self.check_private_message(account, now)?;
-        let (now, per_minute) = (self.clock.advance(now), self.limits.room_messages_per_minute);
+        let now = self.clock.advance(now);
+        let per_minute = self.limits.room_messages_per_minute;
         self.domain_buckets(account).map_or(Ok(()), |it| it.messages.take(per_minute.div_ceil(2), now))?;
         self.messages.take(per_minute, now)
     }
@@ -173,7 +177,8 @@ impl RateLimiter {
     /// # Errors
     /// `wait / policy-violation` if the limit is exceeded.
     pub(super) fn check_size(&mut self, account: &BareJid, bytes: usize, now: Timestamp) -> Result<(), StanzaError> {
-        let (now, per_minute) = (self.clock.advance(now), self.limits.messages_per_minute);
+        let now = self.clock.advance(now);
+        let per_minute = self.limits.messages_per_minute;
         // Cap the extra charge at half a minute's quota, so that the message itself still fits into the bucket.
         let count = (bytes as u64 / 4096).min(u64::from(per_minute) / 2);
         self.account_buckets(account).messages.take_many(count, per_minute, now)?;

@@ -312,7 +312,8 @@ impl Occupant {
 
 impl Affiliate {
     pub(super) fn to_bytes(&self) -> Bytes {
-        let (nick, reason) = (self.nick.clone(), self.reason.clone());
+        let nick = self.nick.clone();
+        let reason = self.reason.clone();
         let item = Item { affiliation: Some(self.affiliation), nick, reason, ..Item::default() };
         let hats = self.hats.iter().map(|uri| Element::new(ns::HATS, "hat").with("uri", uri));
         item.to_element(ns::MUC_ADMIN).with_children(hats).to_bytes("")

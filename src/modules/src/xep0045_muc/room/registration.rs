@@ -58,7 +58,8 @@ impl Room {
         request: &Register,
         now: Timestamp,
     ) -> Result<Effects, StanzaError> {
-        let (affiliation, person) = (self.affiliation(requester), requester.to_bare());
+        let affiliation = self.affiliation(requester);
+        let person = requester.to_bare();
         self.rate_limiter.check_request(&person, now)?;
         let mut effects = Effects::default();
         if affiliation == Affiliation::Outcast || !(self.config.allows_registration || request.remove) {
@@ -110,7 +111,8 @@ impl Room {
     ) -> Result<Effects, StanzaError> {
         let administrator = stanza.from.as_ref().filter(|from| self.affiliation(from) >= Affiliation::Admin);
         let administrator = administrator.ok_or(Condition::Forbidden)?;
-        let (jid, nick) = (form.value(JID_FIELD).ok_or(Condition::BadRequest)?, form.value(NICK_FIELD));
+        let jid = form.value(JID_FIELD).ok_or(Condition::BadRequest)?;
+        let nick = form.value(NICK_FIELD);
         let person = BareJid::parse(jid).map_err(|_| Condition::JidMalformed)?;
         let mut effects = Effects::default();
         let is_unaffiliated = self.affiliation(&person.clone().into()) == Affiliation::None;

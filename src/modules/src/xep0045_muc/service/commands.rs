@@ -160,7 +160,8 @@ async fn create_room_request(context: &Context<'_>, form: &Form) -> Result<(Bare
     let address = format!("{}@{}", required_value(form, ROOM_FIELD)?, context.account.jid.domain());
     let room = BareJid::parse(&address).map_err(|_| Condition::JidMalformed)?;
     let owner = BareJid::parse(required_value(form, OWNER_FIELD)?).map_err(|_| Condition::JidMalformed)?;
-    let (listing, generation) = (context.store().data(&room, ROOM_KEY).await?, context.raft_generation());
+    let listing = context.store().data(&room, ROOM_KEY).await?;
+    let generation = context.raft_generation();
     if listing.and_then(|listing| DirectoryEntry::parse(&listing)).is_some_and(|it| it.exists_in_generation(generation))
     {
         return Err(StanzaError::new(Condition::Conflict).with_text(format!("The room {room} exists already.")));

@@ -269,7 +269,8 @@ pub(super) fn room_disco_info(
         ));
     // XEP-0045, "Information Leaks": only users who may read a hidden room see its occupant count and subject.
     if config.is_public || room.may_read_archive(requester) {
-        let (occupants, subject) = (room.occupants().len().to_string(), room.subject().unwrap_or_default());
+        let occupants = room.occupants().len().to_string();
+        let subject = room.subject().unwrap_or_default();
         form = form.with(field("muc#roominfo_occupants", "Number of occupants", FieldKind::TextSingle, occupants));
         form = form.with(field("muc#roominfo_subject", "Subject", FieldKind::TextSingle, subject));
     }

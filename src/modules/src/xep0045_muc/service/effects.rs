@@ -162,7 +162,8 @@ pub(super) async fn apply_effects(
     request: &Arc<Envelope>,
     mut effects: Effects,
 ) -> Outcome {
-    let (removals, ends) = (std::mem::take(&mut effects.records_to_remove), effects.destroys_room);
+    let removals = std::mem::take(&mut effects.records_to_remove);
+    let ends = effects.destroys_room;
     if !commit_and_send(service, context, request, effects).await? {
         return Ok(());
     }

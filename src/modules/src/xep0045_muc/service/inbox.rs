@@ -41,7 +41,8 @@ pub(super) async fn follow_subscriptions(
     let local_subscriber =
         |key: &str| BareJid::from_prepared(key.strip_prefix(KEY_PREFIX)?).ok().filter(|it| routes.is_host(it.domain()));
     let since = |value: &[u8]| Subscription::parse(value).map(|it| it.since);
-    let (mut begun, mut ended) = (Vec::new(), Vec::new());
+    let mut begun = Vec::new();
+    let mut ended = Vec::new();
     for change in changes.iter() {
         match change {
             Change::DataPut { key, value } => {

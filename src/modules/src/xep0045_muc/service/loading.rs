@@ -116,11 +116,14 @@ impl MucService {
     async fn check_room_quota(&self, context: &Context<'_>, creator: &BareJid) -> Outcome {
         let own_limit = context.limits_of(creator).await?.created_rooms;
         let limit = own_limit.unwrap_or(self.config.limits.rooms_per_account) as usize;
-        let (key, domain, generation) = (creator_key(creator), context.account.jid.domain(), context.raft_generation());
+        let key = creator_key(creator);
+        let domain = context.account.jid.domain();
+        let generation = context.raft_generation();
         if limit == 0 {
             return Ok(());
         }
-        let (mut count, mut after) = (0, None);
+        let mut count = 0;
+        let mut after = None;
         loop {
             let found = context.store().data_by_account(domain, &key, after.as_ref(), ROOMS_PAGE_SIZE).await?;
             let exists = |value| DirectoryEntry::parse(value).is_some_and(|it| it.exists_in_generation(generation));
@@ -154,7 +157,8 @@ impl MucService {
     }
 
     async fn environment(&self, context: &Context<'_>) -> Result<RoomEnvironment, StanzaError> {
-        let (cluster_generation, administrators) = (context.raft_generation(), self.administrators.clone());
+        let cluster_generation = context.raft_generation();
+        let administrators = self.administrators.clone();
         let archive_ids = context.load_archive_ids().await?;
         Ok(RoomEnvironment {
             cluster_generation,
@@ -211,7 +215,8 @@ impl MucService {
         // Load the message store's state first, so that the reads below see every message that an earlier leader has stored.
         context.load_message_store().await?;
         context.delete_bounced_messages().await?;
-        let (store, jid) = (context.store(), &context.account.jid);
+        let store = context.store();
+        let jid = &context.account.jid;
         let data = store.all_data(jid).await?;
         if data.iter().any(|(key, _)| key == KEPT_ARCHIVE_KEY) {
             return Err(Condition::ItemNotFound.into());

@@ -135,7 +135,8 @@ impl MucService {
     /// Creates the module from its own configuration and that of the archive module.
     pub fn new(config: &Config, archive: &xep0313_archive::Config) -> Self {
         let administrators = config.administrators.iter().map(|it| it.0.clone()).collect();
-        let (config, archive_queries) = (config.clone(), QueryHandler::new(archive));
+        let config = config.clone();
+        let archive_queries = QueryHandler::new(archive);
         Self {
             config,
             administrators,

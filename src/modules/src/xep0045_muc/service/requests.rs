@@ -210,7 +210,8 @@ async fn moderate(
     if !retract(context, room, retraction, keeps_original).await? {
         return Err(Condition::ItemNotFound.into());
     }
-    let (announcement, to) = (retraction.announcement(room), room.all_sessions());
+    let announcement = retraction.announcement(room);
+    let to = room.all_sessions();
     let subscribers = room.message_notification(&announcement);
     if !room.config.is_archived {
         let stanza = Arc::new(announcement);

@@ -148,7 +148,8 @@ async fn handle_presence(
     stanza: &Envelope,
 ) -> Result<Effects, StanzaError> {
     let element = stanza.to_element().map_err(|_| Condition::BadRequest)?;
-    let (presence, now) = (broadcast_payload(&element), context.now());
+    let presence = broadcast_payload(&element);
+    let now = context.now();
     match (kind, nick) {
         (PresenceType::Available, Some(nick)) => match element.child(ns::MUC, "x") {
             Some(join) => {

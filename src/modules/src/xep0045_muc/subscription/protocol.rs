@@ -146,7 +146,8 @@ impl<'a> Request<'a> {
             let text = format!("None of the event nodes is known. For messages, use {}.", Node::Messages.uri());
             return Err(StanzaError::new(Condition::BadRequest).with_text(text));
         }
-        let (nick, password) = (payload.attribute("nick"), payload.attribute("password"));
+        let nick = payload.attribute("nick");
+        let password = payload.attribute("password");
         Ok(Self { requester, account: account.to_bare(), nick, password, nodes })
     }
 

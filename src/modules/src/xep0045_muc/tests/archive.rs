@@ -11,7 +11,8 @@ fn history_imported_by_owner_keeps_only_its_original_timestamp() {
     let world = world();
     let (crone, [hag]) = room_with_occupants(&world, &[], [THIRD_WITCH]);
     let delay = |from: &str| format!("<delay xmlns='urn:xmpp:delay' from='{from}' stamp='2004-09-29T01:54:37Z'/>");
-    let (by_crone, by_room) = (delay("crone1@example.com/desktop"), delay(ROOM));
+    let by_crone = delay("crone1@example.com/desktop");
+    let by_room = delay(ROOM);
     let text = "<thread>t</thread><body>Thrice</body>";
     crone.sends(&format!("<message type='groupchat' to='{ROOM}'>{text}{by_crone}</message>"));
     let expected = format!(

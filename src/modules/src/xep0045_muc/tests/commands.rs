@@ -61,7 +61,8 @@ fn ad_hoc_commands_are_restricted_to_server_admins() {
     const COMMANDS_QUERY: &str =
         "<query xmlns='http://jabber.org/protocol/disco#items' node='http://jabber.org/protocol/commands'/>";
     let world = world(Creation::Local);
-    let (nurse, hag) = (world.connect_available(NURSE), world.connect_available(THIRD_WITCH.0));
+    let nurse = world.connect_available(NURSE);
+    let hag = world.connect_available(THIRD_WITCH.0);
     assert_eq!(send_service_iq(&nurse, "get", COMMANDS_QUERY).matches("<item ").count(), 3);
     assert_eq!(send_service_iq(&hag, "get", COMMANDS_QUERY).matches("<item ").count(), 0);
     let refused = execute_command(&hag, "destroy", &[("room", ROOM)]);

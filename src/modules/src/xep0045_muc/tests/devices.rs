@@ -16,7 +16,8 @@ const KIM: &str = "kim@example.com";
 const ORIGIN_ID: &str = "<origin-id xmlns='urn:xmpp:sid:0' id='1'/>";
 
 fn world() -> World {
-    let (archive, vcards) = (Archive::new(&Default::default()), VCards::new(&Default::default()));
+    let archive = Archive::new(&Default::default());
+    let vcards = VCards::new(&Default::default());
     World::new(vec![Arc::new(rooms_module(&Config::default())), Arc::new(archive), Arc::new(Carbons), Arc::new(vcards)])
 }
 

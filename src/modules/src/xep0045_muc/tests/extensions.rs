@@ -286,7 +286,8 @@ fn oversized_room_data_is_rejected() {
 fn rooms_per_account_are_limited() {
     let limits = Limits { rooms_per_account: 2, ..Limits::default() };
     let world = World::new(vec![Arc::new(rooms_module(&Config { limits, ..Config::default() }))]);
-    let (crone, hag) = (world.connect_available("crone1@example.com/desktop"), world.connect_available(THIRD_WITCH.0));
+    let crone = world.connect_available("crone1@example.com/desktop");
+    let hag = world.connect_available(THIRD_WITCH.0);
     let try_join = |actor: &Actor<'_>, room: &str| {
         actor.sends(&format!(
             "<presence to='{room}@rooms.example.com/witch'><x xmlns='http://jabber.org/protocol/muc'/></presence>"

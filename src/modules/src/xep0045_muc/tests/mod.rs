@@ -107,8 +107,8 @@ const SECOND_WITCH: (&str, &str) = ("wiccarocks@example.net/laptop", "secondwitc
 #[test]
 fn joining_a_nonexistent_room_creates_an_instant_room() {
     let world = world();
-    let (crone, hag) =
-        (world.connect_available("crone1@example.com/desktop"), world.connect_available("hag66@example.com/pda"));
+    let crone = world.connect_available("crone1@example.com/desktop");
+    let hag = world.connect_available("hag66@example.com/pda");
     join(&crone, "firstwitch");
     let item = "affiliation='owner' jid='crone1@example.com/desktop' role='moderator'";
     crone.receives(&available_presence("firstwitch", item, &[110, 170, 201]));
@@ -212,8 +212,8 @@ fn empty_room_is_destroyed_unless_persistent() {
 #[test]
 fn locked_room_is_visible_only_to_its_owner() {
     let world = world();
-    let (crone, hag) =
-        (world.connect_available("crone1@example.com/desktop"), world.connect_available("hag66@example.com/pda"));
+    let crone = world.connect_available("crone1@example.com/desktop");
+    let hag = world.connect_available("hag66@example.com/pda");
     join(&crone, "firstwitch");
     world.forget_received();
     let disco_query = "<query xmlns='http://jabber.org/protocol/disco#info'/>";

@@ -149,6 +149,7 @@ fn service_generates_unique_room_names() {
         let answer = hag.take_received().expect("an answer").to_element().expect("XML");
         answer.child(unique, "unique").map(|it| it.text()).unwrap_or_default()
     };
-    let (one, other) = (name(), name());
+    let one = name();
+    let other = name();
     assert!(!one.is_empty() && one != other, "{one}, {other}");
 }

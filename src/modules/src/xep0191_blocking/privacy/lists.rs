@@ -40,7 +40,8 @@ pub(super) fn named(element: &str, name: &str) -> Element {
 
 /// Raises the orders that do not exceed the previous one, or if that overflows, counts from 0.
 fn make_orders_unique(rules: &mut [Rule]) {
-    let (mut next, may_overflow) = (0, rules.iter().any(|it| it.order.checked_add(rules.len() as u32).is_none()));
+    let mut next = 0;
+    let may_overflow = rules.iter().any(|it| it.order.checked_add(rules.len() as u32).is_none());
     for rule in rules {
         rule.order = if may_overflow { next } else { rule.order.max(next) };
         next = rule.order + 1;
@@ -49,7 +50,8 @@ fn make_orders_unique(rules: &mut [Rule]) {
 
 impl From<&BlockList> for PrivacyLists {
     fn from(list: &BlockList) -> Self {
-        let (mut addresses, mut rules) = (Vec::from_iter(list.addresses()), Vec::new());
+        let mut addresses = Vec::from_iter(list.addresses());
+        let mut rules = Vec::new();
         addresses.sort_by_key(|it| Reverse((*it != BlockList::EVERYONE, it.contains('/'), it.contains('@'))));
         for jid in addresses.into_iter().flat_map(Jid::from_prepared) {
             let allows = list.allows(jid.as_str(), Traffic::Other);
@@ -137,7 +139,8 @@ impl PrivacyLists {
     /// # Errors
     /// A value is corrupt.
     pub fn take_from(values: &mut Vec<(String, Bytes)>) -> Result<Self, StoreError> {
-        let (mut lists, mut block_list) = (Self::default(), BlockList::default());
+        let mut lists = Self::default();
+        let mut block_list = BlockList::default();
         values.retain(|(key, value)| !block_list.read_stored(key, value));
         for (key, value) in values.extract_if(.., |(key, _)| key.split(':').next() == Some(STORAGE_KEY)) {
             let added = lists.add_stored(key.splitn(4, ':').nth(3), &parse_stored_xml(&value)?);
@@ -183,7 +186,8 @@ impl PrivacyLists {
                 && let Ok(without_name) = Jid::from_parts(None, jid.domain(), jid.resource())
             {
                 // The digest keeps a rename from overwriting the rules that the new name already has.
-                let (prefix, account) = (if rule.allows { ALLOW_PREFIX } else { DENY_PREFIX }, jid.bare_str());
+                let prefix = if rule.allows { ALLOW_PREFIX } else { DENY_PREFIX };
+                let account = jid.bare_str();
                 key = format!("{prefix}:{}:{account}", &hash_name(account)[..4]);
                 *jid = without_name;
             }

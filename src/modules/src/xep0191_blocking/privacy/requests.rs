@@ -41,7 +41,8 @@ fn bad_request(text: impl Into<String>) -> StanzaError {
 #[async_trait]
 impl IqHandler for Requests {
     async fn answer(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> IqAnswer {
-        let (query, session) = (request.payload()?, context.session.ok_or(Condition::Forbidden)?);
+        let query = request.payload()?;
+        let session = context.session.ok_or(Condition::Forbidden)?;
         let lists = match PrivacyLists::load(context).await? {
             Some(lists) => lists,
             None => Arc::new(PrivacyLists::from(&*BlockList::load(context).await?)),
@@ -77,7 +78,8 @@ impl Requests {
         change: &Element,
     ) -> Result<(), StanzaError> {
         require_upgraded_routers(context)?;
-        let (mut lists, name) = (before.clone(), change.attribute("name").filter(|it| !it.is_empty()));
+        let mut lists = before.clone();
+        let name = change.attribute("name").filter(|it| !it.is_empty());
         let others = Vec::from_iter(context.sessions().into_iter().filter(|it| it.key != session.key));
         let in_use = || StanzaError::new(Condition::Conflict).with_text("Another of your sessions uses the list.");
         match (change.name(), name) {
@@ -109,7 +111,8 @@ impl Requests {
             }
             _ => return Err(bad_request("Send <active/>, <default/>, or a <list/> with a name.")),
         }
-        let (old, new) = (BlockList::load(context).await?, lists.block_list());
+        let old = BlockList::load(context).await?;
+        let new = lists.block_list();
         save(context, before, &lists, self.rules_max).await?;
         if let ("list", Some(name)) = (change.name(), name) {
             push(context, name, |_| true);
@@ -202,7 +205,9 @@ impl IqHandler for RenamedGroups {
         let ReferenceRequest::GroupRenamed { old, new } =
             ReferenceRequest::decode(true, &request.payload()?).ok_or(Condition::BadRequest)?;
         let Some(before) = PrivacyLists::load(context).await? else { return Ok(None) };
-        let (mut lists, old, new) = (PrivacyLists::clone(&before), Target::Group(old), Target::Group(new));
+        let mut lists = PrivacyLists::clone(&before);
+        let old = Target::Group(old);
+        let new = Target::Group(new);
         for (name, rules) in before.by_name.iter().filter(|(_, rules)| rules.iter().all(|it| it.target != new)) {
             let with_copy =
                 |it: &Rule| [Some(it.clone()), (it.target == old).then(|| Rule { target: new.clone(), ..it.clone() })];

@@ -34,7 +34,8 @@ fn choose(world: &World, actor: &Actor<'_>, kind: &str, items: &str) {
 fn invisible_session_gets_presence_and_messages_and_keeps_its_blocks() {
     let world = world("");
     world.befriend(JULIET, "romeo@example.com");
-    let ([romeo, tybalt], juliet) = (online_users(&world, ["romeo", "tybalt"]), world.connect("juliet@example.com/pc"));
+    let [romeo, tybalt] = online_users(&world, ["romeo", "tybalt"]);
+    let juliet = world.connect("juliet@example.com/pc");
     send_iq(&juliet, "set", "", &blocking("block", "tybalt"));
     choose(&world, &juliet, "active", INVISIBLE);
     world.forget_caches();
@@ -57,8 +58,8 @@ fn invisible_session_gets_presence_and_messages_and_keeps_its_blocks() {
 #[test]
 fn active_list_applies_only_to_its_session_and_to_its_carbons() {
     let world = world("");
-    let ([spark, tybalt], phone) =
-        (online_users(&world, ["juliet", "tybalt"]), world.connect_available("juliet@example.com/phone"));
+    let [spark, tybalt] = online_users(&world, ["juliet", "tybalt"]);
+    let phone = world.connect_available("juliet@example.com/phone");
     send_iq(&spark, "set", "", "<enable xmlns='urn:xmpp:carbons:2'/>");
     choose(&world, &spark, "active", SPARK_BLOCK);
     for to in [JULIET, "juliet@example.com/phone", "juliet@example.com/pc"] {
@@ -76,7 +77,8 @@ fn active_list_applies_only_to_its_session_and_to_its_carbons() {
 #[test]
 fn default_list_and_block_list_follow_each_other() {
     let world = world("");
-    let ([spark], phone) = (online_users(&world, ["juliet"]), world.connect_available("juliet@example.com/phone"));
+    let [spark] = online_users(&world, ["juliet"]);
+    let phone = world.connect_available("juliet@example.com/phone");
     send_iq(&phone, "get", "", "<blocklist xmlns='urn:xmpp:blocking'/>");
     choose(&world, &spark, "default", SPARK_BLOCK);
     assert_receives(&phone, &["<block tybalt@"]);

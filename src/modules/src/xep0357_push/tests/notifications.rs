@@ -16,7 +16,8 @@ fn notification_has_the_contacts_name_and_text_and_needs_no_further_read() {
     juliet.disconnects();
     romeo.sends(&format!("<message type='chat' id='m' to='{JULIET}'><body>a &lt; b</body></message>"));
     let [sender, sender_name, body, id] = ["romeo@example.com", "Love", "a < b", "m"].map(|it| Some(it.to_owned()));
-    let (content, conversation) = (gateway.assert_notified("t"), sender.clone());
+    let content = gateway.assert_notified("t");
+    let conversation = sender.clone();
     let expected =
         Content { kind: Kind::Message, conversation, sender, sender_name, body, id, badge: Some(1), ..content };
     assert_eq!(content, expected);
@@ -94,8 +95,8 @@ fn late_call_proposal_does_not_ring() {
 #[test]
 fn subscriber_is_notified_once_and_never_of_own_messages() {
     let (world, gateway) = world_with_apps("mucsub.enabled = true");
-    let ([desktop, romeo], phone) =
-        (online_users(&world, ["juliet", "romeo"]), world.connect_available("juliet@example.com/phone"));
+    let [desktop, romeo] = online_users(&world, ["juliet", "romeo"]);
+    let phone = world.connect_available("juliet@example.com/phone");
     register(&phone, "service=fcm token=t");
     subscribe(&romeo, "R");
     subscribe(&desktop, "J");
@@ -118,8 +119,8 @@ fn subscriber_is_notified_once_and_never_of_own_messages() {
 #[test]
 fn badge_follows_the_inbox_when_another_device_reads() {
     let (world, gateway) = world_with_apps("inbox.enabled = true");
-    let ([desktop, romeo, nurse], phone) =
-        (online_users(&world, ["juliet", "romeo", "nurse"]), world.connect("juliet@example.com/phone"));
+    let [desktop, romeo, nurse] = online_users(&world, ["juliet", "romeo", "nurse"]);
+    let phone = world.connect("juliet@example.com/phone");
     register(&phone, "service=apns token=t");
     phone.sends("<presence/>");
     send_chat(&nurse, JULIET);

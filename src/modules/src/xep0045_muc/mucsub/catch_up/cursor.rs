@@ -86,7 +86,8 @@ impl Cursor {
             if !(self.deliver(context, session, &room, &page).await? && is_last_page) {
                 return Ok(false);
             }
-            (self.id, self.is_backlog_bounded) = (StoredId(end.0 - 1), false);
+            self.id = StoredId(end.0 - 1);
+            self.is_backlog_bounded = false;
         }
         if let Some((node, notice)) = &period.notice
             && self.id < period.last_id()
@@ -157,7 +158,8 @@ impl Cursor {
             if page.len() < limit as usize {
                 return Ok(());
             }
-            (before, remaining) = (page.first().map(|it| it.id), remaining - limit);
+            before = page.first().map(|it| it.id);
+            remaining = remaining - limit;
         }
         self.id = before.unwrap_or(self.id);
         context.count_event(MODULE_NAME, "catch_up_truncated", 1);

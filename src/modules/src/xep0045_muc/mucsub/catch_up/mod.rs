@@ -101,7 +101,8 @@ impl CatchUp {
         if context.store().is_away() {
             return Ok(());
         }
-        let (rooms, sessions) = (SubscribedRoom::load_all_with_ended(context).await?, context.sessions());
+        let rooms = SubscribedRoom::load_all_with_ended(context).await?;
+        let sessions = context.sessions();
         let positions = update_positions(context, state, &rooms, &sessions).await?;
         Box::pin(config_changes::report(context, session, &rooms, &positions)).await?;
         let progress = self.progress(state, session);
@@ -243,7 +244,8 @@ impl Hook<SessionActivity> for CatchUp {
 #[async_trait]
 impl Hook<Timer> for CatchUp {
     async fn on(&self, context: &mut Context<'_>, _: &mut Timer) -> Flow {
-        let (mut state, mut outcome) = (State { has_timer: false, ..take_state(context) }, Ok(()));
+        let mut state = State { has_timer: false, ..take_state(context) };
+        let mut outcome = Ok(());
         for session in context.sessions() {
             // A query would block the account's live traffic until the database is back.
             if session.accepts_messages() && !context.store().is_away() {

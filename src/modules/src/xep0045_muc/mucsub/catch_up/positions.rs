@@ -33,7 +33,8 @@ pub(super) async fn save(context: &Context<'_>, positions: &Positions) -> Result
 
 pub(super) async fn save_as(context: &Context<'_>, key: &str, positions: &Positions) -> Result<(), StoreError> {
     let lines = Vec::from_iter(positions.iter().map(|(room, id)| format!("{} {room}", id.0)));
-    let (key, value) = (key.to_owned(), lines.join("\n").into());
+    let key = key.to_owned();
+    let value = lines.join("\n").into();
     context
         .write(vec![if lines.is_empty() { Change::DataRemove { key } } else { Change::DataPut { key, value } }])
         .await

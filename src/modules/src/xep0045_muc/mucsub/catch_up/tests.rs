@@ -282,7 +282,8 @@ fn room_of_a_reused_name_keeps_the_subscribers_of_each_apart() {
         say(hecate, COVEN, name);
         request(hecate, COVEN, DESTROY);
     }
-    let (juliet, romeo) = (log_in(&world, "second"), world.connect("romeo@example.com/second"));
+    let juliet = log_in(&world, "second");
+    let romeo = world.connect("romeo@example.com/second");
     romeo.sends("<presence/>");
     assert_eq!(bodies_and_reasons(juliet), ["juliet", "closed", "juliet", "closed"]);
     assert_eq!(bodies_and_reasons(romeo), ["romeo", "closed"]);

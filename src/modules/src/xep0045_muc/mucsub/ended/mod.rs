@@ -65,7 +65,8 @@ pub(crate) fn register(hooks: &mut Hooks) {
 
 /// Adds the ended subscriptions of local accounts to the store changes, and gives their notices an id behind the room's messages.
 pub(crate) async fn record(context: &Context<'_>, effects: &mut Effects) -> Result<(), StoreError> {
-    let (room, stored) = (&context.account.jid, Summary::load(context).await?);
+    let room = &context.account.jid;
+    let stored = Summary::load(context).await?;
     let has_earlier = stored.is_some();
     let mut summary = stored.unwrap_or(Summary { count: 0, first_expiry: Timestamp(u64::MAX) });
     let mut notice_ids = BTreeMap::new();
@@ -154,7 +155,8 @@ pub(crate) async fn administer(context: &mut Context<'_>, request: EndedRequest)
 /// Deletes the room's expired periods, and everything that was kept only for periods that are gone.
 async fn prune(context: &mut Context<'_>) -> Result<(), StoreError> {
     let data = context.store().all_data(&context.account.jid).await?;
-    let (mut changes, mut remaining) = (Vec::new(), Vec::new());
+    let mut changes = Vec::new();
+    let mut remaining = Vec::new();
     for (key, value) in data.iter().filter(|(key, _)| key.starts_with(period::KEY_PREFIX)) {
         let mut periods = Period::parse_all(value);
         if periods.extract_if(.., |it| it.expiry() <= context.now()).count() > 0 {

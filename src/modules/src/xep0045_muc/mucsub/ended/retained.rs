@@ -58,11 +58,14 @@ pub(crate) async fn read(
 
 /// The changes that keep the newest `count` messages of these periods, from the room's archive and from earlier rooms of its name.
 pub(super) async fn copy(context: &Context<'_>, periods: &[Period], count: u32) -> Result<Vec<Change>, StoreError> {
-    let (store, room) = (context.store(), &context.account.jid);
+    let store = context.store();
+    let room = &context.account.jid;
     let until = periods.iter().map(|it| it.until.0).max().unwrap_or(0);
-    let (after, before) = (periods.iter().map(|it| it.since).min(), Some(StoredId(until + 1)));
+    let after = periods.iter().map(|it| it.since).min();
+    let before = Some(StoredId(until + 1));
     let mut query = StoredQuery { after, before, backwards: true, ..ARCHIVE_QUERY };
-    let (mut messages, mut bytes) = (Vec::new(), 0);
+    let mut messages = Vec::new();
+    let mut bytes = 0;
     while messages.len() < count as usize && bytes < BYTES_MAX {
         query.limit = PAGE_MESSAGES.min(count - messages.len() as u32);
         let page = store.log_page(room, &query).await?;
@@ -124,8 +127,8 @@ pub(super) fn drop_unneeded(periods: &[Period]) -> Vec<Change> {
 
 pub(super) async fn erase(context: &Context<'_>, authors: &[AccountId]) -> Result<(), StoreError> {
     let room = &context.account.jid;
-    let (secrets, messages) =
-        (load_secrets(context.store(), room).await?, read_range(context, room, ALL_POSITIONS, u32::MAX).await?);
+    let secrets = load_secrets(context.store(), room).await?;
+    let messages = read_range(context, room, ALL_POSITIONS, u32::MAX).await?;
     let erased =
         messages.iter().filter(|it| Element::parse(&it.stanza).is_ok_and(|it| is_from_any(&it, &secrets, authors)));
     let mut changes = Vec::from_iter(erased.map(|it| remove(it.id.0..=it.id.0)));

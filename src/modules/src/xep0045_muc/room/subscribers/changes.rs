@@ -55,7 +55,8 @@ impl Room {
     ) -> Option<Subscription> {
         let subscription = self.take_subscription(account, effects)?;
         let Subscription { since, nodes, subscribed_at, .. } = subscription;
-        let (until, settings) = (StoredId(self.newest_archive_id), self.subscribers.settings);
+        let until = StoredId(self.newest_archive_id);
+        let settings = self.subscribers.settings;
         let since = if nodes.contains(Node::Messages) { since } else { until };
         if settings.enabled && settings.offline_messages_max > 0 && (since < until || notice.is_some()) {
             let retention_days =

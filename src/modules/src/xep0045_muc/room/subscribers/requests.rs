@@ -33,7 +33,8 @@ impl Room {
             self.check_moderates(request)?;
             self.rate_limiter.check_message(&requester.to_bare(), now)?;
         }
-        let (existing, affiliation) = (self.subscribers.get(account), self.affiliation(account));
+        let existing = self.subscribers.get(account);
+        let affiliation = self.affiliation(account);
         let needs_password = existing.is_none() && !is_from_service && self.occupant(requester).is_none();
         let is_wrong_password = needs_password && self.config.password().is_some_and(|it| request.password != Some(it));
         let lacks_membership = self.config.is_members_only && affiliation < Affiliation::Member;
@@ -48,7 +49,8 @@ impl Room {
         if let Some((_, condition, text)) = refusals.into_iter().find(|(applies, ..)| *applies) {
             return Err(refusal(condition, text));
         }
-        let (mut nick, mut nodes) = (request.nick, request.nodes);
+        let mut nick = request.nick;
+        let mut nodes = request.nodes;
         // An admin command may leave out both.
         if is_from_service {
             nick = nick.or(existing.map(|it| it.nick.as_str())).or(self.reserved_nick(account)).or(account.local());
@@ -82,7 +84,8 @@ impl Room {
     /// Returns the nick in its normalized form, if the account may subscribe with it.
     fn check_subscriber_nick(&self, account: &BareJid, nick: Option<&str>) -> Result<String, StanzaError> {
         let address = subscriber_address(&self.jid, nick)?;
-        let (nick, current) = (address.resource(), self.subscribers.get(account).map(|it| it.nick.as_str()));
+        let nick = address.resource();
+        let current = self.subscribers.get(account).map(|it| it.nick.as_str());
         if current != Some(nick) {
             if current.is_some() && !self.config.allows_nick_change {
                 return Err(refusal(Condition::NotAcceptable, "Nicknames cannot be changed in this room."));
@@ -96,8 +99,8 @@ impl Room {
 
     /// Checks that the room has space for a new subscriber. A remote server can invent accounts, so its domain gets half of the space.
     pub(crate) fn check_subscriber_limit(&self, account: &BareJid, is_remote: bool) -> Result<(), StanzaError> {
-        let (limit, accounts) =
-            (self.subscribers.settings.subscribers_per_room as usize, self.subscribers.by_account.keys());
+        let limit = self.subscribers.settings.subscribers_per_room as usize;
+        let accounts = self.subscribers.by_account.keys();
         let text = if limit == 0 {
             return Ok(());
         } else if accounts.len() >= limit {
@@ -112,7 +115,8 @@ impl Room {
 
     /// Stores a subscription that [`Room::authorize_subscription`] has returned.
     pub(crate) fn subscribe(&mut self, account: BareJid, subscription: Subscription) -> Effects {
-        let (mut effects, nick) = (Effects::default(), subscription.nick.clone());
+        let mut effects = Effects::default();
+        let nick = subscription.nick.clone();
         let is_new = self.subscribers.get(&account).is_none();
         self.put_subscription(account.clone(), subscription, &mut effects);
         if is_new {
@@ -123,7 +127,8 @@ impl Room {
 
     /// Ends a subscription. The request also succeeds if there is none.
     pub(crate) fn unsubscribe(&mut self, request: &Request<'_>) -> Result<Effects, StanzaError> {
-        let (mut effects, mut notice) = (Effects::default(), None);
+        let mut effects = Effects::default();
+        let mut notice = None;
         if !request.is_own() {
             self.check_moderates(request)?;
             notice =
