@@ -79,23 +79,23 @@ pub struct Plugin {
 
 impl Default for Plugin {
     fn default() -> Self {
-        let (name, url, secret, secret_file, on_failure, kinds, senders, recipients, namespaces, events) =
-            Default::default();
-        let (enabled, timeout, authenticates) = (true, Period::from_secs(1), false);
+        let enabled = true;
+        let timeout = Period::from_secs(1);
+        let authenticates = false;
         Self {
-            name,
+            name: Default::default(),
             enabled,
-            url,
-            secret,
-            secret_file,
+            url: Default::default(),
+            secret: Default::default(),
+            secret_file: Default::default(),
             timeout,
-            on_failure,
-            kinds,
-            senders,
-            recipients,
-            namespaces,
+            on_failure: Default::default(),
+            kinds: Default::default(),
+            senders: Default::default(),
+            recipients: Default::default(),
+            namespaces: Default::default(),
             authenticates,
-            events,
+            events: Default::default(),
         }
     }
 }
@@ -123,8 +123,15 @@ pub struct Webhook {
 
 impl Default for Webhook {
     fn default() -> Self {
-        let (name, url, secret, secret_file, events) = Default::default();
-        Self { name, enabled: true, url, secret, secret_file, events, include_body: false }
+        Self {
+            name: Default::default(),
+            enabled: true,
+            url: Default::default(),
+            secret: Default::default(),
+            secret_file: Default::default(),
+            events: Default::default(),
+            include_body: false,
+        }
     }
 }
 
@@ -185,8 +192,17 @@ pub struct Rule {
 
 impl Default for Rule {
     fn default() -> Self {
-        let (name, action, kinds, senders, recipients, pattern, text, notify) = Default::default();
-        Self { name, enabled: true, action, kinds, senders, recipients, pattern, text, notify }
+        Self {
+            name: Default::default(),
+            enabled: true,
+            action: Default::default(),
+            kinds: Default::default(),
+            senders: Default::default(),
+            recipients: Default::default(),
+            pattern: Default::default(),
+            text: Default::default(),
+            notify: Default::default(),
+        }
     }
 }
 

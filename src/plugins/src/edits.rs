@@ -18,17 +18,23 @@ impl EditedText {
         replacement: &str,
         bytes_max: usize,
     ) -> Option<Self> {
-        let (mut edited, length) = (Self::default(), replacement.chars().count());
-        let (mut copied, mut before, mut after) = (0, 0, 0);
+        let mut edited = Self::default();
+        let length = replacement.chars().count();
+        let mut copied = 0;
+        let mut before = 0;
+        let mut after = 0;
         for range in ranges {
             let kept = &original[copied..range.start];
-            let (kept_length, removed) = (kept.chars().count(), original[range.clone()].chars().count());
+            let kept_length = kept.chars().count();
+            let removed = original[range.clone()].chars().count();
             edited.text.extend([kept, replacement]);
             if edited.text.len() > bytes_max {
                 return None;
             }
             let starts = (before + kept_length, after + kept_length);
-            (copied, before, after) = (range.end, starts.0 + removed, starts.1 + length);
+            copied = range.end;
+            before = starts.0 + removed;
+            after = starts.1 + length;
             edited.changes.push([starts.0..before, starts.1..after]);
         }
         edited.text.push_str(&original[copied..]);
@@ -39,11 +45,15 @@ impl EditedText {
     pub(crate) fn from_diff(original: &str, text: String) -> Self {
         let lines =
             |text: &str| text.split_inclusive('\n').map(|line| line.chars().collect()).collect::<Vec<Vec<char>>>();
-        let (mut old, mut new) = (lines(original), lines(&text));
+        let mut old = lines(original);
+        let mut new = lines(&text);
         if old.len() != new.len() {
-            (old, new) = (vec![old.concat()], vec![new.concat()]);
+            old = vec![old.concat()];
+            new = vec![new.concat()];
         }
-        let (mut changes, mut before, mut after) = (Vec::new(), 0, 0);
+        let mut changes = Vec::new();
+        let mut before = 0;
+        let mut after = 0;
         for (old, new) in old.iter().zip(&new) {
             let prefix = old.iter().zip(new).take_while(|(one, other)| one == other).count();
             let suffix = old[prefix..]
@@ -53,7 +63,8 @@ impl EditedText {
                 .take_while(|(one, other)| one == other)
                 .count();
             let starts = (before + prefix, after + prefix);
-            (before, after) = (before + old.len(), after + new.len());
+            before = before + old.len();
+            after = after + new.len();
             changes.extend((old != new).then(|| [starts.0..before - suffix, starts.1..after - suffix]));
         }
         Self { text, changes }

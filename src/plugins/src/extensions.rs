@@ -121,8 +121,8 @@ impl Extensions {
             let is_selected = is_direct
                 || (relayed_to.is_some() && rule.selector.matches_with_recipient(&stanza, relayed_to, &self.hub));
             let Some(matched) = is_selected.then(|| rule.matched_text(&stanza)).flatten() else { continue };
-            let (was_already_applied, recipient) =
-                (is_direct && relayed_to.is_some(), relayed_to.or(stanza.to.as_ref()));
+            let was_already_applied = is_direct && relayed_to.is_some();
+            let recipient = relayed_to.or(stanza.to.as_ref());
             let recipient = recipient.map_or("", |it| it.as_str());
             if !was_already_applied {
                 rule.record_match(&stanza, recipient, &matched, &self.hub);
@@ -131,7 +131,8 @@ impl Extensions {
                 Action::Allow | Action::AutoAccept => break,
                 _ if was_already_applied => {}
                 Action::Report => self.observe(EventKind::Report, &|| {
-                    let (rule, sender) = (rule.rule.name.clone(), format_optional_jid(&stanza.from));
+                    let rule = rule.rule.name.clone();
+                    let sender = format_optional_jid(&stanza.from);
                     vec![("rule", rule), ("sender", sender), ("recipient", recipient.into()), ("body", matched.clone())]
                 }),
                 Action::Reject | Action::Drop | Action::Mask => match rule.apply(stanza, limit) {

@@ -199,7 +199,8 @@ impl Client {
         call: impl Future<Output = Result<Response<R>, Status>>,
         read: impl FnOnce(R) -> Result<T, String>,
     ) -> Option<T> {
-        let (started, timeout) = (Instant::now(), self.config.timeout.0);
+        let started = Instant::now();
+        let timeout = self.config.timeout.0;
         let outcome = match tokio::time::timeout(timeout, call).await {
             Ok(response) => response.map_err(|status| describe_status(&status)).and_then(|it| read(it.into_inner())),
             Err(_) => Err(format!("no answer within {timeout:?}")),
@@ -219,7 +220,8 @@ impl Client {
     ) -> Decision {
         let Some(_permit) = self.call_permits.try_take(Some(quota_key), 1) else { return reject_over_quota(&stanza) };
         let real_recipients = real_recipients.iter().map(Jid::to_string).collect();
-        let (mut stub, request) = (self.stub(), self.request(proto::Stanza { real_recipients, ..to_proto(&stanza) }));
+        let mut stub = self.stub();
+        let request = self.request(proto::Stanza { real_recipients, ..to_proto(&stanza) });
         let decision = self.call("filter", stub.filter(request), |decision| apply_decision(&stanza, decision)).await;
         decision.unwrap_or_else(|| match self.config.on_failure {
             OnFailure::Open => Decision::Pass(stanza),
@@ -285,15 +287,18 @@ impl Client {
         let channel = self.endpoint.connect().await.map_err(|error| Status::from_error(error.into()))?;
         // Some servers send their response headers only with the first message.
         self.hub.record_outcome(&self.config.name, false, None);
-        let ((sender, receiver), queue) = (mpsc::channel(1), self.hub.queue_for_plugin(&self.config.name));
-        let (mut sent, mut is_last_event_unread) = (0, false);
+        let (sender, receiver) = mpsc::channel(1);
+        let queue = self.hub.queue_for_plugin(&self.config.name);
+        let mut sent = 0;
+        let mut is_last_event_unread = false;
         let send = async {
             while let Ok(slot) = sender.reserve().await {
                 is_last_event_unread = false;
                 let event = queue.next().await;
                 let data = event.data.into_iter().map(|(name, value)| (name.into(), value)).collect();
                 slot.send(proto::Event { r#type: event.kind.name().into(), time: event.timestamp_ms, data });
-                (sent, is_last_event_unread) = (sent + 1, true);
+                sent = sent + 1;
+                is_last_event_unread = true;
             }
             // Wait for `receive`, which returns the reason why the stream ended.
             std::future::pending().await

@@ -100,17 +100,16 @@ pub struct PluginHub {
 
 impl Default for PluginHub {
     fn default() -> Self {
-        let ((outbox_sender, outbox), (queues, group_members, statuses)) =
-            (mpsc::channel(QUEUE_CAPACITY), Default::default());
+        let (outbox_sender, outbox) = mpsc::channel(QUEUE_CAPACITY);
         Self {
             event_sender: broadcast::Sender::new(QUEUE_CAPACITY),
             messages: Mutex::default(),
             has_messages: Notify::new(),
             outbox_sender,
             outbox_receiver: Mutex::new(Some(outbox)),
-            queues,
-            group_members,
-            statuses,
+            queues: Default::default(),
+            group_members: Default::default(),
+            statuses: Default::default(),
             occupant_resolver: OnceLock::new(),
         }
     }
@@ -280,11 +279,9 @@ mod tests {
 
     #[test]
     fn event_flood_from_one_account_does_not_evict_other_accounts_events() {
-        let (queue, event) = (Queue::default(), |sender: String| Event {
-            kind: EventKind::OfflineMessage,
-            timestamp_ms: 0,
-            data: vec![("sender", sender)],
-        });
+        let queue = Queue::default();
+        let event =
+            |sender: String| Event { kind: EventKind::OfflineMessage, timestamp_ms: 0, data: vec![("sender", sender)] };
         queue.push(event("first@example.com".into()));
         (0..2 * QUEUE_CAPACITY).for_each(|resource| queue.push(event(format!("flooder@example.com/{resource}"))));
         queue.push(event("last@example.com".into()));

@@ -55,7 +55,8 @@ pub(crate) fn rewrite_texts(
 }
 
 fn rewrite_children(parent: &Element, change: &mut dyn FnMut(&Element, &str) -> TextChange) -> Element {
-    let (mut nodes, mut first_edits) = (Vec::new(), [("body", None), ("subject", None)]);
+    let mut nodes = Vec::new();
+    let mut first_edits = [("body", None), ("subject", None)];
     for node in parent.nodes() {
         let Node::Element(child) = node else {
             nodes.push(node.clone());

@@ -106,7 +106,8 @@ impl CompiledRule {
 
     /// Rejects, drops or masks a stanza that matches. Other actions leave it as it is. `limit` is the largest size of the result.
     pub(crate) fn apply(&self, stanza: Arc<Envelope>, limit: usize) -> Decision {
-        let (text, refusal) = (self.rule.text.as_deref(), StanzaError::new(Condition::PolicyViolation));
+        let text = self.rule.text.as_deref();
+        let refusal = StanzaError::new(Condition::PolicyViolation);
         match (self.rule.action, &self.pattern) {
             (Action::Reject, _) => {
                 reject(&stanza, &refusal.with_text(text.unwrap_or("This stanza is blocked by a server rule.")))
@@ -148,7 +149,8 @@ mod tests {
         };
         let xml = "<message xmlns='jabber:client' id='1' to='a@b'><body>PLAGUE</body><body xml:lang='de'>&#112;lague!</body>\
                    <html xmlns='http://jabber.org/protocol/xhtml-im'>plague</html><x xmlns='urn:x'/></message>";
-        let (rule, stanza) = (CompiledRule::new(&rule).unwrap(), Envelope::read_standalone(xml.as_bytes()).unwrap());
+        let rule = CompiledRule::new(&rule).unwrap();
+        let stanza = Envelope::read_standalone(xml.as_bytes()).unwrap();
         assert!(rule.matches(&stanza, &PluginHub::default()));
         let Decision::Pass(masked) = rule.apply(stanza.into(), 1_000) else { panic!("stopped") };
         let content = String::from_utf8_lossy(&masked.content).replace('"', "'");
@@ -158,7 +160,8 @@ mod tests {
 
     /// Applies the manual's rule for masking card numbers. Returns the new content if the rule matches.
     fn apply_mask_rule(children: &str) -> Option<String> {
-        let (pattern, text) = (Some(r"\d([ -]*\d){15}".into()), Some("[card]".into()));
+        let pattern = Some(r"\d([ -]*\d){15}".into());
+        let text = Some("[card]".into());
         let rule = CompiledRule::new(&Rule { action: Action::Mask, pattern, text, ..Rule::default() }).unwrap();
         let stanza =
             Envelope::read_standalone(format!("<message xmlns='jabber:client'>{children}</message>").as_bytes())

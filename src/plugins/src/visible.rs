@@ -84,7 +84,8 @@ fn render_xhtml(element: &Element, separator: &str, out: &mut String, attribute_
 /// one.
 pub(crate) fn xhtml_texts(html: &Element) -> [String; 2] {
     [" ", ""].map(|separator| {
-        let (mut text, mut attribute_text) = (String::new(), String::new());
+        let mut text = String::new();
+        let mut attribute_text = String::new();
         render_xhtml(html, separator, &mut text, &mut attribute_text);
         (text + &attribute_text).split_ascii_whitespace().collect::<Vec<_>>().join(" ")
     })
@@ -119,8 +120,12 @@ fn normalize_char(character: char) -> Option<char> {
         _ if character.is_whitespace() => Some(' '),
         _ => {
             // Only variants of an ASCII character, such as full-width digits. Accented letters stay.
-            let (mut plain, mut count) = (character, 0);
-            decompose_compatible(character, |part| (plain, count) = (part, count + 1));
+            let mut plain = character;
+            let mut count = 0;
+            decompose_compatible(character, |part| {
+                plain = part;
+                count = count + 1;
+            });
             Some(if count == 1 && plain.is_ascii() { plain } else { character })
         }
     }
