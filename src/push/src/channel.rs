@@ -127,7 +127,8 @@ impl Channel {
     }
 
     pub(crate) fn enqueue(&self, notification: Notification, room_title: String) {
-        let (origin, now) = (self.provider.origin(&notification.device), Instant::now());
+        let origin = self.provider.origin(&notification.device);
+        let now = Instant::now();
         let mut push = Push::new(notification, &self.app, &self.collapse_key, now);
         push.room_title = room_title;
         self.queue.lock().add(push, origin, now);
@@ -178,7 +179,8 @@ impl Channel {
     }
 
     async fn attempt(&self, push: &Push) -> Result<(), Failure> {
-        let (started_at, unix_start) = (Instant::now(), unix_time());
+        let started_at = Instant::now();
+        let unix_start = unix_time();
         let outcome = self.request(push).await;
         self.metrics.request_duration.observe(started_at.elapsed());
         let error = outcome.as_ref().err().filter(|failure| !matches!(failure.action, Action::RemoveToken(_)));
@@ -204,7 +206,8 @@ impl Channel {
     }
 
     fn log_failure(&self, Notification { account, .. }: &Notification, Failure { action, reason }: &Failure) {
-        let (app, provider) = (&self.app.name, self.provider.name());
+        let app = &self.app.name;
+        let provider = self.provider.name();
         let will_retry = matches!(action, Action::Retry(_));
         let blames_credentials = matches!(action, Action::Retry(Retry { cause: RetryCause::Credentials, .. }));
         if blames_credentials {

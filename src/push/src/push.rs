@@ -41,7 +41,9 @@ impl Push {
             content.body = None;
         }
         if app.content == Disclosure::None {
-            (content.sender, content.sender_name, content.conversation) = (None, None, None);
+            content.sender = None;
+            content.sender_name = None;
+            content.conversation = None;
         }
         let ttl = if content.kind == Kind::Call { app.call_ttl } else { app.ttl };
         Self {
@@ -55,7 +57,8 @@ impl Push {
 
     /// A copy without its message's text, if it may have replaced the notifications of earlier messages.
     pub fn redacted(&self) -> Option<Self> {
-        let (collapse_id, mut notification) = (Some(self.collapse_id.clone()?), self.notification.clone());
+        let collapse_id = Some(self.collapse_id.clone()?);
+        let mut notification = self.notification.clone();
         notification.content = Content { body: None, retraction_keys: Default::default(), ..notification.content };
         Some(Self { notification, collapse_id, room_title: self.room_title.clone(), ..*self })
     }

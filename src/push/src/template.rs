@@ -256,7 +256,8 @@ impl Templates {
         if let Some(payload) = render_within(bytes_max) {
             return Ok(payload);
         }
-        let (mut fitting, mut too_long) = (VALUE_BYTES_MIN, bytes_max);
+        let mut fitting = VALUE_BYTES_MIN;
+        let mut too_long = bytes_max;
         while too_long - fitting > VALUE_BYTES_MIN {
             let middle = fitting.midpoint(too_long);
             match render_within(middle) {

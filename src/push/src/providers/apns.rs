@@ -111,7 +111,8 @@ impl Provider for ApnsConfig {
             _ => return Err("key_id: set either key_id or key_id_file".into()),
         };
         check_apple_id("key_id", key_id.trim())?;
-        let (file, variable) = (self.private_key_file.as_deref(), self.private_key_variable.as_deref());
+        let file = self.private_key_file.as_deref();
+        let variable = self.private_key_variable.as_deref();
         let credentials = Credentials::read("private_key", self.private_key.as_ref(), file, variable)?;
         Ok(Credentials { key_id: Some(key_id.trim().into()), ..credentials })
     }

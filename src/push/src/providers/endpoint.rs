@@ -50,7 +50,8 @@ async fn resolve(name: &str) -> Option<Vec<SocketAddr>> {
     if is_within(name.trim_end_matches('.'), "localhost") {
         return Some(vec![([127, 0, 0, 1], 0).into()]);
     }
-    let (permit, name) = (LOOKUPS.try_acquire().ok()?, name.to_owned());
+    let permit = LOOKUPS.try_acquire().ok()?;
+    let name = name.to_owned();
     let lookup = tokio::task::spawn_blocking(move || {
         let _permit = permit;
         (name, 0).to_socket_addrs().ok().map(Vec::from_iter)

@@ -84,7 +84,8 @@ impl Provider for FcmConfig {
     }
 
     fn read_credentials(&self) -> Result<Credentials, String> {
-        let (file, variable) = (self.service_account_file.as_deref(), self.service_account_variable.as_deref());
+        let file = self.service_account_file.as_deref();
+        let variable = self.service_account_variable.as_deref();
         Credentials::read("service_account", self.service_account.as_ref(), file, variable)
     }
 
@@ -151,7 +152,8 @@ impl FcmSender {
 /// Adds the priority, lifetime and collapse key for each platform, because a token does not tell which one it is for.
 fn add_delivery_options(push: &Push, message: &mut Value) {
     let is_visible = message.get("notification").is_some() || super::apns::is_visible(&message["apns"]["payload"]);
-    let (seconds, is_urgent) = (push.seconds_left(), push.is_urgent());
+    let seconds = push.seconds_left();
+    let is_urgent = push.is_urgent();
     // FCM throttles collapsible messages, which would delay wake-ups.
     let collapse_id = push.collapse_id.as_ref().filter(|_| push.kind() != Kind::Background);
     let options = json!({

@@ -44,7 +44,8 @@ impl ServiceAccount {
         let file: Value = serde_json::from_str(&secret.0).map_err(|error| invalid(&format!("not JSON ({error})")))?;
         let field =
             |name: &str| file[name].as_str().map(String::from).ok_or_else(|| invalid(&format!("{name:?} is missing")));
-        let (project_id, token_uri) = (field("project_id")?, field("token_uri")?);
+        let project_id = field("project_id")?;
+        let token_uri = field("token_uri")?;
         if !project_id.split(':').all(is_identifier) {
             return Err(invalid("\"project_id\" is malformed"));
         }

@@ -64,7 +64,8 @@ impl Provider for WebPush {
     }
 
     fn read_credentials(&self) -> Result<Credentials, String> {
-        let (file, variable) = (self.config.private_key_file.as_deref(), self.config.private_key_variable.as_deref());
+        let file = self.config.private_key_file.as_deref();
+        let variable = self.config.private_key_variable.as_deref();
         Credentials::read("private_key", self.config.private_key.as_ref(), file, variable)
     }
 
@@ -106,7 +107,8 @@ struct WebPushSender {
 
 impl WebPushSender {
     fn authorization(&self, url: &Url) -> Result<String, Failure> {
-        let (origin, now) = (url.origin().ascii_serialization(), unix_time());
+        let origin = url.origin().ascii_serialization();
+        let now = unix_time();
         if let Some((header, signed_at)) = self.authorizations.lock().get(&origin)
             && now.abs_diff(*signed_at) < TOKEN_LIFETIME / 2
         {

@@ -139,7 +139,8 @@ impl Queue {
     }
 
     pub fn add(&mut self, push: Push, origin: Arc<str>, now: Instant) {
-        let (account, token) = (push.notification.account.clone(), push.notification.device.token.clone());
+        let account = push.notification.account.clone();
+        let token = push.notification.device.token.clone();
         let key = Arc::new(DeviceKey { account, origin, token });
         if !self.devices.contains_key(&key) {
             self.devices.insert(key.clone(), Device::default());
@@ -155,7 +156,8 @@ impl Queue {
         self.insert_entry(Entry { push: Arc::new(push), id: self.sequence, device: key.clone() });
         let device = self.device(&key);
         if is_call {
-            (device.failures, device.backoff_until) = (0, None);
+            device.failures = 0;
+            device.backoff_until = None;
         }
         if is_call || device.position == Position::Unlisted {
             self.schedule(&key, now);
@@ -230,7 +232,8 @@ impl Queue {
     pub fn cancel(&mut self, account: &BareJid, is_obsolete: &dyn Fn(&Notification) -> bool, now: Instant) {
         let Some(Account { devices, waiting, .. }) = self.accounts.get(account) else { return };
         let obsolete = waiting.iter().copied().filter(|id| is_obsolete(&self.waiting[id].push.notification));
-        let (obsolete, devices) = (Vec::from_iter(obsolete), devices.clone());
+        let obsolete = Vec::from_iter(obsolete);
+        let devices = devices.clone();
         let substitute = |push: &Push| push.redacted().filter(|it| !is_obsolete(&it.notification)).map(Arc::new);
         for key in &devices {
             let in_flight = &mut self.device(key).in_flight;

@@ -135,7 +135,9 @@ fn push_flood_displaces_only_its_own_account() {
 #[test]
 fn push_queue_stays_bounded_and_accounts_for_every_notification() {
     for seed in 0..20 {
-        let (mut test, mut random, mut in_flight) = (Fixture::new(60), fastrand::Rng::with_seed(seed), Vec::new());
+        let mut test = Fixture::new(60);
+        let mut random = fastrand::Rng::with_seed(seed);
+        let mut in_flight = Vec::new();
         test.queue.bytes_max = random.usize(30_000..100_000);
         for _ in 0..1000 {
             let device = format!("u{}@o{}/{}", random.u8(..7), random.u8(..3), random.u8(..5));
