@@ -95,7 +95,9 @@ impl Router {
 
     fn group_status<M: Machine>(group: &Group<M>, shard: Option<ShardId>, sessions: Option<u64>) -> GroupStatus {
         let status = group.status();
-        let (leader, term, voters) = (status.leader, status.term, status.voters);
+        let leader = status.leader;
+        let term = status.term;
+        let voters = status.voters;
         GroupStatus { shard, leader, term, voters, session_count: sessions, next_voters: Vec::new() }
     }
 
@@ -247,7 +249,8 @@ impl Administration for RouterAdministration {
 
     #[instrument(name = "administration", skip_all, fields(rpc.method = "order"))]
     async fn run_cluster_command(&self, command: ClusterCommand) -> Result<CommandOutcome, AdministrationError> {
-        let (router, deadline) = (&self.router, clock::monotonic_now() + LEADER_TIMEOUT);
+        let router = &self.router;
+        let deadline = clock::monotonic_now() + LEADER_TIMEOUT;
         // A leader of an earlier release would only call the command malformed.
         if let (ClusterCommand::Reshard { .. }, Some(meta)) = (&command, router.meta_group()) {
             cluster::resharding::check_versions(router, &meta.read(|machine| machine.0.clone()))?;

@@ -107,7 +107,8 @@ mod source {
 mod tests {
     #[test]
     fn random_ids_have_fixed_length_and_differ() {
-        let (one, other) = (super::random_id(), super::random_id());
+        let one = super::random_id();
+        let other = super::random_id();
         assert_eq!(one.len(), 26);
         assert_ne!(one, other);
     }

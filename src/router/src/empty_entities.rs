@@ -35,7 +35,8 @@ struct Sweep {
 
 /// Runs until the router stops.
 pub async fn run(router: Arc<Router>) {
-    let (schedule, mut sweep) = (Schedule::new("empty-entities"), Sweep::default());
+    let schedule = Schedule::new("empty-entities");
+    let mut sweep = Sweep::default();
     router.wait_until_bootstrapped().await;
     loop {
         if schedule.wait(SWEEP_INTERVAL).await == Trigger::Request {

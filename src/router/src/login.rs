@@ -31,7 +31,9 @@ impl Router {
             let answer = CredentialAnswer::Denied(SaslCondition::TemporaryAuthFailure);
             return manager.send(ToManager::Answered { request, answer, credential_generation: None });
         };
-        let (router, span, step) = (self.clone(), Span::child_of(trace), question.name());
+        let router = self.clone();
+        let span = Span::child_of(trace);
+        let step = question.name();
         let work = Box::pin(async move {
             // The semaphore is never closed.
             let _running_permit = router.sasl_running_permits.acquire().await;
@@ -73,10 +75,12 @@ impl Router {
             queues::AUTHENTICATION_QUEUE.record_overflow();
             return self.send_login_verdict(&manager, request, TEMPORARY_AUTH_FAILURE, None);
         };
-        let (router, span) = (self.clone(), Span::child_of(trace));
+        let router = self.clone();
+        let span = Span::child_of(trace);
         let work = Box::pin(async move {
             let verify = async {
-                let (engine, ports) = (router.engine(), ShardPorts::new(&leader));
+                let engine = router.engine();
+                let ports = ShardPorts::new(&leader);
                 if is_kerberos { engine.verify_kerberos(*attempt).await } else { engine.verify(*attempt, &ports).await }
             };
             let verification = catch_panic("a login", verify).await;

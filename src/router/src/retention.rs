@@ -29,7 +29,8 @@ enum Retention {
 /// Periodically prunes the archives of every host and service until shutdown.
 pub async fn run(router: Arc<Router>) {
     router.wait_until_bootstrapped().await;
-    let (schedule, mut next_pass) = (Schedule::new("retention"), Instant::now());
+    let schedule = Schedule::new("retention");
+    let mut next_pass = Instant::now();
     loop {
         schedule.wait(next_pass.saturating_duration_since(Instant::now())).await;
         next_pass = Instant::now() + PRUNE_INTERVAL;

@@ -113,15 +113,14 @@ fn downcast_to_shard_leader(leader: Arc<dyn LocalLeader>) -> Option<Arc<ShardLea
 
 impl Router {
     pub(crate) fn without_tasks(parts: RouterParts) -> Self {
-        let (replicas, membership_state, announcements, readiness) = Default::default();
-        let (sasl_pending_permits, sasl_running_permits) =
-            (Arc::new(Semaphore::new(SASL_PENDING_MAX)), Semaphore::new(SASL_CONCURRENCY));
+        let sasl_pending_permits = Arc::new(Semaphore::new(SASL_PENDING_MAX));
+        let sasl_running_permits = Semaphore::new(SASL_CONCURRENCY);
         Self {
             core: RouterCore::new(parts),
-            replicas,
-            membership_state,
-            announcements,
-            readiness,
+            replicas: Default::default(),
+            membership_state: Default::default(),
+            announcements: Default::default(),
+            readiness: Default::default(),
             database_state: watch::Sender::new(DatabaseState::ValidFrom(0)),
             automatic_resharding: watch::Sender::new(0),
             sasl_pending_permits,

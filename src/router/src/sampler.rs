@@ -53,7 +53,9 @@ fn sample_queues(router: &Router) {
 
 fn sample_shards(router: &Router) {
     let gauges = &router.metrics.health_gauges;
-    let (mut leaderless, mut lag, mut proposals) = (0, router.meta_group().map_or(0, apply_lag), QueueLevel::default());
+    let mut leaderless = 0;
+    let mut lag = router.meta_group().map_or(0, apply_lag);
+    let mut proposals = QueueLevel::default();
     for shard in (0..router.shard_count()).map(ShardId) {
         let Some(group) = router.shard_group(shard) else {
             leaderless += i64::from(router.leader(shard).node.is_none());

@@ -28,7 +28,8 @@ pub async fn run(router: Arc<Router>) {
         if waiting.is_empty() {
             continue;
         }
-        let (shards, shard_count) = (Vec::from_iter(waiting.keys().copied()), router.shard_count());
+        let shards = Vec::from_iter(waiting.keys().copied());
+        let shard_count = router.shard_count();
         // The store logs its own outages.
         let Ok(queues) = stored_queues(&*router.store, &shards, shard_count).await else { continue };
         for queue in queues {

@@ -19,7 +19,9 @@ pub async fn run(router: Arc<Router>) {
         tick.tick().await;
         let now = clock::monotonic_now();
         let is_full_scan = round.is_multiple_of(SWEEPS_PER_FULL_SCAN);
-        let (mut sessions, mut detached, mut hibernating) = (0, 0, 0);
+        let mut sessions = 0;
+        let mut detached = 0;
+        let mut hibernating = 0;
         let mut slice = TimeSlice::default();
         for shard in 0..router.shard_count() {
             let Some(leader) = router.active_shard_leader(ShardId(shard)) else { continue };

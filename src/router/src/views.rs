@@ -79,7 +79,8 @@ impl Router {
 
     /// How many sessions the shards that this router leads have, and how many accounts these belong to.
     pub fn session_and_account_counts(&self, domain: Option<&str>) -> (u64, u64) {
-        let (mut sessions, mut accounts) = (0, 0);
+        let mut sessions = 0;
+        let mut accounts = 0;
         for leader in self.active_shard_leaders() {
             leader.state.read(|state| {
                 for of_domain in state.jid_index().domains(domain) {

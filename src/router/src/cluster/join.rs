@@ -119,7 +119,8 @@ async fn join_and_start_tasks(router: Arc<Router>, host: RaftHost) -> Result<(),
     router.set_membership(Some((cluster, node)));
     let meta = host.open_group(GroupId::META, node, MetaMachine::default(), CurrentAddressDialer::new(&router)).await?;
     if node == BOOTSTRAP_NODE {
-        let (name, address) = (router.config.name.as_str().into(), router.config.address.as_str().into());
+        let name = router.config.name.as_str().into();
+        let address = router.config.address.as_str().into();
         // Raft refuses this if the group is already initialized.
         if let Err(error) = meta.initialize(&[RouterInfo { node, name, address }]).await {
             tracing::error!(%error, "cannot bootstrap the meta group; check the data directory");

@@ -25,7 +25,8 @@ pub async fn run(router: Arc<Router>) {
     let mut last_announced = None;
     loop {
         changes.borrow_and_update();
-        let (own, others) = (local_leaderships(&router), router.other_routers());
+        let own = local_leaderships(&router);
+        let others = router.other_routers();
         if last_announced.as_ref() != Some(&(own.clone(), others.clone())) {
             last_announced = exchange_leaderships(&router, &own, &others).await.then_some((own, others));
         }

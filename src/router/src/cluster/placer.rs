@@ -67,7 +67,8 @@ pub async fn run(router: Arc<Router>, cluster: ClusterId, disk: u64) {
 }
 
 async fn bootstrap(router: &Router, meta: &Group<MetaMachine>, cluster: ClusterId, disk_id: u64) -> Result<(), String> {
-    let (name, address) = (router.config.name.as_str().into(), router.config.address.as_str().into());
+    let name = router.config.name.as_str().into();
+    let address = router.config.address.as_str().into();
     let bootstrap_node = RouterEntry {
         info: RouterInfo { node: BOOTSTRAP_NODE, name, address },
         disk_id,
@@ -285,7 +286,8 @@ impl Placer {
     async fn continue_resharding(&mut self, phase: Phase, state: &MetaState, view: &ClusterView) -> Result<(), String> {
         // Earlier moves must end first, or they would record an old shard's voters for a new one.
         if self.running_tasks.iter().all(|key| *key == TaskKey::Members) {
-            let (router, meta) = (self.router.clone(), self.meta_group.clone());
+            let router = self.router.clone();
+            let meta = self.meta_group.clone();
             let members = view.members.clone();
             self.spawn_task(TaskKey::Layout, async move {
                 resharding::advance(&router, &meta, members).await.map_err(|error| error.to_string())
@@ -321,7 +323,9 @@ impl Placer {
             return;
         }
         let change = ShardChange { shard, voters: router_infos(state, next), leader: None };
-        let (router, meta, voters) = (self.router.clone(), self.meta_group.clone(), next.to_vec());
+        let router = self.router.clone();
+        let meta = self.meta_group.clone();
+        let voters = next.to_vec();
         let holders = router_infos(
             state,
             &state.placement(shard).map_or(Vec::new(), |placement| placement.replica_nodes().collect()),

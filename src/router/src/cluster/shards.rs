@@ -331,7 +331,8 @@ async fn can_take_over(router: &Router, successor: &RouterInfo) -> bool {
 #[tracing::instrument(name = "hand over the shards", skip_all, fields(vesta.shards = router.active_shard_leaders().len()))]
 pub async fn transfer_all_leaderships(router: &Router) {
     router.set_stopping();
-    let (shards, permits) = (router.active_shard_leaders(), Semaphore::new(CONCURRENT_TRANSFERS_MAX));
+    let shards = router.active_shard_leaders();
+    let permits = Semaphore::new(CONCURRENT_TRANSFERS_MAX);
     let shards = join_all(shards.iter().map(|leader| transfer_in_turn(router, leader, &permits)));
     tokio::join!(shards, async {
         if let Some(meta) = router.meta_group() {

@@ -70,7 +70,8 @@ mod tests {
 
     #[tokio::test]
     async fn other_shards_read_a_queue_only_while_its_key_is_outdated() {
-        let (store, fence) = (MemoryStore::default(), Fence { shard: 0, generation: 1, term: 1 });
+        let store = MemoryStore::default();
+        let fence = Fence { shard: 0, generation: 1, term: 1 };
         let [queue, account] = ["a.example@b.example", "1@peer-queue.invalid"].map(|it| BareJid::parse(it).unwrap());
         store.create_account(fence, &account, &Credentials { verifiers: [].into() }, Timestamp(1)).await.unwrap();
         for stored_count in [None, Some(16), Some(1), Some(160), Some(12), Some(8), Some(16), None] {

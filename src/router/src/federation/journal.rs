@@ -65,19 +65,18 @@ impl Journal {
         queue_jid: BareJid,
         completions: mpsc::UnboundedSender<Box<CompletedWrite>>,
     ) -> Self {
-        let (owner, (is_loaded, is_account_created, last_id, unread_after, pending_writes, message_count)) =
-            (placeholder_account(queue_jid.as_str()), Default::default());
+        let owner = placeholder_account(queue_jid.as_str());
         Self {
             leader,
             queue_jid,
             placeholder_account: owner,
-            is_loaded,
-            is_account_created,
-            last_id,
-            unread_after,
+            is_loaded: Default::default(),
+            is_account_created: Default::default(),
+            last_id: Default::default(),
+            unread_after: Default::default(),
             completions,
-            pending_writes,
-            message_count,
+            pending_writes: Default::default(),
+            message_count: Default::default(),
             usage: QueueUsage::default(),
         }
     }
@@ -123,7 +122,9 @@ impl Journal {
             if state.waiting > 0 {
                 self.usage = self.read_usage().await?;
             }
-            (self.is_loaded, self.last_id, self.message_count) = (true, state.last, state.waiting);
+            self.is_loaded = true;
+            self.last_id = state.last;
+            self.message_count = state.waiting;
             self.unread_after = (state.waiting > 0).then_some(StoredId(0));
         }
         Ok(())
@@ -131,11 +132,9 @@ impl Journal {
 
     /// Computes how much of the queue is taken by the messages that an earlier leader stored. Stops reading at the queue's byte limit.
     async fn read_usage(&self) -> Result<QueueUsage, StoreError> {
-        let (limit, mut usage, mut after) = (
-            self.leader.peer_queues().router.engine().limits().peer_queue_bytes_max,
-            QueueUsage::default(),
-            StoredId(0),
-        );
+        let limit = self.leader.peer_queues().router.engine().limits().peer_queue_bytes_max;
+        let mut usage = QueueUsage::default();
+        let mut after = StoredId(0);
         while usage.total.bytes < limit {
             let page = self.read_page(after).await?;
             let Some(last) = page.last() else { break };
@@ -146,7 +145,8 @@ impl Journal {
     }
 
     async fn read_page(&self, after: StoredId) -> Result<Vec<StoredMessage>, StoreError> {
-        let (view, after) = (View::Waiting, Some(after));
+        let view = View::Waiting;
+        let after = Some(after);
         let query =
             StoredQuery { view, peer: None, after, before: None, ids: None, limit: PAGE_SIZE, backwards: false };
         self.leader.peer_queues().router.store.log_page(&self.placeholder_account, &query).await
@@ -157,7 +157,8 @@ impl Journal {
     pub(super) async fn load_and_create_account(&mut self) -> Result<(), StoreError> {
         self.load().await?;
         if !self.is_account_created {
-            let (store, fence) = (&self.leader.peer_queues().router.store, self.leader.peer_queues().fence);
+            let store = &self.leader.peer_queues().router.store;
+            let fence = self.leader.peer_queues().fence;
             store
                 .create_account(
                     fence,
@@ -179,7 +180,8 @@ impl Journal {
     }
 
     async fn write_key(&self, stored_keys: Vec<String>) -> Result<(), StoreError> {
-        let (router, fence) = (&self.leader.peer_queues().router, self.leader.peer_queues().fence);
+        let router = &self.leader.peer_queues().router;
+        let fence = self.leader.peer_queues().fence;
         let is_sharded = !router.config.is_single_node() && router.feature_level() >= levels::QUEUES_BY_SHARD;
         let changes = key_changes(&self.queue_jid, is_sharded.then(|| router.shard_count()), stored_keys);
         if changes.is_empty() { Ok(()) } else { router.store.write(fence, &self.placeholder_account, changes).await }
@@ -187,15 +189,20 @@ impl Journal {
 
     /// Stores a message unless it is a duplicate. In both cases, the result is sent to `completions`.
     pub(super) fn append(&mut self, routed_stanza: RoutedStanza, id: u128, window: &mut SendWindow) {
-        let (mut changes, mut position) = (Vec::new(), None);
+        let mut changes = Vec::new();
+        let mut position = None;
         if !self.contains(id) {
-            let (before, now) = (self.last_id, clock::now());
-            (self.last_id, self.message_count) = (StoredId::next(before, now), self.message_count + 1);
+            let before = self.last_id;
+            let now = clock::now();
+            self.last_id = StoredId::next(before, now);
+            self.message_count = self.message_count + 1;
             self.set_stored(id, true);
             self.usage.add(&routed_stanza.stanza);
             let mut content = format!("{id:032x}").into_bytes();
             routed_stanza.stanza.write_standalone(&mut content);
-            let (peer, ingress, stanza) = (self.queue_jid.clone().into(), Some(DedupHash(id)), content.into());
+            let peer = self.queue_jid.clone().into();
+            let ingress = Some(DedupHash(id));
+            let stanza = content.into();
             changes.push(Change::Log(MessageEntry {
                 id: self.last_id,
                 peer,
@@ -260,10 +267,8 @@ impl Journal {
         if self.message_count == 0 {
             self.usage = QueueUsage::default();
         }
-        let (changes, queue_jid) = (
-            ranges.into_iter().map(|(from, up_to)| Change::LogSettle { from, up_to }).collect(),
-            self.queue_jid.clone(),
-        );
+        let changes = ranges.into_iter().map(|(from, up_to)| Change::LogSettle { from, up_to }).collect();
+        let queue_jid = self.queue_jid.clone();
         let done = move |outcome| match outcome {
             Ok(()) | Err(StoreError::Fenced) => {}
             Err(error) => {

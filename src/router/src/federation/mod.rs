@@ -183,12 +183,14 @@ impl dyn PeerQueueLeader {
 
     /// Passes an event to a queue's task, which it starts if necessary. The event is returned if there is no capacity.
     fn try_dispatch(self: &Arc<Self>, queue_jid: &BareJid, event: Event) -> Result<(), Box<Event>> {
-        let (mut queues, event) = (self.peer_queues().queues.lock(), Box::new(event));
+        let mut queues = self.peer_queues().queues.lock();
+        let event = Box::new(event);
         if !queues.contains_key(queue_jid)
             && !self.peer_queues().leadership_ended.is_cancelled()
             && let Some(_permits) = self.peer_queues().try_take_permits(queue_jid, &event)
         {
-            let ((events, receiver), status) = (mpsc::channel(PENDING_EVENTS_MAX), Arc::<Mutex<PeerStatus>>::default());
+            let (events, receiver) = mpsc::channel(PENDING_EVENTS_MAX);
+            let status = Arc::<Mutex<PeerStatus>>::default();
             self.spawn_task(task::run(self.clone(), queue_jid.clone(), receiver, status.clone()));
             queues.insert(queue_jid.clone(), QueueHandle { events, status, _permits });
         }
@@ -246,7 +248,8 @@ impl dyn PeerQueueLeader {
                 return Some((caller, stanzas));
             }
             PeerCall::Key(stream_id) => {
-                let (leader, queue_jid) = (self.clone(), queue_jid.clone());
+                let leader = self.clone();
+                let queue_jid = queue_jid.clone();
                 self.spawn_task(async move {
                     match keys::stream_authentication_key(&leader.peer_queues().router, &queue_jid, &stream_id).await {
                         Ok(authentication_key) => {

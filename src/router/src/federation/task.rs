@@ -114,7 +114,8 @@ pub(super) async fn run(
     mut events: mpsc::Receiver<Box<Event>>,
     status: Arc<Mutex<PeerStatus>>,
 ) {
-    let ((sender, mut completions), now) = (mpsc::unbounded_channel(), clock::monotonic_now());
+    let (sender, mut completions) = mpsc::unbounded_channel();
+    let now = clock::monotonic_now();
     let mut task = QueueTask {
         journal: Journal::new(leader.clone(), queue_jid.clone(), sender),
         disconnected_at: leader.quorum_held_since(),
@@ -140,7 +141,8 @@ pub(super) async fn run(
     };
     while !leader.peer_queues().leadership_ended.is_cancelled() {
         let is_quiet = task.is_empty() && task.pending_dial.is_none();
-        let (mut new_events, mut written) = (Vec::new(), Vec::new());
+        let mut new_events = Vec::new();
+        let mut written = Vec::new();
         tokio::select! {
             biased;
             () = leader.peer_queues().leadership_ended.cancelled() => break,
@@ -235,7 +237,10 @@ impl QueueTask {
                 self.handle_dial_failure(connection_trace, is_permanent)
             }
             Event::StanzasReceived(authentication) => self.incoming_auth_method = Some(authentication),
-            Event::Dial => (self.wants_dial, self.retry_at) = (self.streams.is_empty(), now),
+            Event::Dial => {
+                self.wants_dial = self.streams.is_empty();
+                self.retry_at = now;
+            }
             Event::Wake => {
                 self.has_stored_queue = true;
                 if let Err(error) = Box::pin(self.journal.update_key()).await {
@@ -250,10 +255,11 @@ impl QueueTask {
         self.drop_lost_streams();
         if let Some(at) = self.streams.iter().position(|stream| stream.id == poll.stream_id) {
             let stream = &mut self.streams[at];
-            let (is_current, has_received_all_batches) =
-                (stream.lease == poll.lease, stream.last_sent_batch == poll.last_received_batch);
+            let is_current = stream.lease == poll.lease;
+            let has_received_all_batches = stream.last_sent_batch == poll.last_received_batch;
             if is_current && poll.last_acked_batch > stream.last_acked_batch {
-                (stream.last_acked_batch, self.consecutive_failures) = (poll.last_acked_batch, 0);
+                stream.last_acked_batch = poll.last_acked_batch;
+                self.consecutive_failures = 0;
                 let is_done = |it: &WindowEntry| matches!(it.state, State::Sent { stream_id: stream, batch_number: batch } if stream == poll.stream_id && batch <= poll.last_acked_batch);
                 let sent = self.remove_matching(is_done);
                 self.confirm_room_messages(&sent);
@@ -287,7 +293,9 @@ impl QueueTask {
         if poll.is_closed || self.streams.len() >= if self.is_component() { COMPONENT_INSTANCES_MAX } else { 1 } {
             return caller.reply(PeerReply::default());
         }
-        let (lease, manager, polled_at) = (random_u128() as u64 | 1, caller.manager.clone(), clock::monotonic_now());
+        let lease = random_u128() as u64 | 1;
+        let manager = caller.manager.clone();
+        let polled_at = clock::monotonic_now();
         let QueuePoll { stream_id: id, authentication_method: authentication, connection_log, .. } = poll;
         tracing::debug!(queue = %self.queue_jid, stream = id, manager = %manager.name, "a stream has taken a peer's queue");
         self.streams.push(Stream {
@@ -300,8 +308,10 @@ impl QueueTask {
             polled_at,
             pending_poll: None,
         });
-        (self.connection_trace, self.pending_dial, self.wants_dial, self.bounce_queued_before) =
-            (connection_log, None, false, 0);
+        self.connection_trace = connection_log;
+        self.pending_dial = None;
+        self.wants_dial = false;
+        self.bounce_queued_before = 0;
         self.unreachable_since = None;
         caller.reply(PeerReply { lease, ..PeerReply::default() });
     }
@@ -344,7 +354,9 @@ impl QueueTask {
         if self.consecutive_failures == 0 {
             tracing::info!(queue = %self.queue_jid, cause, "cannot connect to another server; `vesta ctl federation test` has the details");
         }
-        (self.connection_trace, self.pending_dial, self.wants_dial) = (steps, None, false);
+        self.connection_trace = steps;
+        self.pending_dial = None;
+        self.wants_dial = false;
         self.back_off();
         self.unreachable_since.get_or_insert_with(clock::monotonic_now);
         if is_permanent {
@@ -436,7 +448,8 @@ impl QueueTask {
     }
 
     fn expire_stanzas(&mut self) {
-        let (now, timeout) = (clock::now().0, self.router().engine().settings().peers.queue_timeout.as_millis() as u64);
+        let now = clock::now().0;
+        let timeout = self.router().engine().settings().peers.queue_timeout.as_millis() as u64;
         let (error, refused_until) = match self.bounce_queued_before {
             _ if self.is_absent_component() => (component_absent_error(), u64::MAX),
             until if self.window.oldest_queued_at().is_some_and(|oldest| oldest.0 < until) => {
@@ -447,7 +460,8 @@ impl QueueTask {
         if self.is_absent_component() {
             self.bounce_backlogs(&error);
         }
-        let (has_stream, mut remaining) = (!self.streams.is_empty(), BOUNCES_PER_TICK_MAX);
+        let has_stream = !self.streams.is_empty();
+        let mut remaining = BOUNCES_PER_TICK_MAX;
         self.bounce(&error, |item| {
             let timeout = if item.queued_stanza.position > 0 { timeout } else { UNSTORED_STANZA_TIMEOUT_MS };
             let is_late = remaining > 0

@@ -14,12 +14,13 @@ pub(super) struct QueueSize {
 
 impl QueueSize {
     fn add(&mut self, stanza: &Envelope) {
-        (self.stanza_count, self.bytes) = (self.stanza_count + 1, self.bytes + stanza.estimated_size() as u64);
+        self.stanza_count = self.stanza_count + 1;
+        self.bytes = self.bytes + stanza.estimated_size() as u64;
     }
 
     fn remove(&mut self, stanza: &Envelope) {
-        (self.stanza_count, self.bytes) =
-            (self.stanza_count.saturating_sub(1), self.bytes.saturating_sub(stanza.estimated_size() as u64));
+        self.stanza_count = self.stanza_count.saturating_sub(1);
+        self.bytes = self.bytes.saturating_sub(stanza.estimated_size() as u64);
     }
 }
 
@@ -37,11 +38,8 @@ fn sender(stanza: &Envelope) -> &str {
 impl QueueUsage {
     /// Whether a stanza fits into `limit`. One sender may use half of the capacity that the other senders leave.
     pub(super) fn has_capacity_for(&self, stanza: &Envelope, limit: QueueSize) -> bool {
-        let (sender_usage, half) =
-            (self.size_by_sender.get(sender(stanza)).copied().unwrap_or_default(), |capacity: u64| Budget {
-                capacity,
-                per_party_max: capacity.div_ceil(2),
-            });
+        let sender_usage = self.size_by_sender.get(sender(stanza)).copied().unwrap_or_default();
+        let half = |capacity: u64| Budget { capacity, per_party_max: capacity.div_ceil(2) };
         half(limit.stanza_count).admits(self.total.stanza_count, sender_usage.stanza_count, 1)
             && half(limit.bytes).admits(self.total.bytes, sender_usage.bytes, stanza.estimated_size() as u64)
     }
@@ -81,7 +79,8 @@ mod tests {
     #[test]
     fn each_sender_may_use_half_of_the_remaining_stanza_and_byte_capacity() {
         let message = |from| Envelope::new(StanzaType::Message(MessageType::Chat)).with_from(Jid::parse(from).unwrap());
-        let (messages, weight) = (["a@x/1", "b@x/1", "a@x/2"].map(message), message("a@x/1").estimated_size() as u64);
+        let messages = ["a@x/1", "b@x/1", "a@x/2"].map(message);
+        let weight = message("a@x/1").estimated_size() as u64;
         for limit in
             [QueueSize { stanza_count: 16, bytes: u64::MAX }, QueueSize { stanza_count: u64::MAX, bytes: 16 * weight }]
         {

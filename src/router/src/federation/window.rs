@@ -154,7 +154,8 @@ impl SendWindow {
         batch_number: u64,
         is_for_stream: impl Fn(&QueuedStanza) -> bool,
     ) -> Vec<QueuedStanza> {
-        let (mut taken, mut bytes) = (Vec::new(), 0);
+        let mut taken = Vec::new();
+        let mut bytes = 0;
         // A sender's stanzas wait while another instance of a component may fail to take its earlier ones.
         let mut senders_elsewhere = BTreeSet::new();
         for item in self.items.iter_mut().take_while(|it| it.state != State::Writing) {
@@ -194,9 +195,11 @@ impl SendWindow {
     }
 
     pub(super) fn remove_matching(&mut self, mut is_removed: impl FnMut(&WindowEntry) -> bool) -> RemovedStanzas {
-        let (mut removed, mut is_in_range) = (RemovedStanzas::default(), false);
+        let mut removed = RemovedStanzas::default();
+        let mut is_in_range = false;
         self.items.retain_mut(|item| {
-            let (should_remove, position) = (is_removed(item), StoredId(item.queued_stanza.position));
+            let should_remove = is_removed(item);
+            let position = StoredId(item.queued_stanza.position);
             if position.0 > 0 {
                 match removed.stored_id_ranges.last_mut() {
                     Some((_, end)) if should_remove && is_in_range => *end = position,

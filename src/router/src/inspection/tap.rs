@@ -45,7 +45,8 @@ pub struct StanzaTracer {
 impl StanzaTracer {
     /// Traces an account until `duration` from now. Returns `false` if too many accounts are traced already.
     pub fn start_trace(&self, account: &BareJid, duration: Duration) -> bool {
-        let (mut traces, now) = (self.traces.lock(), clock::monotonic_now());
+        let mut traces = self.traces.lock();
+        let now = clock::monotonic_now();
         traces.retain(|_, trace| now < trace.ends_at + TRACE_RETENTION);
         if traces.len() >= TRACED_ACCOUNTS_MAX && !traces.contains_key(account.as_str()) {
             return false;
@@ -69,7 +70,8 @@ impl StanzaTracer {
     }
 
     pub(crate) fn record(&self, session: &FullJid, is_from_client: bool, stanza: &Envelope) {
-        let (mut traces, now) = (self.traces.lock(), clock::monotonic_now());
+        let mut traces = self.traces.lock();
+        let now = clock::monotonic_now();
         self.is_active.store(traces.values().any(|trace| now < trace.ends_at), Ordering::Relaxed);
         let Some(trace) = traces.get_mut(session.bare_str()).filter(|trace| now < trace.ends_at) else { return };
         if trace.stanzas.len() == STANZAS_PER_TRACE_MAX {

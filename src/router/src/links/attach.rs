@@ -122,7 +122,8 @@ impl Drop for AttachedLink<'_> {
         if self.handle.slot.index > 0 {
             return;
         }
-        let (manager, sessions) = (&self.handle.name, self.session_count());
+        let manager = &self.handle.name;
+        let sessions = self.session_count();
         // A manager that shuts down cleanly has already ended its sessions.
         if sessions == 0 || self.router.cancel.is_cancelled() {
             if !self.router.config.is_single_node() {
@@ -152,7 +153,8 @@ async fn write_frames(router: &Arc<Router>, handle: &Arc<ManagerHandle>) {
 }
 
 async fn read_frames(router: &Arc<Router>, handle: &Arc<ManagerHandle>, receiver: &mut mpsc::Receiver<ToRouter>) {
-    let (mut frames, mut slice) = (Vec::with_capacity(FRAMES_PER_READ), TimeSlice::default());
+    let mut frames = Vec::with_capacity(FRAMES_PER_READ);
+    let mut slice = TimeSlice::default();
     while slice.track(pin!(receiver.recv_many(&mut frames, FRAMES_PER_READ))).await > 0 {
         handle.begin_batch();
         for frame in frames.drain(..) {
@@ -209,7 +211,8 @@ fn handle_frame(router: &Arc<Router>, handle: &Arc<ManagerHandle>, frame: ToRout
             credential_generation,
         } => {
             if let Some(leader) = leader_or_redirect(router, handle, request, &account) {
-                let (manager, attempt) = (handle.clone(), leader.failover.next_resume_attempt());
+                let manager = handle.clone();
+                let attempt = leader.failover.next_resume_attempt();
                 let resume = ResumeRequest {
                     attempt_number: attempt,
                     manager,
@@ -322,7 +325,8 @@ fn serve_page(router: &Router, handle: &Arc<ManagerHandle>, request: Relay) {
     if request.kind != RelayKind::Request {
         return;
     }
-    let (handler, handle) = (router.inspection.handler(), handle.clone());
+    let handler = router.inspection.handler();
+    let handle = handle.clone();
     router.spawn(async move {
         let response = match handler {
             Some(handler) => handler.handle_page_request(request.payload.clone()).await,

@@ -342,7 +342,8 @@ impl Forwarder {
         }
         let Some(info) = self.router.router_info(node) else { return };
         peer.is_connecting = true;
-        let (router, events) = (self.router.clone(), self.events.clone());
+        let router = self.router.clone();
+        let events = self.events.clone();
         self.router.spawn(async move {
             match router.dialers.forward.forward(&info).await {
                 Ok(mut link) => {

@@ -48,7 +48,8 @@ pub async fn serve(router: Arc<Router>, mut link: OwnerLink, peer: Option<String
     };
     let receiver = &mut link.receiver;
     let reader = async {
-        let (mut frames, mut slice) = (Vec::with_capacity(FRAMES_PER_READ), TimeSlice::default());
+        let mut frames = Vec::with_capacity(FRAMES_PER_READ);
+        let mut slice = TimeSlice::default();
         while slice.track(pin!(receiver.recv_many(&mut frames, FRAMES_PER_READ))).await > 0 {
             for frame in frames.drain(..) {
                 if layout != router.layout_generation() {

@@ -23,7 +23,8 @@ pub struct AnnouncedAddresses(Mutex<BTreeMap<NodeId, (Arc<str>, Instant)>>);
 impl AnnouncedAddresses {
     /// Records that `node` is now at `address`.
     pub fn record(&self, node: NodeId, address: &str) {
-        let (mut announced, now) = (self.0.lock(), clock::monotonic_now());
+        let mut announced = self.0.lock();
+        let now = clock::monotonic_now();
         announced.retain(|_, (_, expires)| *expires > now);
         announced.insert(node, (address.into(), now + ANNOUNCEMENT_TTL));
     }

@@ -512,7 +512,8 @@ pub(super) mod tests {
     fn moving_shard_keeps_old_and_new_replicas_until_the_move_completes() {
         let mut state = bootstrapped_state();
         state.apply(7, admit_command("sr-1", 2));
-        let (shard, both) = (ShardId(2), vec![BOOTSTRAP_NODE, NodeId(7)]);
+        let shard = ShardId(2);
+        let both = vec![BOOTSTRAP_NODE, NodeId(7)];
         state.apply(8, MetaCommand::Move { shard, target_voters: vec![NodeId(7)] });
         assert_eq!(state.placement(shard).expect("a shard").replica_nodes().collect::<Vec<_>>(), both);
         // The move gets a new target. The earlier target may already be a voter, and keeps its replica.
@@ -547,7 +548,8 @@ pub(super) mod tests {
     fn recovered_shard_is_seeded_from_earlier_groups_until_it_has_other_voters() {
         let mut state = bootstrapped_state();
         state.apply(7, admit_command("sr-1", 2));
-        let (shard, second) = (ShardId(0), NodeId(7));
+        let shard = ShardId(0);
+        let second = NodeId(7);
         let earlier_groups = |state: &MetaState| state.placement(shard).expect("a shard").earlier_groups.clone();
         state.apply(8, MetaCommand::Recover { shard, generation: 11, recovering_node: BOOTSTRAP_NODE });
         assert_eq!(earlier_groups(&state), [GroupId(1)]);
@@ -563,7 +565,8 @@ pub(super) mod tests {
     /// (P4).
     #[test]
     fn repeated_quorum_recovery_remembers_every_group_that_may_hold_state() {
-        let (mut state, shard) = (bootstrapped_state(), ShardId(0));
+        let mut state = bootstrapped_state();
+        let shard = ShardId(0);
         let mut recover_repeatedly = |times: u64| {
             for at in 0..times {
                 state.apply(at, MetaCommand::Recover { shard, generation: 11 + at, recovering_node: BOOTSTRAP_NODE });

@@ -105,8 +105,9 @@ impl Database {
         let opened = std::panic::catch_unwind(AssertUnwindSafe(|| db.open()));
         let db = opened.map_err(|_| ReadError::RecoveryPanicked)??;
         let keyspace = |name| db.keyspace(name, || KeyspaceCreateOptions::default().max_memtable_size(MEMTABLE_BYTES));
-        let (node_keyspace, log_keyspace, snapshot_keyspace) =
-            (keyspace("node")?, keyspace("log")?, keyspace("snapshots")?);
+        let node_keyspace = keyspace("node")?;
+        let log_keyspace = keyspace("log")?;
+        let snapshot_keyspace = keyspace("snapshots")?;
         let database = Database { db, node_keyspace, log_keyspace, snapshot_keyspace };
         let mark = database.verify_integrity(durable)?;
         // Sync the writes that a killed process left unsynced. They are now readable, and will be reported to other nodes.

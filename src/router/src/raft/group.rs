@@ -125,7 +125,8 @@ impl<M: Machine> Group<M> {
         raft.is_initialized().await.map_err(|error| StartError::Fatal(error.to_string()))?;
         elect_if_alone(&raft, node).await;
 
-        let (tasks, stop) = (TaskTracker::new(), CancellationToken::new());
+        let tasks = TaskTracker::new();
+        let stop = CancellationToken::new();
         let transfer_term = TransferTerm::default();
         let observer = LeadershipObserver {
             metrics: raft.metrics(),

@@ -40,7 +40,8 @@ impl LoadDetector {
         let elapsed = now.saturating_duration_since(self.window_start);
         if elapsed >= MEASUREMENT_WINDOW {
             self.was_busy = elapsed < 2 * MEASUREMENT_WINDOW && self.events_in_window >= self.threshold;
-            (self.window_start, self.events_in_window) = (now, 0);
+            self.window_start = now;
+            self.events_in_window = 0;
         }
     }
 }

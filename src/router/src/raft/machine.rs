@@ -124,7 +124,8 @@ impl<M: Machine> Replica<M> {
     fn restore(&self, meta: &SnapshotMeta, bytes: &[u8]) -> Result<(), RestoreError> {
         let mut state = self.state.write();
         state.machine.restore(bytes)?;
-        (state.last_applied, state.previous_term) = (meta.last_log_id, None);
+        state.last_applied = meta.last_log_id;
+        state.previous_term = None;
         state.membership = meta.last_membership.clone();
         drop(state);
         self.applied_index.send_replace(meta.last_log_id.map(|last| last.index()));

@@ -160,8 +160,8 @@ impl<M: Machine> Group<M> {
         }
         let time_limit = self.inner.settings.election_timeout.1 * 2;
         // Check that the target is alive. If it had just exited, the group would be leaderless until the voters noticed.
-        let (refused, started) =
-            (|error: Fatal<Types>| MembershipChangeError::Refused(error.to_string()), clock::monotonic_now());
+        let refused = |error: Fatal<Types>| MembershipChangeError::Refused(error.to_string());
+        let started = clock::monotonic_now();
         self.inner.raft.trigger().heartbeat().await.map_err(refused)?;
         let has_answered =
             |metrics: &Metrics| time_since_reply(metrics, to).is_some_and(|it| it < clock::monotonic_now() - started);

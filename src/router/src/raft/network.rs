@@ -115,7 +115,8 @@ impl RaftNetworkV2<Types> for Connection {
     ) -> Result<AppendEntriesResponse<Types>, CallError> {
         let timeout = if request.entries.is_empty() { option.hard_ttl() } else { self.append_timeout };
         let mut request = convert::append_to_wire(self.receiver(), request);
-        let (term, last) = (request.vote.term, request.entries.last().map(|it| it.id).or(request.prev_log_id));
+        let term = request.vote.term;
+        let last = request.entries.last().map(|it| it.id).or(request.prev_log_id);
         let known = self.acknowledged.lock().get(&self.target.node).copied();
         request.is_prev_acknowledged = known
             .zip(request.prev_log_id)

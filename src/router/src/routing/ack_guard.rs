@@ -150,7 +150,8 @@ impl AckGuard {
     }
 
     fn with_origin(origin: FrameOrigin, trace: Trace) -> Self {
-        let (outcome, span) = (AtomicU8::new(OUTCOME_NONE_DROPPED), Span::child_of(trace));
+        let outcome = AtomicU8::new(OUTCOME_NONE_DROPPED);
+        let span = Span::child_of(trace);
         Self(
             Some(Arc::new(PendingFrame { outcome, origin, response: OnceLock::new(), span, error: OnceLock::new() })),
             None,

@@ -43,7 +43,8 @@ impl Credits {
             if now < *usage.stalled_since.get_or_insert(now) + STALL_TIMEOUT {
                 return None;
             }
-            (usage.overdue, usage.stalled_since) = (usage.taken, None);
+            usage.overdue = usage.taken;
+            usage.stalled_since = None;
         }
         usage.taken += 1;
         Some(Credit { credits: self.clone(), entity: entity.clone() })
@@ -68,7 +69,8 @@ mod tests {
 
     #[test]
     fn entity_waits_for_its_own_credits_but_not_for_ever() {
-        let (credits, now) = (Credits::default(), crate::clock::monotonic_now());
+        let credits = Credits::default();
+        let now = crate::clock::monotonic_now();
         let take_all = |room, now| {
             Vec::from_iter(std::iter::from_fn(|| credits.try_take(&BareJid::parse(room).expect("a JID"), 2, now)))
         };

@@ -88,7 +88,8 @@ impl ForwardReplies {
         }
         pacing.record_batch(Instant::now());
         let mut state = self.state.lock();
-        let (mut replies, mut done) = (std::mem::take(&mut state.queue), std::mem::take(&mut state.done_numbers));
+        let mut replies = std::mem::take(&mut state.queue);
+        let mut done = std::mem::take(&mut state.done_numbers);
         drop(state);
         done.sort_unstable();
         let ranges =

@@ -31,7 +31,8 @@ type Lookups = HashMap<BareJid, Vec<(IngressId, Arc<OnceLock<bool>>)>>;
 impl RouterCore {
     /// Resolves the in-doubt messages of a lane with overdue stanzas. Returns `false` while a lookup is running.
     pub(crate) fn resolve_in_doubt(self: &Arc<Self>, shard: ShardId, now: Instant) -> bool {
-        let (mut lookups, mut is_resolved) = (Lookups::default(), true);
+        let mut lookups = Lookups::default();
+        let mut is_resolved = true;
         let stored = self.lanes.with_lane(shard, |lane| {
             if !lane.unsent().any(|it| it.is_overdue(now)) {
                 return Vec::new();

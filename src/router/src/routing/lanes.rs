@@ -215,7 +215,9 @@ impl Lanes {
         pending: QueuedForward,
     ) -> ForwardItem {
         let frame_number = FIRST_LOCAL_FRAME_NUMBER + self.local_frames_sent.fetch_add(1, Ordering::Relaxed);
-        let (lanes, shard, is_non_blocking) = (Arc::downgrade(self), leader.shard_and_term().0, AtomicBool::new(false));
+        let lanes = Arc::downgrade(self);
+        let shard = leader.shard_and_term().0;
+        let is_non_blocking = AtomicBool::new(false);
         let guard = AckGuard::for_lane(
             LaneTicket { lanes, shard, frame_number, is_non_blocking },
             pending.forward.guard().trace(),
@@ -383,7 +385,8 @@ mod tests {
     /// If the probe were dropped, a contact that went offline would appear online forever.
     #[test]
     fn deferred_presence_probe_is_released_once_the_backlog_shrinks() {
-        let (lanes, shard) = (Lanes::new(16), ShardId(0));
+        let lanes = Lanes::new(16);
+        let shard = ShardId(0);
         let probe = || Arc::new(Envelope::new(StanzaType::Presence(PresenceType::Probe)));
         for _ in 0..16 {
             let routed = RoutedStanza::untracked(probe());

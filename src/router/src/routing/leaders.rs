@@ -81,7 +81,10 @@ impl RouterCore {
     }
 
     pub(crate) fn set_local_leader(&self, shard: ShardId, local: Option<Arc<dyn LocalLeader>>) {
-        self.with_slot(shard, |slot| (slot.is_active, slot.local_leader) = (local.is_some(), local));
+        self.with_slot(shard, |slot| {
+            slot.is_active = local.is_some();
+            slot.local_leader = local;
+        });
         self.lanes.wake_shard(shard);
     }
 

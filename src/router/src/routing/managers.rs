@@ -247,7 +247,10 @@ impl ManagerHandle {
             *receipt_number = in_flight.last_requested_receipt;
             if guard.is_awaited() {
                 let targets = targets.iter().cloned().collect();
-                let (shard, term, stanza, guard) = (*shard, *term, stanza.clone(), guard.clone());
+                let shard = *shard;
+                let term = *term;
+                let stanza = stanza.clone();
+                let guard = guard.clone();
                 let stanza = InFlightStanza { shard, term, stanza, targets, guard };
                 in_flight.stanzas.push_back((*receipt_number, stanza));
                 if in_flight.stanzas.len() > IN_FLIGHT_STANZAS_MAX {
@@ -376,7 +379,8 @@ mod tests {
     /// A manager that has connected to this router twice drops the second link. The first link must stay in use.
     #[test]
     fn closing_a_duplicate_link_keeps_the_first_in_use() {
-        let (managers, now) = (ManagerRegistry::default(), clock::monotonic_now());
+        let managers = ManagerRegistry::default();
+        let now = clock::monotonic_now();
         let [(first, _a), (second, _b)] = [new_manager_handle(1), new_manager_handle(1)];
         managers.attach(first.clone(), now);
         managers.attach(second.clone(), now);
@@ -494,8 +498,9 @@ mod tests {
 
     #[test]
     fn two_live_managers_with_one_name_both_keep_their_sessions() {
-        let (managers, now, grace) =
-            (ManagerRegistry::default(), crate::clock::monotonic_now(), Duration::from_secs(5));
+        let managers = ManagerRegistry::default();
+        let now = crate::clock::monotonic_now();
+        let grace = Duration::from_secs(5);
         let links =
             [1, 2].map(|incarnation| Arc::new(ManagerHandle::new(name(incarnation), mpsc::channel(1).0, false)));
         links.iter().for_each(|link| managers.attach(link.clone(), now));

@@ -68,7 +68,9 @@ impl QueuedForward {
                 ForwardItem::Single(RoutedStanza { stanza: stanza.clone(), ingress: *ingress, guard })
             }
             ForwardItem::Broadcast(Broadcast { stanza, recipients, term, .. }) => {
-                let (stanza, recipients, term) = (stanza.clone(), recipients.clone(), *term);
+                let stanza = stanza.clone();
+                let recipients = recipients.clone();
+                let term = *term;
                 ForwardItem::Broadcast(Broadcast { stanza, recipients, guard, term })
             }
         }
@@ -188,7 +190,8 @@ mod tests {
     fn message_from(name: &str, id: &str) -> QueuedForward {
         let jid = |text: &str| Some(Jid::parse(text).expect("a JID"));
         let mut stanza = Envelope::new(StanzaType::Message(MessageType::Chat));
-        (stanza.from, stanza.to) = (jid(&format!("{name}@example.com/phone")), jid("juliet@example.com"));
+        stanza.from = jid(&format!("{name}@example.com/phone"));
+        stanza.to = jid("juliet@example.com");
         stanza.id = Some(id.into());
         QueuedForward::new(ForwardItem::Single(RoutedStanza::untracked(Arc::new(stanza))))
     }

@@ -20,7 +20,8 @@ use super::{AckGuard, ForwardItem, RouterCore};
 impl RouterCore {
     /// Relieves a lane if its accepted stanzas are overdue.
     pub(crate) fn relieve_if_stalled(self: &Arc<Self>, shard: ShardId, now: Instant) {
-        let (backlog_max, is_congested) = (self.config.queue_limits.stalled_backlog, self.lanes.is_congested());
+        let backlog_max = self.config.queue_limits.stalled_backlog;
+        let is_congested = self.lanes.is_congested();
         let (guards, lost) = self.lanes.with_lane(shard, |lane| {
             if !lane.unsent().any(|it| it.is_accepted && it.is_overdue(now)) {
                 return Default::default();

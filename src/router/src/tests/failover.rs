@@ -89,7 +89,8 @@ async fn deliveries_arrive_before_leadership_is_transferred() {
 #[tokio::test(start_paused = true)]
 async fn deliveries_arrive_before_the_shard_moves_to_other_routers() {
     let (it, mut second, ids) = headlines_on_a_slow_link().await;
-    let (shard, router) = (it.recipient_session.shard, it.cluster.router(ROUTER_NAMES[1]));
+    let shard = it.recipient_session.shard;
+    let router = it.cluster.router(ROUTER_NAMES[1]);
     let voters = router.other_routers();
     let moved = async {
         while router.active_shard_leader(shard).is_some() {

@@ -42,7 +42,9 @@ impl FakeRouter {
         let sequence = Sequence(id.bytes().map(u64::from).sum());
         let ingress = Some(IngressId { session, epoch: Epoch(1), sequence, stanza_index: 0 });
         let shard = shard_of_account(&self.recipient);
-        let (stanza, recipients, term) = (Arc::new(stanza), Vec::new(), Term(0));
+        let stanza = Arc::new(stanza);
+        let recipients = Vec::new();
+        let term = Term(0);
         let frame = ToOwner::Stanza {
             request_number,
             shard,
@@ -180,7 +182,8 @@ async fn stale_room_presence_is_delivered_when_the_room_cannot_be_queried() {
     let (cluster, mut manager, recipient) = one_router_and_account().await;
     let receiving = manager.bind_as(&recipient, Some("phone")).await;
     let sender = FakeRouter::connect(&cluster, &recipient).await;
-    let (verona, other_shard) = (cluster.router(ROUTER_NAMES[0]), ShardId((receiving.shard.0 + 1) % SHARD_COUNT));
+    let verona = cluster.router(ROUTER_NAMES[0]);
+    let other_shard = ShardId((receiving.shard.0 + 1) % SHARD_COUNT);
     verona.set_leader_active(other_shard, false);
     let user = |number: usize| Jid::parse(&format!("witch{number}@example.com/broom")).expect("a JID");
     for number in 0..=verona.config.queue_limits.pending_stanzas / 4 {
@@ -197,7 +200,8 @@ async fn stale_room_presence_is_delivered_when_the_room_cannot_be_queried() {
 #[tokio::test(start_paused = true)]
 async fn refusal_without_leader_hint_does_not_clear_the_known_leader() {
     let mut it = UserPair::on_one_manager(ROUTER_NAMES[0], ROUTER_NAMES[1]).await;
-    let (verona, padua) = (it.cluster.router(ROUTER_NAMES[0]), it.cluster.router(ROUTER_NAMES[1]));
+    let verona = it.cluster.router(ROUTER_NAMES[0]);
+    let padua = it.cluster.router(ROUTER_NAMES[1]);
     let known = verona.leader(it.recipient_session.shard);
     verona.learn_leader(vesta_wire::attach::Leader { node: None, ..known });
     assert_eq!(verona.leader(it.recipient_session.shard), known);

@@ -38,11 +38,11 @@ impl PushFixture {
         let modules: Vec<Arc<dyn Module>> =
             vec![Arc::new(MucService::new(&rooms, &Default::default())), Arc::new(Push(Default::default()))];
         let cluster = TestCluster::with_modules(modules).await;
-        let (mut phone_manager, mut manager) =
-            (FakeManager::attach(&cluster, "cm-1").await, FakeManager::attach(&cluster, "cm-2").await);
+        let mut phone_manager = FakeManager::attach(&cluster, "cm-1").await;
+        let mut manager = FakeManager::attach(&cluster, "cm-2").await;
         let (juliet, romeo) = cluster.two_accounts().await;
-        let (phone, romeo) =
-            (phone_manager.bind_available(&juliet, "phone").await, manager.bind_available(&romeo, "pc").await);
+        let phone = phone_manager.bind_available(&juliet, "phone").await;
+        let romeo = manager.bind_available(&romeo, "pc").await;
         let enable = format!("<enable xmlns='urn:xmpp:push:0' jid='{}' node='n'/>", manager.jid(romeo));
         phone_manager.send_xml(phone, &format!("<iq type='set' id='push'>{enable}</iq>"));
         for room in [room_jid("busy"), room_jid("quiet")] {
@@ -181,7 +181,8 @@ async fn hibernating_session_holds_few_room_messages_and_learns_of_a_loss() {
 #[tokio::test(start_paused = true)]
 async fn large_unacknowledged_notifications_do_not_prevent_hibernation() {
     let mut it = PushFixture::new().await;
-    let (phone, avatar) = (it.phone_manager.jid(it.phone), "x".repeat(60_000));
+    let phone = it.phone_manager.jid(it.phone);
+    let avatar = "x".repeat(60_000);
     for _ in 0..5 {
         let xml = format!("<message type='headline' id='avatar' to='{phone}'><x xmlns='urn:x'>{avatar}</x></message>");
         it.manager.send_xml(it.romeo, &xml);
@@ -274,7 +275,8 @@ async fn new_leader_restores_no_erased_stanza() {
             it.phone_manager.drop_session(it.phone);
         }
         let leader = it.cluster.shard_leader(ROUTER_NAMES[0], it.phone.shard);
-        let (key, mut erased) = (leader.sessions_if_restored().unwrap()[0], ErasedStanzas::default());
+        let key = leader.sessions_if_restored().unwrap()[0];
+        let mut erased = ErasedStanzas::default();
         erased.insert(leader.queued_stanzas(key).iter().find(|it| it.id.as_deref() == Some("secret")).unwrap());
         assert!(leader.erase_queued(&[(key, erased)]).await);
         it.run_for(Duration::from_millis(100)).await;

@@ -380,7 +380,8 @@ impl FakeManager {
     pub(super) fn acknowledge(&mut self, id: SessionId, count: usize) {
         let session = self.sessions.get_mut(&id).expect("a session");
         session.unacked_queue.as_mut().expect("stream management is enabled").drain(..count);
-        let (epoch, sequence) = (session.bound_session.epoch, Sequence(session.last_delivered_sequence()));
+        let epoch = session.bound_session.epoch;
+        let sequence = Sequence(session.last_delivered_sequence());
         self.send(id.shard, ToRouter::Delivered { session: id, epoch, sequence });
     }
 
@@ -396,8 +397,8 @@ impl FakeManager {
     }
 
     pub(super) fn set_unresponsive(&mut self, session: SessionId, is_unresponsive: bool) {
-        let (epoch, state) =
-            (self.sessions[&session].bound_session.epoch, vesta_xmpp::client_state::ClientState::Active);
+        let epoch = self.sessions[&session].bound_session.epoch;
+        let state = vesta_xmpp::client_state::ClientState::Active;
         self.send(session.shard, ToRouter::State { session, epoch, state, is_repeated: false, is_unresponsive });
     }
 
@@ -647,7 +648,8 @@ pub(super) fn chat_message_xml(to: &impl Display, id: &str) -> String {
 }
 
 pub(super) fn bind_frame(request: RequestId, account: &BareJid, resource: Option<&str>, stream: StreamId) -> ToRouter {
-    let (account, resource) = (account.clone(), resource.map(str::to_owned));
+    let account = account.clone();
+    let resource = resource.map(str::to_owned);
     ToRouter::Bind { details: Default::default(), request, account, resource, stream, trace: Trace::NONE }
 }
 

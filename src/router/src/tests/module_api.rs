@@ -58,8 +58,8 @@ impl Hook<Timer> for ActivityRecorder {
 async fn module_sees_detach_and_resume_and_its_slot_survives_a_leader_change() {
     let (cluster, mut manager) = cluster_and_manager_with(vec![Arc::new(ActivityRecorder)]).await;
     let juliet = cluster.account_led_by(ROUTER_NAMES[0]).await;
-    let (phone, desktop) =
-        (manager.bind_available(&juliet, "phone").await, manager.bind_available(&juliet, "desktop").await);
+    let phone = manager.bind_available(&juliet, "phone").await;
+    let desktop = manager.bind_available(&juliet, "desktop").await;
     let is_report = |stanza: &Envelope| stanza.kind == StanzaType::Message(MessageType::Headline);
     manager.enable_resumption(phone, SECRET_DIGEST).await;
     manager.lose_connection(phone);

@@ -133,7 +133,9 @@ impl Network {
     ) -> (Link<A, B>, Link<B, A>) {
         let (near, relay_near) = link::pair();
         let (relay_far, far) = link::pair();
-        let (one, other, network) = (self.link_token(from), self.link_token(to), self.clone());
+        let one = self.link_token(from);
+        let other = self.link_token(to);
+        let network = self.clone();
         let ends = [from.to_owned(), to.to_owned()];
         self.tasks.spawn(async move {
             tokio::select! {

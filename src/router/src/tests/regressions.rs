@@ -35,8 +35,8 @@ impl RoomFixture {
         let cluster = TestCluster::single_router_with(vec![rooms_module()]).await;
         let mut manager = FakeManager::attach(&cluster, "cm-1").await;
         let accounts = cluster.accounts_led_by(ROUTER_NAMES[0]).await;
-        let (owner, guest) =
-            (manager.bind_available(&accounts[0], "pc").await, manager.bind_available(&accounts[1], "pc").await);
+        let owner = manager.bind_available(&accounts[0], "pc").await;
+        let guest = manager.bind_available(&accounts[1], "pc").await;
         let room = |number: u32| room_jid(&format!("room{number}"));
         let room = (0..).map(room).find(|room| shard_of_account(room) != guest.shard).expect("a room in another shard");
         join_room(&mut manager, owner, &room).await;

@@ -64,7 +64,8 @@ impl RoomFixture {
     fn send_from_all(&mut self, count: usize) {
         for _ in 0..count {
             for (number, (manager_index, session, sent)) in self.occupants.iter_mut().enumerate() {
-                let (room, id) = (&self.room, format!("{number}-{sent}"));
+                let room = &self.room;
+                let id = format!("{number}-{sent}");
                 let xml = format!("<message type='groupchat' id='{id}' to='{room}'><body>!</body></message>");
                 self.managers[*manager_index].send_xml(*session, &xml);
                 *sent += 1;

@@ -163,11 +163,12 @@ async fn shard_without_quorum_recovers_from_one_surviving_voter() {
         .map(|shard| (shard, Vec::from_iter(voters(0).into_iter().filter(|it| voters(shard).contains(it)))))
         .find(|(_, shared)| shared.len() >= 2)
         .expect("a shard with two of the first shard's voters");
-    let (sender, recipient) = (account_in_shard(sender_shard), account_in_shard(0));
+    let sender = account_in_shard(sender_shard);
+    let recipient = account_in_shard(0);
     cluster.subscribe_mutually(&sender, &recipient).await;
     let mut manager = FakeManager::attach(&cluster, "cm-1").await;
-    let (sending, receiving) =
-        (manager.bind_available(&sender, "desk").await, manager.bind_available(&recipient, "phone").await);
+    let sending = manager.bind_available(&sender, "desk").await;
+    let receiving = manager.bind_available(&recipient, "phone").await;
     // Drain their presence stanzas.
     manager.process_frames_until_idle(Duration::from_secs(5)).await;
     drop((manager.take_inbox(sending), manager.take_inbox(receiving)));
@@ -201,11 +202,12 @@ async fn shard_without_quorum_recovers_from_one_surviving_voter() {
 #[tokio::test(start_paused = true)]
 async fn contacts_get_unavailable_presence_when_a_shard_loses_all_voters() {
     let cluster = cluster_grown_by(&EXTRA_ROUTERS[..1]).await;
-    let (juliet, romeo) = (account_in_shard(0), account_in_shard(1));
+    let juliet = account_in_shard(0);
+    let romeo = account_in_shard(1);
     cluster.subscribe_mutually(&juliet, &romeo).await;
     let mut manager = FakeManager::attach(&cluster, "cm-1").await;
-    let (balcony, orchard) =
-        (manager.bind_available(&juliet, "balcony").await, manager.bind_available(&romeo, "orchard").await);
+    let balcony = manager.bind_available(&juliet, "balcony").await;
+    let orchard = manager.bind_available(&romeo, "orchard").await;
     recover_without_replica(&cluster, balcony.shard).await;
     let unavailable = manager.receive_until(orchard, is_unavailable).await;
     assert_eq!(unavailable.from.map(|from| from.to_string()), Some(manager.jid(balcony).to_string()));
@@ -218,11 +220,12 @@ const FAULT_DELAYS_MS: std::ops::Range<u64> = 0..20;
 /// Starts a cluster with disks and two online accounts in its first two shards. Every router knows both sessions.
 async fn cluster_with_disks() -> UserPair {
     let cluster = TestCluster::with_disks(&ROUTER_NAMES, Vec::new()).await;
-    let (sender, recipient) = (account_in_shard(1), account_in_shard(0));
+    let sender = account_in_shard(1);
+    let recipient = account_in_shard(0);
     cluster.subscribe_mutually(&sender, &recipient).await;
     let mut manager = FakeManager::attach(&cluster, "cm-1").await;
-    let (sender_session, recipient_session) =
-        (manager.bind_available(&sender, "desk").await, manager.bind_available(&recipient, "phone").await);
+    let sender_session = manager.bind_available(&sender, "desk").await;
+    let recipient_session = manager.bind_available(&recipient, "phone").await;
     manager.process_frames_until_idle(Duration::from_secs(5)).await;
     UserPair { cluster, manager, sender, sender_session, recipient, recipient_session }
 }

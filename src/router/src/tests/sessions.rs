@@ -386,8 +386,8 @@ async fn stream_is_closed_although_the_sweep_finds_its_ended_session_first() {
 async fn session_of_an_account_that_the_database_has_lost_ends() {
     let cluster = TestCluster::single_router().await;
     let mut manager = FakeManager::attach(&cluster, "cm-1").await;
-    let (router, account) =
-        (cluster.router(ROUTER_NAMES[0]), vesta_xmpp::BareJid::parse("lost@example.com").expect("a JID"));
+    let router = cluster.router(ROUTER_NAMES[0]);
+    let account = vesta_xmpp::BareJid::parse("lost@example.com").expect("a JID");
     let create = || {
         router.run_account_command(AccountCommand {
             account: account.clone(),

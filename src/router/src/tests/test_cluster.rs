@@ -250,7 +250,9 @@ impl TestCluster {
     }
 
     fn new_raft_host(&self, name: &str, killed: &CancellationToken) -> RaftHost {
-        let (raft_failures, killed_token, owner) = (self.raft_failures.clone(), killed.clone(), name.to_owned());
+        let raft_failures = self.raft_failures.clone();
+        let killed_token = killed.clone();
+        let owner = name.to_owned();
         let on_failure = Arc::new(move |reason: &str| {
             if !killed_token.is_cancelled() {
                 raft_failures.lock().push(format!("{owner}: {reason}"));
@@ -346,7 +348,8 @@ impl TestCluster {
     /// The sum of a metric's series over the first three routers.
     pub(super) fn sum_of_series(&self, series: &str) -> u64 {
         let of_router = |name| {
-            let (mut registry, mut text) = (prometheus_client::registry::Registry::default(), String::new());
+            let mut registry = prometheus_client::registry::Registry::default();
+            let mut text = String::new();
             self.router(name).metrics.register(&mut registry);
             prometheus_client::encoding::text::encode(&mut text, &registry).expect("writing to a string cannot fail");
             let value = text.lines().find_map(|line| line.strip_prefix(series)?.trim().parse::<u64>().ok());

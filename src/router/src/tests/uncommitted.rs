@@ -52,7 +52,8 @@ async fn manager_can_hasten_the_commit() {
 async fn message_during_a_failover_reaches_a_device_whose_presence_was_uncommitted() {
     let (cluster, mut manager) = cluster_and_manager().await;
     let (juliet, romeo) = cluster.two_accounts().await;
-    let (sender, desktop) = (manager.bind_available(&romeo, "pc").await, manager.bind_available(&juliet, "pc").await);
+    let sender = manager.bind_available(&romeo, "pc").await;
+    let desktop = manager.bind_available(&juliet, "pc").await;
     let mut late = FakeManager::attach(&cluster, "cm-2").await;
     let phone = late.bind_available(&juliet, "phone").await;
     cluster.kill(ROUTER_NAMES[0]);
@@ -93,7 +94,8 @@ async fn room_announces_nobody_before_the_commit() {
     let mut rooms = (0..).map(|number| room_jid(&format!("r{number}")));
     let room = rooms.find(|it| cluster.leader(shard_of_account(it)) == Some(ROUTER_NAMES[0])).unwrap();
     let accounts = cluster.accounts_led_by(ROUTER_NAMES[0]).await;
-    let (owner, guest) = (manager.bind_as(&accounts[0], None).await, manager.bind_as(&accounts[1], None).await);
+    let owner = manager.bind_as(&accounts[0], None).await;
+    let guest = manager.bind_as(&accounts[1], None).await;
     join_room(&mut manager, owner, &room).await;
     configure_room(&mut manager, owner, &room, "").await;
     manager.process_frames_until_idle(Duration::from_secs(1)).await;
@@ -133,7 +135,8 @@ async fn session_that_is_replaced_during_a_failover_ends_its_directed_presence()
 async fn answered_write_and_ended_directed_presence_leave_nothing_to_retransmit() {
     let (cluster, mut manager) = cluster_and_manager().await;
     let (juliet, romeo) = cluster.two_accounts().await;
-    let (other, phone) = (manager.bind_available(&romeo, "pc").await, manager.bind_available(&juliet, "phone").await);
+    let other = manager.bind_available(&romeo, "pc").await;
+    let phone = manager.bind_available(&juliet, "phone").await;
     let write = "<iq type='set' id='w'><query xmlns='jabber:iq:roster'><item jid='nurse@example.com'/></query></iq>";
     for (sender, xml) in
         [(phone, write.to_owned()), (other, format!("<presence id='w' to='{juliet}/phone' type='unavailable'/>"))]

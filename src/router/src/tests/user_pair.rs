@@ -21,7 +21,8 @@ impl UserPair {
     /// Connects both users to one connection manager. The arguments name the routers that lead their shards.
     pub(super) async fn on_one_manager(sender: &str, recipient: &str) -> Self {
         let (cluster, mut manager) = cluster_and_manager().await;
-        let (sender, recipient) = (cluster.account_led_by(sender).await, cluster.account_led_by(recipient).await);
+        let sender = cluster.account_led_by(sender).await;
+        let recipient = cluster.account_led_by(recipient).await;
         let sender_session = manager.bind_as(&sender, None).await;
         let recipient_session = manager.bind_available(&recipient, "phone").await;
         Self { cluster, manager, sender, sender_session, recipient, recipient_session }
@@ -31,7 +32,8 @@ impl UserPair {
     pub(super) async fn on_one_router(router: &str) -> Self {
         let (cluster, mut manager) = cluster_and_manager().await;
         let mut accounts = cluster.accounts_led_by(router).await;
-        let (recipient, sender) = (accounts.pop().expect("a second account"), accounts.swap_remove(0));
+        let recipient = accounts.pop().expect("a second account");
+        let sender = accounts.swap_remove(0);
         let sender_session = manager.bind_as(&sender, None).await;
         let recipient_session = manager.bind_available(&recipient, "phone").await;
         Self { cluster, manager, sender, sender_session, recipient, recipient_session }
@@ -41,7 +43,8 @@ impl UserPair {
     pub(super) async fn on_separate_managers(sender: &str, recipient: &str) -> (Self, FakeManager) {
         let (cluster, mut manager) = cluster_and_manager().await;
         let mut second = FakeManager::attach(&cluster, "cm-2").await;
-        let (sender, recipient) = (cluster.account_led_by(sender).await, cluster.account_led_by(recipient).await);
+        let sender = cluster.account_led_by(sender).await;
+        let recipient = cluster.account_led_by(recipient).await;
         let sender_session = manager.bind_as(&sender, None).await;
         let recipient_session = second.bind_available(&recipient, "phone").await;
         second.wait_all_accepted(recipient_session).await;

@@ -255,7 +255,8 @@ fn moves_are_limited_per_router() {
     let mut cluster = ModelCluster::bootstrapped(100, 1);
     cluster.join_up_to(10);
     for (replicas, node) in cluster.view.shards.iter_mut().zip((1..=10).map(NodeId).cycle()) {
-        (replicas.voters, replicas.leader) = (vec![node], Some(node));
+        replicas.voters = vec![node];
+        replicas.leader = Some(node);
     }
     assert!(cluster.plan_and_start_steps() >= 10);
     assert_eq!(cluster.plan_and_start_steps(), 0);
@@ -265,7 +266,8 @@ fn moves_are_limited_per_router() {
 #[test]
 fn placing_more_shards_takes_about_as_many_rounds() {
     let [few, many] = [192, 1024].map(|shards| {
-        let (mut cluster, mut rounds) = (ModelCluster::bootstrapped(shards, 1), 0);
+        let mut cluster = ModelCluster::bootstrapped(shards, 1);
+        let mut rounds = 0;
         cluster.join_up_to(3);
         while cluster.plan_and_start_steps() > 0 {
             (0..shards).for_each(|shard| cluster.finish_move(shard));
@@ -282,7 +284,8 @@ fn restarted_router_gets_its_share_of_leaderships_and_no_others_move() {
     let mut cluster = ModelCluster::bootstrapped(300, 1);
     cluster.join_up_to(3);
     for (replicas, leader) in cluster.view.shards.iter_mut().zip([1, 1, 2].into_iter().cycle()) {
-        (replicas.voters, replicas.leader) = ([1, 2, 3].map(NodeId).into(), Some(NodeId(leader)));
+        replicas.voters = [1, 2, 3].map(NodeId).into();
+        replicas.leader = Some(NodeId(leader));
     }
     let rounds = std::iter::repeat_with(|| cluster.plan_and_start_steps());
     assert_eq!(rounds.take_while(|steps| *steps > 0).sum::<usize>(), 100);

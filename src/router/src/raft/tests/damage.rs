@@ -149,7 +149,8 @@ async fn missing_file_never_loses_entries_silently() {
             refused += 1;
             continue;
         };
-        let (identity, log) = (disk.read_identity(IDENTITY_KEY).unwrap(), disk.load(GROUP).unwrap());
+        let identity = disk.read_identity(IDENTITY_KEY).unwrap();
+        let log = disk.load(GROUP).unwrap();
         let context = format!("{}: {identity:?}, {} entries", file.display(), log.entries.len());
         match identity {
             Some(_) => assert_eq!(log.entries.len(), ENTRY_COUNT as usize, "{context}"),

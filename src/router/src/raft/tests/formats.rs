@@ -131,7 +131,8 @@ fn meta_commands() -> Vec<MetaCommand> {
         status: MemberStatus::Staying,
         protocol_version: 4,
     };
-    let (shard, second) = (ShardId(1), NodeId(2));
+    let shard = ShardId(1);
+    let second = NodeId(2);
     vec![
         MetaCommand::Bootstrap {
             cluster: ClusterId(9),
@@ -220,8 +221,8 @@ fn golden_shard_snapshot_decodes_to_the_same_state() {
     formats::assert_compatible(GOLDEN_FILES_DIRECTORY, "shard-snapshot", &records, |records| {
         read_snapshots(records, |state| {
             let state = ShardState::decode(state).expect("a state");
-            let (sessions, departed) =
-                (state.all_records().collect::<Vec<_>>(), state.all_departed_sessions().collect::<Vec<_>>());
+            let sessions = state.all_records().collect::<Vec<_>>();
+            let departed = state.all_departed_sessions().collect::<Vec<_>>();
             format!("{} given; {sessions:?}; departed: {departed:?}", state.last_session_number())
         })
     });

@@ -32,7 +32,8 @@ impl Machine for LogIndexMachine {
 
 /// Settings whose election timeout never expires during a test.
 fn long_timeouts() -> RaftSettings {
-    let (hour, day) = (Duration::from_secs(3600), Duration::from_secs(86_400));
+    let hour = Duration::from_secs(3600);
+    let day = Duration::from_secs(86_400);
     RaftSettings { election_timeout: (hour, day), ..RaftSettings::default() }
 }
 
@@ -83,7 +84,8 @@ async fn partitioned_leader_keeps_its_lease() {
 async fn standalone_node_applies_commands_in_order_without_a_log() {
     let cluster = Cluster::in_memory(1, 1, RaftSettings::standalone()).await;
     let group = cluster.group(cluster.leader().await);
-    let (last_log_before, mut applied) = (group.status().last_log_index, group.watch_applied_index());
+    let last_log_before = group.status().last_log_index;
+    let mut applied = group.watch_applied_index();
     let before = *applied.borrow_and_update();
     for number in 1..=100 {
         assert_eq!(cluster.propose("bind").await, number.to_string());
@@ -158,7 +160,8 @@ async fn restarted_follower_refuses_other_candidates_until_the_lease_expires() {
     let mut cluster = Cluster::on_disk(3, settings).await;
     cluster.propose("before").await;
     let leader = cluster.leader().await;
-    let (follower, candidate) = (leader % 3 + 1, (leader + 1) % 3 + 1);
+    let follower = leader % 3 + 1;
+    let candidate = (leader + 1) % 3 + 1;
     wait_for_commands(cluster.group(follower), 1).await;
     // Contact with the leader after the restart would be a separate reason to refuse the vote.
     cluster.network.partition(leader);

@@ -92,7 +92,8 @@ async fn snapshot_bytes_per_change(sessions: u64) -> u64 {
 
 #[tokio::test]
 async fn snapshot_bytes_per_presence_change_do_not_grow_with_the_sessions() {
-    let (small, large) = (snapshot_bytes_per_change(400).await, snapshot_bytes_per_change(4_000).await);
+    let small = snapshot_bytes_per_change(400).await;
+    let large = snapshot_bytes_per_change(4_000).await;
     assert!(large <= 2 * small, "{small} and {large} bytes");
 }
 

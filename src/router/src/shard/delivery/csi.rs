@@ -74,7 +74,8 @@ mod tests {
 
     #[test]
     fn large_stanzas_flush_the_buffer_early() {
-        let (mut buffer, show) = (CsiBuffer::default(), "x".repeat(200_000));
+        let mut buffer = CsiBuffer::default();
+        let show = "x".repeat(200_000);
         assert_eq!(
             ["a@x/1", "a@x/2", "a@x/3"].map(|from| buffer.try_buffer(&presence(from, &show))),
             [true, true, false]
@@ -106,7 +107,8 @@ mod tests {
     #[test]
     fn latest_presence_and_chat_state_per_sender_are_buffered() {
         let mut buffer = CsiBuffer::default();
-        let (romeo, nurse) = ("romeo@example.net/orchard", "nurse@example.com/house");
+        let romeo = "romeo@example.net/orchard";
+        let nurse = "nurse@example.com/house";
         assert!(buffer.try_buffer(&presence(romeo, "away")));
         assert!(buffer.try_buffer(&message(Flags::CHAT_STATE)));
         assert!(buffer.try_buffer(&presence(nurse, "dnd")));

@@ -37,7 +37,8 @@ impl Mailbox {
     }
 
     fn snapshot(&self, key: SessionKey) -> Option<MailboxSnapshot> {
-        let (inbox, (sent, confirmed)) = (self.inbox.as_ref()?, self.outbox.last_sent_and_confirmed()?);
+        let inbox = self.inbox.as_ref()?;
+        let (sent, confirmed) = self.outbox.last_sent_and_confirmed()?;
         // Routing a hibernating session's queue again would be slow, and would repeat its push notifications.
         let unsent: Vec<_> = self.outbox.unsent_stanzas().take_while(|_| self.hibernation.is_some()).collect();
         let last = Sequence(sent.0 + unsent.len() as u64);
@@ -59,7 +60,8 @@ impl ShardDelivery {
     /// Ends the leadership. Returns the stanzas that no manager has, and snapshots of the selected sessions.
     pub fn close(&self, is_selected: impl Fn(SessionKey) -> bool) -> (Vec<OrphanedStanzas>, Vec<MailboxSnapshot>) {
         let sessions = self.mailboxes.lock().take().unwrap_or_default();
-        let (mut all_orphaned, mut snapshots) = (Vec::new(), Vec::new());
+        let mut all_orphaned = Vec::new();
+        let mut snapshots = Vec::new();
         for (number, mut mailbox) in sessions {
             let key = SessionKey { number, epoch: mailbox.epoch.0 };
             mailbox.prepare_snapshot();

@@ -44,7 +44,8 @@ impl ShardDelivery {
             }
             mailbox.unlink_manager(self.id(key.number));
             mailbox.hibernation = Some(Hibernation::default());
-            (mailbox.is_overflowing, mailbox.slow_reader_marker) = (false, None);
+            mailbox.is_overflowing = false;
+            mailbox.slow_reader_marker = None;
             let mut released = mailbox.detach();
             let buffered = mailbox.csi_buffer.as_mut().map(|buffer| buffer.take()).unwrap_or_default();
             mailbox.enqueue_all(&buffered);

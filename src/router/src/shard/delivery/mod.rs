@@ -443,7 +443,9 @@ fn restore_guard(sessions: &mut HashMap<u64, Mailbox>, sent: &InFlightStanza) {
 fn merge_messages(shared: &mut Vec<Arc<Envelope>>, mailbox: Vec<Arc<Envelope>>) {
     let positions: MapByMessagePointer<usize> =
         shared.iter().enumerate().map(|(position, it)| (Arc::as_ptr(it), position)).collect();
-    let (mut others, mut taken, mut unique) = (std::mem::take(shared).into_iter(), 0, Vec::new());
+    let mut others = std::mem::take(shared).into_iter();
+    let mut taken = 0;
+    let mut unique = Vec::new();
     for stanza in mailbox {
         match positions.get(&Arc::as_ptr(&stanza)) {
             Some(position) if *position >= taken => {

@@ -466,7 +466,9 @@ impl Outbox {
         for UnconfirmedStanza { stanza, .. } in self.stanzas.drain(..self.sent_count) {
             self.usage.remove(&stanza);
         }
-        (self.first_sequence, self.sent_count, self.delivered_up_to) = (None, 0, 0);
+        self.first_sequence = None;
+        self.sent_count = 0;
+        self.delivered_up_to = 0;
     }
 
     /// The stanzas that were not sent or may not have arrived, oldest first.

@@ -47,7 +47,8 @@ impl ShardDelivery {
             target_count: targets.len(),
             guard,
         };
-        let (mut backlogged, mut frames) = (DeliveryFollowUp::default(), TargetsByManager::new());
+        let mut backlogged = DeliveryFollowUp::default();
+        let mut frames = TargetsByManager::new();
         let mut searched_links = Vec::new();
         let mut sessions = self.mailboxes.lock();
         let sessions = sessions.as_mut()?;

@@ -34,7 +34,8 @@ fn new_delivery(term: u64) -> ShardDelivery {
 
 /// A shard whose only session is bound over a link with room for `capacity` frames.
 fn bound_session(capacity: usize) -> (ShardDelivery, Arc<ManagerHandle>, mpsc::Receiver<ToManager>) {
-    let (delivery, (link, receiver)) = (new_delivery(1), link(capacity));
+    let delivery = new_delivery(1);
+    let (link, receiver) = link(capacity);
     delivery.on_bound(SESSION_KEY, link.clone());
     (delivery, link, receiver)
 }
@@ -176,7 +177,8 @@ fn in_flight_stanza_keeps_its_ack_guard_when_the_session_ends() {
 fn losing_the_old_link_after_a_resumption_does_not_hold_a_stored_message_again() {
     for (stored_id, is_held) in [(7, false), (0, true)] {
         let delivery = new_delivery(1);
-        let ((old, _old_frames), (new, _new_frames)) = (link(8), link(8));
+        let (old, _old_frames) = link(8);
+        let (new, _new_frames) = link(8);
         delivery.on_bound(SESSION_KEY, old.clone());
         let stanza = stored("a", stored_id, Flags::default());
         let mut guard = AckGuard::none();
@@ -212,7 +214,8 @@ fn message_is_unconfirmed_while_all_recipients_are_lagging_or_disconnected() {
     let [(small_link, _narrow), (large_link, _wide)] = [1, 8].map(link);
     delivery.on_bound(SESSION_KEY, small_link.clone());
     delivery.on_bound(OTHER_KEY, large_link.clone());
-    let (one_for_both, one_for_each) = ([vec![SESSION_KEY, OTHER_KEY]], [vec![SESSION_KEY], vec![OTHER_KEY]]);
+    let one_for_both = [vec![SESSION_KEY, OTHER_KEY]];
+    let one_for_each = [vec![SESSION_KEY], vec![OTHER_KEY]];
     // `None` means that the result is still pending.
     let are_received = |recipients: &[Vec<SessionKey>]| {
         delivery.confirm_all_received(&[SESSION_KEY, OTHER_KEY], recipients).now_or_never()

@@ -81,7 +81,8 @@ impl Failover {
         stanzas: Vec<Arc<Envelope>>,
     ) -> Vec<Bytes> {
         let key = record.session.key;
-        let (session, epoch) = (SessionId { shard: self.state.shard, number: key.number }, Epoch(key.epoch));
+        let session = SessionId { shard: self.state.shard, number: key.number };
+        let epoch = Epoch(key.epoch);
         let last_sequence = progress.outbound_received_up_to;
         let mut frames = vec![self.encode_announcement(record, progress)];
         if !stanzas.is_empty() {
@@ -92,8 +93,11 @@ impl Failover {
 
     fn encode_announcement(&self, record: &ReplicatedSession, progress: SessionProgress) -> Bytes {
         let SessionKey { number, epoch } = record.session.key;
-        let (session, epoch) = (SessionId { shard: self.state.shard, number }, Epoch(epoch));
-        let (term, jid, stream) = (self.state.term(), record.session.jid.clone(), record.stream);
+        let session = SessionId { shard: self.state.shard, number };
+        let epoch = Epoch(epoch);
+        let term = self.state.term();
+        let jid = record.session.jid.clone();
+        let stream = record.stream;
         let SessionProgress {
             outbound_received_up_to: received,
             outbound_delivered_up_to: delivered,
@@ -126,10 +130,8 @@ impl Failover {
         outbound_delivered_up_to: Sequence,
     ) -> Bytes {
         let key = record.session.key;
-        let (received_messages, high_water_marks) = (
-            self.delivery.delivered_messages(key, outbound_delivered_up_to),
-            self.delivery.high_water_marks(key, outbound_delivered_up_to),
-        );
+        let received_messages = self.delivery.delivered_messages(key, outbound_delivered_up_to);
+        let high_water_marks = self.delivery.high_water_marks(key, outbound_delivered_up_to);
         self.encode_announcement(
             record,
             SessionProgress {

@@ -64,8 +64,8 @@ impl Failover {
         if is_due {
             self.dedup_window.dedup_table.rotate();
         }
-        let (DedupWindowStart { latest_advance_at, .. }, time) =
-            (self.state.read(|state| state.dedup_window_start()), clock::now());
+        let DedupWindowStart { latest_advance_at, .. } = self.state.read(|state| state.dedup_window_start());
+        let time = clock::now();
         let at = match latest_advance_at {
             Timestamp(0) => Timestamp(time.0.saturating_sub(ROTATION_INTERVAL.as_millis() as u64)),
             latest_advance_at if is_due || time < latest_advance_at => time,

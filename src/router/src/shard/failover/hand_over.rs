@@ -40,7 +40,8 @@ impl Failover {
         let mut sessions = snapshots.into_iter().filter_map(|snapshot| self.encode_snapshot(snapshot)).peekable();
         let send_all = async {
             while sessions.peek().is_some() {
-                let (mut batch, mut bytes) = (Vec::new(), 0);
+                let mut batch = Vec::new();
+                let mut bytes = 0;
                 while let Some(session) =
                     sessions.next_if(|it| batch.is_empty() || bytes + encoded_size(it) <= BYTES_PER_CALL)
                 {
@@ -89,7 +90,8 @@ impl Failover {
         MailboxSnapshot { key, progress, stanzas, unsent_count, unaccepted_frames }: MailboxSnapshot,
     ) -> Option<HandedOverSession> {
         let record = self.state.read(|state| state.record(key).cloned())?;
-        let (session, epoch) = (SessionId { shard: self.state.shard, number: key.number }, Epoch(key.epoch));
+        let session = SessionId { shard: self.state.shard, number: key.number };
+        let epoch = Epoch(key.epoch);
         let sequences = (progress.inbound_accepted_up_to.0 + 1..).map(Sequence);
         let mut encoded = self.checkpoint_frames(&record, progress, stanzas);
         let inbound = sequences.zip(unaccepted_frames).map(|(sequence, event)| ToRouter::Inbound {
@@ -124,17 +126,15 @@ fn decode_snapshot(
     else {
         return None;
     };
-    let (key, progress) = (
-        SessionKey { number, epoch: epoch.0 },
-        SessionProgress {
-            outbound_received_up_to: received,
-            outbound_delivered_up_to: delivered,
-            inbound_accepted_up_to: accepted,
-            inbound_sent_up_to: sent,
-            received_messages,
-            high_water_marks,
-        },
-    );
+    let key = SessionKey { number, epoch: epoch.0 };
+    let progress = SessionProgress {
+        outbound_received_up_to: received,
+        outbound_delivered_up_to: delivered,
+        inbound_accepted_up_to: accepted,
+        inbound_sent_up_to: sent,
+        received_messages,
+        high_water_marks,
+    };
     let mut snapshot =
         MailboxSnapshot { key, progress, stanzas: Vec::new(), unsent_count, unaccepted_frames: Vec::new() };
     for frame in frames {

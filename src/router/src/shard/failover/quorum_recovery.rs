@@ -68,7 +68,8 @@ pub async fn restore_state(shard: ShardId, group: &Group<ShardMachine>, survivin
     if group.read(|machine| is_initialised(&machine.0)) {
         return true;
     }
-    let (sessions, entities) = (surviving.len(), surviving.entities().all_as_changes().count());
+    let sessions = surviving.len();
+    let entities = surviving.entities().all_as_changes().count();
     for command in recovery_commands(surviving) {
         if let Err(error) = group.propose(command.encode()).await {
             tracing::warn!(%shard, %error, "cannot commit a recovered shard's state; retrying");
@@ -100,7 +101,8 @@ fn recovery_commands(surviving: &ShardState) -> Vec<Command> {
             .map(|departed_sessions| inherit(Vec::new(), departed_sessions.to_vec())),
     );
     commands.extend(record_commands(surviving));
-    let (last_session_number, window_start) = (surviving.last_session_number(), surviving.dedup_window_start());
+    let last_session_number = surviving.last_session_number();
+    let window_start = surviving.dedup_window_start();
     commands.push(Command::Inherit {
         last_session_number,
         window_start,

@@ -167,7 +167,8 @@ impl ShardLeader {
 
     /// Loads an account's message store, and retries while the database is unavailable.
     pub(super) async fn load_with_retries(self: &Arc<Self>, account: &mut Account) {
-        let (engine, ports) = (self.router.engine().clone(), ShardPorts::new(self));
+        let engine = self.router.engine().clone();
+        let ports = ShardPorts::new(self);
         loop {
             let outcome = engine.load_message_store(account, &ports).await;
             if !self.wait_before_retry(&outcome).await {
@@ -229,7 +230,9 @@ async fn wait_until(condition: impl Fn() -> bool) {
 }
 
 fn split_into_batches(stanzas: Vec<UnconfirmedStanza>) -> Vec<Vec<UnconfirmedStanza>> {
-    let (mut batches, mut batch, mut bytes) = (Vec::new(), Vec::new(), 0);
+    let mut batches = Vec::new();
+    let mut batch = Vec::new();
+    let mut bytes = 0;
     for unacked in stanzas {
         bytes += unacked.stanza.estimated_size();
         batch.push(unacked);

@@ -115,7 +115,8 @@ impl ShardLeader {
 
     /// Submits an event after a delay, or when the leadership ends.
     pub fn submit_after(self: &Arc<Self>, delay: Duration, account: &BareJid, work: AccountEvent) {
-        let (leader, account) = (self.clone(), account.clone());
+        let leader = self.clone();
+        let account = account.clone();
         self.spawn(async move {
             // If the leadership has ended, the event is forwarded to the next leader.
             let _ = leader.state.leadership_ended.run_until_cancelled(tokio::time::sleep(delay)).await;
@@ -146,7 +147,8 @@ impl ShardLeader {
 /// Runs an account's events until its queue is empty.
 async fn run_account_events(leader: Arc<ShardLeader>, account: Box<Account>, mut first: Option<NextStep>) {
     let jid = account.jid.clone();
-    let (mut account, mut slice) = (Some(account), TimeSlice::default());
+    let mut account = Some(account);
+    let mut slice = TimeSlice::default();
     let keeps_caches = || leader.state.read(|state| state.is_connected(&jid) || state.entities().contains(&jid));
     while let Some(step) = first.take().or_else(|| leader.queues.next_step(&jid, &mut account, keeps_caches)) {
         match step {
@@ -240,7 +242,8 @@ impl failover::Leader for ShardLeader {
     }
 
     fn end_session(self: Arc<Self>, account: &BareJid, key: SessionKey, error: Option<StreamError>) {
-        let (session_number, epoch) = (key.number, Epoch(key.epoch));
+        let session_number = key.number;
+        let epoch = Epoch(key.epoch);
         let lost = AccountEvent::StreamEnded { session_number, epoch, reason: EndReason::Lost, reported_by: None };
         self.submit_or_refuse(
             account,

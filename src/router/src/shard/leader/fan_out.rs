@@ -199,7 +199,8 @@ impl ShardLeader {
         if is_notification && sessions.iter().any(is_behind) {
             return false;
         }
-        let (engine, mut is_watched) = (self.router.engine(), false);
+        let engine = self.router.engine();
+        let mut is_watched = false;
         let is_admitted = self.queues.may_bypass_queue(recipient.bare_str(), |account| {
             is_watched = engine.watches_broadcast(account, stanza);
             engine.admits_broadcast(account, stanza)

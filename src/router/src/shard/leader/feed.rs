@@ -34,7 +34,8 @@ impl ShardLeader {
     pub(super) fn deliver_feed(self: &Arc<Self>, broadcast: &Broadcast) -> Result<(), NotLeading> {
         let Broadcast { stanza, recipients, guard, .. } = broadcast;
         let (accounts, except) = recipients.split_at(recipients.partition_point(|it| !it.is_full()));
-        let (mut direct, mut queued) = (SmallVec::<[SessionKey; 16]>::new(), Vec::new());
+        let mut direct = SmallVec::<[SessionKey; 16]>::new();
+        let mut queued = Vec::new();
         // The watchers of these accounts see the unwrapped message.
         let mut notified = Vec::new();
         for session in self.sessions_of_accounts(accounts) {

@@ -28,7 +28,8 @@ impl ShardLeader {
         manager: Option<&Arc<ManagerHandle>>,
     ) {
         let key = sender.key;
-        let (session, epoch) = (SessionId { shard: self.shard, number: key.number }, Epoch(key.epoch));
+        let session = SessionId { shard: self.shard, number: key.number };
+        let epoch = Epoch(key.epoch);
         let ingress = IngressId { session, epoch, sequence, stanza_index: 0 };
         let guard = || AckGuard::for_session(self, ingress, Trace::NONE);
         let work = match frame {

@@ -42,7 +42,8 @@ impl PendingInspections {
     }
 
     fn add(&self, sender: &Jid, to: &Option<BareJid>) -> Arc<CancellationToken> {
-        let (mut release_tokens, token) = (self.release_tokens.lock(), Arc::<CancellationToken>::default());
+        let mut release_tokens = self.release_tokens.lock();
+        let token = Arc::<CancellationToken>::default();
         release_tokens.entry(sender.clone()).or_default().insert(to.clone(), token.clone());
         self.sender_count.store(release_tokens.len(), Ordering::Release);
         token
@@ -105,7 +106,8 @@ impl ShardLeader {
         pending: impl Future<Output = T> + Send + 'static,
         proceed: impl FnOnce(&Arc<Self>, &Jid, T) + Send + 'static,
     ) {
-        let (leader, token) = (self.clone(), self.inspections.add(&sender, &to));
+        let leader = self.clone();
+        let token = self.inspections.add(&sender, &to);
         let task = async move {
             let waited = leader.state.leadership_ended.run_until_cancelled(async {
                 let outcome = pending.await;

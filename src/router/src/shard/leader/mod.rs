@@ -120,7 +120,8 @@ struct Lifecycle {
 impl ShardLeader {
     /// Begins to lead. Redeliveries are queued first, so that no new stanza overtakes them (P3).
     pub fn begin_leadership(router: Arc<RouterCore>, fence: Fence, group: Group<ShardMachine>) -> Arc<Self> {
-        let (shard, dedup_table) = (ShardId(fence.shard), Arc::<DedupTable>::default());
+        let shard = ShardId(fence.shard);
+        let dedup_table = Arc::<DedupTable>::default();
         let bootstrap_generation =
             router.meta_group().map_or(fence.generation, |meta| meta.read(|meta| meta.0.bootstrap_generation()));
         let state = Arc::new(ReplicatedState {
@@ -135,8 +136,8 @@ impl ShardLeader {
         });
         let window = SendWindow(router.config.queue_limits.send_window);
         let delivery = Arc::new(ShardDelivery::new(shard, state.term(), dedup_table.clone(), window, router.clone()));
-        let (is_transferring, tasks, events_forwarded, sessions_handed_over) = Default::default();
-        let (has_quorum_since, cancel) = (Mutex::new(clock::monotonic_now()), router.cancel.child_token());
+        let has_quorum_since = Mutex::new(clock::monotonic_now());
+        let cancel = router.cancel.child_token();
         let leader = Arc::new_cyclic(|leader: &std::sync::Weak<Self>| Self {
             peers: PeerQueues::new(router.clone(), fence, state.leadership_ended.clone(), dedup_table.clone()),
             failover: Arc::new(Failover::new(
@@ -149,11 +150,11 @@ impl ShardLeader {
             lifecycle: Lifecycle {
                 is_new: true.into(),
                 has_quorum_since,
-                is_transferring,
-                tasks,
+                is_transferring: Default::default(),
+                tasks: Default::default(),
                 cancel,
-                events_forwarded,
-                sessions_handed_over,
+                events_forwarded: Default::default(),
+                sessions_handed_over: Default::default(),
             },
             queues: AccountQueues::default(),
             credits: Credits::default(),
@@ -231,7 +232,8 @@ impl ShardLeader {
         let is_resumable = |key| self.state.read(|state| state.record(key).is_some_and(|it| it.resumption.is_some()));
         let (all_orphaned, snapshots) = self.delivery.close(|key| is_transfer && is_resumable(key));
         // Runs in a separate router task, so that the router can meanwhile learn who leads next.
-        let (failover, handed_over) = (self.failover.clone(), self.lifecycle.sessions_handed_over.clone());
+        let failover = self.failover.clone();
+        let handed_over = self.lifecycle.sessions_handed_over.clone();
         self.router.spawn(async move {
             failover.hand_over_sessions(snapshots).await;
             handed_over.cancel();

@@ -69,7 +69,8 @@ impl ShardLeader {
             return caller.redirect(&self.peers);
         }
         let (done, completion) = oneshot::channel();
-        let (guard, engine) = (AckGuard::for_peer(self, done), self.router.engine().clone());
+        let guard = AckGuard::for_peer(self, done);
+        let engine = self.router.engine().clone();
         self.router.metrics.peers.count_stanzas("received", stanzas.len());
         for (ingress, stanza) in stanzas {
             // The domain may have been denied since its stream began.

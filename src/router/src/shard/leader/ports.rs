@@ -89,16 +89,15 @@ impl<'a> ShardPorts<'a> {
         client_frame_id: Option<IngressId>,
         ingress: Option<IngressId>,
     ) -> Self {
-        let (routed_stanza_count, is_stored, has_lost_leadership, has_newer_leader) = Default::default();
         Self {
             leader,
             guard,
             client_frame_id,
             ingress,
-            routed_stanza_count,
-            is_stored,
-            has_lost_leadership,
-            has_newer_leader,
+            routed_stanza_count: Default::default(),
+            is_stored: Default::default(),
+            has_lost_leadership: Default::default(),
+            has_newer_leader: Default::default(),
         }
     }
 
@@ -259,7 +258,8 @@ impl RoutingPorts for ShardPorts<'_> {
             // The sender retransmits until the guard is done. The recipient's shard derives the delivery class from the stanza.
             DeliveryClass::Durable | DeliveryClass::StateUpdate | DeliveryClass::OrderedBroadcast => {
                 self.guard.record_if_error(&stanza);
-                let (sender, ingress) = (self.leader.sender_awaiting_commit(&stanza), self.next_ingress_id());
+                let sender = self.leader.sender_awaiting_commit(&stanza);
+                let ingress = self.next_ingress_id();
                 let route =
                     move |router: &Arc<RouterCore>, guard| router.route(RoutedStanza { stanza, ingress, guard });
                 match sender {
@@ -308,7 +308,8 @@ impl RoutingPorts for ShardPorts<'_> {
     fn fan_out_to_domain(&self, stanza: &Envelope, domain: &str, except: &[Jid]) -> bool {
         let (Ok(domain), false) = (Jid::parse(domain), self.has_routers_before_version_7()) else { return false };
         if !self.has_newer_leader.load(Ordering::Relaxed) {
-            let (term, guard) = (self.leader.state.term(), self.guard.clone_for_routing());
+            let term = self.leader.state.term();
+            let guard = self.guard.clone_for_routing();
             self.leader.router.broadcast_to_domain(stanza, domain, except, term, guard);
         }
         true
@@ -342,7 +343,8 @@ impl RoutingPorts for ShardPorts<'_> {
     }
 
     fn shard_addresses(&self, domain: &str) -> Vec<BareJid> {
-        let (count, mut addresses) = (self.leader.router.shard_count(), BTreeMap::new());
+        let count = self.leader.router.shard_count();
+        let mut addresses = BTreeMap::new();
         for address in (0u64..).map(|number| format!("shard-{number}@{domain}")) {
             addresses.entry(shard_of(&address, count).0).or_insert(address);
             if addresses.len() >= count as usize {
@@ -452,8 +454,9 @@ impl OfflinePorts for ShardPorts<'_> {
     }
 
     fn flush_offline_later(&self, account: &BareJid, recipients: Vec<Vec<SessionKey>>) {
-        let (leader, account, sessions_before) =
-            (self.leader.clone(), account.clone(), self.receiving_sessions(account));
+        let leader = self.leader.clone();
+        let sessions_before = self.receiving_sessions(account);
+        let account = account.clone();
         self.leader.spawn(async move {
             while leader
                 .state

@@ -164,7 +164,8 @@ async fn process_control_event(leader: &Arc<ShardLeader>, account: &mut Account,
 }
 
 async fn process_failover(leader: &Arc<ShardLeader>, account: &mut Account, event: FailoverEvent) {
-    let (engine, failover) = (leader.router.engine(), &leader.failover);
+    let engine = leader.router.engine();
+    let failover = &leader.failover;
     match event {
         FailoverEvent::Resume { key, resume } => {
             leader.drop_withdrawn(account, key).await;
@@ -224,7 +225,8 @@ async fn process_outbound(
     }
     leader.router.inspection.record_client_stanza(leader.shard, &session.jid, &stanza);
     let ports = ShardPorts::for_frame(leader, &guard, ingress);
-    let (kind, is_broadcast) = (stanza.kind, stanza.to.is_none() && matches!(stanza.kind, StanzaType::Presence(_)));
+    let kind = stanza.kind;
+    let is_broadcast = stanza.to.is_none() && matches!(stanza.kind, StanzaType::Presence(_));
     leader.router.engine().handle_outbound(account, &session, stanza, &ports).await;
     if is_broadcast {
         leader.router.metrics.observe_fan_out(kind, ports.routed_stanza_count());
@@ -348,8 +350,9 @@ async fn process_bind(
     let resource = resource.unwrap_or_else(clock::random_id);
     let jid = account.jid.with_resource(&resource);
     let jid = jid.map_err(|error| refused(Condition::BadRequest, &error.to_string()))?;
-    let (manager_name, bound_at, session_number_floor) =
-        (manager.name.clone(), clock::now(), leader.state.session_number_floor());
+    let manager_name = manager.name.clone();
+    let bound_at = clock::now();
+    let session_number_floor = leader.state.session_number_floor();
     let command = Command::Bind {
         jid: jid.clone(),
         manager: manager_name,
@@ -416,7 +419,8 @@ async fn process_stream_ended(
         return finish_stream(leader, account, key, reason, reported_by, outcome);
     }
     let outcome = leader.state.propose_within(COMMIT_DELAY, command).await;
-    let (owner, account) = (leader.clone(), account.clone());
+    let owner = leader.clone();
+    let account = account.clone();
     leader.spawn(async move { finish_stream(&owner, &account, key, reason, reported_by, outcome.await) });
 }
 

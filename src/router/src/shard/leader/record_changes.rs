@@ -68,7 +68,9 @@ impl ShardLeader {
         if must_wait && earlier.is_none() {
             return committed.await.map(drop);
         }
-        let (guard, count, (sender, done)) = (guard.clone(), changes.len(), oneshot::channel());
+        let guard = guard.clone();
+        let count = changes.len();
+        let (sender, done) = oneshot::channel();
         let step = async move {
             committed.await?;
             guard.mark_done();
@@ -92,7 +94,8 @@ impl ShardLeader {
         guard: &AckGuard,
         send: impl FnOnce(&Arc<RouterCore>, AckGuard) + Send + 'static,
     ) {
-        let (router, guard) = (self.router.clone(), guard.clone());
+        let router = self.router.clone();
+        let guard = guard.clone();
         let step = async move {
             send(&router, guard.clone_for_routing());
             guard.mark_done();
@@ -117,7 +120,8 @@ impl ShardLeader {
     }
 
     async fn run_steps(self: Arc<Self>, entity: BareJid) {
-        let (mut outcome, mut slice) = (Ok(0), TimeSlice::default());
+        let mut outcome = Ok(0);
+        let mut slice = TimeSlice::default();
         while let Some(mut step) = self.next_step(&entity, outcome) {
             if outcome.is_ok() {
                 outcome = slice.track(Pin::new(&mut step)).await;

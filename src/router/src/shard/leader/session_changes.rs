@@ -45,7 +45,8 @@ impl ShardLeader {
             return Ok(self.state.session(key));
         };
         let changed = self.state.group.update_locally(|machine| machine.0.apply_uncommitted(key, change));
-        let (leader, session) = (self.clone(), changed.clone());
+        let leader = self.clone();
+        let session = changed.clone();
         self.spawn(async move {
             let outcome = committed.await;
             if let Some(session) = session {

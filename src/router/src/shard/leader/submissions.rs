@@ -28,7 +28,8 @@ pub(super) async fn start_step(
     let id = message.id.as_deref().unwrap_or_default();
     let ingress = peer_ingress_id(digest128(&[b"submission", id.as_bytes()]) as u64, 1);
     let stanza = with_dedup_key(&leader.router, Arc::new(message), ingress);
-    let ((done, completion), slot) = (oneshot::channel(), Arc::new(BounceSlot::new(stanza.clone())));
+    let (done, completion) = oneshot::channel();
+    let slot = Arc::new(BounceSlot::new(stanza.clone()));
     let guard = AckGuard::for_command(leader, done, slot.clone());
     let ended = leader.state.leadership_ended.clone();
     leader.spawn(async move {

@@ -19,7 +19,8 @@ impl ShardLeader {
         account: &mut Account,
         stanzas: &[Arc<Envelope>],
     ) -> BTreeSet<usize> {
-        let (engine, ports) = (self.router.engine(), ShardPorts::new(self));
+        let engine = self.router.engine();
+        let ports = ShardPorts::new(self);
         tokio::time::timeout(TIMEOUT, engine.find_withdrawn(account, stanzas, &ports)).await.unwrap_or_else(|_| {
             tracing::warn!("the check of a session's queue for deleted messages has timed out; check the database");
             BTreeSet::new()
@@ -39,7 +40,8 @@ impl ShardLeader {
 
 /// The indexes of available presence whose sender has gone offline since, as an erased account has.
 fn presence_of_departed(stanzas: &[Arc<Envelope>]) -> Vec<usize> {
-    let (mut departed, mut indexes) = (BTreeSet::new(), Vec::new());
+    let mut departed = BTreeSet::new();
+    let mut indexes = Vec::new();
     for (index, stanza) in stanzas.iter().enumerate().rev().filter(|(_, it)| !it.flags.has(Flags::JOIN_RESPONSE)) {
         match stanza.kind {
             StanzaType::Presence(PresenceType::Unavailable) => _ = departed.insert(&stanza.from),

@@ -79,8 +79,11 @@ impl ShardLeader {
             sender
         });
         // Weak, so that the store does not keep an ended leadership alive.
-        let (sender, leader, runtime) = (sender.clone(), Arc::downgrade(self), Handle::current());
-        let (owner, guard) = (account.clone(), guard.clone());
+        let sender = sender.clone();
+        let leader = Arc::downgrade(self);
+        let runtime = Handle::current();
+        let owner = account.clone();
+        let guard = guard.clone();
         // An empty write gets no tracing span, because it only waits for the earlier writes to finish.
         let span = if changes.is_empty() { Span::default() } else { Span::child_of(guard.trace()) };
         let is_deferrable = continuation.is_deferrable();

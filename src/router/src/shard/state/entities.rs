@@ -12,7 +12,9 @@ const CHUNK_BYTES_MAX: usize = 256 * 1024;
 
 /// Splits changes to replicated records, such as a room's occupants, into chunks that each fit into one Raft proposal.
 pub fn split_into_chunks(changes: Vec<RecordChange>) -> Vec<Vec<RecordChange>> {
-    let (mut chunks, mut chunk, mut bytes) = (Vec::new(), Vec::new(), 0);
+    let mut chunks = Vec::new();
+    let mut chunk = Vec::new();
+    let mut bytes = 0;
     for change in changes {
         bytes += change.name.len() + change.value.as_ref().map_or(0, Bytes::len);
         chunk.push(change);

@@ -137,8 +137,8 @@ impl ShardState {
             Command::MakeResumable { key, mut resumption } => self.update_record(key, |record| {
                 // Pending redeliveries may have been added since this was proposed.
                 if let Some(before) = record.resumption.take() {
-                    (resumption.pending_redelivery_ids, resumption.unacked_messages) =
-                        (before.pending_redelivery_ids, before.unacked_messages);
+                    resumption.pending_redelivery_ids = before.pending_redelivery_ids;
+                    resumption.unacked_messages = before.unacked_messages;
                 }
                 record.resumption = Some(Box::new(resumption));
             }),

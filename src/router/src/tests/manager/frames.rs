@@ -147,7 +147,8 @@ impl FakeManager {
             AnnounceOutcome::Continues { last_accepted, needs_restore, .. } => {
                 session.announced_term = None;
                 let restored = session.unacked_queue.clone().filter(|_| needs_restore).unwrap_or_default();
-                let (last_sequence, is_detached) = (Sequence(session.last_received_sequence), session.is_detached);
+                let last_sequence = Sequence(session.last_received_sequence);
+                let is_detached = session.is_detached;
                 session.accept_up_to(last_accepted);
                 let to_retransmit: Vec<_> =
                     session.unaccepted_events.iter().cloned().zip(session.last_accepted_sequence + 1..).collect();

@@ -106,7 +106,8 @@ fn random_user_action(harness: &mut Harness<ChatUser>) {
     if !harness.ensure_connected(index) {
         return;
     }
-    let (user, number) = (&mut harness.users[index], index as u32);
+    let user = &mut harness.users[index];
+    let number = index as u32;
     let to = match harness.rng.next_below(40) {
         0 => return user.client.drop_connection(),
         // Change networks while the message just sent is in flight.

@@ -20,7 +20,8 @@ const PASSWORD: &str = "pencil";
 
 /// The stored credentials for the password that all clients use.
 pub(super) fn credentials() -> Credentials {
-    let (salt, iterations) = (b"a pinch of salt.".to_vec(), 4_096);
+    let salt = b"a pinch of salt.".to_vec();
+    let iterations = 4_096;
     let Keys { stored_key, server_key } = Keys::derive(Hash::Sha256, &Secret::from(PASSWORD), &salt, iterations);
     Credentials {
         verifiers: [(Hash::Sha256, Verifier { salt, iterations, stored_key, server_key, alternatives: Vec::new() })]
@@ -76,7 +77,8 @@ struct Connection {
 impl Client {
     /// Creates a disconnected client.
     pub(super) fn new(account: BareJid) -> Self {
-        let (unacked, events) = (VecDeque::new(), VecDeque::new());
+        let unacked = VecDeque::new();
+        let events = VecDeque::new();
         Self {
             account,
             connection: None,
@@ -244,7 +246,8 @@ impl Client {
     fn handle_notice(&mut self, notice: ServerElement) {
         match notice {
             ServerElement::Enabled { id: Some(previous), .. } => {
-                (self.resumption, self.acked_count) = (Some(Resumption { previous, handled: 0 }), 0);
+                self.resumption = Some(Resumption { previous, handled: 0 });
+                self.acked_count = 0;
                 self.events.push_back(ClientEvent::SessionStarted(self.unacked.drain(..).collect()));
             }
             ServerElement::Answer { handled } if self.is_ready() => self.ack_up_to(handled),
@@ -270,7 +273,9 @@ impl Client {
 
 impl std::fmt::Debug for Client {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let (manager, is_ready, first) = (self.manager_index(), self.is_ready(), self.unacked.front());
+        let manager = self.manager_index();
+        let is_ready = self.is_ready();
+        let first = self.unacked.front();
         write!(formatter, "{} at {manager:?}, ready: {is_ready}, first unacked stanza: {first:?}", self.account)
     }
 }

@@ -120,14 +120,16 @@ impl ExpectedSubscriptions {
             user.unanswered_iq_ids.iter().map(|id| RuleViolation::new("AllAnswered", format!("{id} has no answer"))),
         );
         for other in 0..USER_COUNT {
-            let (known, expected) = (user.subscription(other), self.subscription(one, other));
+            let known = user.subscription(other);
+            let expected = self.subscription(one, other);
             if known != expected {
                 violations.push(RuleViolation::new(
                     "RosterTold",
                     format!("{one}'s subscription to {other} is {known:?}, expected {expected:?}"),
                 ));
             } else if !self.sees_current_presence(users, one, other) {
-                let (seen, expected_id) = (user.contact_presence.get(&other), &users[other as usize].presence_id);
+                let seen = user.contact_presence.get(&other);
+                let expected_id = &users[other as usize].presence_id;
                 violations.push(RuleViolation::new(
                     "PresenceTold",
                     format!("{one} ({expected:?}) sees presence {seen:?} of {other}, whose latest is {expected_id}"),

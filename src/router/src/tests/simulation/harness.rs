@@ -103,7 +103,8 @@ impl<P: SimulatedUser> Harness<P> {
             bug.inject(&cluster);
         }
         (0..MANAGER_COUNT).for_each(|_| managers.start());
-        let (cluster, rng) = (Arc::new(cluster), Rng::new(seed, 0));
+        let cluster = Arc::new(cluster);
+        let rng = Rng::new(seed, 0);
         Self {
             cluster,
             managers,

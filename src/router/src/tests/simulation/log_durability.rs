@@ -21,7 +21,8 @@ pub(in crate::tests) struct AckedEntries {
 impl AckedEntries {
     /// Observes an append request. Returns a callback that must be given the member's reply.
     pub(in crate::tests) fn observe_append(&self, request: &AppendRequest) -> impl FnOnce(&AppendReply) + use<'_> {
-        let (member, is_meta) = ((request.receiver.node, request.vote), request.receiver.group == GroupId::META);
+        let member = (request.receiver.node, request.vote);
+        let is_meta = request.receiver.group == GroupId::META;
         let previous = request.prev_log_id.map(|id| id.index);
         let last = request.entries.last().map(|entry| entry.id.index).or(previous);
         let known = self.last_acked.lock().get(&member).copied();

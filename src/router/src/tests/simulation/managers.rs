@@ -97,7 +97,8 @@ impl SimulatedManagers {
     /// Drains and stops a manager, as an operator would.
     pub(super) fn drain(&mut self, number: usize, timeout: Duration) {
         let timing = DrainTiming { timeout, accept_grace_period: Duration::ZERO };
-        let (manager, network) = (self.handles[number].take().expect("the manager is running"), self.network.clone());
+        let manager = self.handles[number].take().expect("the manager is running");
+        let network = self.network.clone();
         self.shutdown_tasks.spawn(async move {
             manager.drain(timing).await;
             network.partition(&manager_name(number));

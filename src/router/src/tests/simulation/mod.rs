@@ -147,7 +147,8 @@ fn one_seed_with_phones() {
 
 /// Asserts that no seed breaks a rule.
 fn assert_invariants(scenario: &str) {
-    let (seeds, mut elapsed) = (seeds(), Duration::ZERO);
+    let seeds = seeds();
+    let mut elapsed = Duration::ZERO;
     for seed in seeds.clone() {
         let run = run_in_subprocess(scenario, seed, runs::bug_from_env());
         print!("{}", run.output);

@@ -115,9 +115,12 @@ pub(super) async fn run_with_faults<P: SimulatedUser>(
     pause_range_ms: Range<u64>,
     mut user_action: impl FnMut(&mut Harness<P>),
 ) {
-    let (start, cluster, sent) = (Instant::now(), &harness.cluster, &harness.sent_stanza_count);
+    let start = Instant::now();
+    let cluster = &harness.cluster;
+    let sent = &harness.sent_stanza_count;
     let sequence = |faults, part| inject_faults(cluster.clone(), faults, sent.clone(), Rng::new(seed, part));
-    let (routers, environment) = (sequence(fault_sets[0], 1), sequence(fault_sets[1], 2));
+    let routers = sequence(fault_sets[0], 1);
+    let environment = sequence(fault_sets[1], 2);
     let mut both = JoinSet::new();
     both.spawn(async move { tokio::join!(routers, environment) });
     loop {
@@ -138,7 +141,9 @@ async fn inject_faults(
     sent: Arc<AtomicUsize>,
     mut rng: Rng,
 ) -> Vec<String> {
-    let (start, routers, mut injected) = (Instant::now(), cluster.permanent_routers(), Vec::new());
+    let start = Instant::now();
+    let routers = cluster.permanent_routers();
+    let mut injected = Vec::new();
     let is_enough = || {
         let enough = if start.elapsed() > SOFT_TIME_LIMIT { ACKED_STANZAS_MIN } else { SENT_STANZAS_TARGET };
         sent.load(Ordering::Relaxed) >= enough || start.elapsed() > HARD_TIME_LIMIT

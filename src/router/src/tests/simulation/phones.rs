@@ -30,8 +30,8 @@ struct PhoneScenario {
 
 /// Runs the scenario with one seed. Accounts have archives if the seed is even.
 pub(super) async fn run(seed: u64) -> RunOutcome {
-    let (start, archives) =
-        (Instant::now(), if seed.is_multiple_of(2) { ArchiveMode::Enabled } else { ArchiveMode::None });
+    let start = Instant::now();
+    let archives = if seed.is_multiple_of(2) { ArchiveMode::Enabled } else { ArchiveMode::None };
     let mut modules: Vec<Arc<dyn Module>> = vec![
         Arc::new(xep0160_offline::OfflineMessages::new(&Default::default())),
         Arc::new(xep0357_push::Push(Default::default())),
@@ -89,7 +89,8 @@ impl PhoneScenario {
         await_with_timeout("the routers settle", cluster.wait_until_converged()).await;
         let routers = cluster.permanent_routers();
         let router = routers[self.harness.rng.next_below(routers.len())];
-        let (is_crash, mut fault) = (self.harness.rng.chance_one_in(4), JoinSet::new());
+        let is_crash = self.harness.rng.chance_one_in(4);
+        let mut fault = JoinSet::new();
         tracing::info!(router, is_crash, "injecting a fault");
         fault.spawn(async move {
             // A manager may die just before the hand-over, too.

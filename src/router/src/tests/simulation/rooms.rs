@@ -103,7 +103,8 @@ async fn join_all(harness: &mut Harness<ChatUser>) {
 }
 
 fn join(user: &mut ChatUser, room: usize) {
-    let (room, nick) = (room_jid(room_number(room)).expect("a room"), format!("talker-{}", user.account_number));
+    let room = room_jid(room_number(room)).expect("a room");
+    let nick = format!("talker-{}", user.account_number);
     user.client.send_xml(&format!("<presence to='{room}/{nick}'>{MUC_JOIN_PAYLOAD}</presence>"));
     // The first occupant creates the room and unlocks it for the others.
     if user.account_number == 0 {

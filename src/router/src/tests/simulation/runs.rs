@@ -100,8 +100,9 @@ impl RunOutcome {
             return Self { violated_rules: vec!["Panicked".to_owned()], output, ..Self::default() };
         };
         let mut fields = report.trim_start().lines().next().unwrap_or_default().split(' ');
-        let (elapsed, acked, history_hash) =
-            (parse_next_number(&mut fields), parse_next_number(&mut fields), parse_next_number(&mut fields));
+        let elapsed = parse_next_number(&mut fields);
+        let acked = parse_next_number(&mut fields);
+        let history_hash = parse_next_number(&mut fields);
         let violated_rules = fields.next().unwrap_or_default().split(',').filter(|rule| !rule.is_empty());
         let violated_rules = violated_rules.map(str::to_owned).collect();
         Self {

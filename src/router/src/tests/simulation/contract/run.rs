@@ -48,7 +48,8 @@ pub(super) struct Run {
 }
 
 pub(in crate::tests::simulation) async fn run(seed: u64) -> RunOutcome {
-    let (start, row) = (Instant::now(), Row::for_seed(seed));
+    let start = Instant::now();
+    let row = Row::for_seed(seed);
     println!("seed {seed}: {row:?}");
     let mut run = Run::new(row, seed).await;
     run.subscribe().await;

@@ -37,13 +37,15 @@ pub(super) struct Costs {
 impl Costs {
     /// Returns the cluster's work since the last call.
     pub(super) fn take(cluster: &TestCluster, operations: usize) -> Self {
-        let (mut syncs, mut entries) = (Counts::new(), BTreeMap::new());
+        let mut syncs = Counts::new();
+        let mut entries = BTreeMap::new();
         for router in cluster.permanent_routers() {
             let mut activity = cluster.disk(router).take_activity();
             syncs.insert(router.to_owned(), activity.syncs);
             entries.append(&mut activity.entries);
         }
-        let (mut commits, mut commands) = (Counts::new(), Counts::new());
+        let mut commits = Counts::new();
+        let mut commands = Counts::new();
         for ((group, _), entry) in entries {
             let mut kinds = BTreeSet::new();
             for command in entry {

@@ -95,7 +95,8 @@ impl Phone {
     }
 
     fn plan_iq(&mut self, kind: &str, to: Option<&str>, payload: &str) {
-        let (id, to) = (self.script.len(), to.map(|to| format!(" to='{to}'")).unwrap_or_default());
+        let id = self.script.len();
+        let to = to.map(|to| format!(" to='{to}'")).unwrap_or_default();
         self.script.push_back(Step::Request(format!("<iq type='{kind}' id='{id}'{to}>{payload}</iq>")));
     }
 

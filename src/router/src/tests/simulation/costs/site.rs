@@ -44,7 +44,8 @@ pub(super) enum Spread {
 impl Spread {
     fn addresses(self, count: usize, domain: &str, shards: u32) -> Vec<BareJid> {
         let mut candidates = (0..u32::MAX).map(|number| format!("n{number}@{domain}"));
-        let (mut addresses, mut rng) = (Vec::new(), Rng::new(0, 0));
+        let mut addresses = Vec::new();
+        let mut rng = Rng::new(0, 0);
         for shard in (0..shards).map(ShardId).cycle().take(count) {
             let address = candidates.find(|it| matches!(self, Self::Random) || shard_of(it, shards) == shard);
             let address = BareJid::parse(&address.expect("some name hashes to the shard")).expect("a JID");
@@ -88,7 +89,8 @@ impl Site {
     }
 
     async fn store_accounts(&self) {
-        let (store, credentials) = (&self.cluster.store, client::credentials());
+        let store = &self.cluster.store;
+        let credentials = client::credentials();
         for (index, account) in self.accounts.iter().enumerate() {
             store.create_account(TEST_FENCE, account, &credentials, Timestamp(1)).await.expect("the store works");
             let roster = (0..CONTACTS).map(|number| {
@@ -115,7 +117,8 @@ impl Site {
 
     /// One of a phone's contacts, who are its neighbours on a ring.
     fn contact(&self, phone: usize, number: usize) -> &BareJid {
-        let (count, distance) = (self.accounts.len(), number / 2 + 1);
+        let count = self.accounts.len();
+        let distance = number / 2 + 1;
         let offset = if number.is_multiple_of(2) { distance } else { count - distance };
         &self.accounts[(phone + offset) % count]
     }
