@@ -29,7 +29,8 @@ impl Release {
     pub async fn download(&self) -> io::Result<Vec<u8>> {
         let fetch = async {
             let client = reqwest::Client::builder().timeout(DOWNLOAD_TIMEOUT).build()?;
-            let (mut response, mut archive) = (client.get(&self.url).send().await?.error_for_status()?, Vec::new());
+            let mut response = client.get(&self.url).send().await?.error_for_status()?;
+            let mut archive = Vec::new();
             while archive.len() <= ARCHIVE_BYTES_MAX
                 && let Some(chunk) = response.chunk().await?
             {

@@ -51,7 +51,8 @@ fn help_sections(command: &mut clap::Command, inherited: &[clap::Arg]) -> String
         .to_string();
     let global = Vec::from_iter(command.get_arguments().filter(|it| it.is_global_set()).cloned());
     let help: Vec<_> = help.lines().map(str::trim_end).collect();
-    let (mut help, mut links) = (help.join("\n"), String::new());
+    let mut help = help.join("\n");
+    let mut links = String::new();
     // Each subcommand has a section with its description, so a group of `vesta ctl` only links to them.
     if name.starts_with("vesta ctl ") && command.has_subcommands() {
         help = Vec::from_iter(help.split("\n\n").filter(|it| !it.starts_with("Commands:"))).join("\n\n");
@@ -80,7 +81,8 @@ fn command_line_reference_is_current() {
 /// The table row of each metric that a process with these roles has.
 fn metric_rows(roles: Roles) -> BTreeSet<String> {
     let runtime = tokio::runtime::Builder::new_current_thread().build().expect("a runtime");
-    let (_entered, sources) = (runtime.enter(), MetricSources::default());
+    let _entered = runtime.enter();
+    let sources = MetricSources::default();
     sources.router.set_database_durability("crash", true);
     sources.router.set_service_counts("any", 0, 0);
     vesta_plugins::metrics::add_samples("any");
@@ -122,7 +124,8 @@ fn registry_rows(registry: &prometheus_client::registry::Registry) -> BTreeSet<S
 }
 
 fn metrics_page() -> String {
-    let (manager, router) = (metric_rows(Roles::ConnectionManager), metric_rows(Roles::SessionRouter));
+    let manager = metric_rows(Roles::ConnectionManager);
+    let router = metric_rows(Roles::SessionRouter);
     let tables = [
         ("Every process", &manager & &router),
         ("Connection managers", &manager - &router),
@@ -154,7 +157,8 @@ fn metrics_reference_is_current() {
 fn released_metrics_keep_their_names() {
     for release in ["00025e8", "9ea2409", "0e77ce3", "70077d00"] {
         let file = format!("{}/../../tests/released/{release}/metrics.txt", env!("CARGO_MANIFEST_DIR"));
-        let (released, page) = (std::fs::read_to_string(file).expect("the list of released metrics"), metrics_page());
+        let released = std::fs::read_to_string(file).expect("the list of released metrics");
+        let page = metrics_page();
         let missing: Vec<_> = released.lines().filter(|name| !page.contains(&format!("| `{name}` |"))).collect();
         assert!(!released.is_empty() && missing.is_empty(), "missing from {release}: {missing:?}");
     }

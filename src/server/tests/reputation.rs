@@ -59,7 +59,8 @@ impl Redis {
     }
 
     fn start_with(config: &str, arguments: &[&str]) -> Self {
-        let (port, directory) = (free_port(), tempfile::tempdir().expect("a directory"));
+        let port = free_port();
+        let directory = tempfile::tempdir().expect("a directory");
         let file = directory.path().join("redis.conf");
         std::fs::write(&file, format!("bind 127.0.0.1\nport {port}\n{config}")).expect("a writable directory");
         let mut command = Command::new("redis-server");
@@ -101,7 +102,8 @@ impl Drop for Redis {
 }
 
 async fn assert_counts_failures(reputation: &dyn ReputationStore) {
-    let (juliet, nurse) = (account("juliet"), account("nurse"));
+    let juliet = account("juliet");
+    let nurse = account("nurse");
     assert_eq!(reputation.failures(ADDRESS, &juliet).await, Ok(LoginFailureCounts::default()));
     for times in 1..=3 {
         assert_eq!(

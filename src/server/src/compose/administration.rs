@@ -207,8 +207,8 @@ impl Configuration for RouterConfiguration {
     }
 
     fn apply(&self, entries: &[Entry]) -> Result<(), String> {
-        let (effective, mut applied) =
-            (runtime::effective_settings(&self.file_settings, entries)?, self.last_applied_settings.lock());
+        let effective = runtime::effective_settings(&self.file_settings, entries)?;
+        let mut applied = self.last_applied_settings.lock();
         if effective != *applied.1 {
             let engine = self.engine_builder.build(&effective).map_err(|error| error.to_string())?;
             let before = self.router.engine().clone();

@@ -30,7 +30,8 @@ fn config_error_for(key: &'static str) -> impl Fn(String) -> ConfigError {
 /// # Errors
 /// A file named in the settings is unusable.
 pub fn policies(settings: &Settings, plugins: &Arc<Extensions>) -> Result<BTreeMap<String, Policy>, ConfigError> {
-    let (mut policies, mut deny_lists) = (BTreeMap::new(), BTreeMap::new());
+    let mut policies = BTreeMap::new();
+    let mut deny_lists = BTreeMap::new();
     for host in &settings.hosts {
         let config = Authentication::for_host(settings, host)?;
         let provider = |provider: &Provider| {
@@ -146,15 +147,17 @@ pub(super) fn configure_manager(manager: &mut Config, settings: &Settings, engin
             .has(Provider::Oidc)
             .then(|| config.oidc.error_challenge())
             .or_else(|| config.has(Provider::Jwt).then(|| jwt::ERROR_CHALLENGE.into()));
-        (login.certificate, login.anonymous) = (config.has(Provider::Certificate), config.has(Provider::Anonymous));
-        (login.sasl2, login.fast) = (config.sasl2, !config.token_lifetime.0.is_zero() && !login.anonymous);
+        login.certificate = config.has(Provider::Certificate);
+        login.anonymous = config.has(Provider::Anonymous);
+        login.sasl2 = config.sasl2;
+        login.fast = !config.token_lifetime.0.is_zero() && !login.anonymous;
         login.bind_features = features.iter().map(|(namespace, _)| namespace.to_string()).collect();
         login.gssapi = config.has(Provider::Kerberos);
         login.gssapi_hostname = config.kerberos.hostname.clone().filter(|name| !name.is_empty());
         login.partial_verifiers = config.partial_verifiers;
         login.require_channel_binding = config.require_channel_binding;
-        (login.require_tls13, login.require_post_quantum) =
-            (config.tls_version_min == TlsVersion::V13, config.require_post_quantum);
+        login.require_tls13 = config.tls_version_min == TlsVersion::V13;
+        login.require_post_quantum = config.require_post_quantum;
     }
     Ok(())
 }

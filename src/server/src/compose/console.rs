@@ -65,7 +65,8 @@ impl Listeners {
             running_router.router.spawn(listener::serve(socket, admin.clone()));
         }
         if let Some((socket, certificates)) = https {
-            let (admin, certificates) = (admin.clone(), certificates.spawn_reloaders(running_router));
+            let admin = admin.clone();
+            let certificates = certificates.spawn_reloaders(running_router);
             running_router.router.spawn(async move {
                 let tls = certificates.wait().await.server_config();
                 listener::serve_tls(socket, admin, tls).await;

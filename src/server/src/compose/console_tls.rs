@@ -124,7 +124,8 @@ impl Certificates {
             CertificateSource::Console(certificates) => (certificates, None),
             CertificateSource::Hosts(certificates, config) => (certificates, Some(config)),
         };
-        let (on_hangup, watched) = (certificates.clone(), certificates.clone());
+        let on_hangup = certificates.clone();
+        let watched = certificates.clone();
         running_router.router.spawn(self.live_settings.on_reload(move || on_hangup.reload_changed()));
         let interval = super::manager::certificate_reload_interval(&settings);
         let mut updater = hosts.map(|config| HostCertificateUpdater {
@@ -173,7 +174,9 @@ impl HostCertificateUpdater {
     async fn refresh(&mut self, certificates: &HttpsCertificates) -> Result<(), Error> {
         let mut hosts =
             Vec::from_iter(self.running_router.router.engine().routes().domains(DomainKind::Host).map(str::to_owned));
-        let (updated, config, names) = (certificates.clone(), self.config.clone(), hosts.clone());
+        let updated = certificates.clone();
+        let config = self.config.clone();
+        let names = hosts.clone();
         tokio::task::spawn_blocking(move || updated.set_hosts(&config, &names)).await??;
         let entries = Entry::read_all(&self.running_router.store).await?;
         certificates.set_uploaded_certificates(&super::domains::uploads_by_host(&entries));

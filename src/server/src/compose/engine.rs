@@ -32,13 +32,12 @@ pub struct EngineBuilder {
 
 impl EngineBuilder {
     pub fn new(roles: Roles) -> Self {
-        let (service_administration, bridge_reports, hub, push) = Default::default();
         Self {
             roles,
-            service_administration,
-            bridge_reports,
-            hub,
-            push,
+            service_administration: Default::default(),
+            bridge_reports: Default::default(),
+            hub: Default::default(),
+            push: Default::default(),
             listed_names: Arc::default(),
             started_at: crate::clock::now(),
             has_identity_providers: roles != Roles::ConnectionManager,
@@ -65,7 +64,8 @@ impl EngineBuilder {
     /// # Errors
     /// A host's modules are misconfigured.
     pub fn build(&self, settings: &Settings) -> Result<Arc<Engine>, ComposeError> {
-        let (mut hosts, plugins) = (Vec::new(), plugins(settings, self.roles, self.hub.clone())?);
+        let mut hosts = Vec::new();
+        let plugins = plugins(settings, self.roles, self.hub.clone())?;
         let admins = settings.administration.admins.iter().filter_map(|it| vesta_xmpp::BareJid::parse(it).ok());
         let admins = Arc::new(ConfiguredAdministrators(admins.collect()));
         for host in &settings.hosts {
@@ -86,7 +86,8 @@ impl EngineBuilder {
             config.components.external = super::peers::components_of(settings, &host.domain);
             let mut modules = vesta_modules::enabled_modules(&config, self.started_at);
             // Insert before the entity capabilities module, which must be last because it hashes the features of all others.
-            let (host, at) = (Host { domain: host.domain.clone() }, modules.len().saturating_sub(1));
+            let host = Host { domain: host.domain.clone() };
+            let at = modules.len().saturating_sub(1);
             let server_modules: [Arc<dyn Module>; 6] = [
                 vesta_modules::disabled_modules(&config),
                 admins.clone(),
@@ -161,10 +162,14 @@ fn check_address_collisions(settings: &Settings, engine: &Engine) -> Result<(), 
 /// # Errors
 /// The configuration of a plug-in, webhook or rule is unusable, or a file that it names is.
 pub fn plugins(settings: &Settings, roles: Roles, hub: Arc<PluginHub>) -> Result<Arc<Extensions>, ConfigError> {
-    let (mut config, invalid) = (settings.plugins.clone(), |reason| ConfigError::Coded { key: "plugins", reason });
+    let mut config = settings.plugins.clone();
+    let invalid = |reason| ConfigError::Coded { key: "plugins", reason };
     if roles == Roles::ConnectionManager {
         config = vesta_plugins::Config { grpc: config.grpc, ..Default::default() };
-        config.grpc.iter_mut().for_each(|plugin| (plugin.url, plugin.secret_file) = ("http://unused".into(), None));
+        config.grpc.iter_mut().for_each(|plugin| {
+            plugin.url = "http://unused".into();
+            plugin.secret_file = None;
+        });
     }
     for entry in config.webhooks.iter().filter(|it| it.enabled) {
         webhook::Sender::new(entry, &config).map_err(|reason| invalid(entry_error("webhook", &entry.name, reason)))?;

@@ -37,7 +37,8 @@ pub fn cluster_security(settings: &Settings) -> Result<Security, ComposeError> {
 pub async fn router_address(settings: &Settings, name: &str) -> String {
     let cluster = &settings.cluster;
     let address = cluster.address.clone().unwrap_or_else(|| format!("{name}:{}", cluster.listen.port()));
-    let (own_host_name, parts) = (host_name(), address.rsplit_once(':'));
+    let own_host_name = host_name();
+    let parts = address.rsplit_once(':');
     let Some((host, Ok(port))) = parts.map(|(host, port)| (host, port.parse::<u16>())) else { return address };
     // A name with more DNS labels than `pod.service.namespace[.svc…]` is not the pod's own. It may be a load balancer's.
     let labels: Vec<_> = host.split('.').collect();

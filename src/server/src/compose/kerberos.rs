@@ -20,7 +20,8 @@ pub(super) fn acceptors(settings: &Settings, data: &Path) -> Result<BTreeMap<Str
         if config.has(Provider::Kerberos)
             && let Kerberos { keytab_file: Some(keytab_file), realms, .. } = config.kerberos
         {
-            let (domain, replay_cache) = (host.domain.clone(), data.join(REPLAY_CACHE_FILE));
+            let domain = host.domain.clone();
+            let replay_cache = data.join(REPLAY_CACHE_FILE);
             acceptors.insert(domain.clone(), Acceptor { domain, keytab_file, realms, replay_cache });
         }
     }

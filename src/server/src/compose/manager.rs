@@ -84,7 +84,8 @@ pub fn drain_timing(settings: &Settings) -> DrainTiming {
 /// The certificate files that the configuration names.
 pub fn host_certificates(settings: &Settings) -> Vec<HostCertificate> {
     let configured = settings.hosts.iter().filter_map(|host| {
-        let (certificate, key) = (host.certificate.clone()?, host.key.clone()?);
+        let certificate = host.certificate.clone()?;
+        let key = host.key.clone()?;
         Some(HostCertificate { host: host.domain.clone(), certificate, key })
     });
     configured.chain(super::web::certificate(settings)).collect()

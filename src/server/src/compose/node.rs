@@ -273,7 +273,8 @@ impl Node {
         let record = super::uses_sqlite(&self.settings)?.then(|| self.data_directory.join(super::BACKUP_RECORD_FILE));
         running_router.router.spawn(super::last_backup::watch(running_router.store.clone(), record));
         running_router.router.spawn(vesta_router::sampler::run(running_router.router.clone()));
-        let (store, current) = (running_router.store.clone(), secrets::storage_credentials(&self.settings)?);
+        let store = running_router.store.clone();
+        let current = secrets::storage_credentials(&self.settings)?;
         self.spawn(self.live_settings.clone().watch_changes(
             "database credentials",
             current,
@@ -315,8 +316,8 @@ impl Node {
             return Err(ComposeError::Setting { key: "cluster.join", reason });
         }
         let dialer = Arc::new(GrpcDialer::new(self.cluster_security()?, self.tasks.clone(), self.stop_token.clone()));
-        let (engine, routers) =
-            (self.engine_builder.build_initial(&self.settings)?, manager::router_addresses(&self.settings));
+        let engine = self.engine_builder.build_initial(&self.settings)?;
+        let routers = manager::router_addresses(&self.settings);
         let connections = self.start_client_listeners(&engine, Some(routers), dialer, metrics)?.connection_counter();
         if self.settings.kubernetes.pod_deletion_cost {
             self.spawn(scaling::publish_deletion_cost(Api::in_cluster()?, host_name(), connections));
@@ -390,7 +391,9 @@ impl Node {
     async fn serve_http(&self) -> Result<(), ComposeError> {
         let Some(address) = self.settings.administration.http else { return Ok(()) };
         let listener = bind("administration.http", address).await?;
-        let (health, registry, stop) = (self.health.clone(), self.registry.clone(), self.stop_token.clone());
+        let health = self.health.clone();
+        let registry = self.registry.clone();
+        let stop = self.stop_token.clone();
         self.tasks.spawn(async move {
             if let Err(error) = vesta_admin::serve(listener, health, registry, stop).await {
                 tracing::error!(%error, "the health and metrics listener failed; restart this node");
@@ -406,7 +409,8 @@ impl Node {
         services: Services,
         running_router: &RunningRouter,
     ) {
-        let (stop, failed) = (self.stop_token.clone(), running_router.router.cancel.clone());
+        let stop = self.stop_token.clone();
+        let failed = running_router.router.cancel.clone();
         self.tasks.spawn(async move {
             if let Err(error) = serve(listener, security, services, stop).await {
                 tracing::error!(%error, "the gRPC listener failed; exiting");

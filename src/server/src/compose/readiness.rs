@@ -22,7 +22,8 @@ pub fn add_router_checks(health: &Health, running_router: &RunningRouter) {
     health.set("replicas", move || router.not_ready_reason());
 
     // At start-up every shard needs a known leader. Later one suffices: no other router can serve a shard without quorum either.
-    let (router, all_leaders_seen) = (running_router.router.clone(), AtomicBool::new(false));
+    let router = running_router.router.clone();
+    let all_leaders_seen = AtomicBool::new(false);
     health.set("leaders", move || {
         let leaders = router.leaders();
         let known = leaders.iter().filter(|leader| leader.node.is_some()).count();
@@ -37,7 +38,8 @@ pub fn add_router_checks(health: &Health, running_router: &RunningRouter) {
     });
 
     let problem = Arc::new(Mutex::new(Some("not checked yet".to_owned())));
-    let (store, latest) = (running_router.store.clone(), problem.clone());
+    let store = running_router.store.clone();
+    let latest = problem.clone();
     health.set("database", move || problem.lock().clone());
     let health = health.clone();
     running_router.router.spawn(async move {

@@ -50,8 +50,10 @@ impl Reporter {
     pub async fn run(mut self) {
         let mut registry = Registry::default();
         vesta_connection_manager::register(&self.metrics, &mut registry);
-        let (mut hash, mut entries, mut effective, mut last) =
-            (String::new(), None, (*self.file_settings).clone(), MetricTotals::read(&registry));
+        let mut hash = String::new();
+        let mut entries = None;
+        let mut effective = (*self.file_settings).clone();
+        let mut last = MetricTotals::read(&registry);
         let mut is_stopping = false;
         let mut window = VecDeque::<MetricTotals>::new();
         loop {
@@ -63,10 +65,8 @@ impl Reporter {
             window.push_back(std::mem::replace(&mut last, totals));
             window.retain(|it| it.read_at.abs_diff(last.read_at) <= WINDOW.as_millis() as u64);
             let oldest = window.front().unwrap_or(&last);
-            let (messages, logins) = (
-                last.message_outcomes.since(oldest.message_outcomes),
-                last.login_outcomes.since(oldest.login_outcomes),
-            );
+            let messages = last.message_outcomes.since(oldest.message_outcomes);
+            let logins = last.login_outcomes.since(oldest.login_outcomes);
             let mut extended = ExtendedReport::default();
             let statuses = self.control.acme_statuses().into_iter();
             extended.acme_errors.extend(statuses.filter_map(|(name, it)| Some((name, it.last_failure?.1))));
@@ -81,7 +81,8 @@ impl Reporter {
                 }
                 self.control.set_uploaded_certificates(&super::domains::uploads_by_name(&effective, new));
                 self.apply_bans(new, entries.as_deref()).await;
-                (hash, entries) = (settings_hash.clone(), Some(new.clone()));
+                hash = settings_hash.clone();
+                entries = Some(new.clone());
             }
             if first.is_some() || answers.is_none() {
                 self.settings_received.cancel();

@@ -149,7 +149,8 @@ fn public_url_domain(settings: &Settings) -> Option<String> {
 
 /// The files of `web.certificate`.
 pub fn certificate(settings: &Settings) -> Option<HostCertificate> {
-    let (certificate, key) = (settings.web.certificate.clone()?, settings.web.key.clone()?);
+    let certificate = settings.web.certificate.clone()?;
+    let key = settings.web.key.clone()?;
     Some(HostCertificate { host: public_url_domain(settings)?, certificate, key })
 }
 

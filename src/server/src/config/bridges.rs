@@ -43,11 +43,12 @@ pub(super) fn declare_local_bridges(Settings { bridges, components, hosts, .. }:
         component.host.get_or_insert_with(|| hosts[0].domain.clone());
         match components.external.iter().find(|it| it.domain.eq_ignore_ascii_case(&component.domain)) {
             Some(declared) => {
-                (component.secret, component.secret_file) =
-                    (declared.secret.clone().map(Hidden), declared.secret_file.clone())
+                component.secret = declared.secret.clone().map(Hidden);
+                component.secret_file = declared.secret_file.clone();
             }
             None => {
-                (component.secret, component.secret_file) = (Some(Hidden(LOCAL_BRIDGE_SECRET.clone())), None);
+                component.secret = Some(Hidden(LOCAL_BRIDGE_SECRET.clone()));
+                component.secret_file = None;
                 components.external.push(External {
                     domain: component.domain.clone(),
                     secret: Some(LOCAL_BRIDGE_SECRET.clone()),

@@ -76,7 +76,8 @@ impl LiveSettings {
         read: impl Fn(&Settings) -> Result<T, ConfigError>,
         apply: impl Fn(&T) -> Result<(), E>,
     ) {
-        let (mut reloads, mut last_error) = (self.0.subscribe(), None);
+        let mut reloads = self.0.subscribe();
+        let mut last_error = None;
         loop {
             // Wake on a reload or after the poll interval, whichever comes first.
             let _ = tokio::time::timeout(POLL_INTERVAL, reloads.changed()).await;
@@ -143,7 +144,8 @@ mod tests {
 
     #[test]
     fn added_and_removed_table_entries_need_a_restart() {
-        let (without, mut with) = (Settings::default(), Settings::default());
+        let without = Settings::default();
+        let mut with = Settings::default();
         with.federation.routes.insert("example".into(), "10.0.0.7:5269".into());
         assert_eq!(keys_that_need_a_restart(&without, &with), ["federation.routes.example"]);
         assert_eq!(keys_that_need_a_restart(&with, &without), ["federation.routes.example"]);

@@ -146,10 +146,8 @@ pub fn parse_route(text: &str) -> Result<Route, ConfigError> {
         .ok()
         .filter(|url| url.path().is_empty() && url.username().is_empty());
     let route = url.and_then(|url| {
-        let (host, port) = (
-            url.host_str()?.trim_matches(['[', ']']).to_owned(),
-            url.port().unwrap_or(5269 + u16::from(is_direct_tls)),
-        );
+        let host = url.host_str()?.trim_matches(['[', ']']).to_owned();
+        let port = url.port().unwrap_or(5269 + u16::from(is_direct_tls));
         Some(Route { host, port, is_direct_tls })
     });
     let reason =
@@ -163,8 +161,8 @@ fn normalize_domain(key: &'static str, domain: &str) -> Result<String, ConfigErr
 
 /// Validates `[federation]` and `[components]`, normalizes their domains, and assigns each component to a virtual host.
 pub(super) fn validate(settings: &mut Settings) -> Result<(), ConfigError> {
-    let (Settings { federation, components, hosts, modules, .. }, invalid) =
-        (settings, |key, reason| Err(ConfigError::Invalid { key, reason }));
+    let Settings { federation, components, hosts, modules, .. } = settings;
+    let invalid = |key, reason| Err(ConfigError::Invalid { key, reason });
     for (key, list) in [
         ("federation.allow", &mut federation.allow),
         ("federation.deny", &mut federation.deny),
@@ -220,7 +218,8 @@ pub(super) fn validate(settings: &mut Settings) -> Result<(), ConfigError> {
         if hosts.iter().all(|it| it.domain != host) {
             return invalid("components.external.host", format!("{host} is not a virtual host"));
         }
-        (component.domain, component.host) = (domain, Some(host));
+        component.domain = domain;
+        component.host = Some(host);
     }
     Ok(())
 }

@@ -40,10 +40,8 @@ impl Default for Proxy {
 
 /// Builds the configuration of the XEP-0065 module. `None` if the proxy is disabled.
 pub fn module_config(Settings { proxy, hosts, .. }: &Settings) -> Option<vesta_modules::xep0065_proxy::Config> {
-    let (domain, port) = (
-        hosts[0].domain.clone(),
-        proxy.public_port.or(proxy.listen.first().map(SocketAddr::port)).unwrap_or(DEFAULT_PORT),
-    );
+    let domain = hosts[0].domain.clone();
+    let port = proxy.public_port.or(proxy.listen.first().map(SocketAddr::port)).unwrap_or(DEFAULT_PORT);
     proxy.enabled.then(|| vesta_modules::xep0065_proxy::Config {
         host: proxy.public_host.clone().unwrap_or(domain.clone()),
         domain,

@@ -54,7 +54,8 @@ static CONFIG_SCHEMA: LazyLock<serde_json::Value> = LazyLock::new(schema);
 /// The keys that can change at run time, with their documentation.
 static RUNTIME_KEYS: LazyLock<Vec<(String, String)>> = LazyLock::new(|| {
     let describe = |path: Vec<String>| {
-        let (key, node) = (path.join("."), path.iter().try_fold(root_schema(), |node, name| node.field(name))?);
+        let key = path.join(".");
+        let node = path.iter().try_fold(root_schema(), |node, name| node.field(name))?;
         let is_scalar_or_list = !node.has_type("object") && node.items().is_none_or(|item| item.properties().is_none());
         let is_changeable = is_secret_setting(&key)
             || OPTIONAL_GLOBAL_KEYS.contains(&key.as_str())
@@ -258,7 +259,8 @@ mod tests {
     #[test]
     fn precedence_is_file_then_domain_then_global() {
         let file = crate::config::load(None, [("VESTA_MODULES_ANNOUNCEMENTS_MOTD".into(), "file".into())]).unwrap();
-        let (motd, welcome) = ("modules.announcements.motd", "modules.announcements.welcome");
+        let motd = "modules.announcements.motd";
+        let welcome = "modules.announcements.welcome";
         let entries = [
             entry("b.example", HOST_KEY, ""),
             entry("b.example", motd, "own"),
@@ -298,7 +300,8 @@ mod tests {
         let error = effective_settings(&Settings::default(), &[entry("", "limits.roster_items", "many")]).unwrap_err();
         assert!(error.english().contains("limits.roster_items"), "{error}");
         assert!(RUNTIME_KEYS.iter().all(|(key, _)| !key.contains("secret") || SECRET_KEYS.contains(&key.as_str())));
-        let (file, rows) = (Settings::default(), SECRET_KEYS.map(|key| entry("", key, "hush")));
+        let file = Settings::default();
+        let rows = SECRET_KEYS.map(|key| entry("", key, "hush"));
         let listed = list_settings(&file, &effective_settings(&file, &rows).unwrap(), &rows, None).unwrap();
         assert!(!format!("{listed:?}").contains("hush"));
     }

@@ -45,18 +45,17 @@ pub struct Web {
 
 impl Default for Web {
     fn default() -> Self {
-        let (http, https, public_url, public_ips, certificate, key, origins, chat_directory) = Default::default();
         Self {
-            http,
-            https,
-            public_url,
-            public_ips,
-            certificate,
-            key,
-            origins,
+            http: Default::default(),
+            https: Default::default(),
+            public_url: Default::default(),
+            public_ips: Default::default(),
+            certificate: Default::default(),
+            key: Default::default(),
+            origins: Default::default(),
             trusted_proxies: None,
             chat: true,
-            chat_directory,
+            chat_directory: Default::default(),
         }
     }
 }
@@ -88,17 +87,16 @@ pub struct Files {
 
 impl Default for Files {
     fn default() -> Self {
-        let (directory, s3_bucket, s3_endpoint, s3_region, s3_access_key_id, s3_secret_file) = Default::default();
         let sweep_interval = Period::from_secs(3600);
         Self {
-            directory,
-            s3_bucket,
-            s3_endpoint,
+            directory: Default::default(),
+            s3_bucket: Default::default(),
+            s3_endpoint: Default::default(),
             s3_virtual_hosted: false,
             s3_ca: None,
-            s3_region,
-            s3_access_key_id,
-            s3_secret_file,
+            s3_region: Default::default(),
+            s3_access_key_id: Default::default(),
+            s3_secret_file: Default::default(),
             sweep_interval,
         }
     }

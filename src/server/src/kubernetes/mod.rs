@@ -49,7 +49,8 @@ impl Api {
     pub fn in_cluster() -> Result<Self, ApiError> {
         let variable =
             |name| std::env::var(name).map_err(|_| ApiError(format!("{name} is not set, so this is not a pod")));
-        let (host, port) = (variable("KUBERNETES_SERVICE_HOST")?, variable("KUBERNETES_SERVICE_PORT")?);
+        let host = variable("KUBERNETES_SERVICE_HOST")?;
+        let port = variable("KUBERNETES_SERVICE_PORT")?;
         let host = if host.parse().is_ok_and(|ip: IpAddr| ip.is_ipv6()) { format!("[{host}]") } else { host };
         let base_url = Url::parse(&format!("https://{host}:{port}")).map_err(error_with_causes)?;
         let tls = trust::client_config(read_service_account_file("ca.crt")?.as_bytes()).map_err(ApiError)?;
@@ -110,7 +111,8 @@ impl Api {
     /// Sends a request and returns the JSON response, or `None` for status 404.
     async fn send(&self, request: RequestBuilder) -> Result<Option<Value>, ApiError> {
         let response = request.send().await.map_err(error_with_causes)?;
-        let (status, body) = (response.status(), response.json::<Value>().await);
+        let status = response.status();
+        let body = response.json::<Value>().await;
         match status {
             StatusCode::NOT_FOUND => Ok(None),
             _ if status.is_success() => body.map(Some).map_err(error_with_causes),

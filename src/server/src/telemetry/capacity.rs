@@ -30,7 +30,8 @@ pub(super) async fn sample_periodically() {
         if let Some((used, limit)) = resident.zip(memory_limit(read_file)) {
             record("memory", used as f64, limit);
         }
-        let (before, started) = (cpu_seconds(), Instant::now());
+        let before = cpu_seconds();
+        let started = Instant::now();
         sleep(INTERVAL).await;
         if let Some((before, after)) = before.zip(cpu_seconds()) {
             let cores = (after - before) / started.elapsed().as_secs_f64();

@@ -134,8 +134,8 @@ impl OtelVariables {
     ) -> Option<Destination> {
         let (url, protocol) = self.endpoint(signal, configured, protocol)?;
         let mut path = |option| self.exporter_option(signal, option, "a path", |text| Some(PathBuf::from(text)));
-        let (ca_file, client_certificate_and_key) =
-            (path("CERTIFICATE"), path("CLIENT_CERTIFICATE").zip(path("CLIENT_KEY")));
+        let ca_file = path("CERTIFICATE");
+        let client_certificate_and_key = path("CLIENT_CERTIFICATE").zip(path("CLIENT_KEY"));
         Some(Destination {
             url,
             protocol,

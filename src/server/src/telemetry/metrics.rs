@@ -221,7 +221,9 @@ fn number_point(metric: prometheus::Metric, interval: Interval) -> Option<Number
 fn histogram_point(metric: prometheus::Metric, interval: Interval) -> Option<HistogramDataPoint> {
     let interval = interval.of(&metric);
     let histogram = metric.histogram?;
-    let (mut explicit_bounds, mut bucket_counts, mut previous_count) = (Vec::new(), Vec::new(), 0);
+    let mut explicit_bounds = Vec::new();
+    let mut bucket_counts = Vec::new();
+    let mut previous_count = 0;
     for bucket in histogram.bucket.iter().filter(|bucket| bucket.upper_bound < f64::MAX) {
         explicit_bounds.push(bucket.upper_bound);
         bucket_counts.push(bucket.cumulative_count.saturating_sub(previous_count));

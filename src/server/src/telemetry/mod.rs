@@ -178,7 +178,8 @@ where
     let repeats = RepeatLimiter::default();
     // Each layer has its own filter, so the log level does not affect tracing.
     let (filter, handle) = logs::event_filter(&settings.log, RepeatFilter::Decide(repeats.clone()), |_| true)?;
-    let (mut layers, mut log_filters): (Vec<BoxedLayer>, _) = (vec![stderr.with_filter(filter).boxed()], vec![handle]);
+    let mut layers: Vec<BoxedLayer> = vec![stderr.with_filter(filter).boxed()];
+    let mut log_filters = vec![handle];
     let (filter, handle) =
         logs::event_filter(&settings.log, RepeatFilter::Follow, |event| *event.level() <= tracing::Level::INFO)?;
     layers.push(warnings::WarningRecorder.with_filter(filter).boxed());
@@ -199,7 +200,8 @@ where
 impl Telemetry {
     /// A future that applies changes to the log level and the OTLP headers, and never ends.
     pub fn watch_settings(&self, live: &LiveSettings) -> impl Future<Output = ()> + use<> {
-        let (filters, source) = (self.log_filters.clone(), live.clone());
+        let filters = self.log_filters.clone();
+        let source = live.clone();
         let level = move |_: &Settings| Ok(source.log_level());
         let levels =
             live.clone().watch_changes("log level", live.get().telemetry.log.clone(), level, move |directives| {
@@ -210,7 +212,8 @@ impl Telemetry {
                 })
             });
         let headers = self.otlp.as_ref().map(|otlp| {
-            let (shared, current) = (otlp.headers.clone(), otlp.headers.read().clone());
+            let shared = otlp.headers.clone();
+            let current = otlp.headers.read().clone();
             live.clone().watch_changes("OTLP headers", current, secrets::otlp_headers, move |new| {
                 *shared.write() = new.clone();
                 Ok::<_, std::convert::Infallible>(())

@@ -92,10 +92,8 @@ impl OtlpExporters {
                     .map(|it| (it.clone(), SignalExportState::new(name, &it.receiver_address(), limit, counters))),
             )
         };
-        let (traces, logs) = (
-            connect("traces", &export.traces, export.span_queue_size)?,
-            connect("logs", &export.logs, export.log_queue_size)?,
-        );
+        let traces = connect("traces", &export.traces, export.span_queue_size)?;
+        let logs = connect("logs", &export.logs, export.log_queue_size)?;
         Ok(Some(Self {
             spans: traces
                 .map(|(connection, signal)| tracer_provider(&connection, signal, &resource, export))
@@ -230,7 +228,8 @@ mod tests {
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
     async fn exporter_reconnects_after_a_collector_outage() {
-        let (port, metrics) = (ReservedPort::new(), ExportMetrics::default());
+        let port = ReservedPort::new();
+        let metrics = ExportMetrics::default();
         let settings = settings(&port.address());
         let export = ExportSettings::resolve(&settings.telemetry, []).unwrap();
         let otlp = OtlpExporters::new(&settings, &export, Roles::All, &metrics).expect("settings").expect("a receiver");

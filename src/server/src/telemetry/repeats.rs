@@ -124,7 +124,9 @@ mod tests {
 
     #[test]
     fn first_warning_is_logged_at_once_and_repeats_are_counted() {
-        let (limiter, first, second) = (RepeatLimiter::default(), Lines::default(), Lines::default());
+        let limiter = RepeatLimiter::default();
+        let first = Lines::default();
+        let second = Lines::default();
         let layers = vec![
             first.clone().with_filter(RepeatFilter::Decide(limiter.clone())),
             second.clone().with_filter(RepeatFilter::Follow),

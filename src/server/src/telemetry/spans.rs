@@ -29,7 +29,8 @@ impl SharedProcessor {
             AttributeValue::Number(number) => KeyValue::new(key, number as i64),
         };
         let error_type = span.error.map(|error| ("error.type", AttributeValue::Text(error)));
-        let (trace_id, span_id) = (span.trace_id.into(), span.span_id.into());
+        let trace_id = span.trace_id.into();
+        let span_id = span.span_id.into();
         self.on_end(SpanData {
             span_context: SpanContext::new(trace_id, span_id, TraceFlags::SAMPLED, false, TraceState::NONE),
             parent_span_id: span.parent_id.map_or(SpanId::INVALID, SpanId::from),

@@ -72,7 +72,8 @@ mod tests {
     #[test]
     fn each_line_is_written_or_counted_as_dropped_with_a_slow_reader() {
         const LINE: &[u8] = &[b'.'; 100];
-        let ((mut reader, writer), dropped) = (io::pipe().expect("a pipe"), Counter::default());
+        let (mut reader, writer) = io::pipe().expect("a pipe");
+        let dropped = Counter::default();
         let (mut queue, guard) = QueuedWriter::new(writer, dropped.clone());
         (0..4 * QUEUED_LINES_MAX).for_each(|_| queue.write_all(LINE).expect("a lossy write never fails"));
         assert!(dropped.get() > 0);

@@ -82,7 +82,8 @@ impl TestReceiver {
     /// Starts a receiver that stops when the guard is dropped.
     pub(super) fn start(port: ReservedPort) -> (Self, DropGuard) {
         let listener = port.0.listen(16).expect("listening");
-        let (sink, stop) = (Self::default(), CancellationToken::new());
+        let sink = Self::default();
+        let stop = CancellationToken::new();
         let serving = Server::builder()
             .add_service(LogsServiceServer::new(sink.clone()))
             .add_service(TraceServiceServer::new(sink.clone()))
@@ -192,7 +193,8 @@ fn attribute<'a>(attributes: &'a [KeyValue], key: &str) -> Option<&'a any_value:
 
 /// The export metrics as a scrape returns them.
 pub(super) fn scrape(metrics: &ExportMetrics) -> String {
-    let (mut registry, mut scraped) = (Registry::default(), String::new());
+    let mut registry = Registry::default();
+    let mut scraped = String::new();
     metrics.register(&mut registry);
     text::encode(&mut scraped, &registry).expect("encoded");
     scraped
@@ -236,7 +238,8 @@ async fn a_receiver_gets_logs_spans_and_metrics() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn unreachable_collector_does_not_block_shutdown() {
-    let (port, metrics) = (ReservedPort::new(), ExportMetrics::default());
+    let port = ReservedPort::new();
+    let metrics = ExportMetrics::default();
     telemetry_with_sample_events(&port.address(), &metrics).with_metrics(Arc::new(Registry::default())).end().await;
     let counts = scrape(&metrics);
     assert!(counts.contains("vesta_telemetry_dropped_total{signal=\"logs\"} 1"), "{counts}");

@@ -86,7 +86,8 @@ impl Connection {
         if *gzip {
             let mut encoder = GzEncoder::new(Vec::new(), flate2::Compression::fast());
             encoder.write_all(&body)?;
-            (body, post) = (encoder.finish()?, post.header(CONTENT_ENCODING, "gzip"));
+            body = encoder.finish()?;
+            post = post.header(CONTENT_ENCODING, "gzip");
         }
         let status = self.send_bytes(post.body(body.into())?).await?.status();
         if status.is_success() { Ok(()) } else { Err(format!("the receiver answered {status}").into()) }
@@ -112,7 +113,8 @@ impl HttpClient for Connection {
         let response = AbortOnDropHandle::new(self.runtime.spawn(async { request.send().await })).await?;
         let response = response.map_err(|error| format_with_causes(&error.without_url()))?;
         let mut empty_response = http::Response::new(Bytes::new());
-        (*empty_response.status_mut(), *empty_response.headers_mut()) = (response.status(), response.headers().clone());
+        *empty_response.status_mut() = response.status();
+        *empty_response.headers_mut() = response.headers().clone();
         Ok(empty_response)
     }
 }

@@ -33,7 +33,8 @@ pub(super) struct WarningRecorder;
 
 impl<S: Subscriber> Layer<S> for WarningRecorder {
     fn on_event(&self, event: &Event<'_>, _: Context<'_, S>) {
-        let (level, message) = (event.metadata().level().as_str().to_lowercase(), event_text(event));
+        let level = event.metadata().level().as_str().to_lowercase();
+        let message = event_text(event);
         let line = Warning { time: Time(now()), level, node: String::new(), message };
         if *event.metadata().level() == tracing::Level::INFO {
             return vesta_admin::nodes::process::record_info_line(line);

@@ -61,7 +61,8 @@ impl BridgeArguments {
 }
 
 async fn serve(settings: &Settings, bridges: Vec<BridgeFuture>) -> Result<(), Failure> {
-    let (telemetry, mut registry) = (telemetry::start(settings, Roles::All)?, Registry::default());
+    let telemetry = telemetry::start(settings, Roles::All)?;
+    let mut registry = Registry::default();
     telemetry::register_process_metrics(&mut registry);
     telemetry::register_build_info(&mut registry, "bridge");
     vesta_bridges::register_metrics(&mut registry);

@@ -71,8 +71,8 @@ impl SendArguments {
         let _received = self.receive_files()?;
         let to = Jid::parse(&self.to)
             .map_err(|error| Failure::Usage(format!("{:?} is not an address: {error}", self.to)))?;
-        let (config, text) =
-            (self.config().map_err(Failure::Usage)?, self.read_message_text().map_err(Failure::Usage)?);
+        let config = self.config().map_err(Failure::Usage)?;
+        let text = self.read_message_text().map_err(Failure::Usage)?;
         build_runtime(1)?.block_on(async {
             let mut file = None;
             if let Some(path) = &self.file {
@@ -104,7 +104,8 @@ impl SendArguments {
         let mut config = Config::new(&self.from, &password)
             .map_err(|error| format!("{:?} is not an account: {error}", self.from))?;
         // Allow all mechanisms, because a server that authenticates against LDAP offers only PLAIN.
-        (config.mechanisms, config.reconnect) = (Mechanism::ALL.to_vec(), None);
+        config.mechanisms = Mechanism::ALL.to_vec();
+        config.reconnect = None;
         if let Some(server) = &self.server {
             let parts = server
                 .rsplit_once(':')
@@ -147,10 +148,8 @@ impl SendArguments {
         text: Option<String>,
         file: Option<OutgoingFile>,
     ) -> Result<(), Box<dyn std::error::Error>> {
-        let (mut errors, kind) = (
-            client.stanzas(|it| it.kind.is_error()),
-            if self.nick.is_some() { MessageType::Groupchat } else { MessageType::Chat },
-        );
+        let mut errors = client.stanzas(|it| it.kind.is_error());
+        let kind = if self.nick.is_some() { MessageType::Groupchat } else { MessageType::Chat };
         if let Some(nick) = &self.nick {
             // Check that the room exists, because joining would create a mistyped one. A room that refuses discovery may still allow a
             // join.

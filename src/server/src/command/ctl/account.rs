@@ -63,19 +63,22 @@ pub(super) async fn run_account_action(
 pub(super) async fn run_user_action(options: &Options, action: &UserAction) -> Result<(), Failure> {
     match action {
         UserAction::Add { account } => {
-            let (account, server) = (parse_account(account)?, options.connect().await?);
+            let account = parse_account(account)?;
+            let server = options.connect().await?;
             let password = ask_password()?;
             run_account_action(&server, account.clone(), AccountAction::Create { password }).await?;
             output::print_line(format_args!("{account} was added."));
         }
         UserAction::Passwd { account } => {
-            let (account, server) = (parse_account(account)?, options.connect().await?);
+            let account = parse_account(account)?;
+            let server = options.connect().await?;
             let password = ask_password()?;
             run_account_action(&server, account.clone(), AccountAction::SetPassword { password }).await?;
             output::print_line(format_args!("{account} has a new password; its sessions were ended."));
         }
         UserAction::Remove { account } => {
-            let (account, server) = (parse_account(account)?, options.connect().await?);
+            let account = parse_account(account)?;
+            let server = options.connect().await?;
             run_account_action(&server, account.clone(), AccountAction::Remove).await?;
             output::print_line(format_args!("{account} was removed."));
         }
@@ -88,7 +91,8 @@ pub(super) async fn trace_account(options: &Options, account: &str, duration: Du
     if duration > Duration::from_secs(24 * 3600) {
         return Err(Failure::Usage("--for must be one day or less".into()));
     }
-    let (account, duration_seconds) = (parse_account(account)?, duration.as_secs_f64().ceil() as u32);
+    let account = parse_account(account)?;
+    let duration_seconds = duration.as_secs_f64().ceil() as u32;
     run_account_action(&options.connect().await?, account.clone(), AccountAction::Trace { duration_seconds }).await?;
     match duration_seconds {
         0 => output::print_line(format_args!("Stopped tracing {account}.")),

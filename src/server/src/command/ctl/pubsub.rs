@@ -69,7 +69,8 @@ pub async fn run(server: &AdministrationClient, action: &Action) -> Result<(), F
         Action::Purge(node) => (node, "pubsub.purge", json!({}), "Purged"),
         Action::Delete(node) => (node, "pubsub.delete", json!({}), "Deleted"),
     };
-    (input["domain"], input["node"]) = (node.service.as_str().into(), node.node.as_str().into());
+    input["domain"] = node.service.as_str().into();
+    input["node"] = node.node.as_str().into();
     call_command(server, command, input).await?;
     output::print_line(format_args!("{verb} the node {:?}.", node.node));
     Ok(())

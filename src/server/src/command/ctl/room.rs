@@ -92,8 +92,9 @@ pub enum Action {
 pub async fn run(server: &AdministrationClient, action: &Action) -> Result<(), Failure> {
     match action {
         Action::List { domain } => {
-            let (domain, mut rooms) =
-                (parse_address(domain)?, list_all_pages(server, "room.list", json!({ "domain": domain })).await?);
+            let input = json!({ "domain": domain });
+            let domain = parse_address(domain)?;
+            let mut rooms = list_all_pages(server, "room.list", input).await?;
             // If the domain is a room service's rather than a host's, list only that service's rooms.
             rooms.retain(|it| {
                 [format!("@{domain}"), format!(".{domain}")].iter().any(|end| text_of(&it["room"]).ends_with(end))
@@ -119,7 +120,8 @@ pub async fn run(server: &AdministrationClient, action: &Action) -> Result<(), F
             print_note(&answer);
         }
         Action::Affiliation { room, account, affiliation, reason } => {
-            let (member, to) = (parse_address(account)?.to_string(), affiliation.to_ascii_lowercase());
+            let member = parse_address(account)?.to_string();
+            let to = affiliation.to_ascii_lowercase();
             let input = json!({ "room": room, "member": member, "affiliation": to, "reason": reason });
             let answer = call_with_notices(server, "room.affiliation", input).await?;
             output::print_line(format_args!("{account} is {affiliation} of {room} from now on."));

@@ -77,7 +77,8 @@ async fn complete(
     written: Option<Vec<Argument>>,
     shifted: Option<Vec<Argument>>,
 ) -> Result<Completion, Failure> {
-    let (server, mut completion) = (options.connect().await?, Completion::default());
+    let server = options.connect().await?;
+    let mut completion = Completion::default();
     let domains = call_command(&server, "domain.list", json!({})).await?;
     let domains = Vec::from_iter(domains["items"].as_array().into_iter().flatten().map(|it| text_of(&it["name"])));
     let is_hosted = |argument: &Argument| domains.iter().any(|domain| argument.names_domain(domain));

@@ -64,7 +64,8 @@ fn random_hex() -> Result<String, Failure> {
 impl SmokeTest {
     /// Creates two accounts, tests with them, and removes them whatever the outcome.
     pub async fn run(&self, server: &AdministrationClient) -> Result<(), Failure> {
-        let (trust, password) = (self.load_tls_trust()?, random_hex()?);
+        let trust = self.load_tls_trust()?;
+        let password = random_hex()?;
         let mut accounts = Vec::new();
         let test = async {
             for _ in 0..2 {
@@ -108,7 +109,8 @@ impl SmokeTest {
     ) -> Result<(), Failure> {
         let target = self.server.clone().unwrap_or_else(|| format!("{}:5222", self.domain));
         TcpStream::connect(&target).await.map_err(|error| step_failure(&format!("connecting to {target}"), error))?;
-        let (stable_relay, cuttable_relay) = (TcpRelay::start(&target).await?, TcpRelay::start(&target).await?);
+        let stable_relay = TcpRelay::start(&target).await?;
+        let cuttable_relay = TcpRelay::start(&target).await?;
         let log_in = async |account: &BareJid, relay: &TcpRelay| {
             let config = Config::new(account.as_str(), password).map_err(|error| step_failure("logging in", error))?;
             let config = config.with_server("127.0.0.1", relay.port, Security::StartTls).with_trust(trust.clone());
@@ -171,9 +173,11 @@ impl TcpRelay {
     async fn start(target: &str) -> Result<Self, Failure> {
         let unusable = |reason| Failure::Io { what: "cannot listen on loopback".into(), reason };
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.map_err(unusable)?;
-        let (port, disconnect_signal, mut task) =
-            (listener.local_addr().map_err(unusable)?.port(), Arc::new(Notify::new()), JoinSet::new());
-        let (target, cut_signal) = (target.to_owned(), disconnect_signal.clone());
+        let port = listener.local_addr().map_err(unusable)?.port();
+        let disconnect_signal = Arc::new(Notify::new());
+        let mut task = JoinSet::new();
+        let target = target.to_owned();
+        let cut_signal = disconnect_signal.clone();
         // Relays one connection at a time, which is enough for one client. Errors reach the client as a closed connection.
         task.spawn(async move {
             while let Ok((mut downstream, _)) = listener.accept().await {

@@ -21,7 +21,8 @@ const PARTS: [Part; 4] = [
 /// Prints every part that the server can answer, also during an outage.
 pub(super) async fn run(server: &AdministrationClient, as_json: bool) -> Result<(), Failure> {
     let results = join_all(PARTS.map(|(_, command, _)| call_command(server, command, json!({})))).await;
-    let (mut status, is_complete) = (json!({}), results.iter().all(Result::is_ok));
+    let mut status = json!({});
+    let is_complete = results.iter().all(Result::is_ok);
     for ((name, ..), result) in PARTS.into_iter().zip(results) {
         status[name] = result.unwrap_or_else(|error| json!({ "error": error.to_string() }));
     }

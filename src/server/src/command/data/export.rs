@@ -122,7 +122,9 @@ impl ExportArguments {
     }
 
     fn export_server(&self, database: &Database, exporter: &Exporter<'_>) -> Result<(), Failure> {
-        let (mut hosts, bar, mut total) = (database.hosts()?, ProgressDisplay::new(), 0);
+        let mut hosts = database.hosts()?;
+        let bar = ProgressDisplay::new();
+        let mut total = 0;
         hosts.retain(|domain, _| self.domain.as_ref().is_none_or(|wanted| wanted.eq_ignore_ascii_case(domain)));
         let mut empty = Vec::new();
         for domain in hosts.keys() {

@@ -126,7 +126,8 @@ fn create_secrets_key(directory: &Path) -> Result<(), Failure> {
 
 /// The CA of an earlier release has no such key.
 fn copy_secrets_key(ca: &Path, out: &Path) -> Result<(), Failure> {
-    let (from, to) = (ca.join(KEY_FILE_NAME), out.join(KEY_FILE_NAME));
+    let from = ca.join(KEY_FILE_NAME);
+    let to = out.join(KEY_FILE_NAME);
     if from.exists() && !to.exists() { create_new_file(&to, &read_text_file(&from)?, 0o600) } else { Ok(()) }
 }
 

@@ -86,10 +86,12 @@ async fn check_files(settings: &Settings, data: &Path) -> Result<(), Failure> {
 }
 
 async fn check_dns(settings: &Settings) -> Result<(), Failure> {
-    let (checker, mut missing) = (Checker::new(&settings.administration.dns_servers).map_err(Failure::Unreachable)?, 0);
+    let checker = Checker::new(&settings.administration.dns_servers).map_err(Failure::Unreachable)?;
+    let mut missing = 0;
     let mut lookup_error = None;
     for host in &settings.hosts {
-        let (services, mut findings) = (dns_services(settings, &host.domain), Vec::new());
+        let services = dns_services(settings, &host.domain);
+        let mut findings = Vec::new();
         for service in &services {
             findings.push(checker.find(service).await);
         }

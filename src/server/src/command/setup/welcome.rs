@@ -48,7 +48,8 @@ fn headline(settings: &Settings, node: &Node) -> String {
 
 /// The chat page's URL, and the command that installs it if that is still needed.
 fn chat_page_hint(settings: &Settings, data: &Path, node: &Node) -> Option<String> {
-    let (chat, addresses) = (crate::compose::chat_page_config(settings, data)?, node.manager()?.addresses());
+    let chat = crate::compose::chat_page_config(settings, data)?;
+    let addresses = node.manager()?.addresses();
     let http = addresses.http.first().map(|address| format!("http://localhost:{}", address.port()));
     let https =
         addresses.https.first().map(|address| format!("https://{}:{}", settings.hosts[0].domain, address.port()));

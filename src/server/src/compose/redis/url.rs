@@ -62,7 +62,8 @@ mod tests {
         let target = parse(&Credentials { url: url.into(), password: password.map(str::to_owned) })?;
         let hosts: Vec<_> = target.seeds.iter().map(|seed| seed.addr().to_string()).collect();
         let settings = target.seeds[0].redis_settings();
-        let (master, password) = (target.sentinel_master.unwrap_or_default(), settings.password().unwrap_or_default());
+        let master = target.sentinel_master.unwrap_or_default();
+        let password = settings.password().unwrap_or_default();
         Ok(format!("{} master={master} db={} password={password}", hosts.join(","), settings.db()))
     }
 

@@ -36,7 +36,8 @@ pub(crate) fn warn_of_bad_values(settings: &[Setting]) {
 pub(crate) fn check_value(key: &str, text: &str) -> Result<(), Notice> {
     match (RANGES.iter().find(|(name, _)| *name == key), text.trim().parse::<i128>()) {
         (Some((_, range)), Ok(number)) if !range.contains(&number) => {
-            let (min, max) = (range.start(), range.end());
+            let min = range.start();
+            let max = range.end();
             Err(notice!("setting-out-of-range", "the value must be between {min} and {max}", min, max))
         }
         _ if key == "telemetry.log" => check_log_level(text),

@@ -19,7 +19,8 @@ pub(crate) fn details(
     entries: &[Entry],
     domain: Option<&str>,
 ) -> Result<Vec<SettingDetail>, ConfigError> {
-    let (defaults, mut file_values) = (json!(Settings::default()), file_values(file, domain)?);
+    let defaults = json!(Settings::default());
+    let mut file_values = file_values(file, domain)?;
     if let Some(ldap) = effective_ldap(file, entries, domain) {
         file_values["authentication"]["ldap"] = json!(ldap);
     }

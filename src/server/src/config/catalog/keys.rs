@@ -20,7 +20,8 @@ use crate::config::runtime::{is_runtime_key, root_schema, set_if_missing};
 /// The built-in keys, in the order of the schema.
 pub(super) static KEYS: LazyLock<Vec<Key>> = LazyLock::new(|| {
     let key = |path: Vec<String>| {
-        let (name, schema) = (path.join("."), path.iter().try_fold(root_schema(), |node, name| node.field(name))?);
+        let name = path.join(".");
+        let schema = path.iter().try_fold(root_schema(), |node, name| node.field(name))?;
         Some(Key {
             kind: kind_of(&name, schema),
             place: Place::of(&name),
@@ -200,7 +201,8 @@ mod tests {
     fn every_key_has_a_topic_a_label_and_an_explanation() {
         let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/../admin/web/locales/en");
         let read = |name| std::fs::read_to_string(format!("{folder}/{name}.ftl")).unwrap();
-        let (labels, page) = (read("setting-keys"), read("settings"));
+        let labels = read("setting-keys");
+        let page = read("settings");
         let is_complete = |key: &&Key| {
             let message = labels.split_once(&format!("\nkey-{} = ", key.name.replace('.', "-")));
             key.place != Place::OTHER

@@ -257,8 +257,9 @@ impl ImportOptions {
     }
 
     fn import_csv(&self, file: &Path, domain: Option<String>) -> Result<(), Failure> {
-        let (bytes, database, mut rules) =
-            (read_file(file, users::FILE_BYTES_MAX)?, self.open_database()?, BTreeMap::new());
+        let bytes = read_file(file, users::FILE_BYTES_MAX)?;
+        let database = self.open_database()?;
+        let mut rules = BTreeMap::new();
         for host in &database.settings.hosts {
             let config = Authentication::for_host(&database.settings, host)?;
             if config.has(Provider::Internal) {

@@ -67,7 +67,8 @@ fn source_key_file(directory: &Path) -> Result<PathBuf, Failure> {
 fn target_settings(target: &RunArguments, url: Option<String>) -> Result<Settings, Failure> {
     let mut settings = load_settings(target.config.as_deref(), &target.data, FileAccess::Write)?;
     if let Some(url) = url {
-        (settings.storage.url, settings.storage.url_file) = (url, None);
+        settings.storage.url = url;
+        settings.storage.url_file = None;
     }
     if compose::uses_sqlite(&settings)? {
         return Err(CopyError::NotPostgres.into());
