@@ -190,7 +190,9 @@ async fn bench_append(
         ticks.set_missed_tick_behavior(MissedTickBehavior::Burst);
     }
     let latencies = Arc::new(parking_lot::Mutex::new(Vec::with_capacity(rows as usize)));
-    let (cpu, written, started) = (CpuTimes::now(), location.bytes_written().await, Instant::now());
+    let cpu = CpuTimes::now();
+    let written = location.bytes_written().await;
+    let started = Instant::now();
     let mut rng = 1_u64;
     for message in 0..rows / 2 {
         if let Some(ticks) = &mut ticks
@@ -205,7 +207,8 @@ async fn bench_append(
         for (owner, peer) in [(sender, recipient), (recipient, sender)] {
             let permit = permits.clone().acquire_owned().await.expect("open");
             let change = Change::Log(entry(((NOW + message) << 20) + owner % 2, &accounts[peer as usize]));
-            let (latencies, submitted_at) = (latencies.clone(), Instant::now());
+            let latencies = latencies.clone();
+            let submitted_at = Instant::now();
             let done = move |outcome| {
                 assert_eq!(outcome, Ok(()));
                 latencies.lock().push(submitted_at.elapsed());
@@ -215,7 +218,8 @@ async fn bench_append(
         }
     }
     let _all = permits.acquire_many(in_flight as u32 * 2).await.expect("open");
-    let (after, written) = (CpuTimes::now(), location.bytes_written().await - written);
+    let after = CpuTimes::now();
+    let written = location.bytes_written().await - written;
     let per_row = |seconds: f64| seconds * 1e6 / rows as f64;
     let mut latencies = std::mem::take(&mut *latencies.lock());
     latencies.sort_unstable();
@@ -271,17 +275,16 @@ async fn bench_paging(location: &DatabaseLocation, store: Arc<SqlStore>, rows: u
         ("what waits, of which there is nothing", StoredQuery { view: View::Waiting, ..all }),
     ];
     for (name, query) in queries {
-        let (cpu, times) = (CpuTimes::now(), 500);
+        let cpu = CpuTimes::now();
+        let times = 500;
         let mut found = 0;
         for _ in 0..times {
             found = store.log_page(&romeo, &query).await.expect("reads").len();
         }
         let after = CpuTimes::now();
         let per_page = |seconds: f64| seconds * 1e6 / f64::from(times);
-        let (this_process, database) = (
-            per_page(after.this_process_seconds - cpu.this_process_seconds),
-            per_page(after.database_seconds - cpu.database_seconds),
-        );
+        let this_process = per_page(after.this_process_seconds - cpu.this_process_seconds);
+        let database = per_page(after.database_seconds - cpu.database_seconds);
         println!("{name}: {found} entries, {this_process:.0} + {database:.0} µs of CPU");
     }
     bench_prune(&store, id_at(rows / 2)).await;
@@ -289,16 +292,15 @@ async fn bench_paging(location: &DatabaseLocation, store: Arc<SqlStore>, rows: u
 
 /// Measures the cost of pruning part of a long archive.
 async fn bench_prune(store: &SqlStore, before: StoredId) {
-    let (cpu, mut pruned) = (CpuTimes::now(), 0);
+    let cpu = CpuTimes::now();
+    let mut pruned = 0;
     for _ in 0..20 {
         pruned += store.log_prune("montague.example", before, 500).await.expect("pruned");
     }
     let after = CpuTimes::now();
     let per_entry = |seconds: f64| seconds * 1e6 / pruned as f64;
-    let (this_process, database) = (
-        per_entry(after.this_process_seconds - cpu.this_process_seconds),
-        per_entry(after.database_seconds - cpu.database_seconds),
-    );
+    let this_process = per_entry(after.this_process_seconds - cpu.this_process_seconds);
+    let database = per_entry(after.database_seconds - cpu.database_seconds);
     println!("{pruned} entries pruned, {this_process:.1} + {database:.1} µs of CPU for each");
 }
 

@@ -91,7 +91,8 @@ impl Metrics {
 
     pub(crate) fn record_pool<D: sqlx::Database>(&self, pool: &sqlx::Pool<D>) {
         let idle = pool.num_idle() as i64;
-        let (used, limit) = (i64::from(pool.size()).saturating_sub(idle).max(0), pool.options().get_max_connections());
+        let used = i64::from(pool.size()).saturating_sub(idle).max(0);
+        let limit = pool.options().get_max_connections();
         self.record_connections(used, idle);
         self.connections_limit.set(limit.into());
         vesta_telemetry::capacity::record("database_reads", used as f64, limit.into());

@@ -26,7 +26,8 @@ pub(super) struct AddressLists {
 impl AddressLists {
     /// Splits the part of a URL between the login and the path, such as `a:5432,[::1]:5433`.
     pub fn from_authority(authority: &str) -> Result<Self, String> {
-        let (mut hosts, mut ports) = (Vec::new(), Vec::new());
+        let mut hosts = Vec::new();
+        let mut ports = Vec::new();
         for entry in authority.split(',') {
             let (host, port) = split_port(entry.trim())?;
             hosts.push(percent_decode_str(host).decode_utf8_lossy());

@@ -14,7 +14,8 @@ const MAX_BODY_BYTES: u32 = 65_536;
 
 /// Reads a message, and returns its type and body.
 pub(super) async fn read(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<(u8, Vec<u8>)> {
-    let (kind, length) = (stream.read_u8().await?, stream.read_u32().await?);
+    let kind = stream.read_u8().await?;
+    let length = stream.read_u32().await?;
     let length = length.checked_sub(4).filter(|&length| length <= MAX_BODY_BYTES);
     let mut body = vec![0; length.ok_or_else(|| io::Error::other("a message has an invalid length"))? as usize];
     stream.read_exact(&mut body).await?;

@@ -76,8 +76,8 @@ impl HostList {
 
     /// Another server, with the same credentials and settings.
     pub fn with_address(&self, host: &str, port: u16) -> Result<Self, OpenError> {
-        let ((url, parameters, password), address) =
-            (&*self.source, Address { host: Some(host.into()), ip: None, port: Some(port) });
+        let (url, parameters, password) = &*self.source;
+        let address = Address { host: Some(host.into()), ip: None, port: Some(port) };
         let target = Target::new(url.clone(), address, parameters, password.as_deref())?;
         Ok(Self { targets: vec![Arc::new(target)], ..self.clone() })
     }
@@ -217,7 +217,8 @@ struct Parameters(HashMap<String, String>);
 impl Parameters {
     /// Leaves only sqlx's parameters in `url`.
     fn take_from(url: &mut Url, is_jdbc: bool) -> Self {
-        let (mut own, mut driver) = (HashMap::new(), Vec::new());
+        let mut own = HashMap::new();
+        let mut driver = Vec::new();
         for (name, value) in url.query_pairs().into_owned() {
             let name = match name.as_str() {
                 "ssl-mode" | "ssl-cert" | "ssl-key" | "ssl-root-cert" => name.replace('-', ""),

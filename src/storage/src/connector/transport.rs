@@ -73,7 +73,8 @@ impl Dialer {
 
     /// Tries the transports that `sslmode` allows.
     pub async fn dial(&self, target: &Arc<Target>) -> Result<(PgConnection, Endpoint), DatabaseFault> {
-        let (mut transport, mut earlier) = (Transport::first(target), None::<DatabaseFault>);
+        let mut transport = Transport::first(target);
+        let mut earlier = None::<DatabaseFault>;
         loop {
             let endpoint = self.endpoint(target, transport)?;
             let outcome = Box::pin(endpoint.options.connect()).await;
@@ -91,7 +92,10 @@ impl Dialer {
             match next {
                 // The tunnel repeats sqlx's TLS error, with a remedy.
                 Some(Transport::Tunnel) if transport == Transport::Direct => transport = Transport::Tunnel,
-                Some(next) => (transport, earlier) = (next, Some(fault)),
+                Some(next) => {
+                    transport = next;
+                    earlier = Some(fault);
+                }
                 None => return Err(combine_faults(earlier, fault)),
             }
         }

@@ -34,7 +34,8 @@ fn parse<'a>(der: &'a CertificateDer<'_>) -> Result<X509Certificate<'a>, Error> 
 
 /// Checks a self-signed certificate that is itself trusted. Without alternative names, its common name counts.
 fn verify_pinned(der: &CertificateDer<'_>, name: &ServerName<'_>, now: UnixTime) -> Result<(), Error> {
-    let (certificate, now) = (parse(der)?, i64::try_from(now.as_secs()).unwrap_or(i64::MAX));
+    let certificate = parse(der)?;
+    let now = i64::try_from(now.as_secs()).unwrap_or(i64::MAX);
     if now < certificate.validity().not_before.timestamp() {
         return Err(CertificateError::NotValidYet.into());
     }

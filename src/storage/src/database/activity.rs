@@ -69,7 +69,8 @@ impl Database {
 
 /// The process ids of the backends of this process's pool.
 async fn pooled_backends(server: &Server) -> Result<Vec<i32>, DatabaseFault> {
-    let (mut held, mut pids) = (Vec::new(), Vec::new());
+    let mut held = Vec::new();
+    let mut pids = Vec::new();
     while held.len() < server.pool.size() {
         let mut connection = server.acquire().await?;
         pids.push(server.pool.probe(&mut connection, "SELECT pg_backend_pid()").await?.try_get(0)?);

@@ -90,7 +90,8 @@ impl Database {
     /// Connects to the current workers, if routers may bypass the coordinator.
     pub(crate) async fn refresh_workers(&self) -> Result<(), DatabaseFault> {
         let (Database::Postgres(server), true) = (self, self.check_distribution().await?) else { return Ok(()) };
-        let (_permit, mut addresses) = (server.archive.refreshes.acquire().await, BTreeMap::new());
+        let _permit = server.archive.refreshes.acquire().await;
+        let mut addresses = BTreeMap::new();
         for row in self.fetch_rows(SELECT_WORKERS, &[]).await? {
             server.archive.allows_claims.fetch_or(row.get("allows_claims")?, Ordering::Relaxed);
             server.archive.locations.lock().clear_after(row.get("last_rollback")?);

@@ -40,7 +40,8 @@ impl Link {
         let worker = worker.map_err(|error| DatabaseFault::Unsuitable(error.to_string()))?;
         // Unlike the pool, this names the cause of a failure.
         sqlx::Connection::close(worker.connect_unconfigured().await?).await?;
-        let (database, group) = (Database::Postgres(worker), [Value::Integer(group)]);
+        let database = Database::Postgres(worker);
+        let group = [Value::Integer(group)];
         let rows = timeout(server.options.connect_timeout, database.fetch_rows(SELECT_IF_WORKER, &group)).await;
         if rows.map_err(|_| DatabaseFault::timed_out("a query"))??.is_empty() {
             let reason = "the server is not this worker, lacks Citus's metadata, or has another search_path";
@@ -75,7 +76,8 @@ impl Link {
     }
 
     pub(crate) async fn fetch_rows(&self, sql: &'static str, values: &[Value<'_>]) -> Result<Vec<Row>, DatabaseFault> {
-        let (started, _permit) = (Instant::now(), self.read_permits.acquire().await);
+        let started = Instant::now();
+        let _permit = self.read_permits.acquire().await;
         let rows = self.run(self.database.fetch_rows(sql, values)).await;
         METRICS.record_operation("read", started.elapsed(), rows.is_ok());
         rows

@@ -80,7 +80,8 @@ impl Workers {
     }
 
     async fn open_link(&self, server: &Server, id: WorkerId, address: &Address, pool_size: u32) {
-        let (worker, (host, port)) = (self.get(id), address);
+        let worker = self.get(id);
+        let (host, port) = address;
         let link = Link::open(server, id.0, address.clone(), pool_size).await;
         match (&link, &*worker.link.lock()) {
             (Ok(_), _) => info!(host, port, "connected to a Citus worker"),

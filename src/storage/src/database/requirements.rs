@@ -64,7 +64,8 @@ async fn pooler_shares_backends(first: &mut PgConnection, second: &mut PgConnect
     async fn backend_pid(connection: &mut PgConnection) -> Result<i32, sqlx::Error> {
         connection.fetch_one("SELECT pg_backend_pid()").await?.try_get(0)
     }
-    let (first_pid, first_pid_again) = (backend_pid(first).await?, backend_pid(first).await?);
+    let first_pid = backend_pid(first).await?;
+    let first_pid_again = backend_pid(first).await?;
     let second_pid = backend_pid(second).await?;
     Ok(first_pid != first_pid_again
         || first_pid == second_pid

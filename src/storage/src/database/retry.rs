@@ -139,7 +139,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn outage_longer_than_the_timeout_fails_requests_fast_until_recovery() {
-        let (retry, started) = (retry_policy(), Instant::now());
+        let retry = retry_policy();
+        let started = Instant::now();
         let recovers_at = started + Duration::from_secs(60);
         assert_eq!(retry_until_recovery(&retry, recovers_at).await, unavailable_result());
         assert!(started.elapsed() <= TIMEOUT + MAX_BACKOFF);

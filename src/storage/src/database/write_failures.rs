@@ -37,7 +37,8 @@ impl WriteFailures {
     }
 
     pub(crate) fn record(&self, cause: &str) {
-        let (mut series, now) = (self.0.lock(), Instant::now());
+        let mut series = self.0.lock();
+        let now = Instant::now();
         let current = series.take().filter(|it| it.last.elapsed() < QUIET_PERIOD);
         let (first, count) = current.map_or((now, 0), |it| (it.first, it.count));
         *series = Some(Series { first, last: now, count: count + 1, cause: cause.to_owned() });

@@ -126,7 +126,8 @@ async fn create(
         [Value::Jid(account), Value::Text(account.domain()), Value::from_u64(now.0), Value::from_u64(generation.0)]
     }));
     let created = read_accounts(&connection.query_bulk(&INSERT_ACCOUNTS, &values).await?)?;
-    let (mut ids, mut owners) = (Vec::new(), Vec::new());
+    let mut ids = Vec::new();
+    let mut owners = Vec::new();
     for &NewAccount { account, id, now, .. } in accounts.iter().filter(|it| created.contains(it.account.as_str())) {
         if let Some(id) = id {
             ids.extend([Value::Text(id.as_str()), Value::Jid(account), Value::from_u64(now.0)]);

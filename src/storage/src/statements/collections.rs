@@ -31,7 +31,8 @@ pub(crate) async fn read_items(
 ) -> Result<Vec<(ItemEntry, Bytes)>, StoreError> {
     let sql = "SELECT key, place, CAST(length(value) AS BIGINT) AS bytes, value FROM collection_items \
                WHERE account = $1 AND collection = $2 AND place BETWEEN $3 AND $4 ORDER BY place DESC LIMIT $5 + 0";
-    let (first, last) = (Value::from_u64(*positions.start()), Value::from_u64(*positions.end()));
+    let first = Value::from_u64(*positions.start());
+    let last = Value::from_u64(*positions.end());
     let values = [Value::Text(account.as_str()), Value::Text(collection), first, last, Value::Integer(limit.into())];
     let rows = reader.fetch_rows(sql, &values).await?;
     let item = |row: &Row| Ok((read_entry(row)?, row.get::<Vec<u8>>("value")?.into()));

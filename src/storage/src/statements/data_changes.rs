@@ -113,7 +113,8 @@ impl<'a> DataChanges<'a> {
     }
 
     async fn write_values(&self, connection: &mut Connection) -> Result<(), DatabaseFault> {
-        let (mut put, mut removed) = (Vec::new(), Vec::new());
+        let mut put = Vec::new();
+        let mut removed = Vec::new();
         for (key, value) in &self.values {
             let [account, key] = key.map(Value::Text);
             match value {
@@ -126,7 +127,8 @@ impl<'a> DataChanges<'a> {
     }
 
     async fn write_rosters(&self, connection: &mut Connection) -> Result<(), DatabaseFault> {
-        let (mut items, mut removed) = (Vec::new(), Vec::new());
+        let mut items = Vec::new();
+        let mut removed = Vec::new();
         for (key, item) in &self.contacts {
             let key = key.map(Value::Text);
             match item {
@@ -156,7 +158,8 @@ impl<'a> DataChanges<'a> {
     }
 
     async fn write_items(&self, connection: &mut Connection) -> Result<(), DatabaseFault> {
-        let (mut put, mut removed) = (Vec::new(), Vec::new());
+        let mut put = Vec::new();
+        let mut removed = Vec::new();
         for (&[account, collection], items) in &self.items {
             for (&key, &item) in items {
                 let key = [account, collection, key].map(Value::Text);

@@ -214,7 +214,8 @@ impl SqlStore {
         limit: u64,
     ) -> Result<(Vec<ListedEntry>, Option<u64>), StoreError> {
         let sql = &self.audit_selects(filter).pages[usize::from(is_oldest_first)];
-        let (mut time, mut more) = (filter.time.clone(), vec![start, limit, WINDOW_ENTRIES]);
+        let mut time = filter.time.clone();
+        let mut more = vec![start, limit, WINDOW_ENTRIES];
         if !matches!(filter.index(), Index::Id | Index::Domain) {
             let first = self.query("SELECT at FROM audit_log WHERE id = $1", &[start.into()]).await?.pop();
             let start_time = first.map(|row| row.number("at")).transpose()?;

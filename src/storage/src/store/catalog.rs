@@ -120,7 +120,8 @@ pub(super) async fn rows(
     let mut values =
         vec![domain.into(), key.into(), bound.into(), Value::from_u64(query.limit as u64), Value::Text(&suffix)];
     values.extend(patterns.iter().map(|it| Value::Text(it)));
-    let (words, mut window_end) = (indexed_words(&query.words, &suffix), None);
+    let words = indexed_words(&query.words, &suffix);
+    let mut window_end = None;
     if !words.is_empty() {
         let size = Value::from_u64(query.limit.saturating_mul(WINDOW_PAGES) as u64);
         let row =

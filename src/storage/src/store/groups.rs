@@ -123,7 +123,8 @@ impl SqlStore {
             "SELECT account, key, value FROM account_data WHERE account IN (SELECT value FROM json_each($1)) \
              AND key >= $2 AND key < $3 ORDER BY account, key LIMIT $4 + 0",
         );
-        let (mut found, mut reads) = (ValuesByAccount::new(), vec![(accounts.to_vec(), keys.start.to_owned())]);
+        let mut found = ValuesByAccount::new();
+        let mut reads = vec![(accounts.to_vec(), keys.start.to_owned())];
         while let Some((mut accounts, start)) = reads.pop().filter(|(accounts, _)| !accounts.is_empty()) {
             let list = serde_json::Value::from_iter(accounts.iter().map(|it| it.as_str())).to_string();
             let values = [list.as_str().into(), start.as_str().into(), keys.end.into(), ROWS_PER_READ.into()];

@@ -104,9 +104,11 @@ impl SqlStore {
         let (account, key) = position.split_once(' ').unwrap_or(("", KEY_PREFIX));
         let sql = "SELECT key, account, (SELECT last_id FROM inbox_chats c WHERE c.key = d.key AND c.account = d.account) AS last_id \
                    FROM account_data d WHERE (key, account) > ($1, $2) ORDER BY key, account LIMIT 250";
-        let (mut missing, mut next) = (Vec::new(), None);
+        let mut missing = Vec::new();
+        let mut next = None;
         for row in self.query(sql, &[key.into(), account.into()]).await? {
-            let (account, key) = (row.text("account")?, row.text("key")?);
+            let account = row.text("account")?;
+            let key = row.text("key")?;
             next = key.starts_with(KEY_PREFIX).then(|| format!("{account} {key}"));
             if next.is_some() && row.get::<Option<i64>>("last_id")?.is_none() {
                 missing.extend([account, key]);

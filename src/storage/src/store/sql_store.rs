@@ -142,7 +142,8 @@ impl SqlStore {
 
     fn start(database: Database, writers: usize, retry_timeout: Duration) -> Self {
         let database = Arc::new(database);
-        let (tasks, stop) = (TaskTracker::new(), CancellationToken::new());
+        let tasks = TaskTracker::new();
+        let stop = CancellationToken::new();
         let retry = RetryPolicy::new(retry_timeout, stop.clone());
         let (readiness_sender, readiness) = watch::channel(Readiness::Starting);
         tasks.spawn(migrate_until_ready(database.clone(), readiness_sender, stop.clone()));
@@ -154,7 +155,8 @@ impl SqlStore {
                 stop.clone().run_until_cancelled_owned(citus_layout::watch(database.clone(), readiness.clone())),
             );
         }
-        let (budget, has_search_index) = (ByteBudget::new(), Arc::<AtomicBool>::default());
+        let budget = ByteBudget::new();
+        let has_search_index = Arc::<AtomicBool>::default();
         let changed = Arc::new(Notify::new());
         let reader = Reader::new(database.clone(), retry.clone(), readiness.clone());
         let lane_context = LaneContext {
@@ -176,7 +178,8 @@ impl SqlStore {
             })
             .collect();
         let start = |statement| BatchedRead::start(statement, reader.clone(), &tasks, stop.clone());
-        let (verifiers, account_reads) = (start(&SELECT_VERIFIER), AccountReads::new(start));
+        let verifiers = start(&SELECT_VERIFIER);
+        let account_reads = AccountReads::new(start);
         let opened_at = tokio::time::Instant::now();
         Self {
             database,

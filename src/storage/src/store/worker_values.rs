@@ -93,13 +93,14 @@ impl SqlStore {
         peer: &BareJid,
         after: Option<&BareJid>,
     ) -> Result<(), StoreError> {
-        let (key, mut values) = ([KEY_PREFIX, peer.as_str()].concat(), BTreeMap::new());
+        let key = [KEY_PREFIX, peer.as_str()].concat();
+        let mut values = BTreeMap::new();
         let sql = "SELECT owner::bigint, value FROM inbox_values WHERE key = $1";
         for row in self.reader.fetch_archive_rows(sql, &[Value::Text(&key)]).await? {
             values.insert(row.number("owner")?, (key.clone(), row.bytes("value")?.into()));
         }
-        let (owners, last) =
-            (Vec::from_iter(values.keys().copied().map(Value::from_u64)), page.last().map(|it| it.grantor.clone()));
+        let owners = Vec::from_iter(values.keys().copied().map(Value::from_u64));
+        let last = page.last().map(|it| it.grantor.clone());
         for row in self.reader.fetch_bulk_rows(&NAME_OWNERS, &owners).await? {
             let grantor = read_account_jid(&row)?;
             let is_after = |other: &BareJid| grantor.as_str() > other.as_str();

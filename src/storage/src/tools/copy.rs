@@ -112,7 +112,8 @@ impl SqliteCopy {
     /// Opens a [`snapshot`], and migrates it to this version's schema.
     pub async fn open(snapshot: &Path) -> Result<Self, CopyError> {
         Database::sqlite(snapshot).migrate().await?;
-        let (mut source, mut tables) = (SqliteConnectOptions::new().filename(snapshot).connect().await?, Vec::new());
+        let mut source = SqliteConnectOptions::new().filename(snapshot).connect().await?;
+        let mut tables = Vec::new();
         sqlx::query("DELETE FROM deployment_secrets WHERE name = $1")
             .bind(CLUSTER_SECRET_NAME)
             .execute(&mut source)
@@ -203,8 +204,9 @@ async fn copy_table(
         sqlx::query_as(sql).persistent(false).bind(table).fetch_all(&mut *target).await?;
     let names = Vec::from_iter(columns.iter().map(|(name, _)| format!("\"{name}\""))).join(", ");
     let mut copy = target.copy_in_raw(&format!("COPY {table} ({names}) FROM STDIN")).await?;
-    let (mut rows, mut chunk, mut count) =
-        (source.fetch(AssertSqlSafe(format!("SELECT {names} FROM {table}"))), String::new(), 0);
+    let mut rows = source.fetch(AssertSqlSafe(format!("SELECT {names} FROM {table}")));
+    let mut chunk = String::new();
+    let mut count = 0;
     while let Some(row) = rows.try_next().await? {
         for (index, (_, kind)) in columns.iter().enumerate() {
             write_value(&mut chunk, &row, index, kind)?;

@@ -258,8 +258,8 @@ impl Writer {
                 Row::Credentials(credentials) => {
                     for ((hash, it), alternatives) in credentials.verifiers.iter().zip(alternatives) {
                         let [stored, server] = [&it.stored_key, &it.server_key].map(|key| Value::Bytes(key.expose()));
-                        let (iterations, alternatives) =
-                            (Value::Integer(it.iterations.into()), Value::OptionalBytes(alternatives.as_deref()));
+                        let iterations = Value::Integer(it.iterations.into());
+                        let alternatives = Value::OptionalBytes(alternatives.as_deref());
                         add_row!(
                             Verifier,
                             Value::Text(hash_name(*hash)),
@@ -278,8 +278,8 @@ impl Writer {
                 Row::Change(Change::RosterPut { item, .. }) => {
                     let [pending_out, approved, listed] =
                         [item.pending_out, item.approved, item.listed].map(Value::Boolean);
-                    let (name, request) =
-                        (Value::OptionalText(item.name.as_deref()), Value::OptionalBytes(item.pending_in.as_deref()));
+                    let name = Value::OptionalText(item.name.as_deref());
+                    let request = Value::OptionalBytes(item.pending_in.as_deref());
                     let subscription = Value::Text(subscription_name(item.subscription));
                     add_row!(
                         Contact,

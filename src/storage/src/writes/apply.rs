@@ -73,7 +73,8 @@ impl<'a> Batch<'a> {
         connection: &mut Connection,
         steps: &[Step<'a, &'a Operation>],
     ) -> Result<(), DatabaseFault> {
-        let (mut changes, mut changed_singly) = (AccountChanges::default(), Vec::new());
+        let mut changes = AccountChanges::default();
+        let mut changed_singly = Vec::new();
         for &Step { account, action, .. } in steps {
             if action.changes_owner() {
                 self.holders.forget(account.as_str());
@@ -148,7 +149,8 @@ impl<'a> Batch<'a> {
         steps: &[Step<'a, &'a Change>],
     ) -> Result<(), DatabaseFault> {
         let mut entries = PendingEntries::new(self.is_retry);
-        let (mut updates, mut data) = (MessageUpdates::default(), DataChanges::default());
+        let mut updates = MessageUpdates::default();
+        let mut data = DataChanges::default();
         for &Step { write, account, action } in steps.iter().filter(|step| self.outcomes[step.write] == ACCEPTED) {
             if self.distributed.is_some_and(|it| Home::of(action, it.allows_claims) == Home::Worker)
                 && !self.writes[write].operation.changes_owner()

@@ -113,7 +113,8 @@ pub(crate) mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn deferrable_write_waits_only_until_an_urgent_one_or_the_deadline() {
-        let ((sender, mut queue), started) = (mpsc::channel(1), Instant::now());
+        let (sender, mut queue) = mpsc::channel(1);
+        let started = Instant::now();
         let mut batch = vec![write_for_shard(1)];
         batch[0].is_deferrable = true;
         wait_while_deferrable(&mut queue, &mut batch).await;

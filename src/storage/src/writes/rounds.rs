@@ -127,7 +127,8 @@ mod tests {
 
     #[test]
     fn accounts_share_the_rounds_that_their_order_needs() {
-        let ([romeo, juliet], id) = (&accounts(), StoredId(1));
+        let [romeo, juliet] = &accounts();
+        let id = StoredId(1);
         let settle = &Operation::Change(vec![Change::LogSettle { from: id, up_to: id }]);
         let wait = &Operation::Change(vec![Change::LogWait(id)]);
         let writes = [(romeo, settle), (romeo, wait), (juliet, settle), (juliet, wait), (juliet, settle)];
@@ -136,7 +137,8 @@ mod tests {
 
     #[test]
     fn rename_keeps_its_place_among_the_writes_of_both_names() {
-        let ([old, new], remove) = (&accounts(), &Operation::Remove);
+        let [old, new] = &accounts();
+        let remove = &Operation::Remove;
         let rename = &Operation::BeginRename { new: Box::new(new.clone()), changes: Vec::new(), now: Timestamp(0) };
         assert_eq!(writes_per_round(&[(new, remove), (old, rename), (new, remove)]), [[0], [1], [2]]);
     }

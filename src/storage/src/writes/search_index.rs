@@ -75,7 +75,8 @@ pub(crate) async fn update_index(
     writes: &[(&BareJid, &Operation)],
     has_search_index: bool,
 ) -> Result<(), DatabaseFault> {
-    let (mut added, mut replaced) = (Vec::new(), Vec::new());
+    let mut added = Vec::new();
+    let mut replaced = Vec::new();
     for (account, operation) in writes {
         let Operation::Change(changes) = operation else { continue };
         for change in changes {

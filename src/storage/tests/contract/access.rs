@@ -54,7 +54,8 @@ pub async fn grants_are_found_by_their_grantee_page_by_page(store: &SqlStore) {
             .expect("written");
     }
     for limit in [1, 2, 100] {
-        let (mut holders, mut after) = (String::new(), None);
+        let mut holders = String::new();
+        let mut after = None;
         loop {
             let page = store.grants_to(&romeo, after.as_ref(), limit).await.expect("read");
             let Some(last) = page.last() else { break };

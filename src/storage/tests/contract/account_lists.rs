@@ -33,7 +33,8 @@ async fn filled_store(database: &TestDatabase) -> SqlStore {
 }
 
 async fn all_pages(store: &SqlStore, query: UserQuery<'_>, order: UserOrder<'_>, size: usize) -> Vec<String> {
-    let (mut accounts, mut next) = (Vec::new(), Some(String::new()));
+    let mut accounts = Vec::new();
+    let mut next = Some(String::new());
     while let Some(cursor) = next {
         let found = store.users(query, order, &cursor, size as u64 + 1).await.expect("reads");
         next = found.get(size).map(|it| it.cursor.clone());

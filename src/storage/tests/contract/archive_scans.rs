@@ -40,7 +40,9 @@ async fn count_containing(store: &SqlStore, owner: &BareJid, text: &str) -> usiz
 }
 
 async fn mentions_of(store: &SqlStore, account: &str) -> BTreeSet<(String, StoredId)> {
-    let (hosts, account, mut found) = ([HOST.to_owned()], jid(account), BTreeSet::new());
+    let hosts = [HOST.to_owned()];
+    let account = jid(account);
+    let mut found = BTreeSet::new();
     let mut mentions = Mentions::new(store, &hosts, &account, Some(&[])).await.expect("reads");
     while let Some(messages) = mentions.next_batch().await.expect("reads") {
         assert!(messages.into_iter().all(|message| found.insert((message.owner, message.id))));
@@ -93,9 +95,11 @@ pub async fn index_follows_new_messages_and_renames(database: &TestDatabase) {
 
 /// Writers cache the rows that they have stored.
 pub async fn next_message_restores_a_lost_row_of_the_index(database: &TestDatabase) {
-    let (store, other) = (database.open().await, database.open().await);
+    let store = database.open().await;
+    let other = database.open().await;
     backfill(&store).await;
-    let (nurse, mut numbers) = (create_account(&store, NURSE).await, 1..);
+    let nurse = create_account(&store, NURSE).await;
+    let mut numbers = 1..;
     let mut assert_indexed = async |fence: Fence, count: usize| {
         // The second write fills the cache if the first has cleared it.
         for _ in 0..2 {
@@ -129,7 +133,8 @@ pub async fn next_message_restores_a_lost_row_of_the_index(database: &TestDataba
 
 pub async fn message_that_arrives_during_an_erasure_stays_in_the_index(store: &SqlStore) {
     backfill(store).await;
-    let (nurse, mut numbers) = (create_account(store, NURSE).await, 1..);
+    let nurse = create_account(store, NURSE).await;
+    let mut numbers = 1..;
     let mut notify =
         async |count| append(store, &nurse, numbers.by_ref().take(count).map(|it| notice_about(it, TYBALT))).await;
     notify(1).await;
@@ -150,7 +155,8 @@ pub async fn message_that_arrives_during_an_erasure_stays_in_the_index(store: &S
 #[ignore = "needs PostgreSQL: tests/run"]
 async fn message_that_commits_during_an_erasure_is_found_by_it_or_the_next() {
     let database = TestDatabase::postgres().await;
-    let (store, tybalt) = (database.open().await, jid(TYBALT));
+    let store = database.open().await;
+    let tybalt = jid(TYBALT);
     backfill(&store).await;
     let nurse = create_account(&store, NURSE).await;
     append(&store, &nurse, [message_from(1, TYBALT)]).await;
@@ -181,14 +187,16 @@ pub async fn rooms_with_occupant_ids_are_read_only_for_older_accounts(database: 
     const DAY: u64 = 86_400_000;
     let store = database.open().await;
     backfill(&store).await;
-    let (nurse, tybalt) = (create_account(&store, NURSE).await, jid(TYBALT));
+    let nurse = create_account(&store, NURSE).await;
+    let tybalt = jid(TYBALT);
     for (name, number) in [("old", 1), ("new", 2 * DAY)] {
         let room = create_account(&store, &format!("{name}@rooms.{HOST}")).await;
         let record = Change::DataPut { key: "room".into(), value: name.into() };
         store.write(LEADER_FENCE, &room, vec![record]).await.expect("writes");
         append(&store, &nurse, [anonymous_message(number, room.as_str())]).await;
     }
-    let (account, created) = (AccountId::from_number(1), id(DAY).arrival_time());
+    let account = AccountId::from_number(1);
+    let created = id(DAY).arrival_time();
     store
         .create_account_with_id(LEADER_FENCE, &tybalt, account.clone(), &credentials(&[], 1), created)
         .await

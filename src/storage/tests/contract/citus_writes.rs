@@ -203,7 +203,9 @@ impl Cluster {
     }
 
     async fn move_shard(&self, account: &BareJid, to: &BareJid) {
-        let (shard, from, to) = (self.shard_of(account).await, self.node_of(account).await, self.node_of(to).await);
+        let shard = self.shard_of(account).await;
+        let from = self.node_of(account).await;
+        let to = self.node_of(to).await;
         self.run(&format!("SELECT citus_move_shard_placement({shard}, {from}, {to}, 'block_writes')")).await;
     }
 
@@ -231,7 +233,9 @@ fn put(key: &str, value: &'static str) -> Change {
 #[ignore = "uses Citus; needs PostgreSQL: tests/run --full citus"]
 async fn claimed_account_needs_no_coordinator() {
     let cluster = Cluster::distributed().await;
-    let (store, account, reader) = (&cluster.store, &cluster.accounts[0], "inbox-reader:ann@a.example");
+    let store = &cluster.store;
+    let account = &cluster.accounts[0];
+    let reader = "inbox-reader:ann@a.example";
     assert_eq!(store.write(LEADER_FENCE, account, vec![message(2), put(reader, "1")]).await, Ok(()));
     let ann = BareJid::parse("ann@a.example").expect("a JID");
     assert_eq!(store.values_granted_to(&ann, "inbox-reader:", 9).await.map(|it| it.len()), Ok(1));
@@ -256,7 +260,9 @@ async fn claimed_account_needs_no_coordinator() {
 #[ignore = "uses Citus; needs PostgreSQL: tests/run --full citus"]
 async fn inbox_moves_to_the_worker_after_the_upgrade_and_is_always_found() {
     let cluster = Cluster::being_upgraded().await;
-    let (store, account, peer) = (&cluster.store, &cluster.accounts[0], &cluster.accounts[1]);
+    let store = &cluster.store;
+    let account = &cluster.accounts[0];
+    let peer = &cluster.accounts[1];
     let key = format!("inbox:chat:{peer}");
     assert_eq!(store.write(LEADER_FENCE, account, vec![message(2), put(&key, "1")]).await, Ok(()));
     for rows_on_coordinator in [1, 0] {
@@ -288,7 +294,8 @@ async fn claims_also_work_through_the_coordinator() {
 #[ignore = "uses Citus; needs PostgreSQL: tests/run --full citus"]
 async fn leader_changes_while_a_worker_is_down() {
     let cluster = Cluster::distributed().await;
-    let (successor, fence) = (cluster.database.open().await, leader_fence(1, 2));
+    let successor = cluster.database.open().await;
+    let fence = leader_fence(1, 2);
     let (down, other) = cluster.accounts_apart().await;
     cluster.set_worker_state(down, false).await;
     let in_flight = cluster.submit(LEADER_FENCE, down, message(2));
@@ -460,7 +467,8 @@ async fn killed_worker_processes_fail_no_write_or_read() {
 #[ignore = "uses Citus; needs PostgreSQL: tests/run --full citus"]
 async fn account_recreated_by_another_router_has_none_of_the_old_messages() {
     let cluster = Cluster::distributed().await;
-    let (other_router, account) = (cluster.database.open().await, &cluster.accounts[0]);
+    let other_router = cluster.database.open().await;
+    let account = &cluster.accounts[0];
     assert_eq!(other_router.remove_account(LEADER_FENCE, account).await, Ok(true));
     assert!(matches!(cluster.submit(LEADER_FENCE, account, message(2)).await, Ok(Err(StoreError::Broken(_)))));
     create_account(&other_router, account.as_str()).await;

@@ -11,8 +11,8 @@ use vesta_storage::SqlStore;
 use crate::support::{LEADER_FENCE, NOW, create_account};
 
 pub async fn items_are_ordered_replaced_by_key_and_removed_by_position(store: &SqlStore) {
-    let (romeo, juliet) =
-        (create_account(store, "romeo@m.example").await, create_account(store, "juliet@m.example").await);
+    let romeo = create_account(store, "romeo@m.example").await;
+    let juliet = create_account(store, "juliet@m.example").await;
     let put = |collection: &str, key: &str, position, value: &'static str| Change::ItemPut {
         collection: collection.into(),
         key: key.into(),
@@ -69,7 +69,8 @@ pub async fn catalog_follows_its_values(store: &SqlStore) {
         rooms.push(room);
     }
     let with_entry = |it: StaleValue| {
-        let (name, title) = (it.owner.as_str()[..1].to_owned(), String::from_utf8_lossy(&it.value).into_owned());
+        let name = it.owner.as_str()[..1].to_owned();
+        let title = String::from_utf8_lossy(&it.value).into_owned();
         (it, CatalogEntry { name, sort_keys: vec![Some(title.clone())], search_text: title, ..Default::default() })
     };
     let stale = async || store.stale_catalog_values(DOMAIN, "room", None, 9).await.expect("the store works");

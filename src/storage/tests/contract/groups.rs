@@ -28,7 +28,8 @@ async fn changes_after(store: &SqlStore, previous: &GroupChanges) -> GroupChange
 }
 
 pub async fn log_lists_only_changed_groups(store: &SqlStore) {
-    let (edited, deleted) = (create_group(store, "edited").await, create_group(store, "deleted").await);
+    let edited = create_group(store, "edited").await;
+    let deleted = create_group(store, "deleted").await;
     create_group(store, "unchanged").await;
     let all = store.group_changes(SERVICE, None).await.expect("the store works");
     assert_eq!(all.groups, None);
@@ -44,7 +45,8 @@ pub async fn log_lists_only_changed_groups(store: &SqlStore) {
 }
 
 pub async fn indexes_follow_members_and_sharing(store: &SqlStore) {
-    let (group, names) = (create_group(store, "a").await, ["", "Ä's &lt;"].map(String::from));
+    let group = create_group(store, "a").await;
+    let names = ["", "Ä's &lt;"].map(String::from);
     let headers =
         ["<group everybody='true'/>", "<group><viewers group='Ä&apos;s &amp;lt;'/><viewers group='b'/></group>"];
     for (header, name) in headers.into_iter().zip(&names) {
@@ -80,7 +82,8 @@ async fn create_half_of_domain(store: &SqlStore) -> BareJid {
 }
 
 pub async fn members_are_searched_and_sorted(store: &SqlStore) {
-    let (group, host) = (&create_half_of_domain(store).await, "m.example");
+    let group = &create_half_of_domain(store).await;
+    let host = "m.example";
     for (search, is_by_name, is_descending, start, expected) in [
         ("", false, true, None, "z"),
         ("", false, true, Some(("", "u21")), "u20"),

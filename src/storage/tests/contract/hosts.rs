@@ -83,7 +83,8 @@ async fn check_restore_connection(url: &str) {
 }
 
 async fn check_url_forms(primary: &OwnServer, standby: &OwnServer) {
-    let (port, other) = (primary.port, standby.port);
+    let port = primary.port;
+    let other = standby.port;
     let socket = primary.directory().display().to_string();
     for form in [
         format!("[::1]:{other},127.0.0.1:{port}/postgres?"),

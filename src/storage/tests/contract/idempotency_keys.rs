@@ -15,7 +15,8 @@ fn request(key: &str, content: &str, time: u64) -> KeyedRequest {
 }
 
 pub async fn idempotency_key_is_free_once_all_attempts_have_failed(store: &SqlStore) {
-    let (first, other) = (request("key", "first", 1), request("key", "other", 3));
+    let first = request("key", "first", 1);
+    let other = request("key", "other", 3);
     for time in [1, 2] {
         assert_eq!(store.begin_keyed_attempt(&request("key", "first", time), 0).await, Ok(Some(first.clone())));
     }

@@ -40,7 +40,8 @@ pub async fn items_are_found_by_publisher_and_contact(store: &SqlStore) {
         let item = Change::ItemPut { collection: format!("pubsub:{node}"), key: key.into(), position: 1, value };
         store.write(LEADER_FENCE, &owner, vec![item]).await.expect("writes");
     }
-    let (mut after, mut keys) = (Item::default(), Vec::new());
+    let mut after = Item::default();
+    let mut keys = Vec::new();
     while let Some(item) = store.items_about(&jid("ann@a.example"), &after, 1).await.expect("reads").pop() {
         keys.push(item.key.clone());
         after = item;

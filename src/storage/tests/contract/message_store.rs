@@ -122,7 +122,8 @@ pub async fn new_leader_reads_last_id_offline_state_and_newest_deduplication_key
 }
 
 pub async fn reading_message_store_state_fences_the_older_leader(database: &TestDatabase) {
-    let (old, new) = (database.open().await, database.open().await);
+    let old = database.open().await;
+    let new = database.open().await;
     let romeo = create_account(&old, "romeo@montague.example").await;
     append(&old, &romeo, [entry(1, JULIET)]).await;
     assert_eq!(new.log_state(leader_fence(1, 2), &romeo, 0).await.map(|state| state.last), Ok(id(1)));
@@ -305,7 +306,8 @@ pub async fn messages_of_a_removed_account_are_unreadable_and_get_pruned(store: 
 }
 
 pub async fn expired_messages_are_pruned_in_batches_unless_undelivered(store: &SqlStore) {
-    let (mut accounts, mut remaining) = (Vec::new(), 0);
+    let mut accounts = Vec::new();
+    let mut remaining = 0;
     // More accounts than one batch covers.
     for number in 0..300 {
         accounts.push(create_account(store, &format!("romeo{number}@montague.example")).await);
@@ -445,8 +447,10 @@ pub async fn legacy_account_gets_a_message_store_when_its_state_is_read(database
 
 /// The old leader appends messages without a pause, so the new leader's read races with those appends.
 pub async fn single_messages_are_fenced_by_a_leader_on_another_connection(database: &TestDatabase) {
-    let (old, new) = (database.open().await, database.open().await);
-    let (romeo, mut last) = (create_account(&old, "romeo@montague.example").await, 0);
+    let old = database.open().await;
+    let new = database.open().await;
+    let romeo = create_account(&old, "romeo@montague.example").await;
+    let mut last = 0;
     for term in 1..=20 {
         let mut append_one = async || {
             old.write(leader_fence(1, term), &romeo, vec![Change::Log(entry(last + 1, JULIET))])

@@ -78,7 +78,8 @@ impl OldDatabase {
     }
 
     fn start_migrator(&self) -> AbortOnDropHandle<Result<(), OpenError>> {
-        let (url, options) = (self.database.url(), self.database.options());
+        let url = self.database.url();
+        let options = self.database.options();
         start(async move { SqlStore::migrate_postgres(&url, &options).await })
     }
 

@@ -33,8 +33,10 @@ impl TcpProxy {
 
     async fn start(&mut self) {
         let listener = TcpListener::bind(("127.0.0.1", self.port)).await.expect("the port is free");
-        let (stop, mut tasks) = (CancellationToken::new(), JoinSet::new());
-        let (target, stopped) = (self.target.clone(), stop.clone());
+        let stop = CancellationToken::new();
+        let mut tasks = JoinSet::new();
+        let target = self.target.clone();
+        let stopped = stop.clone();
         tasks.spawn(async move {
             let mut relayed = JoinSet::new();
             while let Some(Ok((mut client, _))) = stopped.run_until_cancelled(listener.accept()).await {

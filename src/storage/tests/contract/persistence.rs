@@ -204,7 +204,9 @@ pub async fn module_data_is_listed_by_account_and_by_host(store: &SqlStore) {
         let owner = create_account(store, name).await;
         assert_eq!(store.write(LEADER_FENCE, &owner, vec![put("room", "r"), put("listed", value)]).await, Ok(()));
     }
-    let (a, b, c) = (jid("a@rooms.example"), jid("b@rooms.example"), jid("c@rooms.example"));
+    let a = jid("a@rooms.example");
+    let b = jid("b@rooms.example");
+    let c = jid("c@rooms.example");
     assert_eq!(store.write(LEADER_FENCE, &b, vec![Change::DataRemove { key: "listed".into() }]).await, Ok(()));
     let all = store.all_data(&a).await;
     assert_eq!(all, Ok(vec![("listed".into(), "1".into()), ("room".into(), "r".into())]));
@@ -216,7 +218,8 @@ pub async fn module_data_is_listed_by_account_and_by_host(store: &SqlStore) {
 }
 
 pub async fn generations_increase_monotonically(database: &TestDatabase) {
-    let (one, other) = (database.open().await, database.open().await);
+    let one = database.open().await;
+    let other = database.open().await;
     let mut issued = BTreeSet::new();
     for _ in 0..5 {
         let (first, second) = tokio::join!(one.next_generation(), other.next_generation());
@@ -230,7 +233,8 @@ pub async fn generations_increase_monotonically(database: &TestDatabase) {
 }
 
 pub async fn deployment_secret_is_created_once(database: &TestDatabase) {
-    let (one, other) = (database.open().await, database.open().await);
+    let one = database.open().await;
+    let other = database.open().await;
     let first = one.deployment_secret("salts", [1; 32]).await.expect("a secret");
     let second = other.deployment_secret("salts", [2; 32]).await.expect("a secret");
     let third = other.deployment_secret("tokens", [3; 32]).await.expect("a secret");

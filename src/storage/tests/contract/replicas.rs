@@ -12,7 +12,8 @@ use crate::support::create_account;
 
 /// The metric's line for the reads that replicas have answered.
 fn replica_reads() -> String {
-    let (mut registry, mut text) = (Registry::default(), String::new());
+    let mut registry = Registry::default();
+    let mut text = String::new();
     vesta_storage::metrics::register(&mut registry);
     prometheus_client::encoding::text::encode(&mut text, &registry).expect("encodes");
     text.lines().filter(|line| line.contains("replica_reads_total{server=\"replica\"}")).collect()

@@ -144,7 +144,8 @@ pub async fn search_skips_retracted_messages_and_removed_accounts(database: &Tes
 
 pub async fn newest_messages_are_read_once_across_batches(database: &TestDatabase) {
     let store = store_with(database, &messages()[..10]).await;
-    let (mut found, mut next) = (Vec::new(), Some((id(3), 0)));
+    let mut found = Vec::new();
+    let mut next = Some((id(3), 0));
     while let Some(start) = next {
         let hits;
         (hits, next) = store.newest_messages(&["a.example", "rooms.a.example"], id(0), start, 2).await.expect("reads");

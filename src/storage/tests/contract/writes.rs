@@ -39,7 +39,8 @@ pub async fn repeating_a_write_is_idempotent(store: &SqlStore) {
 }
 
 pub async fn an_older_leader_is_fenced_off(database: &TestDatabase) {
-    let (old, new) = (database.open().await, database.open().await);
+    let old = database.open().await;
+    let new = database.open().await;
     let romeo = create_account(&old, "romeo@montague.example").await;
     assert_eq!(new.write(leader_fence(1, 2), &romeo, put_changes("by", "new")).await, Ok(()));
     assert_eq!(old.write(leader_fence(1, 1), &romeo, put_changes("by", "old")).await, Err(StoreError::Fenced));
@@ -110,7 +111,8 @@ pub async fn writes_for_a_removed_account_are_refused_within_their_batch(store: 
     assert_eq!(store.begin_removal(LEADER_FENCE, &tybalt).await, Ok(true));
     let (sender, mut outcomes) = unbounded_channel();
     for number in 1..=600 {
-        let (sender, is_removed) = (sender.clone(), number % 100 != 0);
+        let sender = sender.clone();
+        let is_removed = number % 100 != 0;
         let done = Box::new(move |outcome| sender.send((is_removed, outcome)).expect("receiver is open"));
         store.submit(LEADER_FENCE, if is_removed { &tybalt } else { &romeo }, vec![store_message_change(number)], done);
     }
@@ -210,7 +212,8 @@ pub async fn submitted_writes_apply_and_complete_in_order(store: &SqlStore) {
         submit(LEADER_FENCE, &nobody, 1000 + number, vec![store_message_change(number)]);
         submit(Fence { shard: 2, ..LEADER_FENCE }, &romeo, 2000 + number, Vec::new());
     }
-    let (mut succeeded, mut failed) = (Vec::new(), 0);
+    let mut succeeded = Vec::new();
+    let mut failed = 0;
     for _ in 0..300 {
         match outcomes.recv().await.expect("each write has an outcome") {
             (number @ 1..=100, Ok(())) => succeeded.push(number),

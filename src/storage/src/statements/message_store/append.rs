@@ -105,8 +105,8 @@ pub(crate) async fn import_on_workers(
     entries: &[(&BareJid, &MessageEntry)],
 ) -> Result<(), DatabaseFault> {
     let locations = Locations::find(connection, &Vec::from_iter(entries.iter().map(|(account, _)| *account))).await?;
-    let (dedup_keys, mut values) =
-        (Vec::from_iter(entries.iter().map(|(_, entry)| encode_dedup_keys(entry))), Vec::new());
+    let dedup_keys = Vec::from_iter(entries.iter().map(|(_, entry)| encode_dedup_keys(entry)));
+    let mut values = Vec::new();
     for ((account, entry), keys) in entries.iter().zip(&dedup_keys) {
         values.push(Value::Integer(locations.require(account)?.owner));
         values.extend(&entry_values(account, entry, keys)[1..]);

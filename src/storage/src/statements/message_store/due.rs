@@ -113,7 +113,8 @@ pub(super) async fn next_page(reader: &Reader, domain: &str, expiry: Expiry) -> 
 pub(super) async fn examine(reader: &Reader, stores: Vec<DueStore>) -> Result<(usize, Vec<DueStore>), StoreError> {
     let latest = id_from_now(-CLOCK_TOLERANCE_MS);
     let oldest_ids = reader.by_layout(oldest_locally(reader, &stores), |_| oldest_on_workers(reader, &stores)).await?;
-    let (mut bounds, mut expired) = (Vec::new(), Vec::new());
+    let mut bounds = Vec::new();
+    let mut expired = Vec::new();
     for store in stores {
         let oldest = oldest_ids.get(&store.number).copied().unwrap_or(u64::MAX);
         if oldest < store.cutoff.0 {

@@ -75,7 +75,8 @@ impl QueryShape {
             parameter = if self.selection == Selection::Count { 4 } else { 5 };
         }
         if let Some(kind) = self.peer {
-            let (hash, jid) = (parameter, parameter + 1);
+            let hash = parameter;
+            let jid = parameter + 1;
             parameter += 2;
             // Queries for offline messages or for given ids match few rows, so they should not use the index on `peer_hash`. A unary plus
             // disables that index.

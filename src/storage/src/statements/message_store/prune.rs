@@ -61,7 +61,9 @@ impl Pruner {
         expiry: Expiry,
         limit: u64,
     ) -> Result<u64, StoreError> {
-        let (pass, started, mut deleted) = ((host.to_owned(), discriminant(&expiry)), Instant::now(), 0);
+        let pass = (host.to_owned(), discriminant(&expiry));
+        let started = Instant::now();
+        let mut deleted = 0;
         let mut deferred = self.deferred.lock().remove(&pass).unwrap_or_default();
         due::reset_future_bounds(reader, host).await?;
         while deleted < limit && started.elapsed() < BATCH_DURATION_MAX {

@@ -65,7 +65,8 @@ async fn create_on_worker(
     for attempt in 0.. {
         let drawn = Locations::from_rows(&connection.query_bulk(&DRAW_LOCATIONS, &[account]).await?)?;
         let Some(location) = drawn.iter().next() else { break };
-        let (worker, number) = (layout.workers.get(location.worker), Value::Integer(location.owner));
+        let worker = layout.workers.get(location.worker);
+        let number = Value::Integer(location.owner);
         let may_skip = attempt < SKIPPED_NUMBERS_MAX;
         if may_skip && worker.check_health().is_err() {
             continue;
@@ -103,7 +104,8 @@ pub(crate) async fn load(
             local_rows.entry(row.get("account")?).or_default().push(row);
         }
     }
-    let (mut states, mut missing) = (Vec::with_capacity(reads.len()), Vec::new());
+    let mut states = Vec::with_capacity(reads.len());
+    let mut missing = Vec::new();
     for &(account, recent) in reads {
         let state = match locations.map(|it| it.get(account)) {
             None => local_rows.get(account.as_str()).map(|rows| read_state(&rows[0], rows)).transpose()?,

@@ -54,7 +54,8 @@ fn read_access_rows(rows: &[Row]) -> Result<Vec<(BareJid, AccountAccess)>, Datab
             None => &mut all.push_mut((account, AccountAccess::default())).1,
         };
         access.generation = CredentialGeneration(row.get_u64("generation")?);
-        (access.is_locked, access.has_password) = (row.get("is_locked")?, row.get("has_password")?);
+        access.is_locked = row.get("is_locked")?;
+        access.has_password = row.get("has_password")?;
         access.has_role = row.get("has_role")?;
         if let Some(key) = row.get::<Option<String>>("key")? {
             access.provider_links.push((key, row.get::<Vec<u8>>("value")?.into()));

@@ -56,9 +56,11 @@ pub(crate) async fn find_for_grantee(
     limit: u32,
 ) -> Result<Vec<Grant>, StoreError> {
     let suffix = indexed_suffix(account);
-    let (mut after, limit) = (after.map_or_else(String::new, BareJid::to_string), limit as usize);
+    let mut after = after.map_or_else(String::new, BareJid::to_string);
+    let limit = limit as usize;
     loop {
-        let (from, count) = (Value::Text(&after), Value::from_u64(limit as u64));
+        let from = Value::Text(&after);
+        let count = Value::from_u64(limit as u64);
         let rosters =
             query_accounts(reader, SELECT_ACCOUNTS_WITH_CONTACT, &[Value::Text(account.as_str()), from, count]).await?;
         let values = query_accounts(reader, SELECT_GRANTING_ACCOUNTS, &[suffix, from, count]).await?;
@@ -70,7 +72,8 @@ pub(crate) async fn find_for_grantee(
         let in_page = rosters.iter().filter(|holder| holder.as_str() <= end);
         let mut grants = Vec::from_iter(in_page.map(|holder| Grant { grantor: holder.clone(), value: None }));
         for row in reader.fetch_rows(SELECT_GRANTED_VALUES, &[suffix, from, Value::Text(end)]).await? {
-            let (key, value) = (row.get::<String>("key")?, row.get::<Vec<u8>>("value")?.into());
+            let key = row.get::<String>("key")?;
+            let value = row.get::<Vec<u8>>("value")?.into();
             if is_granted_to(&key, account) {
                 grants.push(Grant { grantor: read_account_jid(&row)?, value: Some((key, value)) });
             }

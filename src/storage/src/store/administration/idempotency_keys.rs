@@ -58,7 +58,8 @@ pub(super) async fn end_attempt(
 async fn may_exceed(store: &SqlStore, domain: &str, keys_max: u64, seed: u64) -> Result<bool, StoreError> {
     let sql = "SELECT COUNT(*) FILTER (WHERE domain = $1) AS found FROM idempotency_keys \
                WHERE key_digest >= $2 AND key_digest < $2 || 'g'";
-    let (prefix, expected) = (format!("{:03x}", seed % SAMPLE_SCALE), keys_max / SAMPLE_SCALE);
+    let prefix = format!("{:03x}", seed % SAMPLE_SCALE);
+    let expected = keys_max / SAMPLE_SCALE;
     let rows = store.query(sql, &[domain.into(), prefix.as_str().into()]).await?;
     Ok(rows.first().map_or(Ok(0), |row| row.number("found"))? + 6 * expected.isqrt() >= expected)
 }

@@ -79,7 +79,8 @@ impl SqlStore {
         if logins.is_empty() {
             return Ok(());
         }
-        let (database, mut values) = (self.reader.ready_database()?, Vec::new());
+        let database = self.reader.ready_database()?;
+        let mut values = Vec::new();
         for it in logins {
             values.extend([&it.account, &it.address, &it.method, &it.outcome].map(|text| Value::Text(text)));
             values.extend([it.attempts, it.last_at, it.was_delayed.into(), it.generation].map(Value::from_u64));

@@ -111,7 +111,8 @@ impl PageRead<'_> {
     async fn fetch(&self, source: Source, sql: &'static str, window: u64, limit: u64) -> Result<Vec<Row>, StoreError> {
         let MemberQuery { group, host, is_descending, start, .. } = self.query;
         let (key, account) = start.unwrap_or(if is_descending { ("\u{10ffff}", "\u{10ffff}") } else { ("", "") });
-        let ([first, second, rest], words) = (self.users.patterns(), json!(self.users.indexed_words()).to_string());
+        let [first, second, rest] = self.users.patterns();
+        let words = json!(self.users.indexed_words()).to_string();
         let mut values =
             Vec::from([host, &first, &second, &rest, &words, group.as_str(), key, account].map(Value::Text));
         values.extend([window, limit].map(Value::from_u64));

@@ -84,7 +84,8 @@ impl SqlStore {
             let mut connection = database.connect().await?;
             connection.begin().await?;
             for (key, value) in &rows {
-                let (scope, key) = (Value::Text(scope), Value::Text(key));
+                let scope = Value::Text(scope);
+                let key = Value::Text(key);
                 match value {
                     Some(text) => {
                         connection

@@ -132,7 +132,8 @@ fn split_cursor(cursor: &str) -> (&str, &str) {
 }
 
 fn read_found_user(row: &Row) -> Result<FoundUser, StoreError> {
-    let (user, key) = (read_user(row)?, row.text("cursor_key")?);
+    let user = read_user(row)?;
+    let key = row.text("cursor_key")?;
     let cursor = if key.is_empty() { user.account.clone() } else { format!("{} {key}", user.account) };
     Ok(FoundUser { user, cursor })
 }
@@ -160,7 +161,8 @@ impl PageRead<'_> {
 
     async fn fetch(&self, source: Source, window: u64) -> Result<Vec<Row>, StoreError> {
         let Self { store, query, order: UserOrder { is_descending, .. }, cursor, limit } = *self;
-        let (database, order) = (store.reader.ready_database()?, self.order.index(query.only_locked));
+        let database = store.reader.ready_database()?;
+        let order = self.order.index(query.only_locked);
         let first_key = match (order.is_numeric(), is_descending) {
             (true, false) => i64::MIN.to_string(),
             (true, true) => i64::MAX.to_string(),
@@ -202,7 +204,8 @@ impl SqlStore {
             for row in read.rows().await? {
                 found.push(FoundUser { cursor: format!("{} {list}", row.text("account")?), ..read_found_user(&row)? });
             }
-            (read.cursor, read.limit) = ("", limit - found.len() as u64);
+            read.cursor = "";
+            read.limit = limit - found.len() as u64;
         }
         Ok(found)
     }
@@ -240,7 +243,8 @@ impl SqlStore {
         let sql = "SELECT account FROM user_index WHERE (domain, account) > ($1, $2) AND domain <= $1 AND change_id <> 0 \
                    ORDER BY domain, account, change_id LIMIT $3";
         let mut rows = self.reader.fetch_rows(sql, &[domain.into(), after.into(), limit.into()]).await?;
-        let (search, cursor) = (&longest_words(text).join(" "), &format!("{after}\u{1}"));
+        let search = &longest_words(text).join(" ");
+        let cursor = &format!("{after}\u{1}");
         let query = UserQuery { domain, search, only_locked: false, online: None, online_accounts: &[] };
         rows.extend(PageRead { store: self, query, order: UserOrder::default(), cursor, limit }.rows().await?);
         let mut accounts = rows.iter().map(read_account_jid).collect::<Result<Vec<_>, _>>()?;

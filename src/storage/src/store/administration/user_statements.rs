@@ -97,7 +97,8 @@ impl Statement {
     fn assemble(self) -> String {
         let (key_table, key) = self.order.key(self.is_postgres);
         let sort_key = key.map_or("CAST('' AS TEXT)".into(), |key| self.column(key_table, key));
-        let ((table, scope), is_match) = (self.scope(), self.is_match());
+        let (table, scope) = self.scope();
+        let is_match = self.is_match();
         let (from_start, order) = self.range(key.map(|_| "sort_key"));
         let page = if self.source == Source::Window {
             let (from_start, order) = match (self.order, self.is_descending) {
@@ -156,7 +157,8 @@ impl Statement {
 
     fn is_match(self) -> String {
         let has_words = ["$2", "$3", "$4"].map(|it| format!("search_text LIKE {it} ESCAPE '!'")).join(" AND ");
-        let (has_words, is_locked) = (self.column(PROFILES, &has_words), self.column(STATES, "is_locked = 1"));
+        let has_words = self.column(PROFILES, &has_words);
+        let is_locked = self.column(STATES, "is_locked = 1");
         let online = if self.is_postgres { "json_array_elements_text($6::json)" } else { "json_each($6)" };
         format!(
             "CASE WHEN ($2 = '%' OR {has_words}) AND ($7 = 0 OR {is_locked}) \

@@ -34,7 +34,9 @@ impl SqlStore {
     /// Deletes other accounts' copies of their conversations with an account. Returns how many messages there were, and their owners.
     pub async fn erase_conversations(&self, account: &BareJid) -> Result<(u64, Vec<BareJid>), StoreError> {
         let after = self.end_of_predecessors(account, account).await?;
-        let (mut first, mut count, mut owners) = (0, 0, Vec::new());
+        let mut first = 0;
+        let mut count = 0;
+        let mut owners = Vec::new();
         loop {
             let stores = self.stores_with_peer(account, first).await?;
             let Some(last) = stores.last() else { return Ok((count, owners)) };
@@ -129,7 +131,8 @@ impl SqlStore {
         ];
         let mut found = Vec::new();
         for row in self.reader.fetch_owner_rows(sql, &values).await? {
-            let (id, stanza) = (StoredId(row.get_u64("id")?), row.get::<Vec<u8>>("stanza")?.into());
+            let id = StoredId(row.get_u64("id")?);
+            let stanza = row.get::<Vec<u8>>("stanza")?.into();
             found.push(StoredMessage { id, archived: row.get("archived")?, stanza });
         }
         Ok((found, end.map(|end| StoredId(end + 1)..=last)))

@@ -76,7 +76,8 @@ async fn purge_index(connection: &mut Connection) -> Result<(), DatabaseFault> {
 async fn merge_index_segments(connection: &mut Connection) -> Result<(), DatabaseFault> {
     let mut pages = -PAGES_PER_MERGE_STEP;
     loop {
-        let (before, started) = (total_changes(connection).await?, Instant::now());
+        let before = total_changes(connection).await?;
+        let started = Instant::now();
         let sql = "INSERT INTO search_words (search_words, rank) VALUES ('merge', $1)";
         connection.execute(sql, &[Value::Integer(pages)]).await?;
         // Each written page counts as one changed row, so fewer changes than `PAGES_PER_MERGE_STEP` mean that the merge is complete.

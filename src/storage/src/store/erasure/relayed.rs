@@ -44,10 +44,18 @@ impl<'a> Mentions<'a> {
         account: &'a BareJid,
         authors: Option<&'a [String]>,
     ) -> Result<Self, StoreError> {
-        let (holders, listed) = Default::default();
-        let mut mentions = Self { store, hosts, account, authors, holders, listed, scan: None };
+        let mut mentions = Self {
+            store,
+            hosts,
+            account,
+            authors,
+            holders: Default::default(),
+            listed: Default::default(),
+            scan: None,
+        };
         if !mentions.list_new_holders().await? {
-            (mentions.authors, mentions.scan) = (None, Some(MessageCursor::default()));
+            mentions.authors = None;
+            mentions.scan = Some(MessageCursor::default());
         }
         Ok(mentions)
     }
@@ -111,7 +119,8 @@ impl SqlStore {
         let mut messages = Vec::new();
         let mut next = MessageCursor::at(&stores, last.number + 1, 0);
         for row in self.reader.fetch_archive_rows(self.select_mentions(), &values).await? {
-            let (owner, id) = (row.get_u64("number")?, row.get_u64("id")?);
+            let owner = row.get_u64("number")?;
+            let id = row.get_u64("id")?;
             match (row.get("stanza")?, accounts.get(&owner)) {
                 (Some(stanza), Some(&owner)) => {
                     messages.push(Message { owner: owner.into(), id: StoredId(id), stanza })

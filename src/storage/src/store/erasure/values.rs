@@ -74,7 +74,8 @@ impl SqlStore {
             "SELECT account, COALESCE(instr(value, $2), 0) > 0 AS found FROM account_data \
              WHERE key = $1 AND account > $3 ORDER BY account LIMIT $4",
         );
-        let (mut owners, mut after) = (Vec::new(), String::new());
+        let mut owners = Vec::new();
+        let mut after = String::new();
         loop {
             let values = [
                 Value::Text(key),

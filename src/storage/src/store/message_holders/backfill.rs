@@ -89,7 +89,8 @@ impl SqlStore {
         let mut holders = Holders::default();
         for (row, peer) in rows.iter().zip(&peers) {
             let Some(owner) = names.get(&row.number("number")?) else { continue };
-            let (id, stanza) = (StoredId(row.number("id")?), row.bytes("stanza")?);
+            let id = StoredId(row.number("id")?);
+            let stanza = row.bytes("stanza")?;
             let peer = peer.split('/').next().unwrap_or_default();
             holders.add_message(owner, peer, id, &stanza);
             if let Some(moderator) = moderator(&stanza).filter(|it| !rooms.known_moderators.contains(it)) {
@@ -103,8 +104,8 @@ impl SqlStore {
             }
         }
         // By number, because an account may have been renamed since it was read.
-        let (numbers, mut rows) =
-            (BTreeMap::from_iter(names.iter().map(|(number, name)| (*name, *number))), Vec::new());
+        let numbers = BTreeMap::from_iter(names.iter().map(|(number, name)| (*name, *number)));
+        let mut rows = Vec::new();
         for ((holder, digest), ids) in holders.rows {
             rows.extend(numbers.get(holder).map(|&number| (number, digest, ids)));
         }
@@ -142,7 +143,8 @@ impl SqlStore {
             "SELECT l.rowid AS number, d.key, d.value FROM logs l CROSS JOIN account_data d \
              WHERE l.number BETWEEN $1 AND $2 AND d.account = l.account AND d.key >= $3 AND d.key < $3 || '~'",
         );
-        let (mut rooms, mut known_subject_authors) = (RoomValues::default(), BTreeSet::new());
+        let mut rooms = RoomValues::default();
+        let mut known_subject_authors = BTreeSet::new();
         for (prefix, known) in [("subject", &mut known_subject_authors), ("moderated-by:", &mut rooms.known_moderators)]
         {
             for row in self.reader.fetch_rows(sql, &[first.into(), last.into(), prefix.into()]).await? {

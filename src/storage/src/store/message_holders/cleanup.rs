@@ -68,7 +68,8 @@ impl SqlStore {
              AND NOT EXISTS (SELECT 1 FROM accounts WHERE account = $6) \
              RETURNING owner AS number, (SELECT account FROM logs WHERE number = owner) AS account",
         );
-        let (mark, owners) = (random_step(i32::MAX.unsigned_abs())?, number_list(stores.iter().copied()));
+        let mark = random_step(i32::MAX.unsigned_abs())?;
+        let owners = number_list(stores.iter().copied());
         let values = [Value::Integer(digest), mark, Value::Text(&owners), first.into(), last.into(), Value::Jid(name)];
         let on_workers = |_| self.mark_on_workers(name, &values[..3]);
         let rows = self.reader.by_layout(self.reader.fetch_rows(sql, &values), on_workers).await?;
@@ -80,7 +81,8 @@ impl SqlStore {
     /// has already waited for them.
     async fn wait_for_writers(&self, pages: Vec<MarkedPage>) -> Result<MarkedHolders, StoreError> {
         if !pages.is_empty() && matches!(*self.database, Database::Postgres(_)) && !self.is_distributed() {
-            let (mut running, started) = (self.writing_transactions().await?, Instant::now());
+            let mut running = self.writing_transactions().await?;
+            let started = Instant::now();
             while !running.is_empty() {
                 if started.elapsed() > OPERATION_TIMEOUT {
                     warn!(

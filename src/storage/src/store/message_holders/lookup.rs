@@ -43,7 +43,8 @@ impl SqlStore {
     }
 
     pub(super) async fn all_holders(&self, digest: i64) -> Result<Vec<Row>, StoreError> {
-        let (mut rows, mut next) = (Vec::new(), Some(0));
+        let mut rows = Vec::new();
+        let mut next = Some(0);
         while let Some(first) = next {
             let page = self.holders_page(digest, first).await?;
             next = page
@@ -111,7 +112,8 @@ impl SqlStore {
         let sql = "SELECT digest FROM message_holders WHERE digest >> 31 = 0 AND last_id >= $1";
         let rows = self.reader.fetch_archive_rows(sql, &[self.earliest_message_id(accounts).await?.0.into()]).await?;
         let rooms = rows.iter().map(|row| row.number("digest")).collect::<Result<BTreeSet<_>, _>>()?;
-        let (rooms, mut found) = (Vec::from_iter(rooms), Vec::new());
+        let rooms = Vec::from_iter(rooms);
+        let mut found = Vec::new();
         for rooms in rooms.chunks(KEYS_PER_STATEMENT) {
             let values = Vec::from_iter(rooms.iter().flat_map(|&room| [room.into(), Value::Text(key)]));
             for row in self.reader.fetch_bulk_rows(&SELECT_ROOM_VALUES, &values).await? {

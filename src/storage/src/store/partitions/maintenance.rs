@@ -55,7 +55,8 @@ impl SqlStore {
     pub async fn run_archive_maintenance(&self) {
         let Database::Postgres(_) = *self.database else { return };
         let refresh = async {
-            let (schedule, mut pause) = (Schedule::new("partition-status"), Duration::ZERO);
+            let schedule = Schedule::new("partition-status");
+            let mut pause = Duration::ZERO;
             loop {
                 schedule.wait(pause).await;
                 pause = REFRESH_INTERVAL;
@@ -66,7 +67,8 @@ impl SqlStore {
         };
         let maintain = async {
             // Routers publish the cutoffs of their current settings within a minute of starting. The first run comes after that.
-            let (schedule, mut pause) = (Schedule::new("partitions"), RUN_INTERVAL * 3 / 2);
+            let schedule = Schedule::new("partitions");
+            let mut pause = RUN_INTERVAL * 3 / 2;
             loop {
                 let trigger = schedule.wait(pause).await;
                 pause = RUN_INTERVAL;

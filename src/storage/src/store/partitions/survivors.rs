@@ -20,7 +20,8 @@ const RESET_BOUNDS: &str = "UPDATE logs SET oldest_id = 0 WHERE number = ANY (AR
 /// Resets the survivors' bounds once after each expiry and each change of a retention. This is idempotent, so it needs no lease.
 pub(super) async fn mark_due(database: &Database) -> Result<(), DatabaseFault> {
     let Some(state) = database.fetch_optional_row(SELECT_IF_CHANGED, &[]).await? else { return Ok(()) };
-    let (expired_until, mut after) = (Value::Integer(state.get("expired_until")?), 0);
+    let expired_until = Value::Integer(state.get("expired_until")?);
+    let mut after = 0;
     loop {
         let rows =
             database.fetch_rows_with(&CUSTOM_PLAN, SELECT_OWNERS, &[Value::Integer(after), expired_until]).await?;

@@ -106,11 +106,13 @@ impl SqlStore {
         loop {
             let mut values = [store, after, BATCH_SIZE].map(Value::from_u64).to_vec();
             values.extend(peer_hash.map(Value::Integer));
-            let (rows, mut updates) = (self.reader.fetch_archive_rows(sql, &values).await?, Vec::new());
+            let rows = self.reader.fetch_archive_rows(sql, &values).await?;
+            let mut updates = Vec::new();
             let Some(last) = rows.last() else { return Ok(()) };
             after = last.get_u64("id")?;
             for row in &rows {
-                let (old_stanza, new_peer) = (row.get::<Vec<u8>>("stanza")?, rename.apply(&row.get::<String>("peer")?));
+                let old_stanza = row.get::<Vec<u8>>("stanza")?;
+                let new_peer = rename.apply(&row.get::<String>("peer")?);
                 let new_stanza = rename.apply_to_stanza(&old_stanza);
                 if new_stanza.is_some() || new_peer.is_some() {
                     let new_stanza = new_stanza.map_or_else(|| old_stanza.clone(), Vec::from);
@@ -139,7 +141,8 @@ impl SqlStore {
 
     /// Lists the store under the new address, before its messages have it.
     async fn index_new_address(&self, rename: &Rename, store: u64, updates: &[Update]) -> Result<(), StoreError> {
-        let (mut as_peer, mut as_address) = (None, None);
+        let mut as_peer = None;
+        let mut as_address = None;
         for update in updates {
             match update.new_peer {
                 Some(_) => as_peer = Some(Ids::ALL),

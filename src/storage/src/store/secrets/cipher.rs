@@ -34,7 +34,8 @@ impl Cipher {
 
     /// Authenticates `name` too, so that the result is useless in another row.
     pub(super) fn encrypt(&self, name: &str, value: &[u8]) -> Result<String, StoreError> {
-        let (mut nonce, mut bytes) = ([0; NONCE_LEN], value.to_vec());
+        let mut nonce = [0; NONCE_LEN];
+        let mut bytes = value.to_vec();
         aws_lc_rs::rand::fill(&mut nonce).map_err(library_error)?;
         self.0
             .seal_in_place_append_tag(Nonce::assume_unique_for_key(nonce), Aad::from(name.as_bytes()), &mut bytes)

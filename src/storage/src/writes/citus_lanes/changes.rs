@@ -106,7 +106,9 @@ impl<'a> ShardChanges<'a> {
 
     fn push_message(&mut self, owner: i64, account: &BareJid, entry: &'a MessageEntry, options: Options) {
         let MessageEntry { id, peer, ingress, origin, archived, waiting, stanza } = entry;
-        let (id, hash, peer) = (bigint(id.0), peer::hash(peer), literal(peer.as_str()));
+        let id = bigint(id.0);
+        let hash = peer::hash(peer);
+        let peer = literal(peer.as_str());
         let [ingress, origin] =
             [ingress, origin].map(|key| key.map_or("NULL".into(), |DedupHash(key)| format!(r"E'\\x{key:032x}'")));
         let values = format!("{owner}, {id}, {hash}, {peer}, {ingress}, {origin}, {archived}, {waiting}");
@@ -153,7 +155,8 @@ impl<'a> ShardChanges<'a> {
         }
         let mut saved = Vec::new();
         for ((owner, key), value) in self.values {
-            let (home, key) = (Home::of_key(key), literal(key));
+            let home = Home::of_key(key);
+            let key = literal(key);
             match value {
                 None => call.add(format!("DELETE FROM inbox_values WHERE owner = {owner} AND key = {key}"), None),
                 // The coordinator has the key if the worker has it.

@@ -21,8 +21,8 @@ use crate::writes::operation::Operation;
 use crate::writes::queue::QueuedWrite;
 
 static TAKE_INBOX_VALUES: LazyLock<BulkStatement> = LazyLock::new(|| {
-    let (select, end) =
-        ("SELECT account, key FROM account_data WHERE account = claimed", KEY_PREFIX.trim_end_matches(':'));
+    let select = "SELECT account, key FROM account_data WHERE account = claimed";
+    let end = KEY_PREFIX.trim_end_matches(':');
     let sql = format!(
         "DELETE FROM account_data WHERE (account, key) IN (SELECT found.* FROM rows, LATERAL ({select} AND key = '{TIMELINE_KEY}' \
          UNION ALL {select} AND key >= '{end}:' AND key < '{end};' OFFSET 0) found) RETURNING account, key, value"
@@ -53,7 +53,8 @@ pub(super) fn claimed_call<'a>(
     has_search_index: bool,
     cache: &mut HolderCache,
 ) -> Call<'a> {
-    let (mut call, mut holders) = (Call::default(), Holders::of(writes.iter().flat_map(messages)));
+    let mut call = Call::default();
+    let mut holders = Holders::of(writes.iter().flat_map(messages));
     let options = Options { has_search_index, allows_claims: true, skips_coordinator: true };
     changes::add_writes(&mut call, &Vec::from_iter(writes), locations, options);
     holders.rows.retain(|&(holder, digest), ids| {
@@ -90,8 +91,8 @@ pub(super) fn add_claims(call: &mut Call<'_>, locations: &Locations, has_names: 
 /// Citus from moving the shard, which would leave the locks behind.
 pub(super) fn add_check(call: &mut Call<'_>, locations: &Locations) {
     for (citus_shard, claims) in by_shard(locations) {
-        let (owners, tokens) =
-            (comma_separated(claims.iter().map(|it| it.1)), comma_separated(claims.iter().map(|it| it.2)));
+        let owners = comma_separated(claims.iter().map(|it| it.1));
+        let tokens = comma_separated(claims.iter().map(|it| it.2));
         let sql = format!(
             "SELECT txid_current() FROM message_claims WHERE owner IN ({owners}) AND token IN ({tokens}) FOR SHARE"
         );
@@ -106,8 +107,8 @@ pub(super) async fn move_inboxes(
     call: &mut Call<'_>,
     locations: &Locations,
 ) -> Result<(), DatabaseFault> {
-    let (accounts, mut shards) =
-        (Vec::from_iter(locations.0.keys().map(|it| Value::Text(it))), BTreeMap::<_, Vec<_>>::new());
+    let accounts = Vec::from_iter(locations.0.keys().map(|it| Value::Text(it)));
+    let mut shards = BTreeMap::<_, Vec<_>>::new();
     for row in connection.query_bulk(&TAKE_INBOX_VALUES, &accounts).await? {
         let location = locations.0[&row.get::<String>("account")?];
         let values = format!("{}, {}", location.owner, literal(&row.get::<String>("key")?));

@@ -113,7 +113,8 @@ impl Lane {
     /// Makes one attempt at the writes that their accounts' claims cover. Returns the unanswered writes.
     async fn write_claimed(&mut self, writes: Vec<QueuedWrite>) -> Vec<QueuedWrite> {
         let LaneId::Worker(worker) = self.id else { return writes };
-        let (mut locations, mut uncovered) = (Locations::default(), HashSet::new());
+        let mut locations = Locations::default();
+        let mut uncovered = HashSet::new();
         let (mut covered, others): (Vec<_>, Vec<_>) = writes.into_iter().partition(|write| {
             let location = self.layout.locations.lock().get(write.account.as_str());
             let location = location
@@ -125,7 +126,8 @@ impl Lane {
         if covered.is_empty() {
             return others;
         }
-        let (started, has_search_index) = (Instant::now(), self.context.has_search_index.load(Ordering::Relaxed));
+        let started = Instant::now();
+        let has_search_index = self.context.has_search_index.load(Ordering::Relaxed);
         let call = claims::claimed_call(&covered, &locations, has_search_index, &mut self.holders);
         let outcome = match self.layout.workers.get(worker).link() {
             Some(link) => link.run(in_time("a commit", self.call_worker(&link, &call, worker))).await,

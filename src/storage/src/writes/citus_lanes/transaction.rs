@@ -51,7 +51,8 @@ pub(super) async fn execute(
     }
 
     let options = Options { has_search_index, allows_claims, skips_coordinator: false };
-    let (changes_owners, mut on_worker) = (writes.iter().any(|write| write.operation.changes_owner()), None);
+    let changes_owners = writes.iter().any(|write| write.operation.changes_owner());
+    let mut on_worker = None;
     if let Some(worker) = worker.filter(|_| !changes_owners) {
         let call = claiming_call(connection, &worker_writes, &shards, &mut locations, options).await?;
         on_worker = call.run(connection, worker).await?.map(|id| (worker, id));
@@ -131,7 +132,8 @@ async fn claiming_call<'a>(
     locations: &mut Locations,
     options: Options,
 ) -> Result<Call<'a>, DatabaseFault> {
-    let (mut call, mut holders) = (Call::default(), Holders::of(writes.iter().copied().flat_map(messages)));
+    let mut call = Call::default();
+    let mut holders = Holders::of(writes.iter().copied().flat_map(messages));
     for write in writes {
         let Some(location) = locations.0.get_mut(write.account.as_str()) else { continue };
         let mut token = [0; 8];

@@ -78,7 +78,8 @@ fn series(StoredId(first): StoredId, count: u64) -> impl Iterator<Item = Message
 #[ignore = "needs PostgreSQL: tests/run"]
 async fn drop_keeps_offline_messages_and_longer_retentions() {
     let mut fixture = Fixture::new().await;
-    let (waiting, old) = (days_ago(131), days_ago(130));
+    let waiting = days_ago(131);
+    let old = days_ago(130);
     append(&fixture.store, &fixture.romeo, series(old, 1500).chain([offline(waiting)])).await;
     for (name, count) in [("a@forever.example", 1100), ("a@longer.example", 2), ("a@shorter.example", 3)] {
         append(&fixture.store, &create_account(&fixture.store, name).await, series(old, count)).await;

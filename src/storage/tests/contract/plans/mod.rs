@@ -108,8 +108,10 @@ async fn record(recorder: &Recorder, database: &TestDatabase) -> Recording {
 #[ignore = "needs PostgreSQL: tests/run"]
 async fn no_statement_reads_a_whole_large_table() {
     let Some(recorder) = Recorder::in_own_process("plans::no_statement_reads_a_whole_large_table") else { return };
-    let (server, file) = (TestDatabase::postgres().await, TestDatabase::sqlite());
-    let (on_postgres, on_sqlite) = (record(&recorder, &server).await, record(&recorder, &file).await);
+    let server = TestDatabase::postgres().await;
+    let file = TestDatabase::sqlite();
+    let on_postgres = record(&recorder, &server).await;
+    let on_sqlite = record(&recorder, &file).await;
     let mut planners = Planners {
         postgres: postgres::Planner::new(&server, &on_postgres.session_settings).await,
         sqlite: sqlite::Planner::new(&file).await,

@@ -139,7 +139,8 @@ impl Planner {
 fn bound(column: &str, condition: &str) -> Bound {
     // The catalog and the plan parenthesize an expression differently.
     let normalize = |text: &str| format!(" {}", text.replace(['(', ')', '"'], ""));
-    let (column, condition) = (normalize(column), normalize(condition));
+    let column = normalize(column);
+    let condition = normalize(condition);
     let has = |operator: &str| condition.contains(&format!("{column} {operator}"));
     if has("=") || has("@@") || has("IS NULL") {
         Bound::Equal

@@ -101,7 +101,8 @@ async fn list_rooms(store: &SqlStore) -> Outcome {
         store.write(LEADER_FENCE, &other, vec![Change::DataPut { key: "room".into(), value: "".into() }]).await?;
     }
     for stale in store.stale_catalog_values(room.domain(), "room", None, 10).await? {
-        let (name, sort_keys) = (stale.owner.to_string(), vec![Some(String::new()); ORDERS_MAX]);
+        let name = stale.owner.to_string();
+        let sort_keys = vec![Some(String::new()); ORDERS_MAX];
         let entry = CatalogEntry { search_text: format!("a {name}"), name, sort_keys, summary: String::new() };
         store.fill_catalog("room", &[(stale, entry)]).await?;
     }
@@ -195,7 +196,8 @@ async fn import_account(store: &SqlStore) -> Outcome {
     ];
     let mut writer = store.import_writer("source".into(), NOW).await?;
     writer.write(&rows.map(|row| (jid(PEER), row))).await.expect("imports");
-    let (name, id) = (jid(PEER), AccountId::from_number(1));
+    let name = jid(PEER);
+    let id = AccountId::from_number(1);
     store.name_owner(&name).await?;
     store.id_owner(&id).await?;
     store.account_ids_after("user99").await?;

@@ -108,7 +108,8 @@ impl IndexedInsert {
     pub(crate) fn new(entry_columns: &[(&str, ColumnType)], postgres: &str, sqlite: &str) -> Self {
         let entry_column_count = entry_columns.len();
         let entry_columns = &[entry_columns, &[("deletions", ColumnType::Integer)]].concat()[..];
-        let (filter, is_current) = ("account IS NOT NULL", format!("deletions >= COALESCE(({SELECT_DELETIONS}), 0)"));
+        let filter = "account IS NOT NULL";
+        let is_current = format!("deletions >= COALESCE(({SELECT_DELETIONS}), 0)");
         let postgres = postgres.replacen(filter, &format!("{filter} AND {is_current}"), 1);
         let without_holders = BulkStatement::per_dialect(entry_columns, &postgres, sqlite);
         let holder_columns = columns(ColumnType::OptionalText);
@@ -164,8 +165,10 @@ impl IndexedInsert {
         holders: Holders<'_>,
         deletions: i64,
     ) -> Result<u64, DatabaseFault> {
-        let (entries, mut rows) = (entry_values.chunks(self.entry_column_count), Vec::from_iter(holders.into_values()));
-        let (has_rows, no_row) = (!rows.is_empty(), row_values(Value::OptionalText(None), 0, Ids::NONE));
+        let entries = entry_values.chunks(self.entry_column_count);
+        let mut rows = Vec::from_iter(holders.into_values());
+        let has_rows = !rows.is_empty();
+        let no_row = row_values(Value::OptionalText(None), 0, Ids::NONE);
         let mut values = Vec::with_capacity(entry_values.len() + entries.len() * (1 + no_row.len()));
         for entry in entries {
             values.extend_from_slice(entry);
