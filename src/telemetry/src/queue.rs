@@ -125,7 +125,8 @@ mod tests {
             [QueueLevel::new(1, 100), QueueLevel::new(50, 100), QueueLevel::new(4, 100)].into_iter().collect(),
         );
         OUTBOX.record_overflow();
-        let (mut registry, mut text) = (Registry::default(), String::new());
+        let mut registry = Registry::default();
+        let mut text = String::new();
         registry.register_collector(Box::new(QueueCollector(vec![&OUTBOX])));
         prometheus_client::encoding::text::encode(&mut text, &registry).unwrap();
         let samples: Vec<_> = text.lines().filter(|line| !line.starts_with('#')).collect();

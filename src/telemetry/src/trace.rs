@@ -38,7 +38,8 @@ impl Trace {
 
     /// Begins a trace and its root span, which [`Span::root`](crate::Span::root) ends.
     pub fn begin() -> Self {
-        let (start_micros, random_id_bits) = (now_unix_micros(), fastrand::u64(1..));
+        let start_micros = now_unix_micros();
+        let random_id_bits = fastrand::u64(1..);
         Self {
             start_micros,
             random_id_bits,

@@ -180,10 +180,8 @@ mod tests {
 
     fn recording_tracer(sampling_ratio: f64) -> (Tracer, Arc<Mutex<Vec<FinishedSpan>>>) {
         let spans = Arc::new(Mutex::new(Vec::new()));
-        let (config, exported) = (
-            TracerConfig { sampling_ratio, slow_threshold: Duration::from_secs(1), rate_limit_per_second: 3 },
-            spans.clone(),
-        );
+        let config = TracerConfig { sampling_ratio, slow_threshold: Duration::from_secs(1), rate_limit_per_second: 3 };
+        let exported = spans.clone();
         (Tracer::new(config, move |span| exported.lock().push(span)), spans)
     }
 
@@ -206,7 +204,8 @@ mod tests {
         tracer.finish_span(CHILD_SPAN, START_MICROS + MICROS_PER_SECOND, ("slow", None), &[]);
         tracer.finish_span(CHILD_SPAN, START_MICROS + 1, ("failed", Some("gone")), &[]);
         let seen: Vec<_> = spans.lock().iter().map(|span| (span.name, span.attributes[0].1, span.parent_id)).collect();
-        let (parent, root) = (Some(TRACE.span_id(3)), Some(TRACE.span_id(0)));
+        let parent = Some(TRACE.span_id(3));
+        let root = Some(TRACE.span_id(0));
         assert_eq!(
             seen,
             [("slow", AttributeValue::Text("slow"), parent), ("failed", AttributeValue::Text("failed"), root)]
