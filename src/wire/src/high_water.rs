@@ -284,7 +284,8 @@ mod tests {
             ..Envelope::new(StanzaType::Message(MessageType::Chat))
         };
         let mut received = ReceivedMessages::default();
-        let (offline_ids, later_ids) = (1..=OFFLINE_IDS_MAX as u64, 1_000..1_000 + 3 * NEWER_IDS_MAX as u64);
+        let offline_ids = 1..=OFFLINE_IDS_MAX as u64;
+        let later_ids = 1_000..1_000 + 3 * NEWER_IDS_MAX as u64;
         offline_ids.clone().for_each(|id| received.record_stanza(&stanza(id, Flags::DELAY)));
         later_ids.for_each(|id| received.record_stanza(&stanza(id, Flags::default())));
         assert!(offline_ids.clone().all(|id| received.contains_explicitly(id)) && !received.contains_explicitly(1_000));

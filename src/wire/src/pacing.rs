@@ -46,7 +46,8 @@ impl Pacing {
     /// Records that a batch is sent.
     pub fn record_batch(&mut self, now: Instant) {
         let backlog = self.backlog.saturating_sub(now - self.last_batch_at) + QUIET_INTERVAL;
-        (self.last_batch_at, self.backlog) = (now, backlog.min(QUIET_INTERVAL * QUIET_BURST * 2));
+        self.last_batch_at = now;
+        self.backlog = backlog.min(QUIET_INTERVAL * QUIET_BURST * 2);
     }
 
     /// Until when a new frame may wait. `None` if it must be sent now.
@@ -66,7 +67,8 @@ mod tests {
 
     #[test]
     fn only_a_busy_link_spaces_its_batches() {
-        let (mut pacing, start) = (Pacing::default(), Instant::now());
+        let mut pacing = Pacing::default();
+        let start = Instant::now();
         let quiet = [Some(ACK_DELAY), None, None];
         let busy = [Some(ACK_INTERVAL), Some(ROUTINE_INTERVAL), None];
         for (second, batches, waits) in [(0, QUIET_BURST, quiet), (0, 1_000, busy), (2, 1, quiet)] {

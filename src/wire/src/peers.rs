@@ -170,7 +170,8 @@ mod tests {
 
     #[test]
     fn a_failed_step_is_recognized_with_and_without_notices() {
-        let (step, cause) = (notice!("a", "connected"), notice!("b", "no TLS"));
+        let step = notice!("a", "connected");
+        let cause = notice!("b", "no TLS");
         let log = ConnectionLog::failed(std::slice::from_ref(&step), &cause);
         let outcomes = |log: &ConnectionLog| Vec::from_iter(log.steps().into_iter().map(step_outcome));
         assert_eq!((&*log.text, outcomes(&log)), ("connected\nfailed: no TLS", vec![Ok(step), Err(cause)]));

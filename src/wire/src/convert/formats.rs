@@ -76,7 +76,9 @@ fn router() -> RouterInfo {
 
 #[test]
 fn manager_to_router_wire_format_stays_compatible() {
-    let (request, stream, epoch) = (RequestId(1), StreamId(4), Epoch(1));
+    let request = RequestId(1);
+    let stream = StreamId(4);
+    let epoch = Epoch(1);
     let salt = CredentialQuery::Salt { account: account(), hash: Hash::Sha256 };
     let proof = CredentialQuery::Proof {
         account: account(),
@@ -174,7 +176,8 @@ fn manager_to_router_wire_format_stays_compatible() {
 
 #[test]
 fn router_to_manager_wire_format_stays_compatible() {
-    let (request, epoch) = (RequestId(1), Epoch(1));
+    let request = RequestId(1);
+    let epoch = Epoch(1);
     let bound = BoundSession { session: SESSION, epoch, jid: jid(), term: Term(3) };
     let resumed = ResumedSession {
         bound_session: bound.clone(),

@@ -95,7 +95,8 @@ impl WireEnvelope {
     /// Whether both are one stanza, at most with different values of `to`.
     pub(crate) fn is_copy_of(&self, other: &Self) -> bool {
         let differs_only_in_to = || {
-            let (mut own, theirs) = (self.fields(), other.fields());
+            let mut own = self.fields();
+            let theirs = other.fields();
             own.text_fields[1] = theirs.text_fields[1];
             own == theirs
         };
@@ -108,7 +109,8 @@ impl WireEnvelope {
         let mut copy = self.clone();
         if let Some(to) = to.map(|it| Jid::from_prepared(&it).ok()) {
             copy.has_bad_address |= to.is_none();
-            (Arc::make_mut(&mut copy.envelope).to, copy.length) = (to, None);
+            Arc::make_mut(&mut copy.envelope).to = to;
+            copy.length = None;
         }
         copy
     }

@@ -411,7 +411,9 @@ fn to_owner_frame() -> impl Strategy<Value = ToOwner> {
         }),
         (any::<(u64, u32, bool, u64)>(), option::of(ingress), envelope(), vec(jid(), 0..3)).prop_map(
             |((number, shard, is_restart, term), ingress, stanza, recipients)| {
-                let (shard, stanza, term) = (ShardId(shard), Arc::new(stanza), Term(term));
+                let shard = ShardId(shard);
+                let stanza = Arc::new(stanza);
+                let term = Term(term);
                 ToOwner::Stanza {
                     request_number: number,
                     shard,

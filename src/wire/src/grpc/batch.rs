@@ -218,11 +218,14 @@ mod tests {
         let jid = |number| Jid::parse(&format!("u{number}@example.com")).unwrap();
         let stanzas =
             [0, 1, 2].map(|it| Arc::new(Envelope::new(StanzaType::Message(MessageType::Headline)).with_from(jid(it))));
-        let (mut sequences, mut deliveries, mut forwards) = ([0; 3], Vec::new(), Vec::new());
+        let mut sequences = [0; 3];
+        let mut deliveries = Vec::new();
+        let mut forwards = Vec::new();
         for (&(from, to, has_to), number) in routes.iter().zip(1..) {
             let stanza =
                 if has_to { Arc::new(Envelope::clone(&stanzas[from]).with_to(jid(to))) } else { stanzas[from].clone() };
-            let (stanza, shard) = (Some(WireEnvelope::from(stanza)), to as u32 % 2 + 1);
+            let stanza = Some(WireEnvelope::from(stanza));
+            let shard = to as u32 % 2 + 1;
             sequences[to] += 1;
             let targets = vec![to_manager::deliver::Target { session: to as u64, epoch: 1, sequence: sequences[to] }];
             let frame = to_manager::Deliver {
@@ -269,7 +272,9 @@ mod tests {
             Arc::new(stanza)
         };
         let deliver = |shard, stanza: &Arc<Envelope>| {
-            let (shard, targets, stanza) = (ShardId(shard), Vec::new(), stanza.clone());
+            let shard = ShardId(shard);
+            let targets = Vec::new();
+            let stanza = stanza.clone();
             proto::ToManager::from(ToManager::Deliver {
                 shard,
                 term: Term(1),
@@ -279,7 +284,8 @@ mod tests {
                 trace: Trace::NONE,
             })
         };
-        let (fan_out, direct) = (groupchat("Thrice the brinded cat hath mew'd"), groupchat("Hist!"));
+        let fan_out = groupchat("Thrice the brinded cat hath mew'd");
+        let direct = groupchat("Hist!");
         let direct = Arc::new(Envelope::clone(&direct).with_to(Jid::parse("hag@example.com/pda").expect("a JID")));
         let stanzas = [&fan_out, &fan_out, &direct, &fan_out, &groupchat("Thrice")];
         let mut outbox: VecDeque<_> = stanzas.iter().zip(0..).map(|(stanza, shard)| deliver(shard, stanza)).collect();

@@ -107,7 +107,8 @@ impl GrpcDialer {
         let incoming =
             with_timeout(CALL_TIMEOUT, opening).await.map_err(|status| call_error(&router.address, &status))?;
         let (owner_end, transport_end) = link::pair();
-        let (stop, name) = (self.shared.stop.clone(), router.address.clone());
+        let stop = self.shared.stop.clone();
+        let name = router.address.clone();
         self.shared.tasks.spawn(async move {
             match pump(transport_end, outgoing, incoming, stop).await {
                 Ok(()) => tracing::debug!(router = %name, "link closed"),

@@ -75,7 +75,8 @@ where
     let mut credits = 0;
     let mut owner_frames = Vec::new();
     let mut outbox = Outbox::<Out>::default();
-    let (mut pacing, mut flush_timer) = (Pacing::default(), pin!(sleep(Duration::ZERO)));
+    let mut pacing = Pacing::default();
+    let mut flush_timer = pin!(sleep(Duration::ZERO));
     let mut is_owner_closed = false;
     let mut close_timer = pin!(sleep(CALL_TIMEOUT));
     loop {
@@ -189,7 +190,8 @@ impl<B: Batch> Outbox<B> {
     /// Removes one batch of frames from the outbox. Frames that do not fit must be sent without delay in the next batch.
     fn take_batch(&mut self, credits: u32) -> B {
         let batch = next_batch(&mut self.frames, credits, self.packs_runs);
-        (self.is_flush_due, self.urgency) = (!self.frames.is_empty(), None);
+        self.is_flush_due = !self.frames.is_empty();
+        self.urgency = None;
         batch
     }
 }

@@ -106,13 +106,15 @@ impl RaftDialer for GrpcDialer {
     }
 
     async fn vote(&self, to: &RouterInfo, request: VoteRequest) -> Result<VoteReply, RaftCallError> {
-        let (group, mut client) = (request.receiver.group, raft_client(self, to)?);
+        let group = request.receiver.group;
+        let mut client = raft_client(self, to)?;
         let reply = with_timeout(CALL_TIMEOUT, client.request_vote(proto::VoteRequest::from(request))).await;
         convert_reply(to, reply.map_err(|status| raft_error(to, group, &status))?)
     }
 
     async fn install_snapshot(&self, to: &RouterInfo, request: SnapshotRequest) -> Result<Vote, RaftCallError> {
-        let (group, mut client) = (request.receiver.group, raft_client(self, to)?);
+        let group = request.receiver.group;
+        let mut client = raft_client(self, to)?;
         let reply =
             with_timeout(SNAPSHOT_TIMEOUT, client.install_snapshot(tokio_stream::iter(snapshot_parts(request)))).await;
         convert_reply(to, reply.map_err(|status| raft_error(to, group, &status))?)
@@ -123,7 +125,8 @@ impl RaftDialer for GrpcDialer {
         to: &RouterInfo,
         request: LeadershipTransferRequest,
     ) -> Result<(), RaftCallError> {
-        let (group, mut client) = (request.receiver.group, raft_client(self, to)?);
+        let group = request.receiver.group;
+        let mut client = raft_client(self, to)?;
         let reply = with_timeout(CALL_TIMEOUT, client.transfer(proto::TransferRequest::from(request))).await;
         reply.map(drop).map_err(|status| raft_error(to, group, &status))
     }

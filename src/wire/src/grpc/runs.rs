@@ -20,7 +20,9 @@ impl Deliver {
             return None;
         }
         if (next.shard, next.term) == (self.shard, self.term) && next.targets == self.target_at(offset).as_slice() {
-            (next.shard, next.term, next.targets) = Default::default();
+            next.shard = Default::default();
+            next.term = Default::default();
+            next.targets = Default::default();
         } else if !omit_copy(&self.stanza, &mut next.stanza, &mut next.to) {
             return None;
         }
@@ -33,7 +35,9 @@ impl Deliver {
         for (next, offset) in run.iter_mut().zip(1..) {
             next.receipt = self.receipt.wrapping_add(offset);
             if next.stanza.is_some() {
-                (next.shard, next.term, next.targets) = (self.shard, self.term, Vec::from_iter(self.target_at(offset)));
+                next.shard = self.shard;
+                next.term = self.term;
+                next.targets = Vec::from_iter(self.target_at(offset));
             } else {
                 next.stanza = self.stanza.as_ref().map(|it| it.copy_to(next.to.take()));
             }
@@ -53,7 +57,8 @@ impl Stanza {
             if (next.shard, &next.recipients) != (self.shard, &self.recipients) || next.recipients.len() > 1 {
                 return None;
             }
-            (next.shard, next.recipients) = Default::default();
+            next.shard = Default::default();
+            next.recipients = Default::default();
         }
         self.run.push(std::mem::take(next));
         self.run.last()
@@ -63,7 +68,8 @@ impl Stanza {
         let mut run = std::mem::take(&mut self.run);
         for next in &mut run {
             if next.stanza.is_some() {
-                (next.shard, next.recipients) = (self.shard, Vec::from_iter(self.recipients.first().cloned()));
+                next.shard = self.shard;
+                next.recipients = Vec::from_iter(self.recipients.first().cloned());
             } else {
                 next.stanza = self.stanza.as_ref().map(|it| it.copy_to(next.to.take()));
             }

@@ -147,7 +147,8 @@ impl MeteredTransport {
         let (outgoing, mut sent) = mpsc::channel::<B>(1);
         let (departures, mut in_flight) = mpsc::channel::<(Instant, Bytes)>(QUEUED_FRAMES_MAX);
         let (arrivals, incoming) = mpsc::channel::<Result<B, Status>>(1);
-        let (traffic, ends) = (self.traffic.clone(), ends.map(str::to_owned));
+        let traffic = self.traffic.clone();
+        let ends = ends.map(str::to_owned);
         self.tasks.spawn(async move {
             while let Some(batch) = sent.recv().await {
                 traffic.lock().add_batch(&ends, message, frames_of(&batch));

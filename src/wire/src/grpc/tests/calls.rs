@@ -221,8 +221,10 @@ fn session_record() -> SessionRecord {
 }
 
 fn status() -> ClusterStatus {
-    let (name, address) = ("sr-1".to_owned(), "host:1".to_owned());
-    let (leader, voters) = (Some(NodeId(1)), vec![NodeId(1), NodeId(2)]);
+    let name = "sr-1".to_owned();
+    let address = "host:1".to_owned();
+    let leader = Some(NodeId(1));
+    let voters = vec![NodeId(1), NodeId(2)];
     ClusterStatus {
         cluster: "c0ffee".to_owned(),
         version: "1.2.3".to_owned(),
@@ -286,7 +288,8 @@ fn append_request(group: u32, entries: Vec<Entry>) -> AppendRequest {
 
 #[tokio::test]
 async fn raft_calls_round_trip() {
-    let (router, dialer) = (start_echo_router().await, dialer(Security::PlainText));
+    let router = start_echo_router().await;
+    let dialer = dialer(Security::PlainText);
     let entry = Entry { id: log_id(2), payload: Payload::Command(Bytes::from_static(b"command")) };
     let reply = dialer.append(&router.info, append_request(1, vec![entry])).await.expect("a reply");
     assert_eq!(reply, AppendReply::PartialSuccess(Some(log_id(2))));
@@ -312,7 +315,8 @@ async fn raft_calls_round_trip() {
 
 #[tokio::test]
 async fn snapshots_of_any_length_are_transferred_intact() {
-    let (router, dialer) = (start_echo_router().await, dialer(Security::PlainText));
+    let router = start_echo_router().await;
+    let dialer = dialer(Security::PlainText);
     for bytes in [0, 1, 1024 * 1024, 3 * 1024 * 1024 + 17] {
         let reply = dialer.install_snapshot(&router.info, snapshot(receiver(1), bytes)).await.expect("a reply");
         assert_eq!(reply, vote());
@@ -321,7 +325,8 @@ async fn snapshots_of_any_length_are_transferred_intact() {
 
 #[tokio::test]
 async fn raft_refusals_are_distinguished_from_broken_links() {
-    let (router, dialer) = (start_echo_router().await, dialer(Security::PlainText));
+    let router = start_echo_router().await;
+    let dialer = dialer(Security::PlainText);
     let stopped = RaftRefusal::Stopped("the disk is full".to_owned());
     for (group, refusal) in [(2, stopped), (3, RaftRefusal::NoReplica(GroupId(3)))] {
         match dialer.append(&router.info, append_request(group, vec![])).await {
@@ -346,7 +351,8 @@ async fn raft_refusals_are_distinguished_from_broken_links() {
 /// The groups share one link, and each append gets its own reply.
 #[tokio::test]
 async fn appends_of_groups_sharing_a_link_each_get_their_own_reply() {
-    let (router, dialer) = (start_echo_router().await, dialer(Security::PlainText));
+    let router = start_echo_router().await;
+    let dialer = dialer(Security::PlainText);
     let misaddressed =
         AppendRequest { receiver: TargetReplica { group: GroupId(1), node: NodeId(2) }, ..append_request(1, vec![]) };
     let heartbeats = [append_request(1, vec![]), append_request(2, vec![]), append_request(3, vec![]), misaddressed];
@@ -385,7 +391,8 @@ async fn followers_learn_of_a_lost_leader_link_and_whether_its_process_exited() 
 
 #[tokio::test]
 async fn cluster_calls_round_trip() {
-    let (router, dialer) = (start_echo_router().await, dialer(Security::PlainText));
+    let router = start_echo_router().await;
+    let dialer = dialer(Security::PlainText);
     let address = &router.info.address;
     assert_eq!(dialer.identify(address).await.expect("a reply"), EchoService.identify().await);
     for disk_id in 0..=4 {
@@ -425,7 +432,8 @@ async fn admin_api_is_served_over_the_unix_socket() {
     let path = directory.path().join("administration.socket");
     let listener = bind_socket(&path).expect("a socket");
     assert_eq!(std::fs::metadata(&path).expect("the file").permissions().mode() & 0o777, 0o600);
-    let (stop, tasks) = (CancellationToken::new(), TaskTracker::new());
+    let stop = CancellationToken::new();
+    let tasks = TaskTracker::new();
     tasks.spawn(serve_socket(listener, Arc::new(EchoService), stop.clone()));
     tasks.close();
     let address = AdministrationAddress::Socket(path);

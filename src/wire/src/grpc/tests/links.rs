@@ -100,7 +100,8 @@ async fn receiver_that_stops_reading_applies_backpressure_to_the_sender() {
     // them.
     let bound = 2 * QUEUED_FRAMES_MAX + 4 * BATCH_FRAMES_MAX;
     let sent = Arc::new(AtomicUsize::new(0));
-    let (tasks, counter) = (TaskTracker::new(), sent.clone());
+    let tasks = TaskTracker::new();
+    let counter = sent.clone();
     let sending = tasks.spawn(async move {
         for number in 0..total {
             manager.sender.send(inbound_frame(number as u64, 10)).await.expect("the link is up");
@@ -173,7 +174,8 @@ async fn freezable_proxy(address: String) -> (RouterInfo, tokio_util::sync::Canc
         address: listener.local_addr().expect("an address").to_string().into(),
     };
     let frozen = tokio_util::sync::CancellationToken::new();
-    let (tasks, token) = (TaskTracker::new(), frozen.clone());
+    let tasks = TaskTracker::new();
+    let token = frozen.clone();
     tasks.spawn(async move {
         let (mut client, _) = listener.accept().await.expect("a connection");
         let mut upstream = TcpStream::connect(address).await.expect("the router");

@@ -92,7 +92,8 @@ impl TestRouter {
             forward: Some(Arc::new(LinkCollector(forward))),
             ..services
         };
-        let (stop, tasks) = (CancellationToken::new(), TaskTracker::new());
+        let stop = CancellationToken::new();
+        let tasks = TaskTracker::new();
         tasks.spawn(serve(listener, security, services, stop.clone()));
         tasks.close();
         let info = RouterInfo { node: NodeId(1), name: name.into(), address: address.into() };

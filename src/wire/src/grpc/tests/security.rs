@@ -84,7 +84,8 @@ async fn dialer_rejects_certificate_with_wrong_role_or_name() {
 
 #[tokio::test]
 async fn certificates_from_another_ca_are_rejected_by_both_sides() {
-    let (ours, theirs) = (TestCa::new(), TestCa::new());
+    let ours = TestCa::new();
+    let theirs = TestCa::new();
     let mut router =
         TestRouter::start("sr-1", ours.node_security(Role::SessionRouter, "sr-1"), Services::default()).await;
     let error = dialer(theirs.node_security(Role::ConnectionManager, "cm-1"))
