@@ -140,7 +140,8 @@ pub fn without_declaration(bytes: &[u8]) -> &[u8] {
 
 /// The length of the element at the start of `bytes`. `None` if there is none, or if it is incomplete.
 pub fn element_length(bytes: &[u8]) -> Option<usize> {
-    let (mut at, mut depth) = (0, 0usize);
+    let mut at = 0;
+    let mut depth = 0usize;
     loop {
         let rest = &bytes[at..];
         match rest {

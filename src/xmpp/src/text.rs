@@ -88,7 +88,8 @@ mod tests {
     #[test]
     fn markup_is_escaped_at_every_position() {
         for (before, after) in (0..40).flat_map(|before| (0..40).map(move |after| (before, after))) {
-            let (before, after) = ("a".repeat(before), "b".repeat(after));
+            let before = "a".repeat(before);
+            let after = "b".repeat(after);
             assert_eq!(escaped(&format!("{before}<{after}")), format!("{before}&lt;{after}"));
         }
     }

@@ -21,7 +21,8 @@ pub(super) fn parse(bytes: &[u8]) -> Result<Element, ElementError> {
     let mut reader = Reader::from_str(text);
     reader.config_mut().expand_empty_elements = true;
     let mut open: Vec<Element> = Vec::new();
-    let (mut root, mut scope) = (None, Scope::default());
+    let mut root = None;
+    let mut scope = Scope::default();
     loop {
         let event = reader.read_event().map_err(malformed_error)?;
         let after_root = root.is_some();

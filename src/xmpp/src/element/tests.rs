@@ -58,7 +58,8 @@ fn parse_accepts_only_a_single_well_formed_element() {
 /// Each input declares a long namespace once and uses it many times.
 #[test]
 fn serialized_size_is_proportional_to_the_input() {
-    let (long, other) = ("n".repeat(2_000), "o".repeat(2_000));
+    let long = "n".repeat(2_000);
+    let other = "o".repeat(2_000);
     for (default, repeated) in [
         ("d", "<a:x/>"),
         ("d", "<x a:b=''/>"),

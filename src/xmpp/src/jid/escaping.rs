@@ -38,7 +38,8 @@ pub fn escape_local(name: &str) -> String {
 
 /// Reverses [`escape_local`].
 pub fn unescape_local(local: &str) -> String {
-    let (mut name, mut rest) = (String::with_capacity(local.len()), local);
+    let mut name = String::with_capacity(local.len());
+    let mut rest = local;
     while let Some(first) = rest.chars().next() {
         let (character, length) = leading_escape(rest).map_or((first, first.len_utf8()), |escaped| (escaped, 3));
         name.push(character);

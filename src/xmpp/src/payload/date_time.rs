@@ -40,8 +40,10 @@ impl fmt::Display for DateTime {
         let instant = self.0.clamp(MIN_UNIX_MS, MAX_UNIX_MS);
         let (year, month, day) = civil_from_days(instant.div_euclid(DAY_MS));
         let ms_of_day = instant.rem_euclid(DAY_MS);
-        let (hour, minute) = (ms_of_day / HOUR_MS, ms_of_day / MINUTE_MS % 60);
-        let (second, millisecond) = (ms_of_day / SECOND_MS % 60, ms_of_day % SECOND_MS);
+        let hour = ms_of_day / HOUR_MS;
+        let minute = ms_of_day / MINUTE_MS % 60;
+        let second = ms_of_day / SECOND_MS % 60;
+        let millisecond = ms_of_day % SECOND_MS;
         write!(formatter, "{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}")?;
         if millisecond != 0 {
             write!(formatter, ".{millisecond:03}")?;
@@ -61,7 +63,8 @@ pub fn parse_offset(text: &str) -> Option<i16> {
         _ => return None,
     };
     let (hours, minutes) = rest.split_once(':')?;
-    let (hours, minutes) = (parse_digits(hours, 2)?, parse_digits(minutes, 2)?);
+    let hours = parse_digits(hours, 2)?;
+    let minutes = parse_digits(minutes, 2)?;
     (hours <= 14 && minutes < 60).then_some(sign * (hours * 60 + minutes) as i16)
 }
 
@@ -75,8 +78,9 @@ pub fn format_offset(minutes: i16) -> String {
 /// `CCYY-MM-DD` as milliseconds since 1970.
 fn parse_date_ms(text: &str) -> Option<i64> {
     let mut parts = text.splitn(3, '-');
-    let (year, month, day) =
-        (parse_digits(parts.next()?, 4)?, parse_digits(parts.next()?, 2)?, parse_digits(parts.next()?, 2)?);
+    let year = parse_digits(parts.next()?, 4)?;
+    let month = parse_digits(parts.next()?, 2)?;
+    let day = parse_digits(parts.next()?, 2)?;
     let days = days_from_civil(year, month, day);
     // A date that does not exist, such as February 30, converts back to a different date.
     (civil_from_days(days) == (year, month, day)).then_some(days * DAY_MS)
@@ -89,8 +93,9 @@ fn parse_time_ms(text: &str) -> Option<i64> {
         None => (text, 0),
     };
     let mut parts = whole.splitn(3, ':');
-    let (hour, minute, second) =
-        (parse_digits(parts.next()?, 2)?, parse_digits(parts.next()?, 2)?, parse_digits(parts.next()?, 2)?);
+    let hour = parse_digits(parts.next()?, 2)?;
+    let minute = parse_digits(parts.next()?, 2)?;
+    let second = parse_digits(parts.next()?, 2)?;
     let exists = hour < 24 && minute < 60 && second < 60;
     exists.then_some(hour * HOUR_MS + minute * MINUTE_MS + second * SECOND_MS + fraction)
 }

@@ -68,7 +68,9 @@ pub(super) fn as_text(bytes: &[u8]) -> Result<&str, ScanError> {
 /// Checks character data: the text between two tags, outside CDATA sections.
 pub(super) fn check_text(text: &[u8]) -> Result<(), ScanError> {
     // The loop has no early exit, so that the compiler vectorizes it.
-    let (mut has_special, mut references, mut bracket) = (false, false, false);
+    let mut has_special = false;
+    let mut references = false;
+    let mut bracket = false;
     for &byte in text {
         has_special |= !(b' '..0x80).contains(&byte);
         references |= byte == b'&';

@@ -37,7 +37,8 @@ impl Envelope {
             standalone.clear();
             stripped.write_standalone(&mut standalone);
             let rescanned = Self::read_standalone(&standalone)?;
-            (stripped.flags, stripped.payload) = (rescanned.flags, rescanned.payload);
+            stripped.flags = rescanned.flags;
+            stripped.payload = rescanned.payload;
             *self = stripped;
         }
         Ok(removed)
@@ -49,9 +50,12 @@ fn content_without_children(
     standalone: &[u8],
     mut is_removed: impl FnMut(&str, &Tag, &[u8]) -> bool,
 ) -> Result<(Vec<u8>, usize), ScanError> {
-    let (stream, mut walk, mut content) =
-        (Stream::default(), ElementWalker::default(), Vec::with_capacity(standalone.len()));
-    let (mut removed, mut kept_from, mut removed_at) = (0, 0, None);
+    let stream = Stream::default();
+    let mut walk = ElementWalker::default();
+    let mut content = Vec::with_capacity(standalone.len());
+    let mut removed = 0;
+    let mut kept_from = 0;
+    let mut removed_at = None;
     loop {
         match walk.step(standalone, &stream, &Limits::REPARSE)? {
             Step::NeedMore => return Err(ScanError::NotWellFormed("the stanza is incomplete")),
@@ -65,7 +69,8 @@ fn content_without_children(
             Step::ChildEnd => {
                 if let Some(start) = removed_at.take() {
                     content.extend_from_slice(&standalone[kept_from..start]);
-                    (kept_from, removed) = (walk.offset(), removed + 1);
+                    kept_from = walk.offset();
+                    removed = removed + 1;
                 }
             }
             Step::End => {

@@ -101,7 +101,8 @@ impl Tag {
     /// Reads the tag whose `<` is at `at`. Returns its end offset, or `Ok(None)` if `bytes` ends first.
     pub(super) fn read(&mut self, bytes: &[u8], at: usize, limits: &Limits) -> Result<Option<usize>, ScanError> {
         self.attributes.clear();
-        (self.has_declarations, self.has_prefixed_attribute) = (false, false);
+        self.has_declarations = false;
+        self.has_prefixed_attribute = false;
         let Some(name) = read_qname(bytes, at + 1, limits)? else { return Ok(None) };
         self.name = name;
         let mut at = name.span.end as usize;

@@ -131,8 +131,8 @@ impl Initiating {
         offered: &[String],
         random: &mut dyn FnMut(&mut [u8]),
     ) -> Result<(LoginKind, &'static str, Vec<u8>), Failure> {
-        let (offers, no_mechanism) =
-            (|name| offered.iter().any(|it| it == name), || Failure::NoMechanism(offered.join(" ")));
+        let offers = |name| offered.iter().any(|it| it == name);
+        let no_mechanism = || Failure::NoMechanism(offered.join(" "));
         if self.options.certificate && offers("EXTERNAL") {
             return Ok((LoginKind::NoServerProof, "EXTERNAL", self.config.account.as_str().into()));
         }
@@ -153,8 +153,8 @@ impl Initiating {
         let binding_types: Option<Vec<String>> = features
             .child(ns::SASL_CHANNEL_BINDING, "sasl-channel-binding")
             .map(|list| list.children().filter_map(|it| it.attribute("type")).map(str::to_owned).collect());
-        let (bindings, mut allowed) =
-            (self.channel_bindings.clone().unwrap_or_default(), self.config.mechanisms.clone());
+        let bindings = self.channel_bindings.clone().unwrap_or_default();
+        let mut allowed = self.config.mechanisms.clone();
         allowed.retain(|mechanism| self.channel_bindings.is_some() || *mechanism != Mechanism::Plain);
         let selection = SelectionInput {
             mechanisms: offered,

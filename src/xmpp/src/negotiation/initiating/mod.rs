@@ -196,24 +196,15 @@ enum Phase {
 impl Initiating {
     /// Creates a state machine that waits for [`Event::Connected`] or [`Event::TlsEstablished`].
     pub fn new(config: Config) -> Self {
-        let (
-            resumption,
-            salted_password,
-            channel_bindings,
-            options,
-            mechanism,
-            pipelined_login,
-            unauthenticated_features,
-        ) = Default::default();
         Self {
             config,
-            resumption,
-            salted_password,
-            channel_bindings,
-            options,
-            mechanism,
-            pipelined_login,
-            unauthenticated_features,
+            resumption: Default::default(),
+            salted_password: Default::default(),
+            channel_bindings: Default::default(),
+            options: Default::default(),
+            mechanism: Default::default(),
+            pipelined_login: Default::default(),
+            unauthenticated_features: Default::default(),
             state: State::Start,
         }
     }

@@ -82,7 +82,8 @@ impl Receiving {
     pub(super) fn authenticate(&mut self, element: &Element, random: &mut dyn FnMut(&mut [u8])) -> Vec<Output> {
         let is_sasl2 = element.namespace() == ns::SASL2;
         let Some(host) = self.host.clone() else { return not_authorized() };
-        let (offered, tokens) = (self.offered_methods(), if is_sasl2 { self.token_mechanisms() } else { Vec::new() });
+        let offered = self.offered_methods();
+        let tokens = if is_sasl2 { self.token_mechanisms() } else { Vec::new() };
         let requested_method = element.attribute("mechanism").and_then(AuthMethod::from_name);
         self.mechanism = requested_method.map_or("unknown", AuthMethod::name);
         let is_offered = |method: &AuthMethod| {
@@ -135,7 +136,8 @@ impl Receiving {
         methods: &[AuthMethod],
         random: &mut dyn FnMut(&mut [u8]),
     ) -> Exchange {
-        let (mut offered, mut others) = (Vec::new(), Vec::new());
+        let mut offered = Vec::new();
+        let mut others = Vec::new();
         for method in methods {
             match method {
                 AuthMethod::Password(mechanism) => offered.push(*mechanism),
@@ -245,7 +247,8 @@ impl Receiving {
         let account = parse_account_name(&login.host, std::str::from_utf8(name).map_err(|_| malformed)?);
         let binding =
             self.channel_bindings.as_ref().and_then(|bindings| mechanism.binding(bindings)).ok_or(malformed)?.to_vec();
-        let (count, invalidate) = (requests.token_count, requests.invalidates_token);
+        let count = requests.token_count;
+        let invalidate = requests.invalidates_token;
         let proof = TokenProof { mechanism, binding, proof: Secret::new(&proof[1..]), count, invalidate };
         Ok(Attempt::new(account.map_err(|_| SaslCondition::NotAuthorized)?, Credential::Token(proof)))
     }
@@ -253,7 +256,8 @@ impl Receiving {
     fn request_verification(&mut self, mut login: Box<Login>, mut attempt: Attempt) -> Vec<Output> {
         let is_last_step = !matches!(attempt.credential, Credential::Question(CredentialQuery::Salt { .. }));
         if let Some(requests) = login.inline_requests.as_ref().filter(|_| is_last_step) {
-            (attempt.agent, attempt.token_request) = (requests.user_agent.clone(), requests.token_request);
+            attempt.agent = requests.user_agent.clone();
+            attempt.token_request = requests.token_request;
             if matches!(login.kind, LoginKind::Password(_)) {
                 attempt.upgrades = requests.upgrade_hashes.clone();
             }

@@ -559,7 +559,8 @@ impl Receiving {
             return not_authorized();
         }
         // The response has no addresses, because the client has none yet.
-        (request.from, request.to) = (None, None);
+        request.from = None;
+        request.to = None;
         match requested_resource(&request) {
             Ok(resource) => {
                 self.state = State::Binding { account: account.clone(), request };
