@@ -66,8 +66,10 @@ impl Receiver {
     /// Starts a receiver on free loopback ports.
     pub async fn start() -> Self {
         let bind = async || TcpListener::bind("127.0.0.1:0").await.expect("a port");
-        let (http_listener, grpc_listener, store, mut tasks) =
-            (bind().await, bind().await, TelemetryStore::default(), JoinSet::new());
+        let http_listener = bind().await;
+        let grpc_listener = bind().await;
+        let store = TelemetryStore::default();
+        let mut tasks = JoinSet::new();
         let [http_address, grpc_address] = [&http_listener, &grpc_listener].map(|it| it.local_addr().expect("bound"));
         let routes = axum::Router::new().fallback(handle_http_export).with_state(store.clone());
         tasks.spawn(async { axum::serve(http_listener, routes).await.expect("the receiver runs") });

@@ -58,7 +58,8 @@ impl PgBouncer {
 }
 
 async fn launch(directory: &Path, address: SocketAddr) -> Process {
-    let (config, log) = (directory.join("pgbouncer.ini"), directory.join("log"));
+    let config = directory.join("pgbouncer.ini");
+    let log = directory.join("log");
     let arguments = [config.to_str().expect("a plain path")];
     let process =
         Process::start_program("PgBouncer", &system_program("pgbouncer"), &arguments, &log, &ProcessOptions::default());

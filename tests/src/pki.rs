@@ -33,7 +33,8 @@ impl Ca {
 
     /// Issues a certificate.
     pub fn issue(&self, common_name: &str, names: Vec<SanType>) -> IssuedCertificate {
-        let (mut params, key) = (CertificateParams::default(), KeyPair::generate().expect("a key"));
+        let mut params = CertificateParams::default();
+        let key = KeyPair::generate().expect("a key");
         params.distinguished_name.push(DnType::CommonName, common_name);
         params.subject_alt_names = names;
         IssuedCertificate { certificate: params.signed_by(&key, &self.issuer).expect("a certificate"), key }

@@ -302,7 +302,8 @@ pub async fn subscribe(subscriber: &Config, contact: &Config, mutual: bool) {
 }
 
 async fn subscribe_one_way(subscriber: &mut TestClient, contact: &mut TestClient) {
-    let (from, to) = (bare_jid(subscriber), bare_jid(contact));
+    let from = bare_jid(subscriber);
+    let to = bare_jid(contact);
     subscriber.send(&format!("<presence type='subscribe' to='{to}'/>")).await;
     sync_with_marker(subscriber, contact).await;
     contact.send(&format!("<presence type='subscribed' to='{from}'/>")).await;

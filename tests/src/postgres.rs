@@ -165,7 +165,8 @@ impl Server {
     /// # Panics
     /// The server does not exit.
     pub async fn crash(&self) {
-        let (file, line) = (self.pid_file(), format!("kill -QUIT {}", self.postmaster_pid()));
+        let file = self.pid_file();
+        let line = format!("kill -QUIT {}", self.postmaster_pid());
         let status = Command::new("sh").args(["-c", &line]).status().await.expect("sh runs");
         assert!(status.success(), "PostgreSQL can't be stopped");
         crate::poll_until("the end of PostgreSQL", async || (!file.exists()).then_some(())).await;
@@ -259,7 +260,8 @@ impl Drop for SuspendedProcess {
 /// # Panics
 /// The database rejects the statements.
 pub async fn create_account_copies(url: &str, name: &str, domain: &str, count: usize) {
-    let (template, copies) = (format!("{name}-0@{domain}"), format!("generate_series(1, {count}) n"));
+    let template = format!("{name}-0@{domain}");
+    let copies = format!("generate_series(1, {count}) n");
     let copy = format!("'{name}-' || n || '@{domain}'");
     let sql = format!(
         "INSERT INTO accounts (account, domain, created_at) \

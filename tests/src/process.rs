@@ -155,7 +155,8 @@ impl Process {
     /// The process exits first.
     pub async fn wait_for_log(&mut self, text: &str) {
         crate::poll_until(&format!("{} to log {text:?}", self.name), async || {
-            let (is_running, has_logged) = (self.is_running(), self.read_log().contains(text));
+            let is_running = self.is_running();
+            let has_logged = self.read_log().contains(text);
             assert!(is_running || has_logged, "{} has ended:\n{}", self.name, self.read_log());
             has_logged.then_some(())
         })

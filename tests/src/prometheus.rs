@@ -37,8 +37,10 @@ impl Prometheus {
 
     /// Starts Prometheus with this configuration, and waits until it is ready.
     pub async fn start(config: &Value) -> Self {
-        let (directory, address) = (tempfile::tempdir().expect("a directory"), free_address(None));
-        let (file, log) = (directory.path().join("prometheus.yaml"), directory.path().join("log"));
+        let directory = tempfile::tempdir().expect("a directory");
+        let address = free_address(None);
+        let file = directory.path().join("prometheus.yaml");
+        let log = directory.path().join("log");
         std::fs::write(&file, config.to_string()).expect("a writable directory");
         let arguments = [
             &format!("--config.file={}", file.display()),
@@ -80,7 +82,8 @@ impl Prometheus {
         let mut increase = 0.0;
         for series in data["result"].as_array().expect("a matrix") {
             for pair in series["values"].as_array().expect("samples").windows(2) {
-                let (earlier, later) = (value(&pair[0]), value(&pair[1]));
+                let earlier = value(&pair[0]);
+                let later = value(&pair[1]);
                 increase += if later < earlier { later } else { later - earlier };
             }
         }

@@ -31,7 +31,8 @@ impl Providers {
     /// Starts the providers with new keys.
     pub async fn start() -> Self {
         let directory = tempfile::tempdir().expect("a temporary directory");
-        let (path, log) = (directory.path().to_str().expect("a plain path"), directory.path().join("log"));
+        let path = directory.path().to_str().expect("a plain path");
+        let log = directory.path().join("log");
         let mut process = start_node_script("push-providers.js", &[path], &log, &ProcessOptions::default()).await;
         process.wait_for_log("listening").await;
         let control_url =

@@ -78,7 +78,8 @@ impl Redis {
 }
 
 fn launch(address: SocketAddr, host: Option<Host>, directory: &Path) -> Process {
-    let (ip, port) = (address.ip().to_string(), address.port().to_string());
+    let ip = address.ip().to_string();
+    let port = address.port().to_string();
     let path = directory.to_str().expect("a plain path");
     let storage_arguments = ["--dir", path, "--save", "", "--appendonly", "no"];
     // Turn off protected mode, so that clients on other hosts of the test network can connect without a password.

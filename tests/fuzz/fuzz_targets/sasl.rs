@@ -31,13 +31,12 @@ fn fuzz_server<'a>(mechanism: Mechanism, messages: impl Iterator<Item = &'a [u8]
 }
 
 fn fuzz_client(mechanism: Mechanism, challenge: &[u8], success: &[u8]) {
-    let (bindings, mechanisms) = (ChannelBindings::default(), [mechanism.name().to_owned()]);
+    let bindings = ChannelBindings::default();
+    let mechanisms = [mechanism.name().to_owned()];
     let allowed = &[mechanism];
     let input = client::SelectionInput { mechanisms: &mechanisms, binding_types: None, bindings: &bindings, allowed };
-    let (choice, credentials) = (
-        client::choose(&input).expect("offered"),
-        client::Credentials { username: "u".into(), password: Secret::from("p") },
-    );
+    let choice = client::choose(&input).expect("offered");
+    let credentials = client::Credentials { username: "u".into(), password: Secret::from("p") };
     let (mut exchange, _) = client::Exchange::start(&choice, &credentials, &bindings, NONCE.into());
     // Skip iteration counts of five or more digits, because the key derivation could take seconds.
     let is_slow = challenge.windows(7).any(|it| it.starts_with(b"i=") && it[2..].iter().all(u8::is_ascii_digit));
@@ -45,8 +44,8 @@ fn fuzz_client(mechanism: Mechanism, challenge: &[u8], success: &[u8]) {
 }
 
 fuzz_target!(|input: &[u8]| {
-    let (messages, scram) =
-        (|| input.split(|byte| *byte == 0xFF), Mechanism::Scram { hash: Hash::Sha256, plus: false });
+    let messages = || input.split(|byte| *byte == 0xFF);
+    let scram = Mechanism::Scram { hash: Hash::Sha256, plus: false };
     fuzz_server(Mechanism::Plain, messages());
     fuzz_server(scram, messages());
     fuzz_client(scram, messages().next().unwrap_or_default(), messages().nth(1).unwrap_or_default());

@@ -35,7 +35,8 @@ impl Certificate {
         let pair = KeyPair::generate().expect("a key");
         let params = CertificateParams::new(names).expect("plain names");
         let signed = params.self_signed(&pair).expect("a certificate");
-        let (certificate_path, key_path) = (directory.join("clients.pem"), directory.join("clients.key"));
+        let certificate_path = directory.join("clients.pem");
+        let key_path = directory.join("clients.key");
         std::fs::write(&certificate_path, signed.pem()).expect("a writable directory");
         std::fs::write(&key_path, pair.serialize_pem()).expect("a writable directory");
         Self { der: signed.der().clone(), certificate_path, key_path }

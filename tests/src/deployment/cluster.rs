@@ -355,7 +355,8 @@ struct NodeFactory {
 
 impl NodeFactory {
     async fn start_router(&self, number: usize, address: SocketAddr, process_options: ProcessOptions) -> Node {
-        let (name, text) = (router_name(number), address.to_string());
+        let name = router_name(number);
+        let text = address.to_string();
         let mut cluster_settings = settings::table([("listen", text.clone().into()), ("address", text.into())]);
         cluster_settings.insert("shards".into(), SHARD_COUNT.into());
         let storage = settings::table([("url", self.database.clone().into())]);
@@ -418,7 +419,8 @@ fn manager_name(number: usize) -> String {
 }
 
 fn launch(name: &str, role: &str, directory: &Path, process_options: &ProcessOptions) -> Process {
-    let (data, config) = (directory.join("data"), directory.join("vesta.toml"));
+    let data = directory.join("data");
+    let config = directory.join("vesta.toml");
     let arguments = [role, "--data", data.to_str().expect("plain"), "--config", config.to_str().expect("plain")];
     Process::start(name, &arguments, &directory.join("log"), process_options)
 }

@@ -34,7 +34,9 @@ impl SingleServer {
     pub async fn start_with(options: &Options) -> Self {
         let directory = tempfile::Builder::new().prefix("vesta-e2e").tempdir().expect("a directory");
         let certificate = Certificate::generate(directory.path());
-        let (starttls, direct_tls, http_address) = (free_address(None), free_address(None), free_address(None));
+        let starttls = free_address(None);
+        let direct_tls = free_address(None);
+        let http_address = free_address(None);
         let mut file = options.common_settings("single", &certificate, http_address);
         file.insert("clients".into(), settings::client_listener_table(starttls, direct_tls));
         options.write_config(file, &config_path(directory.path()));
@@ -73,7 +75,8 @@ impl SingleServer {
 }
 
 fn launch(directory: &Path) -> Process {
-    let (data, config) = (data_directory(directory), config_path(directory));
+    let data = data_directory(directory);
+    let config = config_path(directory);
     let arguments = ["serve", "--data", data.to_str().expect("plain"), "--config", config.to_str().expect("plain")];
     Process::start("vesta serve", &arguments, &directory.join("log"), &ProcessOptions::default())
 }

@@ -51,8 +51,8 @@ impl Status {
         let word_after = |word: &str| Some(words[words.iter().position(|it| *it == word)? + 1].trim_end_matches(','));
         match words[..] {
             [name, "id", id, ..] => {
-                let (replica_count, leader_count) =
-                    (word_after("holds")?.parse().ok()?, word_after("leads")?.parse().ok()?);
+                let replica_count = word_after("holds")?.parse().ok()?;
+                let leader_count = word_after("leads")?.parse().ok()?;
                 let router =
                     Router { name: name.into(), zone: word_after("in").map(Into::into), replica_count, leader_count };
                 self.routers.insert(id.parse().ok()?, router);

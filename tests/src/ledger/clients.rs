@@ -170,9 +170,12 @@ impl WorkloadClients {
         for number in 0..workload.account_pairs * 2 + workload.offline_accounts {
             admin_access.add_user(account_jid(number).as_str()).await;
         }
-        let (run_id, stop) = (Arc::<str>::from(run_id), CancellationToken::new());
-        let (online_accounts, latencies, stalled_account, tasks) =
-            (Vec::new(), Arc::default(), Arc::default(), JoinSet::new());
+        let run_id = Arc::<str>::from(run_id);
+        let stop = CancellationToken::new();
+        let online_accounts = Vec::new();
+        let latencies = Arc::default();
+        let stalled_account = Arc::default();
+        let tasks = JoinSet::new();
         let mut clients =
             Self { workload, run_id, endpoints: access, online_accounts, latencies, stalled_account, stop, tasks };
         for number in 0..workload.account_pairs * 2 {
@@ -220,7 +223,8 @@ impl WorkloadClients {
                 stalled_account: self.stalled_account.clone(),
             };
             let recorders = (member.recorder.clone(), self.latencies.clone());
-            let (run_id, stop) = (self.run_id.clone(), self.stop.clone());
+            let run_id = self.run_id.clone();
+            let stop = self.stop.clone();
             self.tasks.spawn(send_messages(
                 member.client.clone(),
                 recipients,
@@ -370,7 +374,8 @@ impl WorkloadClients {
         self.tasks.shutdown().await;
         for number in self.workload.account_pairs * 2..self.workload.account_pairs * 2 + self.workload.offline_accounts
         {
-            let (mut expected, mut bounced) = (HashSet::new(), HashSet::new());
+            let mut expected = HashSet::new();
+            let mut bounced = HashSet::new();
             for event in history.0.values().flat_map(|account| &account.events) {
                 match event {
                     history::Event::Acked(test_message) if test_message.to == number => {
@@ -396,7 +401,8 @@ impl WorkloadClients {
         let mut readers = JoinSet::new();
         for number in history.0.keys().copied() {
             let config = Config { resource: Some("auditor".into()), ..self.config(number) };
-            let (run_id, permits) = (self.run_id.clone(), permits.clone());
+            let run_id = self.run_id.clone();
+            let permits = permits.clone();
             readers.spawn(async move {
                 let _permit = permits.acquire().await.expect("the semaphore is never closed");
                 (number, read_archive(config, &run_id, number).await)
@@ -405,7 +411,8 @@ impl WorkloadClients {
         while let Some(read) = readers.join_next().await {
             let (number, (archive, backwards)) = read.expect("the archive reader finishes");
             let account = history.0.get_mut(&number).expect("the account is in the history");
-            (account.archive, account.archive_ids_newest_first) = (archive, backwards);
+            account.archive = archive;
+            account.archive_ids_newest_first = backwards;
         }
     }
 

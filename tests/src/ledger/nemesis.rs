@@ -119,7 +119,9 @@ impl ElectionMonitor {
     pub async fn assert_no_election_storm(self, cluster: &Cluster) {
         /// This many new terms of one group per minute are an election storm (fault F7).
         const STORM_TERMS_PER_MINUTE: u64 = 6;
-        let (before, now, time) = (self.initial_terms, cluster.status().await.terms, self.started_at.elapsed());
+        let before = self.initial_terms;
+        let now = cluster.status().await.terms;
+        let time = self.started_at.elapsed();
         let most = now.iter().zip(&before).map(|(now, before)| now.saturating_sub(*before)).max().unwrap_or(0);
         println!("at most {most} new terms of one group in {time:?}");
         let minutes = time.as_secs() / 60 + 1;
@@ -218,7 +220,8 @@ impl Testbed {
     }
 
     async fn kill_manager_and_leader(&mut self) {
-        let (manager, router) = (self.busiest_manager(), self.busiest_router().await);
+        let manager = self.busiest_manager();
+        let router = self.busiest_router().await;
         self.expect_disconnection(async |testbed| {
             let Cluster { managers, routers, .. } = &mut testbed.cluster;
             tokio::join!(managers[manager].process.kill(), routers[router].process.kill());
@@ -267,11 +270,13 @@ impl Testbed {
 
     async fn delay_database_writes(&self) {
         let slow = postgres::Server::block_writes(&self.database_url);
-        let (mut submitted, mut acked) = (self.clients.submitted_count(), self.clients.acked_count());
+        let mut submitted = self.clients.submitted_count();
+        let mut acked = self.clients.acked_count();
         wait_for_required_event("messages wait for the database", async || {
             // Blocking the writes takes a moment, so restart the count while messages are still being acknowledged.
             if self.clients.acked_count() - acked >= MESSAGES_DURING_DATABASE_FAULT {
-                (submitted, acked) = (self.clients.submitted_count(), self.clients.acked_count());
+                submitted = self.clients.submitted_count();
+                acked = self.clients.acked_count();
             }
             (self.clients.submitted_count() > submitted + MESSAGES_DURING_DATABASE_FAULT).then_some(())
         })
@@ -281,7 +286,8 @@ impl Testbed {
 
     async fn suspend_database_writer(&self) {
         let unacked = |clients: &WorkloadClients| clients.submitted_count().saturating_sub(clients.acked_count());
-        let (before, acked) = (unacked(&self.clients), self.clients.acked_count());
+        let before = unacked(&self.clients);
+        let acked = self.clients.acked_count();
         let stopped = postgres::Server::suspend_writer(&self.database_url).await;
         wait_for_required_event("the accounts of other shards make progress", async || {
             (self.clients.acked_count() > acked + MESSAGES_DURING_DATABASE_FAULT).then_some(())

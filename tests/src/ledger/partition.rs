@@ -128,7 +128,8 @@ impl Testbed {
                 self.clients.wait_for_progress(MESSAGES_DURING_FAULT).await;
             }
         }
-        let (lost, delayed) = (network.dropped_packets(), network.delayed_packets());
+        let lost = network.dropped_packets();
+        let delayed = network.delayed_packets();
         assert!(lost + delayed > 0, "the run is invalid: {partition:?} dropped and delayed no packet");
         println!("{partition:?}: {lost} packets were lost and {delayed} delayed in {:?}", started_at.elapsed());
         network.heal();
@@ -171,7 +172,8 @@ impl Testbed {
     async fn isolate_database(&self, network: &Network) {
         network.isolate(&[self.database.host.as_ref().expect("the process has its own network host")]);
         join_all(self.cluster.routers.iter().map(|it| self.wait_until_not_ready(it))).await;
-        let (submitted, acked) = (self.clients.submitted_count(), self.clients.acked_count());
+        let submitted = self.clients.submitted_count();
+        let acked = self.clients.acked_count();
         let waiting = async || (self.clients.submitted_count() > submitted + MESSAGES_DURING_FAULT).then_some(());
         wait_for_required_event("messages wait for the database", waiting).await;
         assert_eq!(self.clients.acked_count(), acked, "messages were acked while the database was unreachable");

@@ -88,7 +88,8 @@ impl RoomWorkload {
     /// # Panics
     /// An occupant can't log in or join.
     pub async fn create_and_join(occupants_by_room: usize, occupants: usize, run_id: &str, access: &Endpoints) -> Self {
-        let (run_id, started_at): (Arc<str>, _) = (run_id.into(), Instant::now());
+        let run_id: Arc<str> = run_id.into();
+        let started_at = Instant::now();
         // The accounts are copies of one account and share its salt, so their keys are derived once.
         let login_cache = &LoginCache::default();
         let filling =
@@ -121,7 +122,8 @@ impl RoomWorkload {
     /// Makes every occupant send one message per `message_interval`, until [`RoomWorkload::stop_and_check`]. Start times are spread over the
     /// interval in whole seconds, so that thousands of occupants do not send in one burst.
     pub fn start_sending(&mut self, message_interval: Duration) {
-        let (started_at, rooms) = (Instant::now(), self.occupants_by_room.len());
+        let started_at = Instant::now();
+        let rooms = self.occupants_by_room.len();
         let all: usize = self.occupants_by_room.iter().map(Vec::len).sum();
         for (number, members) in self.occupants_by_room.iter().enumerate() {
             for (position, Occupant { account_number: from, room, client, recorder, .. }) in members.iter().enumerate()
@@ -129,7 +131,9 @@ impl RoomWorkload {
                 let test_message = TestMessage { from: *from, to: room_number(number), sequence: 1 };
                 let offset = message_interval.mul_f64((position * rooms + number) as f64 / all as f64);
                 let first = started_at + Duration::from_secs(offset.as_secs());
-                let (client, room, recorder) = (client.clone(), room.clone(), recorder.clone());
+                let client = client.clone();
+                let room = room.clone();
+                let recorder = recorder.clone();
                 let send_tasks = send_messages(
                     client,
                     room,
@@ -151,7 +155,9 @@ impl RoomWorkload {
     /// An occupant does not receive the probe.
     pub async fn probe_all_rooms(&mut self) -> Duration {
         self.probes_sent += 1;
-        let (started_at, run_id, sequence) = (Instant::now(), &self.run_id, self.probes_sent);
+        let started_at = Instant::now();
+        let run_id = &self.run_id;
+        let sequence = self.probes_sent;
         let probe_room = async |(room, members): (usize, &Vec<Occupant>)| {
             let test_message = TestMessage { from: PROBE_SENDER, to: room_number(room), sequence };
             let Some(sender) = members.first() else { return };
@@ -237,10 +243,8 @@ fn describe_missed_probe(members: &[Occupant], probe: TestMessage) -> String {
     let is_acked =
         has_event(&members[0], &|event| matches!(event, history::Event::Acked(test_message) if *test_message == probe));
     let missed = members.iter().filter(|it| *it.recorder.last_probe_sequence.borrow() < probe.sequence).map(|it| {
-        let (received, seen) = (
-            received_messages(&it.recorder),
-            it.recorder.membership_changes.lock().expect("the mutex is not poisoned").clone(),
-        );
+        let received = received_messages(&it.recorder);
+        let seen = it.recorder.membership_changes.lock().expect("the mutex is not poisoned").clone();
         format!(
             "\n  {} received {} messages, the last being {:?}, and saw {seen:?}",
             it.account_number,

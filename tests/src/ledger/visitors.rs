@@ -34,7 +34,8 @@ impl LoginProbes {
     /// Starts `count` clients that log in repeatedly, with `pause` between logins. `access` lists the addresses to connect to. A client
     /// that is turned away tries the next address.
     pub async fn start(count: usize, pause: Duration, admin_access: &Endpoints, access: &Endpoints) -> Self {
-        let (stop, mut tasks) = (CancellationToken::new(), JoinSet::new());
+        let stop = CancellationToken::new();
+        let mut tasks = JoinSet::new();
         for number in 0..count {
             let account = format!("visitor-{number}@{DOMAIN}");
             admin_access.add_user(&account).await;

@@ -123,8 +123,10 @@ impl ElementMatcher<'_> {
 
 impl PlaceholderValues {
     fn match_text(&mut self, expected: &Element, actual: &Element, allows_extra: bool) -> bool {
-        let (expected, actual) = (expected.text(), actual.text());
-        let (expected, actual) = (expected.trim(), actual.trim());
+        let expected = expected.text();
+        let actual = actual.text();
+        let expected = expected.trim();
+        let actual = actual.trim();
         (allows_extra && expected.is_empty()) || self.match_value(expected, actual)
     }
 }

@@ -102,7 +102,8 @@ impl Runner {
             Action::CloseStream => player.close_stream().await,
             Action::DropConnection => player.drop_connection(),
             Action::Subscribe { contact_actor: other, mutual } => {
-                let (one, other) = (&self.clients[step.actor].config, &self.clients[*other].config);
+                let one = &self.clients[step.actor].config;
+                let other = &self.clients[*other].config;
                 subscribe(one, other, *mutual).await;
             }
         }

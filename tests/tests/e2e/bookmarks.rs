@@ -32,7 +32,8 @@ async fn shared_bookmark_follows_changes_on_all_routers_and_after_a_failover() {
     let mut cluster = Cluster::start().await;
     let access = cluster.endpoints.clone();
     let ctl = async |line: String| access.run_ctl_with_retry(&Vec::from_iter(line.split(' ')), "").await;
-    let (names, mut clients) = (Vec::from_iter((0..8).map(|number| format!("clerk{number}"))), Vec::new());
+    let names = Vec::from_iter((0..8).map(|number| format!("clerk{number}")));
+    let mut clients = Vec::new();
     for (number, name) in names.iter().enumerate() {
         let account = format!("{name}@{DOMAIN}");
         access.add_user(&account).await;

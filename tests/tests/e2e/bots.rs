@@ -65,7 +65,8 @@ async fn burst_for_a_bot_that_has_not_acknowledged_yet_arrives_whole_and_in_orde
     const COUNT: usize = 3_000;
     let server = start_server("limits.stanzas_per_second = 100000.0").await;
     add_users(&server.endpoints, &["bot", "romeo"]).await;
-    let (mut bot, mut romeo) = (log_in(&server, "bot", "main").await, log_in(&server, "romeo", "pc").await);
+    let mut bot = log_in(&server, "bot", "main").await;
+    let mut romeo = log_in(&server, "romeo", "pc").await;
     bot.ping().await;
     bot.send("<enable xmlns='urn:xmpp:sm:3'/>").await;
     bot.wait_for("stream management", |it| it.name() == "enabled").await;

@@ -122,7 +122,8 @@ async fn failing_nodes_lose_nothing() {
 #[tokio::test]
 #[ignore = "uses Citus and a release's binary; needs PostgreSQL: tests/run --full citus"]
 async fn rolling_upgrade_of_a_distributed_archive_loses_nothing() {
-    let (url, data) = (create_database().await, tempfile::tempdir().expect("a directory"));
+    let url = create_database().await;
+    let data = tempfile::tempdir().expect("a directory");
     let mut previous = Command::new(
         std::env::var_os("VESTA_PREVIOUS_BINARY").expect("VESTA_PREVIOUS_BINARY names a release with Citus"),
     );

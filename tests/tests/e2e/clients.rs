@@ -80,7 +80,8 @@ async fn libstrophe_logs_in_and_sends() {
 #[tokio::test]
 #[ignore = "needs slixmpp: tests/run --ci"]
 async fn slixmpp_logs_in_with_every_password_that_is_accepted() {
-    let (single, python) = (SingleServer::start().await, crate::slixmpp::python_path().await);
+    let single = SingleServer::start().await;
+    let python = crate::slixmpp::python_path().await;
     let passwords = [
         SASLPREP_SENSITIVE_PASSWORD,
         "\u{ff50}\u{ff41}ss\u{3000}x\u{b2}",

@@ -44,11 +44,13 @@ fn new_ca(name: &str) -> CertifiedIssuer<'static, KeyPair> {
 #[tokio::test]
 #[ignore = "needs PostgreSQL: tests/run"]
 async fn sslmode_and_sslrootcert_work_as_in_libpq() {
-    let ((_database, url), directory) = (postgres::Server::start().await, tempfile::tempdir().unwrap());
+    let (_database, url) = postgres::Server::start().await;
+    let directory = tempfile::tempdir().unwrap();
     let error = startup_error(&format!("{url}?sslmode=require")).await;
     assert!(error.contains("TLS error"), "{error}");
 
-    let (ca, key) = (new_ca("right"), KeyPair::generate().unwrap());
+    let ca = new_ca("right");
+    let key = KeyPair::generate().unwrap();
     let certificate = CertificateParams::new(["localhost".to_owned()]).unwrap().signed_by(&key, &ca).unwrap();
     write_server_file(&url, "server.crt", &certificate.pem()).await;
     write_server_file(&url, "server.key", &key.serialize_pem()).await;
@@ -104,7 +106,8 @@ async fn latin1_database_is_refused_at_start_up() {
 #[tokio::test]
 #[ignore = "needs PostgreSQL: tests/run"]
 async fn restricted_role_runs_on_a_migrated_schema_and_its_password_file_is_reloaded() {
-    let ((_database, owner), directory) = (postgres::Server::start().await, tempfile::tempdir().unwrap());
+    let (_database, owner) = postgres::Server::start().await;
+    let directory = tempfile::tempdir().unwrap();
     let role = "CREATE ROLE app LOGIN PASSWORD 'first/@ 1'; REVOKE CREATE ON SCHEMA public FROM PUBLIC;
         ALTER DEFAULT PRIVILEGES GRANT SELECT, INSERT, UPDATE, DELETE ON TABLES TO app;
         ALTER DEFAULT PRIVILEGES GRANT USAGE ON SEQUENCES TO app";

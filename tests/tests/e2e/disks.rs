@@ -76,7 +76,8 @@ impl FsyncFaultInjector {
 #[tokio::test]
 #[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
 async fn f13_slow_disks_delay_only_operations_that_write_to_them() {
-    let (database_disk, raft_disk) = (FsyncFaultInjector::new().await, FsyncFaultInjector::new().await);
+    let database_disk = FsyncFaultInjector::new().await;
+    let raft_disk = FsyncFaultInjector::new().await;
     let (_database, url) = postgres::Server::start_durable(database_disk.environment()).await;
     let process_options = |name: &str| {
         let is_slow = name == format!("router-{FAULTY_ROUTER}");
@@ -93,8 +94,8 @@ async fn f13_slow_disks_delay_only_operations_that_write_to_them() {
     let message = |id: &str, hint: &str| {
         format!("<message to='{}' type='chat' id='{id}'><body>Hark</body>{hint}</message>", juliet.address())
     };
-    let (stored_message, unstored_message) =
-        (message("lasting", ""), message("fleeting", "<no-store xmlns='urn:xmpp:hints'/>"));
+    let stored_message = message("lasting", "");
+    let unstored_message = message("fleeting", "<no-store xmlns='urn:xmpp:hints'/>");
     romeo.send(&stored_message).await;
     database_disk.wait_for_delayed_sync().await;
     let mut arrived_earlier = 0;

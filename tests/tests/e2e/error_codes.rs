@@ -11,7 +11,8 @@ fn every_error_has_a_code_a_field_and_arguments() {
     run_async_test(async {
         let server = SingleServer::start_with(&server_options("")).await;
         let client = async |grant| ApiClient::new(&server.process, &server.endpoints, grant).await;
-        let (api, romeo) = (client("administrator").await, format!("romeo@{DOMAIN}"));
+        let api = client("administrator").await;
+        let romeo = format!("romeo@{DOMAIN}");
         let show = format!("GET /users/{romeo}");
         let token = |role, lifetime| json!({ "name": "a", "role": role, "lifetime": lifetime });
         for (route, body, status, code, field) in [
@@ -48,7 +49,8 @@ fn every_error_has_a_code_a_field_and_arguments() {
 #[test]
 fn a_message_has_a_code_that_can_be_written_back() {
     run_async_test(async {
-        let (server, romeo) = (SingleServer::start_with(&server_options("")).await, format!("romeo@{DOMAIN}"));
+        let server = SingleServer::start_with(&server_options("")).await;
+        let romeo = format!("romeo@{DOMAIN}");
         server.endpoints.add_user(&romeo).await;
         let api = ApiClient::new(&server.process, &server.endpoints, "administrator").await;
         let update = format!("PATCH /users/{romeo}");

@@ -119,7 +119,8 @@ pub async fn partition_minority(times: usize) {
     let mut last_answer_delays = Vec::new();
     for _ in 0..times {
         cluster.wait_for_stable_placement().await;
-        let (answers, mut ping_tasks) = (Arc::new(AtomicUsize::new(0)), JoinSet::new());
+        let answers = Arc::new(AtomicUsize::new(0));
+        let mut ping_tasks = JoinSet::new();
         for pinger in &accounts {
             let pinger = TestClient::new_logged_in(pinger, cluster.endpoints.client_config(pinger, MANAGER_B)).await;
             ping_tasks.spawn(ping_in_loop(pinger, answers.clone()));
@@ -130,10 +131,13 @@ pub async fn partition_minority(times: usize) {
         let hosts = [&cluster.routers[0], &cluster.managers[MANAGER_B]]
             .map(|node| node.process_options.host.clone().expect("the node has its own network host"));
         network.isolate(&hosts.each_ref());
-        let (partitioned_at, mut last_answer_at, mut answer_count) = (Instant::now(), Instant::now(), answered());
+        let partitioned_at = Instant::now();
+        let mut last_answer_at = Instant::now();
+        let mut answer_count = answered();
         wait_until("the majority to lead every shard", async || {
             if answered() > answer_count {
-                (last_answer_at, answer_count) = (Instant::now(), answered());
+                last_answer_at = Instant::now();
+                answer_count = answered();
             }
             cluster.others_lead_all_shards(0).await
         })
@@ -250,7 +254,8 @@ async fn message_flood_to_one_account_does_not_block_other_accounts() {
     let large_quota = Options::with_overrides("modules.offline.messages_max = 1_000_000");
     let cluster = Cluster::start_with(&large_quota).await;
     let (mut romeo, mut juliet) = romeo_and_juliet(&cluster).await;
-    let (handled, mut flood_tasks) = (Arc::new(AtomicUsize::new(0)), JoinSet::new());
+    let handled = Arc::new(AtomicUsize::new(0));
+    let mut flood_tasks = JoinSet::new();
     for number in 0..FLOOD_SENDERS {
         let name = account_jid(&format!("writer-{number}"));
         cluster.endpoints.add_user(&name).await;
@@ -327,10 +332,8 @@ async fn every_role_shuts_down_gracefully_on_sigterm() {
 async fn single_process_keeps_data_after_a_kill_and_shuts_down_gracefully() {
     let mut single = SingleServer::start().await;
     add_users(&single.endpoints, &["romeo", "juliet"]).await;
-    let (romeo, juliet) = (
-        single.endpoints.client_config(&account_jid("romeo"), MANAGER_A),
-        single.endpoints.client_config(&account_jid("juliet"), MANAGER_A),
-    );
+    let romeo = single.endpoints.client_config(&account_jid("romeo"), MANAGER_A);
+    let juliet = single.endpoints.client_config(&account_jid("juliet"), MANAGER_A);
     subscribe(&romeo, &juliet, true).await;
     single.process.kill().await;
     single.restart().await;

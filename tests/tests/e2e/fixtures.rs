@@ -22,10 +22,8 @@ pub const MANAGER_B: usize = 1;
 /// Adds the test accounts to a cluster, and makes Romeo and Juliet contacts.
 pub async fn add_test_accounts(cluster: &Cluster) {
     add_users(&cluster.endpoints, &["romeo", "juliet", "tybalt"]).await;
-    let (romeo, juliet) = (
-        cluster.endpoints.client_config(&account_jid("romeo"), MANAGER_A),
-        cluster.endpoints.client_config(&account_jid("juliet"), MANAGER_B),
-    );
+    let romeo = cluster.endpoints.client_config(&account_jid("romeo"), MANAGER_A);
+    let juliet = cluster.endpoints.client_config(&account_jid("juliet"), MANAGER_B);
     subscribe(&romeo, &juliet, true).await;
 }
 

@@ -30,7 +30,9 @@ async fn readable_nodes(reader: &mut TestClient) -> Vec<&'static str> {
 }
 
 async fn assert_removal_revokes_pep_grants(access: &Endpoints) {
-    let (mut ann, mut ben, name) = (new_user(access, "ann").await, new_user(access, "ben").await, account_jid("ben"));
+    let mut ann = new_user(access, "ann").await;
+    let mut ben = new_user(access, "ben").await;
+    let name = account_jid("ben");
     for model in PEP_NODES {
         let fields = format!(
             "<field var='pubsub#access_model'><value>{model}</value></field><field var='pubsub#roster_groups_allowed'><value>Friends</value></field>"
@@ -64,7 +66,8 @@ async fn account_removal_revokes_pep_access_and_keeps_bans() {
 #[tokio::test]
 async fn account_removal_revokes_grants_and_keeps_bans_of_a_disabled_module() {
     let server = SingleServer::start().await;
-    let (access, room) = (&server.endpoints, "den@rooms.vesta.example");
+    let access = &server.endpoints;
+    let room = "den@rooms.vesta.example";
     let mut ben = new_user(access, "ben").await;
     ben.send(&format!("<presence to='{room}/ben'><x xmlns='http://jabber.org/protocol/muc'/></presence>")).await;
     let form = "<x xmlns='jabber:x:data' type='submit'><field var='muc#roomconfig_persistentroom'><value>1</value></field></x>";

@@ -32,7 +32,9 @@ async fn open_stream(server: SocketAddr, host: u8, prefix: &str) -> Option<TcpSt
 async fn limits_apply_to_the_client_behind_haproxy() {
     let settings = "clients.trusted_proxies = ['127.0.0.1']\nlimits.connections_per_address = 2\nlimits.exempt = ['127.0.0.64/26']";
     let server = start_server(settings).await;
-    let (direct, v1, v2) = (server.endpoints.starttls_addresses[0], free_address(None), free_address(None));
+    let direct = server.endpoints.starttls_addresses[0];
+    let v1 = free_address(None);
+    let v2 = free_address(None);
     let config = server.directory().join("haproxy.cfg");
     let listen =
         |name, address, option| format!("listen {name}\n bind {address}\n server vesta {direct} {option} check\n");
@@ -40,7 +42,8 @@ async fn limits_apply_to_the_client_behind_haproxy() {
         "global\n maxconn 100\ndefaults\n mode tcp\n timeout connect 10s\n timeout client 1m\n timeout server 1m\n";
     std::fs::write(&config, [text, &listen("v1", v1, "send-proxy"), &listen("v2", v2, "send-proxy-v2")].concat())
         .unwrap();
-    let (arguments, log) = (["-db", "-f", config.to_str().unwrap()], server.directory().join("haproxy.log"));
+    let arguments = ["-db", "-f", config.to_str().unwrap()];
+    let log = server.directory().join("haproxy.log");
     let _haproxy = start_program("HAProxy", &system_program("haproxy"), &arguments, &log);
     poll_until("HAProxy to forward", async || open_stream(v2, 2, "").await).await;
 

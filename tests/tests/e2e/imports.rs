@@ -50,7 +50,8 @@ fn parse_use_tree<'a>(mut text: &'a str, mut path: Vec<&'a str>, paths: &mut Vec
 
 /// The files that a file imports from.
 fn imported_modules(file: &ModulePath, sources: &BTreeMap<ModulePath, String>) -> BTreeSet<ModulePath> {
-    let (code, mut paths) = (&sources[file], Vec::new());
+    let code = &sources[file];
+    let mut paths = Vec::new();
     let own: Vec<&str> = file.iter().map(String::as_str).filter(|name| *name != "mod").collect();
     for start in ["crate::", "super::", "use "] {
         for (at, _) in
@@ -96,7 +97,8 @@ fn cyclic_folders(sources: &BTreeMap<ModulePath, String>) -> BTreeSet<String> {
         }
     }
     let is_on_cycle = |start: &&ModulePath| {
-        let (mut seen, mut open) = (BTreeSet::new(), vec![*start]);
+        let mut seen = BTreeSet::new();
+        let mut open = vec![*start];
         while let Some(node) = open.pop() {
             open.extend(edges.get(node).into_iter().flatten().filter(|next| seen.insert(*next)));
         }

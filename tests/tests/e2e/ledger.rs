@@ -96,7 +96,8 @@ fn print_violations(history: &History) -> usize {
 
 /// Plans the sequence of faults, and prints it so that the run can be repeated.
 fn plan_faults<F: Copy + Debug>(faults: &[F]) -> Vec<F> {
-    let (seed, rounds) = (number_from_env("VESTA_LEDGER_SEED", 4), number_from_env("VESTA_LEDGER_ROUNDS", 1));
+    let seed = number_from_env("VESTA_LEDGER_SEED", 4);
+    let rounds = number_from_env("VESTA_LEDGER_ROUNDS", 1);
     let mut faults = nemesis::shuffled_schedule(faults, seed, rounds);
     if let Ok(only) = std::env::var("VESTA_LEDGER_FAULT") {
         faults.retain(|fault| format!("{fault:?}") == only);

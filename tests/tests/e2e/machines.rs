@@ -127,7 +127,8 @@ fn f21_login_storm_is_admitted_without_blocking_existing_sessions() {
         cluster.endpoints.add_user(&account_jid("guest-0")).await;
         postgres::create_account_copies(&database, "guest", DOMAIN, client_count).await;
 
-        let (logged_in, mut logins) = (Arc::new(AtomicUsize::new(0)), JoinSet::new());
+        let logged_in = Arc::new(AtomicUsize::new(0));
+        let mut logins = JoinSet::new();
         for guest in 1..=client_count {
             let config = cluster.endpoints.client_config(&account_jid(&format!("guest-{guest}")), MANAGER_A);
             logins.spawn(log_in_with_retries(config, logged_in.clone()));
@@ -257,7 +258,8 @@ struct Disk {
 impl Disk {
     /// Moves the Raft log of a stopped router onto a new disk.
     async fn create_for_router(router: &Node) -> Self {
-        let (mount_point, image) = (router.data_directory().join("raft"), router.data_directory().join("disk"));
+        let mount_point = router.data_directory().join("raft");
+        let image = router.data_directory().join("disk");
         let line = "truncate -s 256M \"$2\"; mkfs.ext4 -q -F \"$2\"; mv \"$1\" \"$1.old\"; mkdir \"$1\"";
         run_shell(line, &[&mount_point, &image]).await;
         let disk = Self { image, mount_point };

@@ -50,7 +50,8 @@ async fn one_certificate_per_role_serves_all_nodes_and_managers_write_nothing() 
         )
         .await
         .expect_success();
-        let (certificate, key) = (format!("{directory}/{role}.pem"), format!("{directory}/{role}.key"));
+        let certificate = format!("{directory}/{role}.pem");
+        let key = format!("{directory}/{role}.key");
         let mut variables = vec![("VESTA_CLUSTER_CERTIFICATE", certificate.as_str()), ("VESTA_CLUSTER_KEY", &key)];
         // Without a configured name, both connection managers use the machine's host name.
         variables.extend((role == "connection-manager").then_some(("VESTA_NAME", "")));

@@ -47,8 +47,8 @@ async fn acknowledged_items_and_subscriptions_survive_the_kill_of_a_leader() {
     const PUBSUB_NODE_COUNT: usize = 16;
     const ITEM_COUNT: usize = 30 * PUBSUB_NODE_COUNT;
     let mut cluster = Cluster::start().await;
-    let (mut juliet, mut romeo) =
-        (new_user(&cluster.endpoints, "juliet", 0).await, new_user(&cluster.endpoints, "romeo", 1).await);
+    let mut juliet = new_user(&cluster.endpoints, "juliet", 0).await;
+    let mut romeo = new_user(&cluster.endpoints, "romeo", 1).await;
     for node in 0..PUBSUB_NODE_COUNT {
         assert_result(&send_pubsub_iq(&mut juliet, "set", &format!("<create node='n{node}'/>")).await);
         assert_result(
@@ -88,8 +88,9 @@ async fn acknowledged_items_and_subscriptions_survive_the_kill_of_a_leader() {
 async fn detached_session_is_notified_of_a_room_message_and_a_call() {
     let cluster = Cluster::start().await;
     let access = &cluster.endpoints;
-    let (mut juliet, mut romeo, mut app) =
-        (new_user(access, "juliet", 0).await, new_user(access, "romeo", 1).await, new_user(access, "app", 1).await);
+    let mut juliet = new_user(access, "juliet", 0).await;
+    let mut romeo = new_user(access, "romeo", 1).await;
+    let mut app = new_user(access, "app", 1).await;
     assert_result(
         &juliet
             .send_iq("type='set'", &format!("<enable xmlns='urn:xmpp:push:0' jid='{}' node='phone'/>", app.address()))
@@ -122,9 +123,11 @@ async fn detached_session_is_notified_of_a_room_message_and_a_call() {
 #[tokio::test]
 #[ignore = "needs coturn: tests/run --ci"]
 async fn coturn_accepts_the_credentials_and_refuses_others() {
-    let (directory, turn) = (tempfile::tempdir().unwrap(), free_address(None));
-    let (host, port, path) =
-        (turn.ip().to_string(), turn.port().to_string(), |name| directory.path().join(name).display().to_string());
+    let directory = tempfile::tempdir().unwrap();
+    let turn = free_address(None);
+    let host = turn.ip().to_string();
+    let port = turn.port().to_string();
+    let path = |name| directory.path().join(name).display().to_string();
     std::fs::write(path("secret"), "shared secret\r\n").unwrap();
     let arguments = [
         "-n",
@@ -186,7 +189,8 @@ async fn group_of_5000_takes_effect_on_all_nodes_without_roster_rows() {
     let database = postgres::create_database().await;
     let cluster = Cluster::start_on_database(&Options::default(), &database).await;
     let access = &cluster.endpoints;
-    let (mut juliet, mut romeo) = (new_user(access, "juliet", 0).await, new_user(access, "romeo", 1).await);
+    let mut juliet = new_user(access, "juliet", 0).await;
+    let mut romeo = new_user(access, "romeo", 1).await;
     let copies = format!(
         "INSERT INTO accounts SELECT (jsonb_populate_record(a, jsonb_build_object('account', 'u' || n || '@{DOMAIN}'))).* FROM accounts a, generate_series(1, 4998) n WHERE account = 'juliet@{DOMAIN}'"
     );
@@ -223,7 +227,8 @@ async fn public_group_and_its_room_follow_changes_on_all_routers_and_after_a_fai
     let mut cluster = Cluster::start().await;
     let access = cluster.endpoints.clone();
     let ctl = async |line: String| access.run_ctl_with_retry(&Vec::from_iter(line.split(' ')), "").await;
-    let (mut juliet, mut viewers) = (new_user(&access, "juliet", 0).await, Vec::new());
+    let mut juliet = new_user(&access, "juliet", 0).await;
+    let mut viewers = Vec::new();
     for number in 0..8 {
         let mut viewer = new_user(&access, &format!("viewer{number}"), number % 2).await;
         viewer.send_iq("type='get'", "<query xmlns='jabber:iq:roster'/>").await;

@@ -119,7 +119,8 @@ fn assert_passes_promtool(metrics: &str) {
 #[tokio::test]
 #[ignore = "slow; needs PostgreSQL, Prometheus: tests/run --full extended"]
 async fn every_query_has_data_and_faults_raise_their_alerts() {
-    let (receiver, (database, url)) = (Receiver::start().await, postgres::Server::start().await);
+    let receiver = Receiver::start().await;
+    let (database, url) = postgres::Server::start().await;
     let settings = format!(
         "[telemetry]\notlp = 'http://{}'\nprotocol = 'http/protobuf'\ntrace_ratio = 0.5\n{}",
         receiver.http_address,
@@ -151,7 +152,8 @@ async fn every_query_has_data_and_faults_raise_their_alerts() {
 #[tokio::test]
 #[ignore = "uses the Collector; needs PostgreSQL, Prometheus: tests/run --full collector"]
 async fn metrics_keep_their_names_through_the_collector() {
-    let (receiver, directory) = (Receiver::start().await, tempfile::tempdir().unwrap());
+    let receiver = Receiver::start().await;
+    let directory = tempfile::tempdir().unwrap();
     let [grpc, http, scraped] = [(); 3].map(|()| free_address(None));
     let arguments = [
         &format!("--config={}", monitoring_path("collector.yaml").display()),
@@ -162,7 +164,8 @@ async fn metrics_keep_their_names_through_the_collector() {
         "--set=exporters.otlp_grpc.compression=none",
         "--set=service.telemetry.metrics.level=none",
     ];
-    let (program, log) = (std::env::var("VESTA_TEST_COLLECTOR").unwrap(), directory.path().join("log"));
+    let program = std::env::var("VESTA_TEST_COLLECTOR").unwrap();
+    let log = directory.path().join("log");
     let mut collector = start_program("otelcol", Path::new(&program), &arguments, &log);
     collector.wait_for_log("Everything is ready").await;
 
@@ -187,10 +190,8 @@ async fn metrics_keep_their_names_through_the_collector() {
         process_options,
     )
     .await;
-    let (exported, direct) = (
-        Prometheus::start_scraping([scraped]).await,
-        Prometheus::start_scraping(cluster.nodes().map(|it| it.http_address)).await,
-    );
+    let exported = Prometheus::start_scraping([scraped]).await;
+    let direct = Prometheus::start_scraping(cluster.nodes().map(|it| it.http_address)).await;
     check_queries(&cluster, &exported).await;
 
     let names = async |prometheus: &Prometheus| -> BTreeSet<String> {

@@ -18,7 +18,10 @@ fn read_files(directory: &Path, extension: &str) -> String {
 
 /// The first word of each argument of the macro call that `text` continues, with its opening quote if it has one.
 fn macro_arguments(text: &str) -> Vec<&str> {
-    let (mut starts, mut depth, mut is_quoted, mut characters) = (vec![0], 0, false, text.char_indices());
+    let mut starts = vec![0];
+    let mut depth = 0;
+    let mut is_quoted = false;
+    let mut characters = text.char_indices();
     while let Some((at, character)) = characters.next() {
         match character {
             '\\' => drop(characters.next()),
@@ -35,7 +38,9 @@ fn macro_arguments(text: &str) -> Vec<&str> {
 }
 
 fn mismatches(source: &str, fluent: &str) -> BTreeSet<String> {
-    let (mut variables, mut id, mut problems) = (BTreeMap::<_, Vec<_>>::new(), "", BTreeSet::new());
+    let mut variables = BTreeMap::<_, Vec<_>>::new();
+    let mut id = "";
+    let mut problems = BTreeSet::new();
     for line in fluent.lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
         id = line.split(' ').next().filter(|word| !word.is_empty()).unwrap_or(id);
         variables.entry(id).or_default().extend(line.split("{ $").skip(1).filter_map(|it| it.split(' ').next()));

@@ -93,9 +93,11 @@ async fn accounts_and_sessions_are_administered_by_ctl() {
 async fn rooms_are_administered_by_ctl() {
     let single = SingleServer::start().await;
     let ctl = &single.endpoints;
-    let (romeo, juliet) = (account_jid("romeo"), account_jid("juliet"));
+    let romeo = account_jid("romeo");
+    let juliet = account_jid("juliet");
     ctl.add_user(&romeo).await;
-    let (service, room) = (format!("rooms.{DOMAIN}"), format!("balcony@rooms.{DOMAIN}"));
+    let service = format!("rooms.{DOMAIN}");
+    let room = format!("balcony@rooms.{DOMAIN}");
     assert_eq!(ctl.run_ctl(&["room", "list", &service], "").await.expect_success(), "");
     let create = ["room", "create", &room, "--owner", &juliet, "roomname=The balcony", "membersonly=1"];
     ctl.run_ctl(&create, "").await.expect_success();
@@ -145,8 +147,8 @@ async fn rooms_are_administered_by_ctl() {
 /// Runs `vesta ctl` over the network, with a client certificate.
 async fn remote_ctl(cluster: &Cluster, name: &str, router: usize, arguments: &[&str]) -> Output {
     let text = |path: &Path| path.to_str().expect("a plain path").to_owned();
-    let (ca, certificate) =
-        (text(&cluster.certificates.ca_certificate_path()), text(&cluster.certificates.certificate_path(name)));
+    let ca = text(&cluster.certificates.ca_certificate_path());
+    let certificate = text(&cluster.certificates.certificate_path(name));
     let key = text(&cluster.certificates.key_path(name));
     let at = cluster.routers[router].internal_address.expect("routers listen").to_string();
     let options = ["ctl", "--address", &at, "--authority", &ca, "--certificate", &certificate, "--key", &key];

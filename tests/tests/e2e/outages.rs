@@ -51,7 +51,8 @@ impl Monitored {
     async fn assert_outage_is_reported(&self, problem: &str) {
         let deadline = Instant::now() + DETECTION_TIME;
         loop {
-            let (has_alert, problems) = (self.has_raised_critical_alert().await, self.critical_problems().await);
+            let has_alert = self.has_raised_critical_alert().await;
+            let problems = self.critical_problems().await;
             assert!(Instant::now() < deadline, "alert: {has_alert}, problems: {problems}");
             if has_alert && problems.contains(problem) {
                 return;

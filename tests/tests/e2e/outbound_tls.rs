@@ -31,8 +31,10 @@ async fn version_1_acceptor(directory: &Path) -> TlsAcceptor {
 #[tokio::test]
 #[ignore = "needs OpenSSL: tests/run --ci"]
 async fn version_1_certificate_gets_its_remedy() {
-    let (directory, listener) = (tempfile::tempdir().unwrap(), TcpListener::bind("127.0.0.1:0").await.unwrap());
-    let (acceptor, port) = (version_1_acceptor(directory.path()).await, listener.local_addr().unwrap().port());
+    let directory = tempfile::tempdir().unwrap();
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let acceptor = version_1_acceptor(directory.path()).await;
+    let port = listener.local_addr().unwrap().port();
     let mut mock = JoinSet::new();
     mock.spawn(async move {
         while let Ok((socket, _)) = listener.accept().await {

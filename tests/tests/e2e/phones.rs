@@ -23,8 +23,8 @@ fn has_body(body: &str) -> impl Fn(&Element) -> bool {
 /// which also acts as the push app server, and the phone's resumption id.
 async fn set_up_sleeping_phone(access: &Endpoints, manager: usize) -> (TestClient, String) {
     add_users(access, &["romeo", "juliet"]).await;
-    let (mut romeo, mut phone) =
-        (online_client(access, "romeo@/pc", manager).await, online_client(access, "juliet@/phone", 0).await);
+    let mut romeo = online_client(access, "romeo@/pc", manager).await;
+    let mut phone = online_client(access, "juliet@/phone", 0).await;
     phone.send_iq("type='set'", &format!("<enable xmlns='urn:xmpp:push:0' jid='{}' node='n'/>", romeo.address())).await;
     for (player, nick) in [(&mut romeo, "romeo"), (&mut phone, "juliet")] {
         player.send(&format!("<presence to='{ROOM}/{nick}'><x xmlns='{}'/></presence>", ns::MUC)).await;
@@ -94,7 +94,8 @@ async fn messages_for_a_sleeping_phone_become_offline_messages_when_the_single_p
 #[ignore = "needs PostgreSQL: tests/run"]
 async fn offline_message_is_delivered_once_to_a_bot_that_quits_immediately() {
     let cluster = Cluster::start().await;
-    let (access, address) = (&cluster.endpoints, format!("bot@{DOMAIN}"));
+    let access = &cluster.endpoints;
+    let address = format!("bot@{DOMAIN}");
     for account in [&address, &format!("romeo@{DOMAIN}")] {
         access.add_user(account).await;
     }

@@ -138,7 +138,8 @@ async fn moves_wait_for_a_missing_router_and_stop_when_clients_do_not_resume() {
 async fn smack_resumes_after_a_move_and_reconnects_after_a_drain() {
     let classpath = run_program(concat!(env!("CARGO_MANIFEST_DIR"), "/interop/classpath"), &[]).await;
     let mut scenario = Scenario::start().await;
-    let (port, log) = (scenario.balancer.address.port().to_string(), scenario.cluster.directory().join("smack.log"));
+    let port = scenario.balancer.address.port().to_string();
+    let log = scenario.cluster.directory().join("smack.log");
     let arguments = ["-cp", classpath.trim(), "interop.Reconnector", &port, DOMAIN, "romeo", PASSWORD];
     let mut smack = start_program("Smack", "java".as_ref(), &arguments, &log);
     smack.wait_for_log("login 1: new session").await;

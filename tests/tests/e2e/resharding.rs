@@ -67,7 +67,8 @@ pub async fn assert_all_delivered(mut workload: WorkloadClients, archives: Archi
     let history = workload.into_history(archives).await;
     println!("{:#?}", summarize(&history));
     assert_eq!(find_violations_with(archives, &history), []);
-    let (mut acked, mut answered) = (HashSet::new(), HashSet::new());
+    let mut acked = HashSet::new();
+    let mut answered = HashSet::new();
     let mut repeated = 0;
     for event in history.0.values().flat_map(|account| &account.events) {
         match event {
@@ -92,7 +93,8 @@ async fn queue_for_detached_session(cluster: &Cluster, count: usize) {
         clients.push(client);
     }
     clients[1].drop_connection();
-    let (romeo, juliet) = (&mut clients[0], account_jid("juliet"));
+    let romeo = &mut clients[0];
+    let juliet = account_jid("juliet");
     for number in 0..count {
         romeo.send(&format!("<message type='chat' to='{juliet}'><body>{number}</body></message>")).await;
     }
@@ -113,7 +115,8 @@ async fn expect_queued_messages(cluster: &Cluster, count: usize) {
 #[tokio::test]
 #[ignore = "needs PostgreSQL: tests/run"]
 async fn queued_messages_and_a_components_occupant_survive() {
-    let (listen, url) = (free_address(None), postgres::create_database().await);
+    let listen = free_address(None);
+    let url = postgres::create_database().await;
     let mut options = server_options(listen, "[modules.archive]\nenabled = false");
     options.node_overrides.insert("manager-1".into(), format!("components.listen = ['{}']", free_address(None)));
     let mut cluster = Cluster::start_on_database(&options, &url).await;
@@ -163,7 +166,8 @@ async fn reshard_with_fault(cluster: &mut Cluster, workload: &WorkloadClients, c
     println!("changing to {count} shards: {fault:?}");
     let victim = meta_leader(cluster).await;
     let survivor = (victim + 1) % cluster.routers.len();
-    let (disconnections, sessions) = (workload.disconnections(), workload.new_sessions());
+    let disconnections = workload.disconnections();
+    let sessions = workload.new_sessions();
     begin(&cluster.routers[survivor], count).await;
     match fault {
         Fault::KilledWhileSessionsEnd => {
@@ -247,7 +251,8 @@ async fn slow_backlog_survives_the_death_of_all_routers() {
 #[tokio::test]
 #[ignore = "slow; needs PostgreSQL: tests/run --full faults"]
 async fn slow_late_ack_prevents_a_second_delivery() {
-    let (url, jid) = (postgres::create_database().await, account_jid("juliet"));
+    let url = postgres::create_database().await;
+    let jid = account_jid("juliet");
     let cluster = Cluster::start_on_database(&Options::default(), &url).await;
     cluster.endpoints.add_user(&jid).await;
     let mut juliet = TestClient::new_online("juliet", cluster.endpoints.client_config(&jid, 0)).await;

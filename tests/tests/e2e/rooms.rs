@@ -21,7 +21,8 @@ use vesta_tests::postgres;
 #[tokio::test]
 #[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
 async fn rooms_survive_the_loss_of_server_processes() {
-    let (rooms, occupants) = (number_from_env("VESTA_ROOMS", 4), number_from_env("VESTA_OCCUPANTS", 8));
+    let rooms = number_from_env("VESTA_ROOMS", 4);
+    let occupants = number_from_env("VESTA_OCCUPANTS", 8);
     let send_interval = Duration::from_secs_f64((rooms * occupants) as f64 / number_from_env("VESTA_PACE", 64) as f64);
     let database = postgres::create_database().await;
     let mut cluster = Cluster::start_on_database(&Options::default(), &database).await;

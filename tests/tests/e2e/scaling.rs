@@ -195,8 +195,10 @@ async fn cluster_recovery_after_quorum_loss_keeps_all_stored_data() {
     let workload = start_workload(plan, "recovery", &cluster.endpoints).await;
     workload.wait_for_progress(MESSAGES_BETWEEN_CHANGES).await;
     let recover = async |router: &Node, confirmation: &str| {
-        let (data, config) = (router.data_directory(), router.data_directory().with_file_name("vesta.toml"));
-        let (data, config) = (data.to_str().expect("a plain path"), config.to_str().expect("a plain path"));
+        let data = router.data_directory();
+        let config = router.data_directory().with_file_name("vesta.toml");
+        let data = data.to_str().expect("a plain path");
+        let config = config.to_str().expect("a plain path");
         run_vesta(&["ctl", "--data", data, "cluster", "recover", "--config", config], confirmation).await
     };
     let refused = recover(&cluster.routers[SURVIVING_ROUTER], "recover\n").await;
@@ -341,7 +343,8 @@ pub(crate) async fn upgrade_with_rollback(database: &str, settings: &str, messag
     workload.wait_for_progress(MESSAGES_BETWEEN_CHANGES).await;
     let Cluster { routers, managers, .. } = &mut cluster;
     for (number, node) in routers.iter_mut().enumerate().chain(managers.iter_mut().enumerate()) {
-        let (old, new) = (Some(previous.clone()), None);
+        let old = Some(previous.clone());
+        let new = None;
         let builds = if number == 0 { vec![new.clone(), old, new] } else { vec![new] };
         for program in builds {
             let step = if program.is_some() { "went back" } else { "is upgraded" };

@@ -22,7 +22,8 @@ pub async fn python_path() -> PathBuf {
 async fn run_script(script: &str, access: &Endpoints, mut drop_connection: impl AsyncFnMut()) {
     add_users(access, &["romeo", "juliet"]).await;
     let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("slixmpp").join(script);
-    let (first, last) = (access.starttls_addresses[0], access.starttls_addresses[access.starttls_addresses.len() - 1]);
+    let first = access.starttls_addresses[0];
+    let last = access.starttls_addresses[access.starttls_addresses.len() - 1];
     let mut child = Command::new(python_path().await)
         .arg(script)
         .args([&first.port().to_string(), &last.port().to_string(), DOMAIN, PASSWORD])

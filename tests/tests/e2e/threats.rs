@@ -291,7 +291,8 @@ async fn t17_t60_no_log_of_any_process_shows_a_password() {
     // test.
     let log = "telemetry.log = \"trace,openraft=info,h2=info,hyper=info,hyper_util=info,tower=info\"";
     let mut cluster = Cluster::start_with(&Options::with_overrides(log)).await;
-    let (account, canary) = (account_jid("romeo"), "canary-in-the-mine");
+    let account = account_jid("romeo");
+    let canary = "canary-in-the-mine";
     cluster.endpoints.run_ctl_with_retry(&["user", "add", &account], &format!("{canary}\n")).await;
     for plain in [false, true] {
         let mut config = cluster.endpoints.client_config(&account, usize::from(plain));

@@ -88,7 +88,8 @@ fn crates_have_only_allowed_dependencies() {
         };
         let (always, tests) = allowed.split_once('[').unwrap_or((allowed, ""));
         let list = |text: &str| text.split([' ', ']']).filter(|it| !it.is_empty()).map(str::to_owned).collect();
-        let (always, tests): (BTreeSet<String>, BTreeSet<String>) = (list(always), list(tests));
+        let always: BTreeSet<String> = list(always);
+        let tests: BTreeSet<String> = list(tests);
         let remedy = "move the shared code to a crate that both may use, or change ARCHITECTURE.md first";
         let forbidden: Vec<_> = used.difference(&always).collect();
         assert!(forbidden.is_empty(), "{name} may not use {forbidden:?}: {remedy}");
@@ -137,7 +138,8 @@ fn every_cited_threat_and_fault_id_is_documented() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
     let page = std::fs::read_to_string(root.join(THREATS_PAGE)).expect("the page exists");
     let defined: BTreeSet<&str> = page.lines().filter_map(|line| line.split('|').nth(1)).map(str::trim).collect();
-    let (mut citations, mut undefined) = (0, Vec::new());
+    let mut citations = 0;
+    let mut undefined = Vec::new();
     for file in tracked_files(&root) {
         // Git lists a deleted file until the deletion is staged.
         let Ok(text) = std::fs::read_to_string(root.join(&file)) else { continue };

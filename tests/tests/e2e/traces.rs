@@ -68,8 +68,8 @@ const MESSAGE_SPANS: [&str; 4] = ["sender's shard", "database write", "recipient
 async fn message_login_and_room_message_each_form_one_trace_across_processes() {
     let receiver = Receiver::start().await;
     let cluster = start_traced_cluster(&receiver, 1.0, "1 h").await;
-    let (mut romeo, mut juliet) =
-        (new_user(&cluster.endpoints, "romeo", 0).await, new_user(&cluster.endpoints, "juliet", 1).await);
+    let mut romeo = new_user(&cluster.endpoints, "romeo", 0).await;
+    let mut juliet = new_user(&cluster.endpoints, "juliet", 1).await;
     assert_eq!(node_names(&wait_for_trace(&receiver, "login", "ratio", &["authenticate", "bind"]).await).len(), 2);
 
     deliver_message(&mut romeo, &format!("juliet@{DOMAIN}"), "chat", &mut juliet).await;
@@ -99,8 +99,8 @@ async fn message_login_and_room_message_each_form_one_trace_across_processes() {
 async fn without_sampling_only_failed_and_requested_traces_are_exported() {
     let receiver = Receiver::start().await;
     let cluster = start_traced_cluster(&receiver, 0.0, "1 h").await;
-    let (mut romeo, mut juliet) =
-        (new_user(&cluster.endpoints, "romeo", 0).await, new_user(&cluster.endpoints, "juliet", 1).await);
+    let mut romeo = new_user(&cluster.endpoints, "romeo", 0).await;
+    let mut juliet = new_user(&cluster.endpoints, "juliet", 1).await;
     let address = format!("juliet@{DOMAIN}");
     deliver_message(&mut romeo, &address, "chat", &mut juliet).await;
 
@@ -122,15 +122,16 @@ async fn slow_message_is_traced_without_being_sampled() {
     let receiver = Receiver::start().await;
     // With a threshold of zero, every message counts as slow.
     let cluster = start_traced_cluster(&receiver, 0.0, "0 s").await;
-    let (mut romeo, mut juliet) =
-        (new_user(&cluster.endpoints, "romeo", 0).await, new_user(&cluster.endpoints, "juliet", 1).await);
+    let mut romeo = new_user(&cluster.endpoints, "romeo", 0).await;
+    let mut juliet = new_user(&cluster.endpoints, "juliet", 1).await;
     deliver_message(&mut romeo, &format!("juliet@{DOMAIN}"), "chat", &mut juliet).await;
     wait_for_trace(&receiver, "message", "slow", &MESSAGE_SPANS).await;
 }
 
 #[tokio::test]
 async fn otel_environment_variables_configure_export_of_all_signals_over_http() {
-    let (receiver, directory) = (Receiver::start().await, tempfile::tempdir().unwrap());
+    let receiver = Receiver::start().await;
+    let directory = tempfile::tempdir().unwrap();
     let variables = [
         ("OTEL_EXPORTER_OTLP_ENDPOINT", &*format!("http://{}/otlp", receiver.http_address)),
         ("OTEL_EXPORTER_OTLP_HEADERS", "authorization=Bearer%20s3cret"),
@@ -143,8 +144,8 @@ async fn otel_environment_variables_configure_export_of_all_signals_over_http() 
         ("VESTA_ADMINISTRATION_HTTP", "127.0.0.1:0"),
     ]
     .map(|(name, value)| (name.to_owned(), value.to_owned()));
-    let (process_options, data) =
-        (ProcessOptions { environment: variables.into(), ..ProcessOptions::default() }, directory.path().join("data"));
+    let process_options = ProcessOptions { environment: variables.into(), ..ProcessOptions::default() };
+    let data = directory.path().join("data");
     let mut server = Process::start(
         "vesta",
         &["serve", "--data", data.to_str().unwrap()],

@@ -22,7 +22,8 @@ pub(super) fn reordered_messages(index: &HistoryIndex<'_>) -> Vec<String> {
 
 /// The messages that follow a newer message of the same conversation, each with the newer message's sequence number.
 fn find_out_of_order(test_messages: impl Iterator<Item = TestMessage>) -> Vec<(TestMessage, u32)> {
-    let (mut seen, mut newest) = (HashSet::new(), HashMap::<(u32, u32), u32>::new());
+    let mut seen = HashSet::new();
+    let mut newest = HashMap::<(u32, u32), u32>::new();
     let mut late = Vec::new();
     for test_message in test_messages.filter(|test_message| seen.insert(*test_message)) {
         let newest = newest.entry((test_message.from, test_message.to)).or_default();

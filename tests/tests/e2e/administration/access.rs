@@ -15,7 +15,8 @@ fn example_request(document: &Value, path: &str, method: &str, operation: &Value
         _ => format!("romeo@{DOMAIN}"),
     };
     let is_scope = |name: &&str| ["domain", "account", "room", "session", "to", "invited"].contains(name);
-    let (mut path, mut query) = (path.to_owned(), String::new());
+    let mut path = path.to_owned();
+    let mut query = String::new();
     for parameter in operation["parameters"].as_array().expect("parameters") {
         let name = parameter["name"].as_str().expect("a name");
         path = path.replace(&format!("{{{name}}}"), &value(name));
@@ -35,14 +36,15 @@ async fn every_route_rejects_missing_expired_lower_role_and_other_domain_tokens(
     let server = SingleServer::start_with(&server_options("")).await;
     server.endpoints.add_user(&format!("romeo@{DOMAIN}")).await;
     let api = async |grant: &str| ApiClient::new(&server.process, &server.endpoints, grant).await;
-    let (expired, other_domain) =
-        (api("administrator --lifetime 0s").await, api(&format!("administrator --domain {OTHER_DOMAIN}")).await);
+    let expired = api("administrator --lifetime 0s").await;
+    let other_domain = api(&format!("administrator --domain {OTHER_DOMAIN}")).await;
     let anonymous = ApiClient { url: console_url(&server.process), token: String::new(), http: http_client() };
     let mut by_role = Vec::new();
     for role in ROLES {
         by_role.push(api(role).await);
     }
-    let (audit, document) = (by_role[3].get("/audit").await, anonymous.get("/openapi.json").await);
+    let audit = by_role[3].get("/audit").await;
+    let document = anonymous.get("/openapi.json").await;
     let mut routes = 0;
     for (path, operations) in document["paths"].as_object().unwrap() {
         for (method, operation) in operations.as_object().unwrap() {

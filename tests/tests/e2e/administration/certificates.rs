@@ -26,7 +26,8 @@ impl Ca {
     /// The input of an upload for the names, which spaces separate.
     fn issue(&self, names: &str, years: std::ops::Range<i32>) -> Value {
         let mut params = CertificateParams::new(Vec::from_iter(names.split(' ').map(String::from))).expect("names");
-        (params.not_before, params.not_after) = (date_time_ymd(years.start, 1, 1), date_time_ymd(years.end, 1, 1));
+        params.not_before = date_time_ymd(years.start, 1, 1);
+        params.not_after = date_time_ymd(years.end, 1, 1);
         let key = KeyPair::generate().expect("a key");
         json!({ "certificate": params.signed_by(&key, &self.0).expect("a certificate").pem(), "private_key": key.serialize_pem() })
     }
@@ -57,8 +58,10 @@ impl Ca {
 #[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
 async fn uploaded_certificate_reaches_every_node_until_it_is_removed() {
     let options = Options::with_overrides("console.https = '127.0.0.1:0'\nclients.certificate_reload_interval = '1 s'");
-    let (mut cluster, ca) = (Cluster::start_with(&options).await, Ca::new());
-    let (file, input) = (cluster.directory().join("combined.pem"), ca.issue("new.example *.new.example", 2020..2200));
+    let mut cluster = Cluster::start_with(&options).await;
+    let ca = Ca::new();
+    let file = cluster.directory().join("combined.pem");
+    let input = ca.issue("new.example *.new.example", 2020..2200);
     std::fs::write(&file, ["private_key", "certificate"].map(|part| input[part].as_str().unwrap()).concat()).unwrap();
     for host in [HOST, "eu.new.example"] {
         cluster.endpoints.run_ctl_with_retry(&["domain", "add", host], "").await;
@@ -82,11 +85,13 @@ async fn uploaded_certificate_reaches_every_node_until_it_is_removed() {
 
 #[tokio::test]
 async fn unusable_or_oversized_certificate_is_refused_and_the_upload_survives_a_restart() {
-    let (mut server, ca) = (SingleServer::start_with(&server_options("")).await, Ca::new());
+    let mut server = SingleServer::start_with(&server_options("")).await;
+    let ca = Ca::new();
     let client = async |grant: &str| ApiClient::new(&server.process, &server.endpoints, grant).await;
     let api = client("administrator").await;
     api.request_ok("POST /domains", json!({ "name": HOST })).await;
-    let (own, good) = (client("administrator --domain new.example").await, ca.issue(HOST, 2020..2200));
+    let own = client("administrator --domain new.example").await;
+    let good = ca.issue(HOST, 2020..2200);
     own.request_ok(UPLOAD, good.clone()).await;
     let secret = good["private_key"].as_str().unwrap().lines().nth(2).unwrap();
     let with_key = |key: Value| json!({ "certificate": good["certificate"], "private_key": key });

@@ -12,7 +12,8 @@ const JULIET: &str = "juliet@vesta.example";
 const ROOM: &str = "garden@rooms.vesta.example";
 
 async fn check_all_commands(api: &ApiClient, access: &Endpoints) {
-    let (mut romeo, mut juliet) = (new_user(access, "romeo", 0).await, new_user(access, "juliet", 1).await);
+    let mut romeo = new_user(access, "romeo", 0).await;
+    let mut juliet = new_user(access, "juliet", 1).await;
     check_account_commands(api, access).await;
     Box::pin(check_session_commands(api, &mut romeo, &mut juliet)).await;
     Box::pin(check_room_commands(api, &mut romeo)).await;

@@ -52,7 +52,8 @@ async fn terminal_shows_the_setup_link() {
         config.path(),
         directory.path()
     );
-    let (script, log) = (system_program("script"), directory.path().join("screen"));
+    let script = system_program("script");
+    let log = directory.path().join("screen");
     let mut terminal = start_program("script", &script, &["-qc", &serve, "/dev/null"], &log);
     terminal.wait_for_log("/setup?token=").await;
     let screen = terminal.read_log();

@@ -60,7 +60,8 @@ async fn ctl_status_summarizes_the_server() {
 #[tokio::test]
 async fn no_room_setting_is_ignored_in_silence() {
     let server = SingleServer::start().await;
-    let (access, create) = (&server.endpoints, "room create garden --owner romeo@vesta.example");
+    let access = &server.endpoints;
+    let create = "room create garden --owner romeo@vesta.example";
     for (settings, cause) in [
         ("persistentroom=0", "must be persistent"),
         ("muc#roomconfig_persistentroom=false", "must be persistent"),

@@ -31,7 +31,8 @@ async fn invitation_ends_with_its_api_token() {
     let (server, root, manager) =
         start("modules.invitations.accounts = 'administrators'", "user-manager --lifetime 1h").await;
     let invitation = manager.request_ok("POST /invitations", json!({ "invited": DOMAIN })).await;
-    let (tokens, list) = (root.get("/tokens").await, format!("/domains/{DOMAIN}/invitations"));
+    let tokens = root.get("/tokens").await;
+    let list = format!("/domains/{DOMAIN}/invitations");
     let token = tokens["items"].as_array().unwrap().iter().find(|it| it["role"] == "user-manager").unwrap();
     assert_eq!(invitation["expires"].as_str().unwrap()[..19], token["expires"].as_str().unwrap()[..19]);
     assert_eq!(root.get_field_values(&list, "id").await.len(), 1);
@@ -60,7 +61,8 @@ async fn lesser_role_cannot_undo_a_lock() {
 #[tokio::test]
 async fn user_manager_changes_a_group_with_rights_only_while_it_is_delegated() {
     let (server, root, manager) = start("modules.muc.creator_groups = ['creators']", "user-manager").await;
-    let (groups, room) = (format!("/domains/{DOMAIN}/groups"), format!("board@rooms.{DOMAIN}"));
+    let groups = format!("/domains/{DOMAIN}/groups");
+    let room = format!("board@rooms.{DOMAIN}");
     for (api, name, expected) in
         [(&manager, "board", 200), (&manager, "muted", 200), (&manager, "creators", 403), (&root, "creators", 200)]
     {
@@ -90,7 +92,8 @@ async fn run_time_settings_follow_a_rename_and_drop_a_removed_account() {
     run_ctl(access, &format!("rule add trusted allow --senders {ANN} --notify {ANN}")).await;
     run_ctl(access, &format!("setting set modules.muc.creators {ANN}")).await;
     manager.request_ok(&format!("POST /users/{ANN}/rename"), json!({ "new_name": "anna" })).await;
-    let (rule, anna) = (root.get("/rules/trusted").await, "anna@vesta.example");
+    let rule = root.get("/rules/trusted").await;
+    let anna = "anna@vesta.example";
     assert_eq!([&rule["senders"], &rule["notify"]], [&json!([anna]); 2]);
     assert!(run_ctl(access, "--json setting list").await.contains(anna));
 

@@ -46,7 +46,8 @@ async fn response_status(stream: &mut TcpStream, request: &str) -> Option<u16> {
 #[tokio::test]
 async fn all_notations_of_an_ip_address_share_one_login_throttle() {
     let server = SingleServer::start_with(&server_options(TRUSTED_PROXY_SETTING)).await;
-    let (http, url) = (http_client(), console_url(&server.process));
+    let http = http_client();
+    let url = console_url(&server.process);
     let ipv6 = ["2001:db8:1:2::1", "[2001:db8:1:2::2]:4711", "[2001:db8:1:2:ffff::3]", "192.0.2.9, 2001:db8:1:2::4"];
     let ipv4 = ["192.0.2.7", "::ffff:192.0.2.7", "192.0.2.7:4711", "[::ffff:192.0.2.7]:1, ::ffff:127.0.0.1"];
     for (spellings, neighbour) in [(ipv6, "2001:db8:1:3::1"), (ipv4, "192.0.2.8")] {
@@ -69,13 +70,15 @@ async fn password_api_secret_and_sso_attempts_are_throttled_per_network() {
         "{TRUSTED_PROXY_SETTING}limits.failed_logins = 12\nlimits.exempt = ['2001:db8:e::/48']\nconsole.openfire_secret_file = {secret:?}"
     );
     let server = SingleServer::start_with(&server_options(&settings)).await;
-    let (http, url) = (http_client(), console_url(&server.process));
+    let http = http_client();
+    let url = console_url(&server.process);
     let get = async |path: &str, client: String| {
         let request = http.get(format!("{url}{path}")).header("authorization", "wrong");
         request.header("x-forwarded-for", client).send().await.unwrap().status()
     };
     for number in 1..=13 {
-        let (account, expected) = (format!("user{number}"), if number <= 12 { 401 } else { 429 });
+        let account = format!("user{number}");
+        let expected = if number <= 12 { 401 } else { 429 };
         assert_eq!(try_wrong_password(&http, &url, &format!("2001:db8:1::{number}"), &account).await, expected);
         assert_eq!(get("/plugins/restapi/v1/users", format!("2001:db8:2::{number}")).await, expected);
         // An exempt address may fail logins for many different accounts. It is still throttled per account, and for the API secret.
@@ -125,7 +128,8 @@ async fn pending_proxied_requests_count_against_the_clients_connection_limit() {
         "{TRUSTED_PROXY_SETTING}limits.connections_per_address = 2"
     )))
     .await;
-    let (address, mut open_connections) = (console_address(&server.process), Vec::new());
+    let address = console_address(&server.process);
+    let mut open_connections = Vec::new();
     for (client, expected) in [("2001:db8::1", 100), ("2001:db8::2", 100), ("2001:db8::3", 429), ("192.0.2.7", 100)] {
         let head = format!(
             "POST /login HTTP/1.1\r\nHost: localhost\r\nX-Forwarded-For: {client}\r\nExpect: 100-continue\r\nContent-Length: 9\r\n\r\n"
@@ -153,7 +157,8 @@ async fn a_banned_address_can_only_list_and_lift_bans() {
     let server =
         SingleServer::start_with(&server_options(&format!("{TRUSTED_PROXY_SETTING}limits.exempt = ['192.0.2.7']")))
             .await;
-    let (http, url) = (http_client(), console_url(&server.process));
+    let http = http_client();
+    let url = console_url(&server.process);
     let api = ApiClient::new(&server.process, &server.endpoints, "operator").await;
     for address in ["2001:db8::1", "192.0.2.7", "127.0.0.2", "127.0.0.1"] {
         server.endpoints.run_ctl_with_retry(&["ban", "add", address], "").await;
@@ -240,7 +245,8 @@ async fn dedicated_https_certificate_gives_https_setup_link_and_secure_cookies()
     );
     let server = start_server(&settings).await;
     let mut silent = connect_from(1, console_address(&server.process)).await;
-    let (https, url) = (client_trusting(&own.certificate_path, "localhost").unwrap(), console_url(&server.process));
+    let https = client_trusting(&own.certificate_path, "localhost").unwrap();
+    let url = console_url(&server.process);
     let link = server.endpoints.run_ctl_with_retry(&["console", "setup"], "").await;
     assert!(link.starts_with("https://localhost:") && link.starts_with(&url), "{link}");
     let token = link.trim().split_once('=').unwrap().1;
@@ -275,7 +281,8 @@ async fn missing_host_certificate_error_names_the_setting_and_the_fix() {
 #[tokio::test]
 async fn config_check_covers_the_console_and_the_database_url() {
     let directory = tempfile::tempdir().unwrap();
-    let (own, file) = (Certificate::generate(directory.path()), directory.path().join("vesta.toml"));
+    let own = Certificate::generate(directory.path());
+    let file = directory.path().join("vesta.toml");
     let files = |key: &Path| format!("certificate = {}\nkey = {}", json!(own.certificate_path), json!(key));
     for (table, code, message) in [
         (format!("https = ':9443'\n{}", files(&own.key_path)), 0, ""),

@@ -32,7 +32,8 @@ impl Console {
 }
 
 async fn users_on_all_pages(api: &ApiClient, query: &str) -> Vec<String> {
-    let (mut users, mut cursor) = (Vec::new(), String::new());
+    let mut users = Vec::new();
+    let mut cursor = String::new();
     loop {
         let page = api.get(&format!("/sessions?limit=1&{query}&cursor={cursor}")).await;
         users.extend(page["items"][0]["session"].as_str().map(|it| it.replace(&format!("@{DOMAIN}/pc"), "")));

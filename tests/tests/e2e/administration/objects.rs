@@ -15,8 +15,10 @@ fn select_fields(object: &Value, fields: &Value) -> Value {
 #[tokio::test]
 async fn objects_round_trip_and_patch_changes_only_the_given_fields() {
     let (_single, api) = start_with_api("").await;
-    let (romeo, room) = (format!("romeo@{DOMAIN}"), format!("garden@rooms.{DOMAIN}"));
-    let (groups, nodes) = (format!("/domains/{DOMAIN}/groups"), format!("/domains/{DOMAIN}/nodes"));
+    let romeo = format!("romeo@{DOMAIN}");
+    let room = format!("garden@rooms.{DOMAIN}");
+    let groups = format!("/domains/{DOMAIN}/groups");
+    let nodes = format!("/domains/{DOMAIN}/nodes");
     let new_room = json!({
         "room": room, "owner": [romeo], "title": "Garden", "subject": "Roses", "members_only": true, "archived": true,
         "logging_notice": false, "occupants_max": 30, "presence_of": ["moderator"],
@@ -160,7 +162,8 @@ async fn lists_support_totals_sorting_and_search_on_postgres() {
 #[tokio::test]
 async fn ctl_runs_the_same_command_with_and_without_json() {
     let single = SingleServer::start_with(&server_options("modules.invitations.accounts = 'administrators'")).await;
-    let (access, data) = (&single.endpoints, single.endpoints.admin_data_directory.to_str().expect("a path"));
+    let access = &single.endpoints;
+    let data = single.endpoints.admin_data_directory.to_str().expect("a path");
     let ctl = async |line: &str| access.run_ctl_with_retry(&Vec::from_iter(line.split(' ')), "").await;
     let api = ApiClient::new(&single.process, access, "administrator").await;
     for (name, json) in [("plain", ""), ("json", "--json ")] {
@@ -182,7 +185,8 @@ async fn ctl_runs_the_same_command_with_and_without_json() {
         );
     }
 
-    let (room, owner) = (format!("secret@rooms.{DOMAIN}"), format!("romeo@{DOMAIN}"));
+    let room = format!("secret@rooms.{DOMAIN}");
+    let owner = format!("romeo@{DOMAIN}");
     let refused =
         run_vesta(&["ctl", "--data", data, "room", "create", &room, "--owner", &owner, "membersOnly=1"], "").await;
     assert!(refused.stderr.contains("there is no setting \"membersOnly\""), "{}", refused.stderr);
@@ -194,14 +198,17 @@ async fn ctl_runs_the_same_command_with_and_without_json() {
 #[tokio::test]
 async fn a_refused_request_changes_no_room_and_reveals_no_password() {
     let (single, api) = start_with_api("").await;
-    let (room, owner, long) = (format!("garden@rooms.{DOMAIN}"), [format!("romeo@{DOMAIN}")], "x".repeat(20_000));
+    let room = format!("garden@rooms.{DOMAIN}");
+    let owner = [format!("romeo@{DOMAIN}")];
+    let long = "x".repeat(20_000);
     let is_refused = async |route: &str, body| api.request(route, body).await.0.is_client_error();
     for (name, value) in [("subject", json!(long)), ("persistent", json!(false))] {
         assert!(is_refused("POST /rooms", json!({ "room": room, "owner": owner, name: value })).await);
     }
     let new = json!({ "room": room, "owner": owner, "title": "Orchard", "settings": ["roomname=Garden"], "password": "nightingale" });
     assert_eq!(api.request_ok("POST /rooms", new).await["title"], "Garden");
-    let (path, before) = (format!("/rooms/{room}"), api.get(&format!("/rooms/{room}")).await);
+    let path = format!("/rooms/{room}");
+    let before = api.get(&format!("/rooms/{room}")).await;
     for change in [json!({ "title": "New", "subject": long }), json!({ "title": long, "subject": "New" })] {
         assert!(is_refused(&format!("PATCH {path}"), change).await);
     }

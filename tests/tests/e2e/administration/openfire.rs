@@ -12,7 +12,8 @@ async fn send(api: &ApiClient, path: &str, body: Option<Value>) -> Value {
     let request = body.map_or_else(|| api.http.get(&url), |body| api.http.post(&url).body(body.to_string()));
     let response =
         request.bearer_auth(&api.token).header("accept", "application/json").send().await.expect("a response");
-    let (status, text) = (response.status(), response.text().await.expect("a body"));
+    let status = response.status();
+    let text = response.text().await.expect("a body");
     assert!(status.is_success(), "{path}: {text}");
     serde_json::from_str(&text).unwrap_or_default()
 }

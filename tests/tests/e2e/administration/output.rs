@@ -15,7 +15,8 @@ fn assert_escaped(output: &str) {
 async fn user_text_cannot_forge_rows_or_inject_terminal_escapes() {
     let server = SingleServer::start().await;
     let ctl = async |arguments: &[&str]| server.endpoints.run_ctl_with_retry(arguments, "").await;
-    let (service, owner) = (format!("rooms.{DOMAIN}"), format!("romeo@{DOMAIN}"));
+    let service = format!("rooms.{DOMAIN}");
+    let owner = format!("romeo@{DOMAIN}");
     let [garden, plain] = ["garden", "plain"].map(|name| format!("{name}@{service}"));
     server.endpoints.add_user(&owner).await;
     for (room, title) in [(&garden, TEXT_WITH_CONTROLS), (&plain, "Caf\u{e9} \\ \"2\"")] {
@@ -47,7 +48,8 @@ async fn user_text_cannot_forge_rows_or_inject_terminal_escapes() {
 #[tokio::test]
 async fn an_import_report_escapes_imported_text() {
     let directory = tempfile::tempdir().unwrap();
-    let (file, data) = (directory.path().join("users.csv"), directory.path().join("data"));
+    let file = directory.path().join("users.csv");
+    let data = directory.path().join("data");
     std::fs::write(
         &file,
         format!("username,password,{}\nromeo,a long password,x\n", TEXT_WITH_CONTROLS.replace('\n', "")),

@@ -24,7 +24,8 @@ const BLOCK_LIST: &str = "<blocklist xmlns='urn:xmpp:blocking'/>";
 /// Sends a request, and returns the XML of the messages before its response, and of the response. An empty `to` is the sender's account.
 async fn request(client: &mut TestClient, kind: &str, to: &str, payload: &str) -> String {
     client.ping().await;
-    let (to, mut xml) = (if to.is_empty() { String::new() } else { format!("to='{to}'") }, String::new());
+    let to = if to.is_empty() { String::new() } else { format!("to='{to}'") };
+    let mut xml = String::new();
     client.send(&format!("<iq type='{kind}' id='request' {to}>{payload}</iq>")).await;
     loop {
         let stanza = client.receive_element().await;
@@ -93,8 +94,9 @@ fn id_of<'a>(xml: &'a str, tag: &str) -> &'a str {
 
 /// Ann owns the den and is banned from the hall. Ben is her contact, and Cat is in her group and blocks her.
 async fn create_users(access: &Endpoints) -> [TestClient; 3] {
-    let (mut ann, mut ben, mut cat) =
-        (new_user(access, "ann", 0).await, new_user(access, "ben", 1).await, new_user(access, "cat", 0).await);
+    let mut ann = new_user(access, "ann", 0).await;
+    let mut ben = new_user(access, "ben", 1).await;
+    let mut cat = new_user(access, "cat", 0).await;
     Box::pin(subscribe(&access.client_config(OLD, 0), &access.client_config(BEN, 0), true)).await;
     for command in [
         format!("room create {DEN} --owner {OLD}"),
@@ -156,7 +158,8 @@ async fn add_data(ann: &mut TestClient, ben: &mut TestClient) {
 
 /// The answers that only the address distinguishes before and after a rename.
 async fn read_data(client: &mut TestClient) -> Vec<String> {
-    let (items, mut answers) = (pubsub("<items node='news'/>"), Vec::new());
+    let items = pubsub("<items node='news'/>");
+    let mut answers = Vec::new();
     for (kind, to, payload) in [
         ("set", "", archive_query("with", BEN).as_str()),
         ("get", "", "<vCard xmlns='vcard-temp'/>"),
@@ -210,7 +213,8 @@ async fn check_rename(access: &Endpoints) {
     assert_has(&set(&mut anna, DEN, "<query xmlns='urn:xmpp:mam:2'/>").await, NEW);
     Box::pin(assert_rights_and_bans_have_moved(access)).await;
 
-    let (mut heir, mut stranger) = (new_user(access, "ann", 0).await, new_user(access, "dan", 0).await);
+    let mut heir = new_user(access, "ann", 0).await;
+    let mut stranger = new_user(access, "dan", 0).await;
     assert_eq!(read_data(&mut heir).await, read_data(&mut stranger).await);
     assert!(!request(&mut heir, "get", "", ROSTER).await.contains("<item"));
     assert_has(&join(&mut heir, HALL).await, "affiliation='none'");
@@ -286,7 +290,8 @@ async fn erasure_reaches_contacts_who_are_renamed_meanwhile() {
 #[tokio::test]
 async fn rename_moves_the_data_of_disabled_modules() {
     let server = SingleServer::start().await;
-    let (access, modules) = (&server.endpoints, ["muc", "blocking", "groups"]);
+    let access = &server.endpoints;
+    let modules = ["muc", "blocking", "groups"];
     drop(Box::pin(create_users(access)).await);
     for module in modules {
         run_ctl(access, &format!("setting set modules.{module}.enabled false")).await;
@@ -341,7 +346,8 @@ async fn rename_refuses_bad_names_and_gives_no_privileges() {
 async fn interrupted_rename_blocks_both_names_and_completes_by_itself() {
     let database = postgres::create_database().await;
     let mut cluster = Cluster::start_on_database(&server_options(""), &database).await;
-    let (access, sql) = (&cluster.endpoints, async |text: &str| postgres::execute_sql(&database, text).await);
+    let access = &cluster.endpoints;
+    let sql = async |text: &str| postgres::execute_sql(&database, text).await;
     drop(Box::pin(create_users(access)).await);
     let api = ApiClient::new(&cluster.routers[0].process, access, "administrator").await;
     let rename = async |old: &str, new: &str| {

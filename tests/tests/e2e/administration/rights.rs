@@ -36,7 +36,8 @@ async fn log_in(url: &str) -> (String, ApiClient) {
 #[ignore = "needs PostgreSQL: tests/run"]
 async fn revoked_console_sessions_and_tokens_stay_invalid_after_access_is_restored() {
     let cluster = Cluster::start_with(&server_options("")).await;
-    let (access, url) = (&cluster.endpoints, console_url(&cluster.routers[1].process));
+    let access = &cluster.endpoints;
+    let url = console_url(&cluster.routers[1].process);
     access.add_user(ANN_JID).await;
     run_ctl(access, &format!("role grant {ANN_JID} administrator")).await;
     for (commands, expected) in [
@@ -66,7 +67,8 @@ async fn child_token_expires_and_is_revoked_with_its_parent() {
     let server = SingleServer::start_with(&server_options("")).await;
     let parent = ApiClient::new(&server.process, &server.endpoints, "administrator --lifetime 1h").await;
     let first = parent.get("/tokens").await["items"][0].take();
-    let (request, mut chain) = (json!({ "name": "child", "role": "administrator", "lifetime": "3000d" }), vec![parent]);
+    let request = json!({ "name": "child", "role": "administrator", "lifetime": "3000d" });
+    let mut chain = vec![parent];
     while let (StatusCode::OK, issued) = chain[chain.len() - 1].request("POST /tokens", request.clone()).await {
         chain.push(ApiClient {
             url: chain[0].url.clone(),
@@ -85,7 +87,8 @@ async fn child_token_expires_and_is_revoked_with_its_parent() {
 #[tokio::test]
 async fn account_privileged_by_a_setting_cannot_be_changed_by_a_lower_role() {
     let server = SingleServer::start_with(&server_options("")).await;
-    let (access, password) = (&server.endpoints, json!({ "password": "taken over" }));
+    let access = &server.endpoints;
+    let password = json!({ "password": "taken over" });
     let manager = ApiClient::new(&server.process, access, "user-manager").await;
     let tenant = ApiClient::new(&server.process, access, &format!("administrator --domain {DOMAIN}")).await;
     let passwd =
@@ -106,8 +109,8 @@ async fn account_privileged_by_a_setting_cannot_be_changed_by_a_lower_role() {
     }
     assert_eq!(passwd(&manager).await, 200);
 
-    let (route, stranger) =
-        ("PUT /settings/modules.muc.administrators", json!({ "value": format!("ben@{OTHER_DOMAIN}") }));
+    let route = "PUT /settings/modules.muc.administrators";
+    let stranger = json!({ "value": format!("ben@{OTHER_DOMAIN}") });
     assert_eq!(tenant.request(route, stranger).await.0, 403);
     run_ctl(access, &format!("setting set modules.muc.administrators {ANN_JID} --domain {OTHER_DOMAIN}")).await;
     assert_eq!(passwd(&tenant).await, 403);
@@ -145,7 +148,8 @@ async fn two_hosts_cannot_claim_the_same_service_domain() {
 #[tokio::test]
 async fn service_domain_with_stored_data_cannot_move_to_another_host() {
     let server = SingleServer::start_with(&server_options("")).await;
-    let (access, eu) = (&server.endpoints, format!("eu.{DOMAIN}"));
+    let access = &server.endpoints;
+    let eu = format!("eu.{DOMAIN}");
     let tenant = ApiClient::new(&server.process, access, &format!("administrator --domain {DOMAIN}")).await;
     let claim = async |name: &str| {
         tenant.request("PUT /settings/modules.muc.additional_services", json!({ "value": name })).await.0
@@ -174,7 +178,8 @@ async fn service_domain_with_stored_data_cannot_move_to_another_host() {
 #[tokio::test]
 async fn invitation_is_revoked_when_its_issuer_loses_access() {
     let server = SingleServer::start_with(&server_options("")).await;
-    let (access, url) = (&server.endpoints, console_url(&server.process));
+    let access = &server.endpoints;
+    let url = console_url(&server.process);
     run_ctl(access, "setting set modules.invitations.accounts administrators").await;
     access.add_user(ANN_JID).await;
     for commands in [&["user lock ANN", "user unlock ANN"][..], &["role revoke ANN"], &["user remove ANN"]] {
@@ -195,7 +200,8 @@ async fn rejected_provider_change_has_no_effect() {
     let access = &server.endpoints;
     access.add_user(ANN_JID).await;
     run_ctl(access, &format!("role grant {ANN_JID} administrator")).await;
-    let (api, route) = (log_in(&console_url(&server.process)).await.1, format!("PUT /users/{ANN_JID}/provider"));
+    let api = log_in(&console_url(&server.process)).await.1;
+    let route = format!("PUT /users/{ANN_JID}/provider");
     let (status, problem) = api.request(&route, json!({ "provider": "internal", "password": PASSWORD })).await;
     assert!(status == 400 && problem.to_string().contains("your own account"), "{problem}");
     assert!(

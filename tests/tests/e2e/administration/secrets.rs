@@ -112,7 +112,8 @@ async fn wrong_key_changes_no_secret_and_the_right_key_repairs_it() {
     let (mut server, api) = start().await;
     let token = store_secrets(&api, &server.endpoints).await;
     let key_file = data_file(&server, "secrets.key");
-    let (key, stored) = (std::fs::read(&key_file).unwrap(), sqlite(&server, SELECT_SECRETS).await);
+    let key = std::fs::read(&key_file).unwrap();
+    let stored = sqlite(&server, SELECT_SECRETS).await;
     std::fs::write(&key_file, "x".repeat(64)).unwrap();
     restart(&mut server).await;
     server.process.wait_for_log(LOST).await;
@@ -187,7 +188,8 @@ async fn routers_of_a_new_cluster_share_one_key() {
 #[tokio::test]
 async fn audit_log_hides_a_webhooks_path_and_a_backup_needs_the_key() {
     let server = SingleServer::start().await;
-    let (access, data) = (&server.endpoints, &server.endpoints.admin_data_directory);
+    let access = &server.endpoints;
+    let data = &server.endpoints.admin_data_directory;
     for url in ["https://hooks.invalid/hush", "http://127.0.0.1:1/hush"] {
         access.run_ctl(&["webhook", "add", "app", url], "").await;
     }

@@ -15,7 +15,8 @@ async fn detail(api: &ApiClient, query: &str, key: &str) -> Value {
 async fn several_settings_are_stored_together_or_not_at_all() {
     let cluster = Cluster::start_with(&server_options("modules.announcements.welcome = ''")).await;
     let api = ApiClient::new(&cluster.routers[0].process, &cluster.endpoints, "administrator").await;
-    let (keep, groups) = ("modules.upload.keep_seconds", "authentication.ldap.shared_groups");
+    let keep = "modules.upload.keep_seconds";
+    let groups = "authentication.ldap.shared_groups";
     for (key, value, status) in [
         ("modules.upload.url", "nowhere", 400),
         ("modules.archive.retention_days", "-1", 400),

@@ -35,8 +35,8 @@ async fn list_commands(player: &mut TestClient) -> String {
 #[tokio::test]
 async fn only_administrators_can_run_admin_commands() {
     let mut server = SingleServer::start_with(&server_options("administration.admins = ['ann@vesta.example']")).await;
-    let (mut ann, mut romeo) =
-        (new_user(&server.endpoints, "ann", 0).await, new_user(&server.endpoints, "romeo", 0).await);
+    let mut ann = new_user(&server.endpoints, "ann", 0).await;
+    let mut romeo = new_user(&server.endpoints, "romeo", 0).await;
     assert!(!list_commands(&mut romeo).await.contains("admin#"));
     let offered = list_commands(&mut ann).await;
     let names: Vec<_> = offered.split("admin#").skip(1).map(|rest| rest.split('\'').next().unwrap()).collect();
@@ -45,7 +45,8 @@ async fn only_administrators_can_run_admin_commands() {
         assert!(execute_ad_hoc_command(&mut romeo, name, Some(&[])).await.contains("<forbidden"), "{name}");
         assert!(execute_ad_hoc_command(&mut ann, name, None).await.contains("type='result'"), "{name}");
     }
-    let (paris, accounts) = ("paris@vesta.example", "accountjids");
+    let paris = "paris@vesta.example";
+    let accounts = "accountjids";
     for (name, fields, expected) in [
         ("add-user", &[("accountjid", paris), ("password", "a"), ("password-verify", "a")][..], ""),
         ("change-user-password", &[("accountjid", paris), ("password", "b")], ""),

@@ -140,7 +140,8 @@ async fn message_is_delivered_copied_and_archived_once_across_repeats_and_a_cras
 #[tokio::test]
 async fn refusal_names_its_cause_and_changes_nothing() {
     let server = SingleServer::start_with(&options("limits.stanza = '16 KiB'")).await;
-    let (api, endpoints) = (BackEnd::new(&server.process, &server.endpoints).await, &server.endpoints);
+    let api = BackEnd::new(&server.process, &server.endpoints).await;
+    let endpoints = &server.endpoints;
     let [mut romeo, mut juliet, mut tybalt, nurse, prince] =
         online_users(endpoints, ["romeo", "juliet", "tybalt", "nurse", "prince"]).await;
     let block = format!("<block xmlns='urn:xmpp:blocking'><item jid='{}'/></block>", romeo.bare_jid);
@@ -198,7 +199,8 @@ async fn sending_is_off_by_default() {
 async fn room_applies_its_rules_and_reaches_subscribers() {
     let server =
         SingleServer::start_with(&options("modules.mucsub.enabled = true\nmodules.inbox.enabled = true")).await;
-    let (api, room) = (BackEnd::new(&server.process, &server.endpoints).await, room());
+    let api = BackEnd::new(&server.process, &server.endpoints).await;
+    let room = room();
     let [romeo, mut juliet, mut nurse] = online_users(&server.endpoints, ["romeo", "juliet", "nurse"]).await;
     api.create_room(&["moderatedroom=1"]).await;
     juliet.join_room(&room, "Jules").await;
@@ -231,7 +233,8 @@ async fn room_applies_its_rules_and_reaches_subscribers() {
 #[tokio::test]
 async fn absent_sender_and_the_room_itself_retract_their_messages() {
     let server = SingleServer::start_with(&options("modules.inbox.enabled = true")).await;
-    let (api, room) = (BackEnd::new(&server.process, &server.endpoints).await, room());
+    let api = BackEnd::new(&server.process, &server.endpoints).await;
+    let room = room();
     let [_romeo, mut juliet] = online_users(&server.endpoints, ["romeo", "juliet"]).await;
     api.create_room(&[]).await;
     juliet.join_room(&room, "Jules").await;
@@ -252,7 +255,8 @@ async fn absent_sender_and_the_room_itself_retract_their_messages() {
 #[tokio::test]
 async fn token_for_one_domain_subscribes_no_user_of_another() {
     let server = SingleServer::start_with(&options("modules.mucsub.enabled = true")).await;
-    let (api, room) = (BackEnd::new(&server.process, &server.endpoints).await, room());
+    let api = BackEnd::new(&server.process, &server.endpoints).await;
+    let room = room();
     for account in ["juliet@vesta.example", "paris@other.example"] {
         server.endpoints.add_user(account).await;
     }
@@ -277,7 +281,8 @@ pub(super) struct Receiver {
 
 impl Receiver {
     pub(super) async fn start() -> Self {
-        let ((sender, events), (is_stalled, mut stall)) = (mpsc::channel(10_000), watch::channel(false));
+        let (sender, events) = mpsc::channel(10_000);
+        let (is_stalled, mut stall) = watch::channel(false);
         let receive = move |body: String| async move {
             let event: Value = serde_json::from_str(&body).expect("JSON");
             // Both fail only when the test has ended.
@@ -285,7 +290,8 @@ impl Receiver {
             let _ = sender.send(event).await;
         };
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a port");
-        let (url, mut server) = (format!("http://{}", listener.local_addr().expect("an address")), JoinSet::new());
+        let url = format!("http://{}", listener.local_addr().expect("an address"));
+        let mut server = JoinSet::new();
         server.spawn(axum::serve(listener, axum::Router::new().fallback(receive)).into_future());
         Self { url, events, is_stalled, _server: server }
     }
@@ -298,12 +304,15 @@ impl Receiver {
 #[tokio::test]
 async fn webhook_gets_each_accepted_message_once_if_it_names_messages() {
     let server = SingleServer::start_with(&options("")).await;
-    let (api, endpoints, room) = (BackEnd::new(&server.process, &server.endpoints).await, &server.endpoints, room());
+    let api = BackEnd::new(&server.process, &server.endpoints).await;
+    let endpoints = &server.endpoints;
+    let room = room();
     let [mut romeo, mut juliet] = online_users(endpoints, ["romeo", "juliet"]).await;
     api.create_room(&[]).await;
     romeo.join_room(&room, "R").await;
     juliet.join_room(&room, "J").await;
-    let (mut app, mut plain) = (Receiver::start().await, Receiver::start().await);
+    let mut app = Receiver::start().await;
+    let mut plain = Receiver::start().await;
     run_ctl(endpoints, &format!("webhook add all {}", plain.url)).await;
     run_ctl(endpoints, &format!("webhook add plain {} --events message.room", plain.url)).await;
     run_ctl(
@@ -327,7 +336,8 @@ async fn webhook_gets_each_accepted_message_once_if_it_names_messages() {
         assert_eq!(app.next().await["data"]["payload"], "<move xmlns='urn:example'/>");
     }
     for request in [direct("romeo", "juliet", "bot"), in_room(Some("romeo"), "bot"), in_room(None, "bot")] {
-        let (sent, event) = (api.send(request, None).await, app.next().await);
+        let sent = api.send(request, None).await;
+        let event = app.next().await;
         assert!(event["data"]["id"] == sent["id"] && event["data"]["via"] == "api", "{event}");
         juliet.expect_stanza(&[">bot<", event["data"]["stanza_id"].as_str().unwrap()]).await;
     }
@@ -354,8 +364,8 @@ async fn slow_receiver_of_messages_delays_neither_chat_nor_other_events() {
     const MESSAGES: usize = 3_000;
     for storage in ["sqlite".to_owned(), postgres::create_database().await] {
         let server = SingleServer::start_with(&options(&format!("storage.url = '{storage}'"))).await;
-        let ([romeo, mut juliet], mut app) =
-            (online_users(&server.endpoints, ["romeo", "juliet"]).await, Receiver::start().await);
+        let [romeo, mut juliet] = online_users(&server.endpoints, ["romeo", "juliet"]).await;
+        let mut app = Receiver::start().await;
         run_ctl(
             &server.endpoints,
             &format!("webhook add app {} --events message.direct --events room.created", app.url),
@@ -396,7 +406,8 @@ async fn slow_repeats_send_once_although_a_router_dies() {
     let answered = watch::Sender::new(0);
     let send = async |number: usize| {
         tokio::time::sleep(Duration::from_millis(5 * number as u64)).await;
-        let (request, key) = (request(number), number.to_string());
+        let request = request(number);
+        let key = number.to_string();
         let first = apis[number % 2].post(&request, Some(&key)).await;
         answered.send_modify(|count| *count += 1);
         let repeat = async || apis[1 + number % 2].post(&request, Some(&key)).await.filter(|it| it.0 == 200);

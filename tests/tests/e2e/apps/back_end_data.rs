@@ -23,10 +23,8 @@ impl App {
         let server = SingleServer::start_with(&options(&settings)).await;
         let issued =
             ctl_json(&server.endpoints, format!("token create app back-end --domain {DOMAIN} {scopes}").trim()).await;
-        let (users, http) = (
-            online_users(&server.endpoints, ["ann", "ben"]).await,
-            reqwest::Client::builder().no_proxy().build().expect("a client"),
-        );
+        let users = online_users(&server.endpoints, ["ann", "ben"]).await;
+        let http = reqwest::Client::builder().no_proxy().build().expect("a client");
         (Self { server, token: issued["token"].as_str().expect("a token").into(), http }, users)
     }
 
@@ -45,7 +43,8 @@ impl App {
     }
 
     async fn list(&self, path: &str, limit: u32) -> Vec<Value> {
-        let (mut items, mut cursor) = (Vec::new(), Value::Null);
+        let mut items = Vec::new();
+        let mut cursor = Value::Null;
         loop {
             let mut page = self.call("GET", path, json!({ "limit": limit, "cursor": cursor })).await;
             items.append(page["items"].as_array_mut().expect("a list"));
@@ -57,7 +56,8 @@ impl App {
     }
 
     async fn put_group(&self) -> String {
-        let (path, members) = (format!("/rooms/{}", room()), ["ann", "ben"].map(account_jid));
+        let path = format!("/rooms/{}", room());
+        let members = ["ann", "ben"].map(account_jid);
         self.call("PUT", &path, json!({ "title": "Garden", "members": members, "real_addresses_for": "moderators" }))
             .await;
         path
@@ -149,8 +149,9 @@ async fn history_shows_edits_and_deletions_of_old_messages() {
 #[tokio::test]
 async fn token_without_scopes_gains_no_rights() {
     let (app, _users) = App::start("", "").await;
-    let (in_room, direct, files) =
-        (app.put_group().await + "/messages", conversation("ann", "ben"), user("ann", "files"));
+    let in_room = app.put_group().await + "/messages";
+    let direct = conversation("ann", "ben");
+    let files = user("ann", "files");
     let deletions = [&in_room, &direct, &files, &user("ann", "conversations")].map(|it| ("DELETE", format!("{it}/1")));
     let reads = [&in_room, &direct, &files, "/users", "/rooms"].map(|it| ("GET", it.to_owned()));
     for (method, path) in deletions.into_iter().chain(reads).chain([("POST", files), ("POST", "/presence".into())]) {
@@ -160,7 +161,8 @@ async fn token_without_scopes_gains_no_rights() {
 
 #[tokio::test]
 async fn group_calls_are_idempotent_and_webhooks_follow_members_markers_and_connections() {
-    let ((app, [mut ann, ben]), mut receiver) = (App::start(ALL_SCOPES, "").await, Receiver::start().await);
+    let (app, [mut ann, ben]) = App::start(ALL_SCOPES, "").await;
+    let mut receiver = Receiver::start().await;
     let (path, _) = tokio::join!(app.put_group(), app.put_group());
     let events = "--events room.affiliation --events room.subscription --events message.read --events user.offline";
     app.ctl(&format!("webhook add app {} {events}", receiver.url)).await;

@@ -53,21 +53,24 @@ async fn inbox(client: &mut TestClient) -> Vec<String> {
 async fn set_up(access: &Endpoints) -> [TestClient; 2] {
     let subscriber = async |account: &str| {
         access.add_user(account).await;
-        let (mut client, nick) = (log_in(access, account).await, &account[..3]);
+        let mut client = log_in(access, account).await;
+        let nick = &account[..3];
         let event = "<event node='urn:xmpp:mucsub:nodes:messages'/>";
         let request = format!("<subscribe xmlns='urn:xmpp:mucsub:0' nick='{nick}'>{event}</subscribe>");
         let response = client.send_iq(&format!("type='set' to='{DEN}'"), &request).await;
         assert_eq!(response.attribute("type"), Some("result"));
         client
     };
-    let (mut ann, mut ben) = (subscriber(ANN).await, subscriber(BEN).await);
+    let mut ann = subscriber(ANN).await;
+    let mut ben = subscriber(BEN).await;
     send_texts(&mut ann, DEN, 0..=0).await;
     wait_for_text(&mut ben, "text-0").await;
     [ann, ben]
 }
 
 async fn check_commands(process: &Process, access: &Endpoints) {
-    let (api, path) = (ApiClient::new(process, access, "administrator").await, format!("/users/{ANN}/inbox"));
+    let api = ApiClient::new(process, access, "administrator").await;
+    let path = format!("/users/{ANN}/inbox");
     let page = api.get(&format!("{path}?limit=1&unread_only=true")).await;
     assert_eq!([&page["total"], &page["unread_conversations"], &page["unread_messages"]], [2, 2, 40]);
     let item = &page["items"][0];

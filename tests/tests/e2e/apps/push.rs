@@ -66,9 +66,12 @@ async fn wait_for_devices(access: &Endpoints, account: &str, count: usize) -> Ve
 async fn offline_phone_gets_chats_groups_calls_and_badges_but_not_muted_chats() {
     let providers = Providers::start().await;
     let server = SingleServer::start_with(&options(&providers)).await;
-    let (access, token, voip) = (&server.endpoints, "a1".repeat(32), "b2".repeat(32));
-    let (mut juliet, mut romeo, mut nurse) =
-        (new_user(access, "juliet").await, new_user(access, "romeo").await, new_user(access, "nurse").await);
+    let access = &server.endpoints;
+    let token = "a1".repeat(32);
+    let voip = "b2".repeat(32);
+    let mut juliet = new_user(access, "juliet").await;
+    let mut romeo = new_user(access, "romeo").await;
+    let mut nurse = new_user(access, "nurse").await;
     register(&mut juliet, "<enable", "apns", &token).await;
     register(&mut juliet, "<enable", "apns-voip", &voip).await;
     send_example(&mut juliet, &adapted_code_block("apps/mute.md", "<iq", &[("example.com", DOMAIN)])).await;

@@ -49,7 +49,8 @@ impl Fixture {
         let providers = Providers::start().await;
         let server = start_server(&edit(providers.config())).await;
         add_users(&server.endpoints, &["ann", "ben"]).await;
-        let (ann, browser) = (log_in(&server, "ann", "desk").await, providers.subscribe("ben").await);
+        let ann = log_in(&server, "ann", "desk").await;
+        let browser = providers.subscribe("ben").await;
         let test = Self { server, providers, browser, ann };
         test.add_device("ben", "iphone", &[("service", "apns"), ("token", IPHONE)]).await;
         test.add_device("ben", "android", &[("service", "fcm"), ("token", ANDROID)]).await;

@@ -35,7 +35,8 @@ async fn subscriptions_keep_a_temporary_room_across_a_crash() {
 
     let access = &server.endpoints;
     assert!(run_ctl(access, "room list vesta.example").await.contains(ROOM));
-    let (mut ann, mut ben) = (log_in(access, "ann").await, log_in(access, "ben").await);
+    let mut ann = log_in(access, "ann").await;
+    let mut ben = log_in(access, "ben").await;
     ben.send(&format!("<message type='groupchat' to='{ROOM}'><body>still here</body></message>")).await;
     let event = ann.wait_for("the message", |it| to_xml(it).contains("still here")).await;
     assert_eq!((event.attribute("from"), event.attribute("type")), (Some(ROOM), None));
@@ -89,7 +90,8 @@ async fn slow_subscription_through_a_group_follows_a_rename_and_is_exported() {
 #[ignore = "slow: tests/run --full extended"]
 async fn slow_subscription_commands_name_the_cause_of_a_refusal() {
     let server = SingleServer::start().await;
-    let (access, subscribe) = (&server.endpoints, format!("room subscribe {ROOM} ann@vesta.example"));
+    let access = &server.endpoints;
+    let subscribe = format!("room subscribe {ROOM} ann@vesta.example");
     let is_subscribed = async || run_ctl(access, "user subscriptions ann@vesta.example").await.contains(ROOM);
     access.add_user(&account_jid("ann")).await;
     run_ctl(access, &format!("room create {ROOM} --owner ann@vesta.example")).await;

@@ -36,8 +36,10 @@ struct BackEnd {
 
 impl BackEnd {
     async fn start() -> Self {
-        let (directory, address) = (tempfile::tempdir().expect("a directory"), free_address(None));
-        let (port, log) = (address.port().to_string(), directory.path().join("log"));
+        let directory = tempfile::tempdir().expect("a directory");
+        let address = free_address(None);
+        let port = address.port().to_string();
+        let log = directory.path().join("log");
         let mut process = start_node_script("app-tokens.js", &[&port], &log, &ProcessOptions::default()).await;
         process.wait_for_log("listening").await;
         Self { process, address, directory }
@@ -82,7 +84,8 @@ async fn assert_refused(access: &Endpoints, name: &str, token: &str, cause: &str
 #[tokio::test]
 #[ignore = "needs Node.js: tests/run --ci"]
 async fn long_token_logs_in_on_every_transport_and_keys_rotate() {
-    let (app, web) = (BackEnd::start().await, free_address(None));
+    let app = BackEnd::start().await;
+    let web = free_address(None);
     let certificate = Certificate::generate_for(app.directory.path(), vec!["localhost".into()]);
     let host = format!("localhost:{}", web.port());
     let listener = format!(
@@ -125,7 +128,8 @@ async fn long_token_logs_in_on_every_transport_and_keys_rotate() {
 #[tokio::test]
 #[ignore = "needs Node.js: tests/run --ci"]
 async fn tokens_follow_the_ownership_rules() {
-    let (app, server) = (BackEnd::start().await, SingleServer::start().await);
+    let app = BackEnd::start().await;
+    let server = SingleServer::start().await;
     let access = &server.endpoints;
     let configure = ["jwt", "configure", DOMAIN, "--logins", "on", "--secret"];
     assert!(access.run_ctl(&configure, "short").await.stderr.contains("at least 32 bytes"));
@@ -165,7 +169,8 @@ async fn token_creates_no_administrator_and_is_revoked_without_iat() {
     let app = BackEnd::start().await;
     let settings = format!("administration.admins = ['root@{DOMAIN}']\n{}", app.settings());
     let server = start_server(&settings).await;
-    let (access, root) = (&server.endpoints, app.token("root").await);
+    let access = &server.endpoints;
+    let root = app.token("root").await;
     assert_refused(access, "root", &root, "has privileges").await;
     ctl_json(access, "jwt add-user root@vesta.example").await;
     assert_eq!(try_plain(access, "root", &root).await, "PLAIN");
@@ -219,7 +224,8 @@ async fn slow_cluster_creates_accounts_ahead_and_revokes_their_logins() {
 #[tokio::test]
 #[ignore = "slow; needs Node.js: tests/run --full extended"]
 async fn slow_keys_come_from_a_file_or_a_url() {
-    let (mut app, claims) = (BackEnd::start().await, || json!({ "jid": "ann@vesta.example", "aud": null }));
+    let mut app = BackEnd::start().await;
+    let claims = || json!({ "jid": "ann@vesta.example", "aud": null });
     let path = app.save_keys(&json!({ "kty": "oct", "k": URL_SAFE_NO_PAD.encode(KEY) }).to_string());
     let settings = adapted_code_block("apps/tokens.md", "key_file", &[("/etc/vesta/secret.jwk", &path)]);
     let server = start_server(&format!("[authentication]\nproviders = ['jwt']\n{settings}")).await;
@@ -251,7 +257,8 @@ async fn slow_keys_come_from_a_file_or_a_url() {
 #[tokio::test]
 #[ignore = "slow; needs OpenLDAP, Node.js: tests/run --full extended"]
 async fn slow_tokens_share_a_host_with_ldap_and_single_sign_on() {
-    let (app, issuer) = (BackEnd::start().await, free_address(None));
+    let app = BackEnd::start().await;
+    let issuer = free_address(None);
     let _provider = start_oidc_provider(issuer.port(), &app.directory.path().join("provider")).await;
     let ca = Ca::new(app.directory.path(), "ca");
     let slapd = Slapd::start(&ca, &person_ldif("ann")).await;

@@ -40,8 +40,11 @@ pub(super) async fn connect_irc_user(address: SocketAddr, nick: &str) -> RawConn
 #[tokio::test]
 #[ignore = "needs ngIRCd: tests/run --ci"]
 async fn irc_bridge_relays_both_ways_and_recovers_from_restarts() {
-    let (directory, plain, tls) = (world_writable_directory(), free_address(None), free_address(None));
-    let (path, ca) = (directory.path(), Ca::new(directory.path(), "ca"));
+    let directory = world_writable_directory();
+    let plain = free_address(None);
+    let tls = free_address(None);
+    let path = directory.path();
+    let ca = Ca::new(directory.path(), "ca");
     ca.issue_for_loopback(path);
     let config = format!(
         "{}[SSL]\nCertFile = {2}/server.pem\nKeyFile = {2}/server.key\nPorts = {}\n",
@@ -64,8 +67,8 @@ async fn irc_bridge_relays_both_ways_and_recovers_from_restarts() {
     .await;
     run_ctl(&single.endpoints, &format!("room create {ROOM} --owner prince@{DOMAIN} changesubject=1")).await;
     wait_until_connected(&single.endpoints).await;
-    let ([mut romeo], mut friar) =
-        (online_users(&single.endpoints, ["romeo"]).await, connect_irc_user(plain, "Friar").await);
+    let [mut romeo] = online_users(&single.endpoints, ["romeo"]).await;
+    let mut friar = connect_irc_user(plain, "Friar").await;
     romeo.join_room(ROOM, "romeo").await;
     friar.read_until("* romeo has joined").await;
     let from_friar = format!("from='{ROOM}/Friar'");
@@ -129,8 +132,11 @@ async fn irc_bridge_relays_both_ways_and_recovers_from_restarts() {
 #[tokio::test]
 #[ignore = "needs root, InspIRCd, Atheme: tests/run --full bridges"]
 async fn the_bridge_logs_in_with_sasl() {
-    let (directory, clients, link) = (world_writable_directory(), free_address(None), free_address(None));
-    let (path, link_port) = (directory.path(), link.port());
+    let directory = world_writable_directory();
+    let clients = free_address(None);
+    let link = free_address(None);
+    let path = directory.path();
+    let link_port = link.port();
     let modules =
         ["cap", "sasl", "services_account", "spanningtree"].map(|name| format!("<module name=\"{name}\">\n")).concat();
     let config = format!(
@@ -161,12 +167,10 @@ async fn the_bridge_logs_in_with_sasl() {
          saslserv {{ nick = \"SaslServ\"; user = \"s\"; host = \"services.example\"; real = \"s\"; }};\n",
         modules.map(|name| format!("loadmodule \"modules/{name}\";\n")).concat()
     );
-    let (config, data, pid, log) = (
-        write_file(path, "atheme.conf", &config),
-        path.display().to_string(),
-        write_file(path, "pid", ""),
-        write_file(path, "services.log", ""),
-    );
+    let config = write_file(path, "atheme.conf", &config);
+    let data = path.display().to_string();
+    let pid = write_file(path, "pid", "");
+    let log = write_file(path, "services.log", "");
     write_file(path, "services.db", "DBV 12\n");
     let atheme = system_program("atheme-services").display().to_string();
     let arguments = [

@@ -17,7 +17,8 @@ use crate::plugins::online_users;
 #[tokio::test]
 #[ignore = "waits for flood limits; needs ngIRCd: tests/run --full bridges"]
 async fn manual_works_with_stock_ngircd_and_senders_learn_of_refusals() {
-    let (directory, address) = (world_writable_directory(), free_address(None));
+    let directory = world_writable_directory();
+    let address = free_address(None);
     let config = write_file(directory.path(), "ngircd.conf", &stock_ngircd_config(directory.path(), address));
     let _ngircd =
         launch_system_program("ngircd", &["--nodaemon", "--config", &config], directory.path(), address).await;

@@ -23,7 +23,8 @@ fn stanza_id(message: &Element) -> &str {
 #[tokio::test]
 #[ignore = "needs Synapse: tests/run --full bridges"]
 async fn matrix_bridge_relays_both_ways_and_recovers_from_restarts() {
-    let (homeserver, listen) = (free_address(None), free_address(None));
+    let homeserver = free_address(None);
+    let listen = free_address(None);
     let keys = format!(
         "url = 'http://{homeserver}'\nserver_name = 'matrix.test'\ntoken = 'sixteen bytes or more'\nlisten = '{listen}'\nprivate_ranges = ['127.0.0.1']\n\
          links = [{{ room = '{ROOM}', matrix = '#garden:matrix.test' }}]"
@@ -48,8 +49,8 @@ async fn matrix_bridge_relays_both_ways_and_recovers_from_restarts() {
 
     // Messages and corrections from XMPP reach Matrix.
     romeo.send(groupchat_xml("m1", "<body>But soft</body>"));
-    let (echo, event) =
-        (romeo.expect_stanza(&["id='m1'"]).await, juliet.wait_for_event(&["But soft", "@_xmpp_romeo_"]).await);
+    let echo = romeo.expect_stanza(&["id='m1'"]).await;
+    let event = juliet.wait_for_event(&["But soft", "@_xmpp_romeo_"]).await;
     let event = event["event_id"].as_str().unwrap();
     juliet.wait_for_event(&["m.room.member", "\"displayname\":\"Romeo\"", "\"join\""]).await;
     romeo.send(groupchat_xml("m2", "<body>But, soft!</body><replace xmlns='urn:xmpp:message-correct:0' id='m1'/>"));

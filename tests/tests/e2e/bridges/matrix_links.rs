@@ -15,7 +15,8 @@ use crate::plugins::online_users;
 #[tokio::test]
 #[ignore = "needs Synapse: tests/run --full bridges"]
 async fn manual_works_with_stock_synapse_and_the_link_follows_an_upgrade() {
-    let (directory, address) = (world_writable_directory(), free_address(None));
+    let directory = world_writable_directory();
+    let address = free_address(None);
     let token = format!(
         "{:?}\nlisten = '{}'",
         write_file(directory.path(), "token", "sixteen bytes or more\n"),
@@ -54,7 +55,9 @@ async fn manual_works_with_stock_synapse_and_the_link_follows_an_upgrade() {
 async fn link_survives_an_unreachable_neighbor_locked_profiles_rate_limits_and_an_offline_upgrade() {
     // Synapse does not federate with loopback addresses, so it answers this socket's alias with HTTP 502.
     let socket = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-    let (address, listen, unreachable) = (free_address(None), free_address(None), socket.local_addr().unwrap());
+    let address = free_address(None);
+    let listen = free_address(None);
+    let unreachable = socket.local_addr().unwrap();
     let keys = format!(
         "url = 'http://{address}'\nserver_name = 'matrix.test'\ntoken = 'sixteen bytes or more'\nlisten = '{listen}'\n\
          links = [{{ room = 'far@rooms.{DOMAIN}', matrix = '#far:{unreachable}' }}, {{ room = '{ROOM}', matrix = '#garden:matrix.test' }}]"

@@ -85,7 +85,8 @@ async fn start_server_as_in_manual(protocol: &str, replacements: &[(&str, &str)]
 /// Starts a server with the room, and writes the configuration file for a separate bridge process. `keys` is extra TOML for the bridge's
 /// table. Returns the server and the file's path.
 async fn start_server_with_bridge_config(protocol: &str, keys: &str) -> (SingleServer, String) {
-    let (listen, domain) = (free_address(None), format!("{protocol}.{DOMAIN}"));
+    let listen = free_address(None);
+    let domain = format!("{protocol}.{DOMAIN}");
     let options = format!(
         "modules.muc.limits.messages_per_minute = 30000\n[components]\nlisten = ['{listen}']\n[[components.external]]\ndomain = '{domain}'\nsecret = 'hush'"
     );

@@ -29,8 +29,11 @@ pub(super) struct Broker {
 impl Broker {
     /// Starts Mosquitto with the settings of its Debian package, and `limits`.
     pub(super) async fn start(limits: &str) -> Self {
-        let (directory, plain_address, tls) = (world_writable_directory(), free_address(None), free_address(None));
-        let (path, ca) = (directory.path().display(), Ca::new(directory.path(), "ca"));
+        let directory = world_writable_directory();
+        let plain_address = free_address(None);
+        let tls = free_address(None);
+        let path = directory.path().display();
+        let ca = Ca::new(directory.path(), "ca");
         ca.issue_for_loopback(directory.path());
         let config = format!(
             "allow_anonymous true\npersistence true\npersistence_location {path}/\nlistener {} 127.0.0.1\n\
@@ -98,7 +101,8 @@ fn pubsub_xml(request: &str) -> String {
 }
 
 async fn check_topic_mapping(version: &str) {
-    let (broker, romeo_address) = (Broker::start("").await, account_jid("romeo"));
+    let broker = Broker::start("").await;
+    let romeo_address = account_jid("romeo");
     let routes = format!(
         "{{ subscribe = 'home/#', publish = 'home', node = '{PUBSUB_SERVICE}/home' }}, {{ subscribe = 'talk/+', publish = 'talk/xmpp', room = '{ROOM}' }}, \
          {{ subscribe = 'alarm/#', publish = 'orders', chat = ['{romeo_address}'], qos = 0 }}, {{ subscribe = 'status/+', presence = ['{romeo_address}'] }}"
@@ -115,10 +119,8 @@ async fn check_topic_mapping(version: &str) {
     romeo.join_room(ROOM, "romeo").await;
     broker.publish("", "-r -t home/hall -m 19").await;
     broker.publish("", "-r -t talk/old -m stale").await;
-    let (mut watcher, mut bridge) = (
-        broker.subscribe("watcher", "-t talk/xmpp -t orders -t home/lamp -t bridge").await,
-        start_bridge("mqtt", &file),
-    );
+    let mut watcher = broker.subscribe("watcher", "-t talk/xmpp -t orders -t home/lamp -t bridge").await;
+    let mut bridge = start_bridge("mqtt", &file);
     romeo.expect_stanza(&["<item id='home/hall'", ">19<"]).await;
     romeo.expect_stanza(&["<presence", &format!("from='{ROOM}/mqtt'")]).await;
     wait_until_connected(&single.endpoints).await;
@@ -143,10 +145,8 @@ async fn check_topic_mapping(version: &str) {
     romeo.send_chat(alarm.attribute("from").expect("a sender"), "extinguish");
     watcher.wait_for_log("orders extinguish").await;
 
-    let (mut device, door) = (
-        broker.subscribe("door", "-t x --will-topic status/door --will-payload offline").await,
-        format!("status+door@mqtt.{DOMAIN}"),
-    );
+    let mut device = broker.subscribe("door", "-t x --will-topic status/door --will-payload offline").await;
+    let door = format!("status+door@mqtt.{DOMAIN}");
     broker.publish("", "-t status/door -m online").await;
     romeo.expect_stanza(&["<presence", &door, "<status>online<"]).await;
     romeo.send(format!("<presence type='subscribe' to='{door}'/>"));
@@ -188,7 +188,8 @@ async fn nothing_acknowledged_is_lost_when_any_side_restarts() {
     let (mut single, file) =
         start_server_with_bridge_config("mqtt", &format!("{}routes = [{routes}]", broker.tls_settings)).await;
     single.endpoints.add_user(&account_jid("juliet")).await;
-    let (mut bridge, mut watcher) = (start_bridge("mqtt", &file), broker.subscribe("watcher", "-t out").await);
+    let mut bridge = start_bridge("mqtt", &file);
+    let mut watcher = broker.subscribe("watcher", "-t out").await;
     wait_until_connected(&single.endpoints).await;
 
     // The target pubsub node does not exist yet, so this MQTT message stays unacknowledged at the broker and survives the bridge's
@@ -218,8 +219,8 @@ async fn nothing_acknowledged_is_lost_when_any_side_restarts() {
     bridge.kill().await;
     let _bridge = start_bridge("mqtt", &file);
 
-    let (mut juliet, mut numbers) =
-        (User::new_online(single.endpoints.client_config(&account_jid("juliet"), 0)).await, BTreeSet::new());
+    let mut juliet = User::new_online(single.endpoints.client_config(&account_jid("juliet"), 0)).await;
+    let mut numbers = BTreeSet::new();
     while numbers.len() < 400 {
         numbers.insert(juliet.expect_stanza(&["<body>"]).await.child(vesta_xmpp::ns::CLIENT, "body").unwrap().text());
     }

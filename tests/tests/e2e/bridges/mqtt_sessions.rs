@@ -43,7 +43,8 @@ impl Setup {
 
     /// Reads this many different messages, and returns the number of duplicates among them.
     async fn receive(&mut self, count: usize) -> usize {
-        let (mut bodies, mut duplicates) = (BTreeSet::new(), 0);
+        let mut bodies = BTreeSet::new();
+        let mut duplicates = 0;
         while bodies.len() < count {
             let message = self.romeo.expect_stanza(&["<body>"]).await;
             duplicates +=
@@ -126,8 +127,8 @@ async fn silently_ended_node_subscription_is_reported_and_renewed() {
     let broker = Broker::start("").await;
     let keys = format!("{}routes = [{{ publish = 'out', node = '{PUBSUB_SERVICE}/home' }}]", broker.tls_settings);
     let (single, file) = start_server_with_bridge_config("mqtt", &keys).await;
-    let (access, command) =
-        (&single.endpoints, format!("pubsub affiliation {PUBSUB_SERVICE} home bridge@mqtt.{DOMAIN}"));
+    let access = &single.endpoints;
+    let command = format!("pubsub affiliation {PUBSUB_SERVICE} home bridge@mqtt.{DOMAIN}");
     create_node(access).await;
     let _bridge = start_bridge("mqtt", &file);
     wait_until_connected(access).await;
@@ -140,7 +141,8 @@ async fn silently_ended_node_subscription_is_reported_and_renewed() {
 
 /// The QoS 0 route retries as IRC and Matrix links do. Without `is_crash`, the database answers every statement with an error.
 async fn check_database_failure(is_crash: bool) {
-    let (broker, (server, database)) = (Broker::start("").await, postgres::Server::start().await);
+    let broker = Broker::start("").await;
+    let (server, database) = postgres::Server::start().await;
     let replacements = [
         ("127.0.0.1", &*broker.plaintext_address.to_string()),
         ("[[bridges", &format!("storage = {{ url = '{database}', retry_timeout = '2s' }}\n[[bridges")),
@@ -151,7 +153,8 @@ async fn check_database_failure(is_crash: bool) {
             ),
         ),
     ];
-    let (single, account) = (start_server_as_in_manual("mqtt", &replacements).await, format!("romeo@{DOMAIN}"));
+    let single = start_server_as_in_manual("mqtt", &replacements).await;
+    let account = format!("romeo@{DOMAIN}");
     run_ctl(&single.endpoints, &format!("room create {ROOM} --owner {account}")).await;
     single.endpoints.add_user(&account).await;
     wait_until_connected(&single.endpoints).await;

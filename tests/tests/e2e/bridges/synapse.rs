@@ -28,7 +28,8 @@ impl Synapse {
     /// Apart from `settings`, only the port differs from the generated configuration, and that Synapse contacts no other server.
     pub(super) async fn configure(address: SocketAddr, registration: &str, mut settings: Value) -> Self {
         let python = run_program(concat!(env!("CARGO_MANIFEST_DIR"), "/plugins/install"), &["synapse"]).await;
-        let (directory, python) = (world_writable_directory(), python.trim());
+        let directory = world_writable_directory();
+        let python = python.trim();
         let path = directory.path();
         let generate = r#"cd "$0" && "$1" -m synapse.app.homeserver --generate-config -H matrix.test -c homeserver.yaml --report-stats=no"#;
         run_program("sh", &["-c", generate, &path.display().to_string(), python]).await;
@@ -85,7 +86,8 @@ impl MatrixUser {
             Some(request.try_clone()?.send().await.expect("Synapse runs")).filter(|it| it.status() != 429)
         })
         .await;
-        let (status, body) = (response.status(), response.bytes().await.expect("a body").to_vec());
+        let status = response.status();
+        let body = response.bytes().await.expect("a body").to_vec();
         assert!(status.is_success(), "{path}: {}", String::from_utf8_lossy(&body));
         body
     }

@@ -64,7 +64,8 @@ impl Drop for DebianServer {
 async fn manual_works_with_stock_postgresql_and_pgbouncer() {
     let database = DebianServer::start();
     database.psql("postgres", &code_block(PAGE, "CREATE DATABASE"));
-    let (port, password) = (database.port.as_str(), database.write("password", "password\n"));
+    let port = database.port.as_str();
+    let password = database.write("password", "password\n");
     let password = ("/etc/vesta/database-password", password.as_str());
     let add_user = async |settings: String, name: &str| {
         let server = start_server(&settings).await;
@@ -80,7 +81,8 @@ async fn manual_works_with_stock_postgresql_and_pgbouncer() {
     server.endpoints.add_user(&format!("romeo@{DOMAIN}")).await;
     drop(server);
 
-    let (directory, pooler_port) = (database.directory.path(), free_address(None).port().to_string());
+    let directory = database.directory.path();
+    let pooler_port = free_address(None).port().to_string();
     let entry = adapted_code_block(PAGE, "[databases]", &[("db.example.com", "127.0.0.1"), ("5432", port)]);
     let mut config = std::fs::read_to_string("/etc/pgbouncer/pgbouncer.ini").unwrap().replace("6432", &pooler_port);
     for path in ["/var/log/postgresql", "/var/run/postgresql", "/etc/pgbouncer"] {
@@ -88,7 +90,8 @@ async fn manual_works_with_stock_postgresql_and_pgbouncer() {
     }
     let config = database.write("pgbouncer.ini", &config.replace("\n[databases]\n", &format!("\n{entry}")));
     database.write("userlist.txt", &code_block(PAGE, r#""vesta" "password""#));
-    let (program, log) = (system_program("pgbouncer"), directory.join("output"));
+    let program = system_program("pgbouncer");
+    let log = directory.join("output");
     let mut pooler = start_program("PgBouncer", &program, &["-u", "postgres", &config], &log);
     pooler.wait_for_log("process up").await;
     add_user(adapted_code_block(PAGE, ":6432", &[("6432", &pooler_port), password]), "nurse").await;

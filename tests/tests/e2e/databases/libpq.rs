@@ -26,7 +26,8 @@ async fn run_shell(directory: &Path, script: &str) {
 impl TlsServer {
     /// `root` and `other` are self-signed. `root` issues `server` and `client` in version 1.
     async fn start() -> Self {
-        let ((server, url), files) = (postgres::Server::start().await, tempfile::tempdir().expect("a directory"));
+        let (server, url) = postgres::Server::start().await;
+        let files = tempfile::tempdir().expect("a directory");
         // Newer versions of OpenSSL create version 1 only on request.
         let script = "v1=$(openssl req -help 2>&1 | grep -o -m1 -e -x509v1 || true)
             for pair in root:localhost other:localhost; do
@@ -40,7 +41,8 @@ impl TlsServer {
                 openssl $sign -in $name.csr -CA root.crt -CAkey root.key -out $name.crt
             done";
         run_shell(files.path(), script).await;
-        let (socket, port) = (execute_sql(&url, "SHOW unix_socket_directories").await, server.address().await.port());
+        let socket = execute_sql(&url, "SHOW unix_socket_directories").await;
+        let port = server.address().await.port();
         let socket_url = format!("postgres://vesta@:{port}/vesta_e2e?host={socket}");
         let server = Self { _server: server, url, socket_url, files };
         server.install("root.crt", "root.crt").await;

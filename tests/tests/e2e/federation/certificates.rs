@@ -17,7 +17,8 @@ const CREATE_CERTIFICATES: &str = r#"cd "$0"
 #[tokio::test]
 #[ignore = "needs OpenSSL: tests/run --ci"]
 async fn version_1_and_self_signed_certificates_work_only_with_dialback_and_their_own_key() {
-    let (ca, direct) = (TestCa::new("CA"), free_address(None));
+    let ca = TestCa::new("CA");
+    let direct = free_address(None);
     let directory = ca.directory.path();
     run_program("sh", &["-ec", CREATE_CERTIFICATES, directory.to_str().unwrap()]).await;
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();

@@ -43,7 +43,9 @@ fn with_echo_handler(component: Component, name: &'static str) -> Component {
 
 /// Starts a component and waits for its handshake. The component runs until the returned task set is dropped.
 pub async fn start_component(component: Component) -> (Link, JoinSet<Result<(), Error>>) {
-    let ((connected, mut connections), mut task, link) = (mpsc::unbounded_channel(), JoinSet::new(), component.link());
+    let (connected, mut connections) = mpsc::unbounded_channel();
+    let mut task = JoinSet::new();
+    let link = component.link();
     task.spawn(component.on_connect(move |_| std::future::ready(connected.send(()).map_err(|_| Error::Closed))).run());
     assert!(with_timeout("the handshake", connections.recv()).await.is_some(), "{:?}", task.join_next().await);
     (link, task)
@@ -55,7 +57,8 @@ fn parse_element(text: &str) -> Element {
 
 #[tokio::test]
 async fn a_component_serves_its_own_domain_and_reconnects() {
-    let (listen, direct) = (free_address(None), free_address(None));
+    let listen = free_address(None);
+    let direct = free_address(None);
     let mut single = SingleServer::start_with(&Options {
         base_config: format!("components.direct_tls = ['{direct}']"),
         ..server_options(listen, "")
@@ -149,7 +152,9 @@ async fn component_gets_only_granted_privileges_and_delegations() {
     let single = SingleServer::start_with(&server_options(listen, grants)).await;
     let (seen, mut inbox) = mpsc::unbounded_channel();
     let record_text = move |text: String| std::future::ready(seen.send(text).map_err(|_| Error::Closed));
-    let (messages, presences, pushes) = (record_text.clone(), record_text.clone(), record_text);
+    let messages = record_text.clone();
+    let presences = record_text.clone();
+    let pushes = record_text;
     let gate = new_component(listen, "secret")
         .on_message(move |_, it| messages(to_xml(&it.stanza.to_element().unwrap())))
         .on_presence(move |_, it| presences(format!("presence of {}", it.from)))
@@ -240,7 +245,8 @@ async fn a_slixmpp_component_echoes_and_uses_its_privileges() {
     let listen = free_address(None);
     let single = SingleServer::start_with(&server_options(listen, "privileges.roster = 'both'")).await;
     single.endpoints.add_user(&account_jid("romeo")).await;
-    let (script, port) = (concat!(env!("CARGO_MANIFEST_DIR"), "/slixmpp/component.py"), listen.port().to_string());
+    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/slixmpp/component.py");
+    let port = listen.port().to_string();
     let log = single.directory().join("slixmpp.log");
     let _slixmpp = start_program(
         "slixmpp",

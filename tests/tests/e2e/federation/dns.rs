@@ -34,7 +34,8 @@ fn dnsmasq_arguments() -> String {
         arguments += &format!(" --host-record={name}.mantua.test,127.0.0.1");
     }
     for (role, port) in [("client", 5222), ("server", 5269)] {
-        let (service, target) = (format!("_xmpp-{role}._tcp"), format!("xmpp.mantua.test,{port},10"));
+        let service = format!("_xmpp-{role}._tcp");
+        let target = format!("xmpp.mantua.test,{port},10");
         arguments += &format!(
             " --srv-host={service}.hoster.test,{target}
               --cname={service}.alias.mantua.test,{service}.hoster.test
@@ -51,13 +52,15 @@ fn dnsmasq_arguments() -> String {
 
 /// Relays queries to dnsmasq, except those for the services of the domains that are named after a fault.
 async fn serve_dns(socket: UdpSocket, refuses_all: bool) {
-    let (upstream, mut packet) = (UdpSocket::bind("127.0.0.1:0").await.expect("a port"), [0; 4096]);
+    let upstream = UdpSocket::bind("127.0.0.1:0").await.expect("a port");
+    let mut packet = [0; 4096];
     while let Ok((mut length, client)) = socket.recv_from(&mut packet).await {
         let query = String::from_utf8_lossy(&packet[..length]).into_owned();
         let has_fault = |fault| query.contains("_tcp") && query.contains(fault);
         if refuses_all || has_fault("refused") || has_fault("servfail") {
             // These two bytes hold the response flag and the response code.
-            (packet[2], packet[3]) = (packet[2] | 0x80, if has_fault("servfail") { SERVFAIL } else { REFUSED });
+            packet[2] = packet[2] | 0x80;
+            packet[3] = if has_fault("servfail") { SERVFAIL } else { REFUSED };
         } else if has_fault("silent") {
             continue;
         } else {
@@ -100,7 +103,8 @@ async fn check_lookups(name_servers: &str) {
     let outcomes = join_all(CASES.map(async |(name, is_found, status)| {
         let domain = format!("{name}.mantua.test");
         let config = Config::new(&format!("juliet@{domain}"), "").expect("an address");
-        let (test, check) = (["federation", "test", &domain], ["--json", "domain", "dns", &domain]);
+        let test = ["federation", "test", &domain];
+        let check = ["--json", "domain", "dns", &domain];
         let (server, client, check) = tokio::join!(
             verona.endpoints.run_ctl(&test, ""),
             Stream::dial(&config),

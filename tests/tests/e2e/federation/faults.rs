@@ -33,10 +33,9 @@ async fn start_federated_cluster(
 async fn no_message_between_two_clusters_is_lost_duplicated_or_reordered() {
     let ca = TestCa::new("CA");
     let [verona, mantua] = ["verona.test", "mantua.test"].map(|domain| FederatedDomain::new(domain, &ca));
-    let (mut verona, mut mantua) = (
-        start_federated_cluster(&verona, &mantua, &ca, false).await,
-        start_federated_cluster(&mantua, &verona, &ca, true).await,
-    );
+    let first = start_federated_cluster(&verona, &mantua, &ca, false).await;
+    let mut mantua = start_federated_cluster(&mantua, &verona, &ca, true).await;
+    let mut verona = first;
     exercise_features(
         verona.endpoints.client_config("juliet@verona.test", 1),
         mantua.endpoints.client_config("juliet@mantua.test", 1),
@@ -45,10 +44,8 @@ async fn no_message_between_two_clusters_is_lost_duplicated_or_reordered() {
 
     let connected_manager =
         usize::from(peer_status(&verona.endpoints, "mantua.test").await["managers"][0] == "manager-1");
-    let (mut sender, sent) = (
-        User::new_online(verona.endpoints.client_config("romeo@verona.test", 1 - connected_manager)).await,
-        Cell::new(0),
-    );
+    let mut sender = User::new_online(verona.endpoints.client_config("romeo@verona.test", 1 - connected_manager)).await;
+    let sent = Cell::new(0);
     let traffic = async {
         loop {
             sender.send_chat("romeo@mantua.test", &sent.replace(sent.get() + 1).to_string());
@@ -110,7 +107,8 @@ async fn no_message_between_two_clusters_is_lost_duplicated_or_reordered() {
 #[tokio::test]
 #[ignore = "a cluster and a database outage; needs PostgreSQL: tests/run --full federation"]
 async fn remote_sender_gets_an_error_while_the_database_is_down() {
-    let (ca, (database, url)) = (TestCa::new("CA"), postgres::Server::start().await);
+    let ca = TestCa::new("CA");
+    let (database, url) = postgres::Server::start().await;
     let [verona, mantua] = ["verona.test", "mantua.test"].map(|domain| FederatedDomain::new(domain, &ca));
     let mut options = verona.server_options(&ca, &(mantua.route_setting() + "[storage]\nretry_timeout = '1 s'"));
     options.node_overrides.insert("manager-1".into(), format!("federation.starttls = ['{}']", free_address(None)));

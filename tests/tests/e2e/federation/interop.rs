@@ -112,8 +112,8 @@ fn start_ejabberd(
         if is_dialback { ", mod_s2s_dialback: {}" } else { "" }
     );
     let libraries = format!("/usr/lib/{}-linux-gnu", std::env::consts::ARCH);
-    let (config, log) =
-        (write_file(directory, "ejabberd.yml", &config), format!("{}/ejabberd.log", directory.display()));
+    let config = write_file(directory, "ejabberd.yml", &config);
+    let log = format!("{}/ejabberd.log", directory.display());
     let environment = [
         ("ERL_LIBS", &*libraries),
         ("EJABBERD_CONFIG_PATH", &config),
@@ -161,8 +161,9 @@ async fn check_block_list(verona: &SingleServer, owner: &mut User) {
 /// Federates Vesta with the server that `server` starts. With dialback, both sides have certificates from a CA that neither trusts.
 fn check_federation(server: fn(&Path, &Certificate, &str, bool) -> Process, is_dialback: bool, has_direct_tls: bool) {
     sandbox::run(async {
-        let (trusted, unknown, directory) =
-            (TestCa::new("CA"), TestCa::new("Unknown CA"), tempfile::tempdir().expect("a directory"));
+        let trusted = TestCa::new("CA");
+        let unknown = TestCa::new("Unknown CA");
+        let directory = tempfile::tempdir().expect("a directory");
         let issuer = if is_dialback { &unknown } else { &trusted };
         // ejabberd 23.01 requires the clientAuth usage of its peers.
         let site = FederatedDomain {
@@ -291,10 +292,8 @@ fn biboumi_bridges_a_room_to_irc() {
         irc.send("JOIN #cell\r\n").await;
         irc.read_until(" 366 ").await;
         single.endpoints.add_user(&account_jid("romeo")).await;
-        let (mut romeo, room) = (
-            User::new_online(single.endpoints.client_config(&account_jid("romeo"), 0)).await,
-            format!("#cell%127.0.0.1@{COMPONENT_DOMAIN}"),
-        );
+        let mut romeo = User::new_online(single.endpoints.client_config(&account_jid("romeo"), 0)).await;
+        let room = format!("#cell%127.0.0.1@{COMPONENT_DOMAIN}");
         romeo.join_room(&room, "romeo").await;
         romeo.send(format!("<message to='{room}' type='groupchat'><body>Good morrow</body></message>"));
         assert!(irc.read_until("Good morrow").await.contains("PRIVMSG #cell :Good morrow"));

@@ -31,8 +31,8 @@ struct TestCa {
 /// Certificate parameters with explicit validity dates, because ejabberd cannot parse rcgen's defaults.
 fn certificate_params(names: &[String]) -> CertificateParams {
     let mut parameters = CertificateParams::new(names).expect("plain names");
-    (parameters.not_before, parameters.not_after) =
-        (rcgen::date_time_ymd(2020, 1, 1), rcgen::date_time_ymd(2049, 1, 1));
+    parameters.not_before = rcgen::date_time_ymd(2020, 1, 1);
+    parameters.not_after = rcgen::date_time_ymd(2049, 1, 1);
     parameters
 }
 

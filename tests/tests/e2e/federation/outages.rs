@@ -92,7 +92,8 @@ async fn every_kind_of_stanza_outlasts_a_short_outage() {
 #[ignore = "slow: tests/run --full federation"]
 async fn removal_from_a_room_and_subscriptions_arrive_after_a_long_outage() {
     let link = Link::start().await;
-    let (verona, mantua) = (&link.verona.endpoints, &link.mantua.endpoints);
+    let verona = &link.verona.endpoints;
+    let mantua = &link.mantua.endpoints;
     let former_contact = verona.client_config("juliet@verona.test", 0);
     vesta_tests::player::subscribe(&former_contact, &mantua.client_config(JULIET, 0), true).await;
     let mut former_contact = User::new_online(former_contact).await;

@@ -58,7 +58,8 @@ impl PeerTls {
             ClientConfig::builder_with_provider(default_provider().into()).with_protocol_versions(&[self.version]);
         let tls =
             tls.expect("a version").with_root_certificates(roots).with_client_cert_resolver(self.identity.clone());
-        let (name, socket) = ("verona.test".try_into().expect("a name"), RawConnection::connect(address).await.0);
+        let name = "verona.test".try_into().expect("a name");
+        let socket = RawConnection::connect(address).await.0;
         let mut peer: Peer = RawConnection(TlsConnector::from(Arc::new(tls)).connect(name, socket).await.ok()?.into());
         peer.send(HEADER).await;
         let features = peer.read_until("</stream:features>").await;

@@ -40,7 +40,9 @@ async fn assert_refusals_fail_alone(peer: &mut Peer, romeo: &mut User) {
 
 #[tokio::test]
 async fn refused_domain_fails_alone_on_an_incoming_stream() {
-    let (ca, direct, closed) = (TestCa::new("CA"), free_address(None), free_address(None));
+    let ca = TestCa::new("CA");
+    let direct = free_address(None);
+    let closed = free_address(None);
     let settings = format!(
         "direct_tls = ['{direct}']\ndeny = ['spam.mantua.test']\ndialback_domains = ['down.test']\nroutes.test = '{closed}'"
     );

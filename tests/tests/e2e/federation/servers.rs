@@ -22,7 +22,8 @@ async fn start_server_pair(ca: &TestCa, settings: &str) -> [SingleServer; 2] {
 async fn rename_ends_remote_subscriptions_and_asks_for_them_again() {
     let ca = TestCa::new("CA");
     let [verona, mantua] = start_server_pair(&ca, "").await;
-    let (romeo, juliet) = (verona.endpoints.client_config(ROMEO, 0), mantua.endpoints.client_config(JULIET, 0));
+    let romeo = verona.endpoints.client_config(ROMEO, 0);
+    let juliet = mantua.endpoints.client_config(JULIET, 0);
     vesta_tests::player::subscribe(&romeo, &juliet, true).await;
     let mut juliet = User::new_online(juliet).await;
     verona.endpoints.run_ctl(&["user", "rename", ROMEO, "roman"], "").await.expect_success();
@@ -101,12 +102,12 @@ async fn users_chat_across_servers_with_certificates() {
 
 #[tokio::test]
 async fn dialback_works_only_where_it_is_allowed() {
-    let (trusted, unknown) = (TestCa::new("CA"), TestCa::new("Unknown CA"));
+    let trusted = TestCa::new("CA");
+    let unknown = TestCa::new("Unknown CA");
     let [verona, mantua] = ["verona.test", "mantua.test"].map(|domain| FederatedDomain::new(domain, &unknown));
-    let (verona, mantua) = (
-        verona.start(&trusted, &mantua.route_setting()).await,
-        mantua.start(&trusted, &(verona.route_setting() + "dialback = true")).await,
-    );
+    let settings_of_mantua = verona.route_setting() + "dialback = true";
+    let verona = verona.start(&trusted, &mantua.route_setting()).await;
+    let mantua = mantua.start(&trusted, &settings_of_mantua).await;
     let test = verona.endpoints.run_ctl(&["federation", "test", "mantua.test"], "").await;
     assert!(test.code == Some(1) && test.stdout.contains("its CA is not trusted"), "{test:?}");
     let test = mantua.endpoints.run_ctl(&["federation", "test", "verona.test"], "").await;
@@ -146,16 +147,15 @@ async fn queued_messages_survive_a_crash_and_the_peers_outage_in_order() {
 
 #[tokio::test]
 async fn unreachable_peer_delays_no_other_traffic_and_its_stanzas_bounce() {
-    let (ca, silent) = (TestCa::new("CA"), std::net::TcpListener::bind(free_address(None)).unwrap());
+    let ca = TestCa::new("CA");
+    let silent = std::net::TcpListener::bind(free_address(None)).unwrap();
     let settings = format!(
         "routes.'silent.test' = '{}'\nqueue_timeout = '2s'\ndeny = ['spam.test']",
         silent.local_addr().unwrap()
     );
     let [verona, mut mantua] = start_server_pair(&ca, &settings).await;
-    let (mut romeo, mut juliet) = (
-        User::new_online(verona.endpoints.client_config(ROMEO, 0)).await,
-        User::new_online(mantua.endpoints.client_config(JULIET, 0)).await,
-    );
+    let mut romeo = User::new_online(verona.endpoints.client_config(ROMEO, 0)).await;
+    let mut juliet = User::new_online(mantua.endpoints.client_config(JULIET, 0)).await;
     romeo.send_chat("nobody@silent.test", "silent");
     romeo.send_chat("nobody@rooms.spam.test", "denied");
     romeo.send_chat("nobody@127.0.0.1", "private");
@@ -208,8 +208,10 @@ async fn peer_over_its_rate_limit_is_throttled_without_losing_stanzas() {
 /// `mantua.test`, at first without a client certificate.
 #[tokio::test]
 async fn forged_senders_and_unrequested_dialback_answers_end_the_stream() {
-    let (ca, direct) = (TestCa::new("CA"), free_address(None));
-    let (verona, mantua) = (FederatedDomain::new("verona.test", &ca), FederatedDomain::new("mantua.test", &ca));
+    let ca = TestCa::new("CA");
+    let direct = free_address(None);
+    let verona = FederatedDomain::new("verona.test", &ca);
+    let mantua = FederatedDomain::new("mantua.test", &ca);
     let single =
         verona.start(&ca, &format!("{}direct_tls = ['{direct}']\ndialback = true", mantua.route_setting())).await;
     let header = format!(
@@ -261,7 +263,8 @@ async fn forged_senders_and_unrequested_dialback_answers_end_the_stream() {
         ("x@venice.test", ROMEO, "<invalid-from"),
         (JULIET, "x@venice.test", "<host-unknown"),
     ] {
-        let (mut stream, mut all) = (Stream::dial(&config).await.unwrap(), String::new());
+        let mut stream = Stream::dial(&config).await.unwrap();
+        let mut all = String::new();
         let auth = format!("{header}<auth xmlns='{}' mechanism='EXTERNAL'>=</auth>", ns::SASL);
         for (sent, end) in [(auth, "<success"), (header.clone() + &message(from, to), "</stream:stream>")] {
             stream.send_raw(sent.as_bytes()).await.unwrap();

@@ -102,7 +102,8 @@ async fn no_recipient_loses_room_messages_untold_in_an_upgrade_that_is_rolled_ba
     if !accepts_configuration(&previous, "clients.push_resume_timeout = '1 h'\nmodules.mucsub.enabled = true").await {
         return println!("the older build has no hibernation or no subscriptions");
     }
-    let (ca, listen) = (TestCa::new("CA"), free_address(None));
+    let ca = TestCa::new("CA");
+    let listen = free_address(None);
     let [verona, mantua] = ["verona.test", "mantua.test"].map(|domain| FederatedDomain::new(domain, &ca));
     let settings = format!(
         "{}[clients]\nresume_timeout = '1 s'\n[modules.mucsub]\nenabled = true\n[components]\nlisten = ['{listen}']\n\

@@ -27,10 +27,12 @@ pub fn to_xml(element: &Element) -> String {
 
 impl User {
     pub async fn new_online(config: Config) -> Self {
-        let (bare, mut player) = (config.account.to_string(), TestClient::new_logged_in("user", config).await);
-        let ((outgoing_xml, mut outgoing), (incoming, inbox)) =
-            (mpsc::unbounded_channel::<String>(), mpsc::unbounded_channel());
-        let (full, mut task) = (player.address().to_owned(), JoinSet::new());
+        let bare = config.account.to_string();
+        let mut player = TestClient::new_logged_in("user", config).await;
+        let (outgoing_xml, mut outgoing) = mpsc::unbounded_channel::<String>();
+        let (incoming, inbox) = mpsc::unbounded_channel();
+        let full = player.address().to_owned();
+        let mut task = JoinSet::new();
         task.spawn(async move {
             loop {
                 tokio::select! {

@@ -49,8 +49,10 @@ async fn erasure_after_a_rename_removes_the_subject_and_private_conversations() 
 
 #[tokio::test]
 async fn unbound_stream_cannot_bind_to_an_imported_account_of_its_name() {
-    let (site, ann) = (Site::start().await, format!("ann@{DOMAIN}"));
-    let (access, file) = (&site.server.endpoints, site.server.directory().join("ann.xml"));
+    let site = Site::start().await;
+    let ann = format!("ann@{DOMAIN}");
+    let access = &site.server.endpoints;
+    let file = site.server.directory().join("ann.xml");
     let user = format!("<host jid='{DOMAIN}'><user name='ann' password='{PASSWORD}'/></host>");
     std::fs::write(&file, format!("<server-data xmlns='urn:xmpp:pie:0'>{user}</server-data>")).unwrap();
     let import = ["import", "xep0227", file.to_str().unwrap(), "--data", access.admin_data_directory.to_str().unwrap()];
@@ -73,8 +75,10 @@ async fn unbound_stream_cannot_bind_to_an_imported_account_of_its_name() {
 
 #[tokio::test]
 async fn next_owner_of_a_name_cannot_replace_its_pubsub_items() {
-    let (site, service) = (Site::start().await, format!("pubsub.{DOMAIN}"));
-    let (mut ann, mut ben) = (site.register("ann").await, site.register("ben").await);
+    let site = Site::start().await;
+    let service = format!("pubsub.{DOMAIN}");
+    let mut ann = site.register("ann").await;
+    let mut ben = site.register("ben").await;
     let pubsub = |request: &str| format!("<pubsub xmlns='{}'>{request}</pubsub>", ns::PUBSUB);
     let form =
         "<x xmlns='jabber:x:data' type='submit'><field var='pubsub#publish_model'><value>open</value></field></x>";

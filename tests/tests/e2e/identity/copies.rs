@@ -85,7 +85,8 @@ async fn retracted_message_is_kept_only_for_audits_and_only_where_the_site_keeps
 #[tokio::test]
 async fn retracted_or_removed_message_leaves_the_join_history() {
     let site = Site::start().await;
-    let (mut ann, mut ben) = (site.register("ann").await, site.register("ben").await);
+    let mut ann = site.register("ann").await;
+    let mut ben = site.register("ben").await;
     for room in [ROOM, UNARCHIVED_ROOM] {
         site.join(&mut ann, room, "ann").await;
         for text in ["kept", "retracted", "removed"] {
@@ -106,7 +107,8 @@ async fn retracted_or_removed_message_leaves_the_join_history() {
 #[tokio::test]
 async fn administrator_removes_a_chat_message_from_both_archives_and_a_queue() {
     let site = Site::start().await;
-    let (mut ann, mut ben) = (site.register("ann").await, site.register("ben").await);
+    let mut ann = site.register("ann").await;
+    let mut ben = site.register("ben").await;
     ben.sleep().await;
     ann.write(&ben.jid, "kept").await;
     ann.write(&ben.jid, "removed").await;
@@ -122,8 +124,8 @@ async fn administrator_removes_a_chat_message_from_both_archives_and_a_queue() {
 
 #[tokio::test]
 async fn waiting_webhook_event_loses_the_content_of_a_retracted_message() {
-    let (site, address) =
-        (Site::start_with(Options::with_overrides("plugins.private_ranges = ['127.0.0.1']")).await, free_address(None));
+    let site = Site::start_with(Options::with_overrides("plugins.private_ranges = ['127.0.0.1']")).await;
+    let address = free_address(None);
     site.ctl(&format!("webhook add app http://{address} --events message.direct --events message.room --include-body"))
         .await;
     let [mut ann, ben] = site.occupants(ROOM, ["ann", "ben"]).await;

@@ -92,14 +92,19 @@ impl Model {
         let name = self.free_name();
         if self.accounts.len() < NAMES.len() - 1 {
             println!("{number}: register {name}");
-            let (user, blocked, memberships) = (self.site.register(name).await, BTreeSet::new(), BTreeSet::new());
+            let user = self.site.register(name).await;
+            let blocked = BTreeSet::new();
+            let memberships = BTreeSet::new();
             self.accounts.insert(number, Account { user, is_asleep: false, blocked, memberships });
             return;
         }
         let mut accounts = Vec::from_iter(&mut self.accounts);
         self.random.shuffle(&mut accounts);
         let [(id, actor), (peer_id, peer), ..] = &mut accounts[..] else { unreachable!("there are three accounts") };
-        let (id, peer_id, user, text) = (**id, **peer_id, &mut actor.user, format!("text{number}"));
+        let id = **id;
+        let peer_id = **peer_id;
+        let user = &mut actor.user;
+        let text = format!("text{number}");
         if actor.is_asleep {
             actor.is_asleep = self.random.bool();
             if !actor.is_asleep {
@@ -201,7 +206,8 @@ fn run(seeds: Range<u64>) {
     for seed in seeds {
         println!("seed {seed}");
         run_async_test(async {
-            let (site, random) = (Site::start().await, Rng::with_seed(seed));
+            let site = Site::start().await;
+            let random = Rng::with_seed(seed);
             let mut model =
                 Model { site, random, accounts: BTreeMap::new(), messages: Vec::new(), used_routes: BTreeSet::new() };
             for number in 0..STEPS {

@@ -32,7 +32,8 @@ async fn invitation_names_its_inviter_and_obeys_the_invitees_filters() {
 #[tokio::test]
 async fn forged_invitation_does_not_make_a_stranger_known() {
     let site = Site::start().await;
-    let (mut ann, mut stranger) = (site.register("ann").await, site.register(STRANGER).await);
+    let mut ann = site.register("ann").await;
+    let mut stranger = site.register(STRANGER).await;
     for inviter in [ROOM, DOMAIN, "owner@vesta.example"] {
         let content = body("forged") + &mediated("invite", &format!("from='{inviter}'"), "forged");
         stranger.message("normal", &ann.jid, "1", &content).await;
@@ -57,7 +58,8 @@ async fn blocked_domain_neither_posts_nor_reads_in_a_local_room() {
 #[tokio::test]
 async fn only_an_administrator_sees_the_account_behind_a_nickname() {
     let site = Site::start().await;
-    let ([mut ann], mut heckler) = (site.occupants(ROOM, ["ann"]).await, site.register("heckler").await);
+    let [mut ann] = site.occupants(ROOM, ["ann"]).await;
+    let mut heckler = site.register("heckler").await;
     site.join(&mut heckler, ROOM, "Boss").await;
     let forgery = format!("<author xmlns='urn:vesta:audit' id='{}'/>", ann.jid);
     heckler.message("groupchat", ROOM, "1", &(body("go home") + &forgery)).await;
@@ -98,7 +100,8 @@ async fn private_message_in_a_room_has_a_sender_even_after_the_room_has_gone() {
 #[tokio::test]
 async fn subscriber_of_another_host_reads_nothing_while_subscriptions_are_off() {
     let site = Site::start().await;
-    let ([mut ann], mut sam) = (site.occupants(ROOM, ["ann"]).await, site.register(STRANGER).await);
+    let [mut ann] = site.occupants(ROOM, ["ann"]).await;
+    let mut sam = site.register(STRANGER).await;
     site.api.request_ok(&format!("PATCH /rooms/{ROOM}"), json!({ "members_only": false })).await;
     sam.subscribe(ROOM, "nick='sam'").await;
     ann.write(ROOM, "before").await;
@@ -136,7 +139,8 @@ async fn unwanted_subscription_ends_for_good_by_leaving_or_blocking() {
 #[tokio::test]
 async fn blocked_user_leaves_the_inbox_and_the_unread_count() {
     let site = Site::start().await;
-    let (mut ann, mut spammer) = (site.register("ann").await, site.register("spammer").await);
+    let mut ann = site.register("ann").await;
+    let mut spammer = site.register("spammer").await;
     spammer.write(&ann.jid, "spam").await;
     assert!(ann.inbox().await.contains("all-unread='1'"));
     ann.block(&spammer.jid).await;

@@ -123,7 +123,8 @@ impl Site {
     /// The text of all files in the user's export.
     pub async fn export(&self, user: &User) -> String {
         let bytes = self.api.download(&format!("/users/{}/export", user.jid)).await;
-        let (mut archive, mut text) = (zip::ZipArchive::new(Cursor::new(bytes)).expect("a ZIP archive"), String::new());
+        let mut archive = zip::ZipArchive::new(Cursor::new(bytes)).expect("a ZIP archive");
+        let mut text = String::new();
         for index in 0..archive.len() {
             archive.by_index(index).expect("a file").read_to_string(&mut text).expect("text");
         }
@@ -176,7 +177,8 @@ impl User {
     /// Returns everything that has arrived since the last request, up to the answer.
     pub async fn request(&mut self, kind: &str, to: &str, payload: &str) -> String {
         self.sent_count += 1;
-        let (id, to) = (format!("request-{}", self.sent_count), if to.is_empty() { &self.jid } else { to });
+        let id = format!("request-{}", self.sent_count);
+        let to = if to.is_empty() { &self.jid } else { to };
         self.client.send(&format!("<iq type='{kind}' to='{to}' id='{id}'>{payload}</iq>")).await;
         self.receive_until(|it| it.attribute("id") == Some(&id)).await;
         std::mem::take(&mut self.received)

@@ -110,7 +110,8 @@ async fn rotate_certificates(release: &HelmRelease, certificate: &Certificate) {
 #[tokio::test]
 #[ignore = "runs in the Kubernetes lab; needs PostgreSQL: tests/run --full kubernetes"]
 async fn cluster_is_scaled_upgraded_and_drained_without_losing_a_message() {
-    let (release, directory) = (HelmRelease::create_namespace("cluster").await, tempfile::tempdir().unwrap());
+    let release = HelmRelease::create_namespace("cluster").await;
+    let directory = tempfile::tempdir().unwrap();
     let certificate = Certificate::generate(directory.path());
     release.set_certificate(&certificate.certificate_path, &certificate.key_path).await;
     release.kubectl(&format!("create secret generic database --from-literal uri={}", start_postgres().await)).await;

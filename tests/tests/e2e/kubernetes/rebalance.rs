@@ -18,7 +18,8 @@ pub(super) const VALUES: &str = "postgresql.throwaway.enabled=true,postgresql.th
 #[tokio::test]
 #[ignore = "runs in the Kubernetes lab; needs PostgreSQL: tests/run --full kubernetes"]
 async fn scaling_up_relieves_the_old_manager_without_losing_a_message() {
-    let (release, directory) = (HelmRelease::create_namespace("rebalance").await, tempfile::tempdir().unwrap());
+    let release = HelmRelease::create_namespace("rebalance").await;
+    let directory = tempfile::tempdir().unwrap();
     let certificate = Certificate::generate(directory.path());
     release.set_certificate(&certificate.certificate_path, &certificate.key_path).await;
     release.install(VALUES).await;

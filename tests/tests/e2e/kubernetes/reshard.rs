@@ -14,7 +14,8 @@ use crate::resharding::{assert_all_delivered, has_shards};
 #[tokio::test]
 #[ignore = "runs in the Kubernetes lab; needs PostgreSQL: tests/run --full kubernetes"]
 async fn the_value_raises_and_lowers_the_number_of_shards() {
-    let (release, directory) = (HelmRelease::create_namespace("reshard").await, tempfile::tempdir().unwrap());
+    let release = HelmRelease::create_namespace("reshard").await;
+    let directory = tempfile::tempdir().unwrap();
     let certificate = Certificate::generate(directory.path());
     release.set_certificate(&certificate.certificate_path, &certificate.key_path).await;
     release.install(VALUES).await;

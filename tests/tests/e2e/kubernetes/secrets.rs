@@ -77,7 +77,8 @@ async fn replace_a_manager(release: &HelmRelease) {
 }
 
 async fn create_database(release: &HelmRelease) {
-    let (url, name) = (start_postgres().await, format!("secrets_{}", std::process::id()));
+    let url = start_postgres().await;
+    let name = format!("secrets_{}", std::process::id());
     let created = tokio::process::Command::new("psql").args([&url, "-qc", &format!("CREATE DATABASE {name}")]).status();
     assert!(created.await.expect("psql runs").success());
     let (server, _) = url.rsplit_once('/').expect("a URL with a database");

@@ -57,8 +57,8 @@ async fn check_discovery(server: &Server, romeo: &User, juliet: &User) -> CheckR
 
 async fn check_pubsub(server: &Server, romeo: &User, juliet: &User) -> CheckResult {
     let [owner_node, reader_node] = [romeo, juliet].map(|it| it.node(server.jid("pubsub."), "news"));
-    let (mut notifications, payload) =
-        (juliet.notifications("news"), Element::new("urn:example", "news").with_text("<b> & é"));
+    let mut notifications = juliet.notifications("news");
+    let payload = Element::new("urn:example", "news").with_text("<b> & é");
     owner_node.create(&[("max_items", "5")]).await?;
     assert!(is_refused(owner_node.create(&[]).await, Condition::Conflict));
     owner_node.configure(&[("title", "Verona")]).await?;
@@ -147,8 +147,10 @@ pub async fn next_chat(messages: &mut vesta_client::extension::Subscription<mess
 }
 
 async fn check_messages(romeo: &User, juliet: &User) -> CheckResult {
-    let (mut romeo_messages, mut juliet_messages, kind, to) =
-        (romeo.messages(), juliet.messages(), MessageType::Chat, || juliet.jid.clone());
+    let mut romeo_messages = romeo.messages();
+    let mut juliet_messages = juliet.messages();
+    let kind = MessageType::Chat;
+    let to = || juliet.jid.clone();
     romeo.send(message::chat_state(kind, to(), ChatState::Composing)).await?;
     assert_eq!(next_chat(&mut juliet_messages).await.state, Some(ChatState::Composing));
     romeo.chat(to(), "Helo").await?;
@@ -162,7 +164,8 @@ async fn check_messages(romeo: &User, juliet: &User) -> CheckResult {
     assert_eq!(next_chat(&mut romeo_messages).await.replies_to, first.id);
     romeo.send(message::correction(kind, to(), &id, "Hello")).await?;
     romeo.send(message::retraction(kind, to(), &id)).await?;
-    let (correction, retraction) = (next_chat(&mut juliet_messages).await, next_chat(&mut juliet_messages).await);
+    let correction = next_chat(&mut juliet_messages).await;
+    let retraction = next_chat(&mut juliet_messages).await;
     assert_eq!((correction.corrects, correction.body.as_deref()), (first.id.clone(), Some("Hello")));
     assert_eq!((retraction.retracts, retraction.body), (first.id, None));
     Ok(())
@@ -185,8 +188,8 @@ impl Payload for NumberPayload {
 }
 
 async fn check_extensions(romeo: &User, juliet: &User) -> CheckResult {
-    let (mut numbers, mut message) =
-        (juliet.messages_with::<NumberPayload>(), stanza::chat(juliet.jid.clone(), "seven"));
+    let mut numbers = juliet.messages_with::<NumberPayload>();
+    let mut message = stanza::chat(juliet.jid.clone(), "seven");
     message.append(&NumberPayload(7).to_element());
     romeo.send(message).await?;
     assert_eq!(next_item(&mut numbers).await, (romeo.jid.clone(), NumberPayload(7)));
@@ -206,7 +209,8 @@ async fn check_extensions(romeo: &User, juliet: &User) -> CheckResult {
 }
 
 async fn check_settings(server: &Server, romeo: &User) -> CheckResult {
-    let (tybalt, mut changes) = (server.jid("tybalt@"), romeo.block_list_changes());
+    let tybalt = server.jid("tybalt@");
+    let mut changes = romeo.block_list_changes();
     assert_eq!(romeo.block_list().await?, []);
     romeo.block(&tybalt).await?;
     assert_eq!(next_item(&mut changes).await, blocking::Change::Blocked(romeo.block_list().await?));
@@ -239,7 +243,8 @@ async fn check_accounts(server: &Server, romeo: &User) -> CheckResult {
     let administrator = prince.as_ref().unwrap_or(romeo);
     poll_until("the commands", async || administrator.commands(server.jid("")).await.ok().filter(|it| !it.is_empty()))
         .await;
-    let (stage, nurse) = (administrator.execute(server.jid(""), ADD_USER_NODE).await?, server.jid("nurse@"));
+    let stage = administrator.execute(server.jid(""), ADD_USER_NODE).await?;
+    let nurse = server.jid("nurse@");
     assert!(stage.submit(&[("colour", "red")]).await.is_err());
     let done =
         stage.submit(&[("accountjid", nurse.as_str()), ("password", PASSWORD), ("password-verify", PASSWORD)]).await?;

@@ -36,11 +36,14 @@ try {
 #[ignore = "needs Chromium: tests/run --ci"]
 async fn call_example_echoes_audio_back_to_chromium() {
     let server = Server::start_vesta("").await;
-    let ((romeo, juliet), listener, mut tasks) =
-        (server.log_in_romeo_and_juliet().await, TcpListener::bind("127.0.0.1:0").await.unwrap(), JoinSet::new());
-    let (mut presence, mut callee) = (juliet.stanzas(|_| true), start_example(&server, "call", &["127.0.0.1"]));
+    let (romeo, juliet) = server.log_in_romeo_and_juliet().await;
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let mut tasks = JoinSet::new();
+    let mut presence = juliet.stanzas(|_| true);
+    let mut callee = start_example(&server, "call", &["127.0.0.1"]);
     super::next_item(&mut presence).await;
-    let ((sender, mut signals), url) = (mpsc::channel(1), format!("http://{}/", listener.local_addr().unwrap()));
+    let (sender, mut signals) = mpsc::channel(1);
+    let url = format!("http://{}/", listener.local_addr().unwrap());
     let signal = move |text: String| async move {
         let (reply, answer) = oneshot::channel::<String>();
         sender.send((text, reply)).await.unwrap();

@@ -26,15 +26,18 @@ pub fn outgoing_file(name: &str, bytes: &[u8]) -> OutgoingFile {
 
 pub fn transfer_options(protocol: Protocol, in_band_only: bool) -> Options {
     let mut options = Options::default();
-    (options.protocol, options.in_band_only) = (Some(protocol), in_band_only);
+    options.protocol = Some(protocol);
+    options.in_band_only = in_band_only;
     options
 }
 
 /// Sends a file, and returns whether the transfer was in-band, which the size of the first chunk reveals.
 async fn transfer_file(from: &User, to: &User, bytes: &[u8], sending: Options, receiving: &Options) -> bool {
-    let (mut offers, directory, first) =
-        (to.file_offers(), tempfile::tempdir().expect("a directory"), Arc::new(AtomicU64::new(0)));
-    let (source, seen) = (directory.path().join("résumé <1>.bin"), first.clone());
+    let mut offers = to.file_offers();
+    let directory = tempfile::tempdir().expect("a directory");
+    let first = Arc::new(AtomicU64::new(0));
+    let source = directory.path().join("résumé <1>.bin");
+    let seen = first.clone();
     std::fs::write(&source, bytes).expect("a writable directory");
     let sending =
         sending.on_progress(move |bytes| _ = seen.compare_exchange(0, bytes, Ordering::Relaxed, Ordering::Relaxed));
@@ -52,7 +55,8 @@ async fn transfer_file(from: &User, to: &User, bytes: &[u8], sending: Options, r
 }
 
 pub async fn check_file_transfers(romeo: &User, juliet: &User) {
-    let (bytes, plain) = (generate_file_content(150_001), Options::default());
+    let bytes = generate_file_content(150_001);
+    let plain = Options::default();
     for protocol in [Protocol::Jingle, Protocol::StreamInitiation] {
         let mut direct = transfer_options(protocol, false);
         direct.direct_address = Some(Ipv4Addr::LOCALHOST.into());
@@ -70,15 +74,16 @@ pub async fn check_file_transfers(romeo: &User, juliet: &User) {
         transfer_file(romeo, juliet, &[], transfer_options(protocol, false), &plain).await;
         Box::pin(check_transfer_failures(romeo, juliet, &transfer_options(protocol, false))).await;
     }
-    let (url, mut downloaded) =
-        (romeo.upload(outgoing_file("a b.bin", &bytes), &plain).await.expect("the upload"), Vec::new());
+    let url = romeo.upload(outgoing_file("a b.bin", &bytes), &plain).await.expect("the upload");
+    let mut downloaded = Vec::new();
     juliet.download(&url, 150_001, &mut downloaded, &plain).await.expect("the download");
     assert!(downloaded == bytes && juliet.download(&url, 150_000, Vec::new(), &plain).await.is_err());
 }
 
 /// Checks that declined, corrupt and cancelled transfers fail and leave no file behind.
 async fn check_transfer_failures(romeo: &User, juliet: &User, options: &Options) {
-    let (mut offers, directory) = (juliet.file_offers(), tempfile::tempdir().expect("a directory"));
+    let mut offers = juliet.file_offers();
+    let directory = tempfile::tempdir().expect("a directory");
     let send = |file| romeo.send_file(juliet.jid.clone(), file, options);
     let (sent, ()) = tokio::join!(send(outgoing_file("a", b"a")), async { drop(next_item(&mut offers).await) });
     assert!(matches!(sent, Err(TransferError::Declined)), "{sent:?}");
@@ -105,7 +110,8 @@ async fn the_proxy_is_off_by_default_and_files_then_go_in_band() {
     let single = SingleServer::start().await;
     single.endpoints.add_user(&format!("romeo@{DOMAIN}")).await;
     let online = || User::new_online(single.endpoints.client_config(&format!("romeo@{DOMAIN}"), 0));
-    let (phone, laptop) = (online().await, online().await);
+    let phone = online().await;
+    let laptop = online().await;
     assert!(phone.find_services(bytestreams::NAMESPACE).await.unwrap().is_empty());
     assert!(
         transfer_file(&phone, &laptop, &generate_file_content(10_000), Options::default(), &Options::default()).await
@@ -138,7 +144,8 @@ async fn the_proxy_works_across_connection_managers() {
     .await;
     cluster.endpoints.add_user(&format!("romeo@{DOMAIN}")).await;
     let online = |manager| User::new_online(cluster.endpoints.client_config(&format!("romeo@{DOMAIN}"), manager));
-    let (phone, laptop) = (online(0).await, online(1).await);
+    let phone = online(0).await;
+    let laptop = online(1).await;
     for protocol in [Protocol::Jingle, Protocol::StreamInitiation] {
         assert!(
             !transfer_file(

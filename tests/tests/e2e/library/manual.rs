@@ -43,9 +43,10 @@ async fn sample_bot_handles_more_offline_messages_than_its_subscription_buffers(
 #[tokio::test]
 async fn manual_examples_for_files_rooms_and_archive_work() {
     let server = Server::start_vesta("").await;
-    let ((romeo, juliet), downloads) = (server.log_in_romeo_and_juliet().await, tempfile::tempdir().unwrap());
-    let (letter, mut messages) =
-        (write_file(server.vesta_server().directory(), "letter", "Dear Romeo"), romeo.messages());
+    let (romeo, juliet) = server.log_in_romeo_and_juliet().await;
+    let downloads = tempfile::tempdir().unwrap();
+    let letter = write_file(server.vesta_server().directory(), "letter", "Dear Romeo");
+    let mut messages = romeo.messages();
     Box::pin(files::share(&juliet, romeo.account.clone(), letter.as_ref())).await.unwrap();
     let link = next_item(&mut messages).await.body.unwrap();
     assert_eq!(archive::missed_texts(&romeo, None).await.unwrap(), [link]);

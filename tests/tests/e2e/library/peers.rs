@@ -14,22 +14,19 @@ use crate::fixtures::start_program;
 
 async fn check_file_round_trip(program: &Path, arguments: &[&str]) {
     let server = Server::start_vesta("").await;
-    let ((romeo, _), bytes, port) = (
-        server.log_in_romeo_and_juliet().await,
-        generate_file_content(150_001),
-        server.starttls_address.port().to_string(),
-    );
+    let (romeo, _) = server.log_in_romeo_and_juliet().await;
+    let bytes = generate_file_content(150_001);
+    let port = server.starttls_address.port().to_string();
     let mut offers = romeo.file_offers();
     for method in ["socks5", "in-band"] {
-        let (jid, log) =
-            (format!("juliet@{DOMAIN}/{method}"), server.vesta_server().directory().join(format!("{method}.log")));
+        let jid = format!("juliet@{DOMAIN}/{method}");
+        let log = server.vesta_server().directory().join(format!("{method}.log"));
         let arguments = [arguments, &[&port, &jid, PASSWORD, method]].concat();
-        let (mut peer, mut returned) = (start_program("the peer", program, &arguments, &log), Vec::new());
+        let mut peer = start_program("the peer", program, &arguments, &log);
+        let mut returned = Vec::new();
         peer.wait_for_log("ready").await;
-        let (to, options) = (
-            vesta_xmpp::Jid::parse(&jid).expect("a JID"),
-            transfer_options(Protocol::StreamInitiation, method == "in-band"),
-        );
+        let to = vesta_xmpp::Jid::parse(&jid).expect("a JID");
+        let options = transfer_options(Protocol::StreamInitiation, method == "in-band");
         with_timeout("the file", romeo.send_file(to, outgoing_file("rose.bin", &bytes), &options))
             .await
             .expect("the peer takes the file");

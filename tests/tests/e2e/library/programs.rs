@@ -61,7 +61,8 @@ async fn the_examples_run() {
     juliet.close().await;
     assert_bot_echoes(&server, |arguments| start_example(&server, "echo_bot", arguments), &romeo).await;
 
-    let (address, mut messages) = (server.jid("garden@rooms."), romeo.messages());
+    let address = server.jid("garden@rooms.");
+    let mut messages = romeo.messages();
     let room = romeo.join(&address.to_bare(), "Romeo", Join::default()).await.unwrap();
     room.set_options(&[]).await.unwrap();
     let mut joins = romeo.stanzas(|it| {
@@ -72,7 +73,8 @@ async fn the_examples_run() {
     room.send("!ping").await.unwrap();
     while next_item(&mut messages).await.body.as_deref() != Some("pong") {}
 
-    let (mut offers, mut received) = (romeo.file_offers(), Vec::new());
+    let mut offers = romeo.file_offers();
+    let mut received = Vec::new();
     let mut sender = start_example(
         &server,
         "send_file",
@@ -81,7 +83,8 @@ async fn the_examples_run() {
     next_item(&mut offers).await.accept(&mut received, &Options::default()).await.unwrap();
     assert!(received == b"Dear Romeo" && sender.wait_for_exit().await.success());
 
-    let (mut readings, service) = (romeo.notifications("load"), server.jid("pubsub."));
+    let mut readings = romeo.notifications("load");
+    let service = server.jid("pubsub.");
     let _sensor = start_example(&server, "pubsub_sensor", &[service.as_str(), "load"]);
     poll_until("the node", async || romeo.node(service.clone(), "load").subscribe().await.ok()).await;
     assert!(
@@ -101,8 +104,8 @@ async fn the_examples_run() {
 #[tokio::test]
 #[ignore = "compiles a project: tests/run --full library"]
 async fn the_tutorials_bot_builds_from_a_git_url() {
-    let (project, root) =
-        (tempfile::tempdir().unwrap(), std::fs::canonicalize(concat!(env!("CARGO_MANIFEST_DIR"), "/..")).unwrap());
+    let project = tempfile::tempdir().unwrap();
+    let root = std::fs::canonicalize(concat!(env!("CARGO_MANIFEST_DIR"), "/..")).unwrap();
     let manual = std::fs::read_to_string(root.join("docs/developers/client.md")).unwrap();
     let dependencies = manual
         .split("```toml\n")
@@ -122,7 +125,8 @@ async fn the_tutorials_bot_builds_from_a_git_url() {
     run_program("cargo", &["build", "--quiet", "--manifest-path", &manifest, "--target-dir", target.to_str().unwrap()])
         .await;
     let server = Server::start_vesta("").await;
-    let ((romeo, juliet), log) = (server.log_in_romeo_and_juliet().await, project.path().join("log"));
+    let (romeo, juliet) = server.log_in_romeo_and_juliet().await;
+    let log = project.path().join("log");
     juliet.close().await;
     assert_bot_echoes(&server, |arguments| start_program("bot", &target.join("debug/bot"), arguments, &log), &romeo)
         .await;
@@ -131,18 +135,18 @@ async fn the_tutorials_bot_builds_from_a_git_url() {
 #[tokio::test]
 async fn vesta_send_delivers_or_reports_the_cause() {
     let server = Server::start_vesta("").await;
-    let ((romeo, _), from, at, ca) = (
-        server.log_in_romeo_and_juliet().await,
-        format!("juliet@{DOMAIN}"),
-        server.starttls_address.to_string(),
-        certificate_path(&server),
-    );
+    let (romeo, _) = server.log_in_romeo_and_juliet().await;
+    let from = format!("juliet@{DOMAIN}");
+    let at = server.starttls_address.to_string();
+    let ca = certificate_path(&server);
     let login = ["send", "--from", &from, "--server", &at, "--ca", &ca];
     let send = async |password: &str, arguments: &[&str], input: &str| {
         run_vesta_with_env(&[("XMPP_PASSWORD", password)], &[&login, arguments].concat(), input).await
     };
-    let (mut messages, mut offers, mut received, to) =
-        (romeo.messages(), romeo.file_offers(), Vec::new(), romeo.account.as_str());
+    let mut messages = romeo.messages();
+    let mut offers = romeo.file_offers();
+    let mut received = Vec::new();
+    let to = romeo.account.as_str();
     send(PASSWORD, &[to], "\u{feff}<disk>\r\n\u{1b}full\n").await.expect_success();
     assert_eq!(next_chat(&mut messages).await.body.as_deref(), Some("<disk>\nfull"));
     let letter = write_file(server.vesta_server().directory(), "letter", "Dear Romeo");
@@ -175,23 +179,23 @@ async fn vesta_send_uploads_a_file_for_an_account() {
     let directory = tempfile::tempdir().unwrap();
     let issued =
         vesta_tests::deployment::Certificate::generate_for(directory.path(), vec![DOMAIN.into(), "127.0.0.1".into()]);
-    let (ca, key) = (issued.certificate_path.display().to_string(), issued.key_path.display().to_string());
+    let ca = issued.certificate_path.display().to_string();
+    let key = issued.key_path.display().to_string();
     let settings = format!(
         "web.https = ['{https}']\nweb.public_url = 'https://{https}'\nhosts = [{{ domain = '{DOMAIN}', certificate = '{ca}', key = '{key}' }}]"
     );
     let mut single =
         vesta_tests::deployment::SingleServer::start_with(&vesta_tests::deployment::Options::with_overrides(&settings))
             .await;
-    let (account, letter) = (format!("romeo@{DOMAIN}"), write_file(directory.path(), "letter.txt", "Dear Romeo"));
+    let account = format!("romeo@{DOMAIN}");
+    let letter = write_file(directory.path(), "letter.txt", "Dear Romeo");
     single.endpoints.certificate = issued;
     single.endpoints.add_user(&account).await;
-    let (romeo, at, mut received) = (
-        User::new_online(single.endpoints.client_config(&account, 0)).await,
-        single.endpoints.starttls_addresses[0].to_string(),
-        Vec::new(),
-    );
-    let (mut messages, password) =
-        (romeo.messages(), write_file(directory.path(), "password", &format!("{PASSWORD}\n")));
+    let romeo = User::new_online(single.endpoints.client_config(&account, 0)).await;
+    let at = single.endpoints.starttls_addresses[0].to_string();
+    let mut received = Vec::new();
+    let mut messages = romeo.messages();
+    let password = write_file(directory.path(), "password", &format!("{PASSWORD}\n"));
     run_vesta_with_env(
         &[],
         &[
@@ -228,8 +232,10 @@ async fn upload_over_https_works_with_the_ca_generated_on_first_run() {
         "clients = {{ starttls = ['{starttls}'], direct_tls = [] }}\nweb = {{ http = ['{http}'], https = ['{https}'] }}\n\
          console.http = '{console}'\nadministration.http = '{health}'"
     );
-    let (config, data) = (write_file(directory.path(), "vesta.toml", &settings), directory.path().join("data"));
-    let (data, log) = (data.to_str().unwrap(), directory.path().join("log"));
+    let config = write_file(directory.path(), "vesta.toml", &settings);
+    let data = directory.path().join("data");
+    let data = data.to_str().unwrap();
+    let log = directory.path().join("log");
     let mut server =
         Process::start("vesta", &["serve", "--data", data, "--config", &config], &log, &ProcessOptions::default());
     server.wait_for_log("Add two users").await;
@@ -243,8 +249,9 @@ async fn upload_over_https_works_with_the_ca_generated_on_first_run() {
     let config = vesta_client::Config::new("romeo@localhost", PASSWORD).unwrap().with_trust(trust);
     let romeo =
         User::new_online(config.with_server("127.0.0.1", starttls.port(), vesta_client::Security::StartTls)).await;
-    let (mut messages, letter, at) =
-        (romeo.messages(), write_file(directory.path(), "letter", "Dear"), starttls.to_string());
+    let mut messages = romeo.messages();
+    let letter = write_file(directory.path(), "letter", "Dear");
+    let at = starttls.to_string();
     let send =
         ["send", "--from", "romeo@localhost", "--server", &at, "--ca", &ca, "romeo@localhost", "--file", &letter];
     run_vesta_with_env(&[("XMPP_PASSWORD", PASSWORD)], &send, "").await.expect_success();

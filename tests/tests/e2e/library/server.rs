@@ -28,17 +28,16 @@ pub struct Server {
 
 impl Server {
     pub async fn start_vesta(extra_settings: &str) -> Self {
-        let (http, proxy) = (free_address(None), free_address(None));
+        let http = free_address(None);
+        let proxy = free_address(None);
         let options = format!(
             "{RAISED_LIMIT_SETTINGS}web.http = ['{http}']\nweb.public_url = 'http://{http}'\nclients.require_tls = false\nmodules.registration.enabled = true\nmodules.search.enabled = true\n\
              proxy = {{ enabled = true, listen = ['{proxy}'], public_host = '127.0.0.1' }}\n{extra_settings}"
         );
         let single = start_server(&options).await;
-        let (starttls_address, trust, websocket_and_bosh_urls) = (
-            single.endpoints.starttls_addresses[0],
-            single.endpoints.trust(),
-            [format!("ws://{http}/ws"), format!("http://{http}/http-bind")],
-        );
+        let starttls_address = single.endpoints.starttls_addresses[0];
+        let trust = single.endpoints.trust();
+        let websocket_and_bosh_urls = [format!("ws://{http}/ws"), format!("http://{http}/http-bind")];
         Self {
             implementation: "vesta",
             domain: DOMAIN,
@@ -60,10 +59,8 @@ impl Server {
                 .find_map(|it| it.strip_prefix(name)?.parse::<SocketAddr>().ok())
                 .expect(name)
         };
-        let (port, trust) = (
-            address("http=").port(),
-            Trust::Pinned(vec![crate::peers::fingerprint(&directory.path().join("clients.pem")).await]),
-        );
+        let port = address("http=").port();
+        let trust = Trust::Pinned(vec![crate::peers::fingerprint(&directory.path().join("clients.pem")).await]);
         let websocket_and_bosh_urls =
             [format!("ws://localhost:{port}/xmpp-websocket"), format!("http://localhost:{port}/http-bind")];
         Self {
@@ -125,7 +122,8 @@ pub struct User {
 
 impl User {
     pub async fn new_online(config: Config) -> Self {
-        let ((client, events), mut tasks) = (Client::connect(config).await.expect("the login"), JoinSet::new());
+        let (client, events) = Client::connect(config).await.expect("the login");
+        let mut tasks = JoinSet::new();
         tasks.spawn(events.discard());
         let jid = Jid::from(client.jid().expect("a session"));
         let user = Self { account: jid.to_bare(), client, jid, _event_task: tasks };

@@ -19,7 +19,8 @@ use crate::fixtures::{start_server, write_file};
 async fn exchange_messages(config: Config, romeo: &User) {
     let juliet = User::new_online(config).await;
     for (from, to) in [(romeo, &juliet), (&juliet, romeo)] {
-        let (mut messages, texts) = (to.messages(), (0..30).map(|it| "<é>".repeat(1 + 50 * it)));
+        let mut messages = to.messages();
+        let texts = (0..30).map(|it| "<é>".repeat(1 + 50 * it));
         for text in texts.clone() {
             from.chat(to.jid.clone(), &text).await.expect("a session");
         }
@@ -50,7 +51,8 @@ async fn check_bosh_with_uneven_latency(server: &Server, romeo: &User) {
     url.set_host(Some("localhost")).expect("a host");
     url.set_port(Some(listener.local_addr().expect("an address").port())).expect("a port");
     let forward = async move {
-        let (listener, mut connections) = (TcpListener::from_std(listener).expect("a runtime"), JoinSet::new());
+        let listener = TcpListener::from_std(listener).expect("a runtime");
+        let mut connections = JoinSet::new();
         for delay in [Duration::from_millis(20), Duration::ZERO].into_iter().cycle() {
             let (client, _) = listener.accept().await.expect("a connection");
             let server = TcpStream::connect(&upstream).await.expect("the server listens");
@@ -72,7 +74,8 @@ async fn check_bosh_with_uneven_latency(server: &Server, romeo: &User) {
 }
 
 async fn forward_with_delayed_requests(client: TcpStream, server: TcpStream, delay: Duration) -> std::io::Result<()> {
-    let ((from_client, mut to_client), (mut from_server, mut to_server)) = (client.into_split(), server.into_split());
+    let (from_client, mut to_client) = client.into_split();
+    let (mut from_server, mut to_server) = server.into_split();
     let mut from_client = BufReader::with_capacity(1 << 16, from_client);
     let requests = async {
         while let bytes @ [_, ..] = from_client.fill_buf().await? {
@@ -92,8 +95,11 @@ async fn forward_with_delayed_requests(client: TcpStream, server: TcpStream, del
 #[tokio::test]
 #[ignore = "needs microsocks, Tinyproxy: tests/run --ci"]
 async fn every_transport_goes_through_socks5_and_http_proxies() {
-    let (server, socks, http) = (Server::start_vesta("").await, free_address(None), free_address(None));
-    let ((romeo, _), directory) = (server.log_in_romeo_and_juliet().await, server.vesta_server().directory());
+    let server = Server::start_vesta("").await;
+    let socks = free_address(None);
+    let http = free_address(None);
+    let (romeo, _) = server.log_in_romeo_and_juliet().await;
+    let directory = server.vesta_server().directory();
     let _socks = launch_system_program(
         "microsocks",
         &["-i", "127.0.0.1", "-p", &socks.port().to_string(), "-u", "nurse", "-P", "p@ss"],
@@ -124,8 +130,9 @@ async fn every_transport_goes_through_socks5_and_http_proxies() {
 
 #[tokio::test]
 async fn client_discovers_a_secure_websocket_through_host_meta() {
-    let (https, proxy, mut tasks) =
-        (free_address(None), TcpListener::bind("127.0.0.1:0").await.unwrap(), JoinSet::new());
+    let https = free_address(None);
+    let proxy = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let mut tasks = JoinSet::new();
     let single = start_server(&format!("web.https = ['{https}']\nweb.public_url = 'https://chat.{DOMAIN}'")).await;
     single.endpoints.add_user(&format!("romeo@{DOMAIN}")).await;
     let config = single
@@ -136,7 +143,8 @@ async fn client_discovers_a_secure_websocket_through_host_meta() {
     // This HTTP proxy replaces DNS and port 443: it forwards each `CONNECT` to the server's HTTPS listener.
     let forward = async {
         for host in [DOMAIN.to_owned(), format!("chat.{DOMAIN}")] {
-            let (mut client, mut head) = (BufReader::new(proxy.accept().await.unwrap().0), String::new());
+            let mut client = BufReader::new(proxy.accept().await.unwrap().0);
+            let mut head = String::new();
             while client.read_line(&mut head).await.unwrap() > 2 {}
             assert!(head.starts_with(&format!("CONNECT {host}:443 ")), "{head}");
             client.write_all(b"HTTP/1.1 200 OK\r\n\r\n").await.unwrap();

@@ -56,7 +56,8 @@ pub async fn exceed_limit(
     limit_name: &str,
     name: &str,
 ) -> Option<String> {
-    let (xmpp, mut stalled) = (server.endpoints.starttls_addresses[0], Vec::new());
+    let xmpp = server.endpoints.starttls_addresses[0];
+    let mut stalled = Vec::new();
     let create = format!("<body xmlns='{}' rid='1' to='{DOMAIN}'", ns::HTTP_BIND);
     let post = async |body: String| {
         connect_and_send(1, web, &format_http_request("POST /http-bind", body.len(), &body))

@@ -119,7 +119,8 @@ const LIMITS_TESTED_ELSEWHERE: &[(&str, &str)] = &[
 
 /// Options with limits low enough to reach. Messages to `far.example` stay queued, because nothing listens at its address.
 fn server_options(proxy: SocketAddr) -> Options {
-    let (listener, closed_address) = (free_address(None), free_address(None));
+    let listener = free_address(None);
+    let closed_address = free_address(None);
     let pubsub =
         "{ nodes_per_account = 2, items_max = 2, item_bytes_max = 100, bytes_max = 2000, subscribers_max = 2 }";
     Options::with_overrides(&format!(
@@ -179,7 +180,8 @@ async fn each_exceeded_limit_returns_a_clear_error_while_other_clients_are_serve
     let proxy = free_address(None);
     let mut server = SingleServer::start_with(&server_options(proxy)).await;
     let web = crate::web::listener_address(&mut server.process, "http").await;
-    let (mut bystander, current) = (new_user(&server, "bystander").await, Cell::new(""));
+    let mut bystander = new_user(&server, "bystander").await;
+    let current = Cell::new("");
     let round_trips = async {
         loop {
             bystander.ping().await;

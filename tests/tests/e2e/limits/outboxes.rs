@@ -29,7 +29,8 @@ pub async fn exceed_limit(server: &SingleServer, limit_name: &str, name: &str) -
     match limit_name {
         "unacknowledged stanzas of all sessions" => {
             server.endpoints.add_user(&reader).await;
-            let (mut sender, mut sessions) = (new_user(server, name).await, Vec::new());
+            let mut sender = new_user(server, name).await;
+            let mut sessions = Vec::new();
             for number in 0..6 {
                 sessions.push(stream_management_session(server, &format!("{reader}/{number}")).await);
                 send_message_flood(&mut sender, &format!("{reader}/{number}"), 15).await;
@@ -39,8 +40,8 @@ pub async fn exceed_limit(server: &SingleServer, limit_name: &str, name: &str) -
         }
         "stanzas that a slow client has not acknowledged" => {
             server.endpoints.add_user(&reader).await;
-            let (mut flooder, mut phone) =
-                (new_user(server, name).await, stream_management_session(server, &format!("{reader}/phone")).await);
+            let mut flooder = new_user(server, name).await;
+            let mut phone = stream_management_session(server, &format!("{reader}/phone")).await;
             let address = phone.address().to_owned();
             send_message_flood(&mut flooder, &address, 10).await;
             for _ in 0..10 {

@@ -68,7 +68,8 @@ fn repeat_with_index(count: usize, stanza: impl Fn(usize) -> String) -> Vec<Stri
 
 /// Slightly exceeds the limit `limit_name` from a new account, and returns the server's refusal.
 pub async fn exceed_limit(server: &SingleServer, limit_name: &str, name: &str) -> String {
-    let (mut player, limit_name) = (new_user(server, name).await, limit_name.trim_matches('`'));
+    let mut player = new_user(server, name).await;
+    let limit_name = limit_name.trim_matches('`');
     let filler = |bytes: usize| "x".repeat(bytes);
     let message = |children: String| format!("<message id='ID' to='nobody@nowhere.{DOMAIN}'>{children}</message>");
     let stanzas = match limit_name {

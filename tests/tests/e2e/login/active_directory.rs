@@ -22,7 +22,8 @@ const HIDE_ACCOUNT_STATE: &str = "(OD;;RP;4c164200-20c0-11d0-a768-00aa006e0529;;
 fn users_nested_groups_and_disabled_accounts_work() {
     sandbox::run(async {
         let directory = tempfile::tempdir().unwrap();
-        let (ca, path) = (Ca::new(directory.path(), "ca"), directory.path().display().to_string());
+        let ca = Ca::new(directory.path(), "ca");
+        let path = directory.path().display().to_string();
         ca.issue_for_loopback(directory.path());
         std::fs::set_permissions(format!("{path}/server.key"), std::fs::Permissions::from_mode(0o600)).unwrap();
         let config = format!("{path}/dc/etc/smb.conf");
@@ -105,10 +106,8 @@ fn users_nested_groups_and_disabled_accounts_work() {
         access.run_ctl(&["ldap", "test", DOMAIN], "").await.expect_success();
 
         let phone = user_config(access, "ann", PASSWORD).with_device(user_agent("phone"));
-        let (mut ann, mut ben) = (
-            TestClient::new_online("ann", phone.clone()).await,
-            TestClient::new_online("ben", user_config(access, "ben", PASSWORD)).await,
-        );
+        let mut ann = TestClient::new_online("ann", phone.clone()).await;
+        let mut ben = TestClient::new_online("ben", user_config(access, "ben", PASSWORD)).await;
         tool(&["user", "disable", "ben"]).await;
         assert_closed_with(&mut ben, "disabled").await;
         assert_eq!(login_outcome(&user_config(access, "ben", PASSWORD)).await, "not-authorized");

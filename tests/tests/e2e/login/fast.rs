@@ -98,7 +98,8 @@ async fn a_token_is_refused_when_replayed_superseded_stolen_or_revoked() {
         let (mut phone, success) =
             authenticate_with_password(access, &format!("{TOKEN_REQUEST}<bind xmlns='{}'/>", ns::BIND2)).await;
         let devices = ctl_json(access, &format!("user clients {ANN_JID}")).await;
-        let (device, id) = (&devices["items"][0], devices["items"][0]["id"].as_str().unwrap());
+        let device = &devices["items"][0];
+        let id = devices["items"][0]["id"].as_str().unwrap();
         assert!(device["connected"] == true && device["has_token"] == true, "{device}");
         if is_by_user {
             let mut desk = TestClient::new_logged_in("desk", user_config(access, "ann", PASSWORD)).await;
@@ -163,12 +164,14 @@ async fn sasl2_binds_enables_features_and_resumes_inline() {
 #[tokio::test]
 async fn the_client_library_resumes_with_its_token_and_falls_back_to_the_password() {
     let server = SingleServer::start().await;
-    let (access, store) = (&server.endpoints, Arc::new(Mutex::new(None)));
+    let access = &server.endpoints;
+    let store = Arc::new(Mutex::new(None));
     access.add_user(ANN_JID).await;
     let relay = Relay::start(access.direct_tls_addresses[0]).await;
     let mut config =
         user_config(access, "ann", PASSWORD).with_device(user_agent("phone")).with_token_store(store.clone());
-    (config.server, config.reconnect) = (vesta_client::Server::Discover, Some(Backoff::default()));
+    config.server = vesta_client::Server::Discover;
+    config.reconnect = Some(Backoff::default());
     let config = config.with_server("127.0.0.1", relay.address.port(), Security::DirectTls);
     let (client, mut events) = Client::connect(config.clone()).await.unwrap();
     client.ping(None).await.unwrap();

@@ -104,7 +104,8 @@ async fn directory_users_failures_are_diagnosed() {
     let ca = Ca::new(directory.path(), "ca");
     let slapd = Slapd::start(&ca, &person_ldif("ann")).await;
     let server = SingleServer::start_with(&ldap_options(&ca, &[format!("ldap://{}", slapd.ldap_address)], "")).await;
-    let (access, mut streams) = (&server.endpoints, Vec::new());
+    let access = &server.endpoints;
+    let mut streams = Vec::new();
     while let Ok(stream) = Box::pin(Stream::connect(&ldap_user_config(access, "ann"))).await {
         streams.push(stream);
         assert!(streams.len() <= 64);

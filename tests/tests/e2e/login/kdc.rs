@@ -59,7 +59,8 @@ impl Kdc {
     }
 
     async fn launch(&mut self, command: &str) {
-        let (script, options) = (self.script(&format!("exec {command}")), ProcessOptions::default());
+        let script = self.script(&format!("exec {command}"));
+        let options = ProcessOptions::default();
         self.process =
             Some(Process::start_program("kdc", "sh".as_ref(), &["-ec", &script], &self.path("log"), &options));
         wait_for_listener("the KDC", self.address).await;
@@ -96,7 +97,8 @@ impl Kdc {
 
     /// Logs in with `tests/kerberos/login.py`. Returns the account's user name, or the error condition.
     pub async fn log_in(&self, access: &Endpoints, user: &str, flags: &str) -> String {
-        let (address, ca) = (access.direct_tls_addresses[0], &access.certificate.certificate_path);
+        let address = access.direct_tls_addresses[0];
+        let ca = &access.certificate.certificate_path;
         let command =
             format!("/usr/bin/python3 '{TESTS_DIRECTORY}/kerberos/login.py' {address} {ca:?} {DOMAIN} {flags}");
         self.run_as(user, &command).await.replace(&format!("@{DOMAIN}"), "")

@@ -108,7 +108,9 @@ async fn kerberos_user_cannot_set_a_first_password() {
 async fn imported_administrator_without_a_password_is_refused() {
     let kdc = Kdc::start_mit(&["ann", "boss"]).await;
     let server = SingleServer::start_with(&kdc.options()).await;
-    let (access, export, config) = (&server.endpoints, kdc.path("users.xml"), kdc.path("vesta.toml"));
+    let access = &server.endpoints;
+    let export = kdc.path("users.xml");
+    let config = kdc.path("vesta.toml");
     let host = format!("<host jid='{DOMAIN}'><user name='ann'/><user name='boss'/></host>");
     std::fs::write(&export, format!("<server-data xmlns='urn:xmpp:pie:0'>{host}</server-data>")).unwrap();
     std::fs::write(&config, format!("hosts = [{{ domain = '{DOMAIN}' }}]")).unwrap();
@@ -194,7 +196,8 @@ async fn keytab_changes_apply_at_once_and_failures_name_their_cause() {
 #[tokio::test]
 #[ignore = "needs PostgreSQL, OpenLDAP, Kerberos: tests/run --ci"]
 async fn directory_decides_who_gets_in_and_no_manager_accepts_a_replay() {
-    let (kdc, directory) = (Kdc::start_mit(&["ann", "stranger"]).await, tempfile::tempdir().unwrap());
+    let kdc = Kdc::start_mit(&["ann", "stranger"]).await;
+    let directory = tempfile::tempdir().unwrap();
     let ca = Ca::new(directory.path(), "ca");
     let slapd = Slapd::start(&ca, &person_ldif("ann")).await;
     let kerberos = format!(

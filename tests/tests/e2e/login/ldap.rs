@@ -72,8 +72,10 @@ async fn fetch_roster(player: &mut TestClient) -> Vec<String> {
 #[ignore = "needs OpenLDAP: tests/run --ci"]
 async fn logins_fail_over_between_ldap_servers_and_fail_temporarily_when_all_are_down() {
     let directory = tempfile::tempdir().unwrap();
-    let (ca, entries) = (Ca::new(directory.path(), "ca"), person_ldif("ann") + &person_ldif("ben"));
-    let (mut first, mut second) = (Slapd::start(&ca, &entries).await, Slapd::start(&ca, &entries).await);
+    let ca = Ca::new(directory.path(), "ca");
+    let entries = person_ldif("ann") + &person_ldif("ben");
+    let mut first = Slapd::start(&ca, &entries).await;
+    let mut second = Slapd::start(&ca, &entries).await;
     let server = SingleServer::start_with(&ldap_options(
         &ca,
         &[format!("ldap://{}", first.ldap_address), format!("ldaps://{}", second.ldaps_address)],
@@ -207,8 +209,9 @@ async fn ldap_is_configured_at_run_time_without_revealing_its_password() {
     let directory = tempfile::tempdir().unwrap();
     let slapd = Slapd::start(&Ca::new(directory.path(), "ca"), &person_ldif("ann")).await;
     let server = SingleServer::start().await;
-    let (access, url, service) =
-        (&server.endpoints, format!("ldap://{}", slapd.ldap_address), format!("cn=vesta,{BASE_DN}"));
+    let access = &server.endpoints;
+    let url = format!("ldap://{}", slapd.ldap_address);
+    let service = format!("cn=vesta,{BASE_DN}");
     assert!(
         access.run_ctl(&["ldap", "configure", DOMAIN, "--logins", "on"], "").await.stderr.contains("urls must list")
     );
@@ -237,10 +240,8 @@ async fn ldap_is_configured_at_run_time_without_revealing_its_password() {
 #[ignore = "slow; needs OpenLDAP: tests/run --full directory"]
 async fn login_needs_only_two_ldap_requests_in_a_large_directory() {
     let directory = tempfile::tempdir().unwrap();
-    let (ca, people) = (
-        Ca::new(directory.path(), "ca"),
-        String::from_iter((0..50_000).map(|number| person_ldif(&format!("u{number}")))),
-    );
+    let ca = Ca::new(directory.path(), "ca");
+    let people = String::from_iter((0..50_000).map(|number| person_ldif(&format!("u{number}"))));
     let slapd =
         Slapd::start(&ca, &(people + &group_ldif("Many", (0..5_000).map(|number| format!("uid=u{number}"))))).await;
     let server = SingleServer::start_with(&ldap_options(
@@ -278,7 +279,8 @@ async fn room_membership_survives_a_rolling_upgrade() {
     if !crate::fixtures::accepts_configuration(&previous, "[authentication.ldap]").await {
         return println!("the older build has no LDAP provider");
     }
-    let (ca, sales) = (Ca::new(directory.path(), "ca"), group_ldif("Sales", ["uid=ann", "uid=ben", "uid=cleo"]));
+    let ca = Ca::new(directory.path(), "ca");
+    let sales = group_ldif("Sales", ["uid=ann", "uid=ben", "uid=cleo"]);
     let slapd = Slapd::start(&ca, &(["ann", "ben", "cleo"].map(person_ldif).concat() + &sales)).await;
     let settings = format!("sync_interval = '1h'\nroom_members = ['{ROOM}=Sales']");
     let options = ldap_options(&ca, &[format!("ldaps://{}", slapd.ldaps_address)], &settings);

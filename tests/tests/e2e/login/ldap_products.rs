@@ -26,7 +26,8 @@ async fn replace_bind_results(listener: TcpListener, server: SocketAddr, code: A
         let (mut from_client, mut to_client) = listener.accept().await.expect("a connection").0.into_split();
         let (mut from_server, mut to_server) = TcpStream::connect(server).await.expect("a connection").into_split();
         tasks.spawn(async move { tokio::io::copy(&mut from_client, &mut to_server).await.map(drop) });
-        let (code, mut buffer) = (code.clone(), vec![0; 4096]);
+        let code = code.clone();
+        let mut buffer = vec![0; 4096];
         tasks.spawn(async move {
             while let length @ 1.. = from_server.read(&mut buffer).await? {
                 if let Some(start) = buffer[..length].windows(5).position(|it| it == REFUSED_BIND) {
@@ -45,7 +46,8 @@ async fn refused_bind_does_not_affect_other_logins() {
     let directory = tempfile::tempdir().unwrap();
     let ca = Ca::new(directory.path(), "ca");
     let slapd = Slapd::start(&ca, &["ann", "ben"].map(person_ldif).concat()).await;
-    let (listener, code) = (TcpListener::bind("127.0.0.1:0").await.unwrap(), Arc::new(AtomicU8::new(49)));
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let code = Arc::new(AtomicU8::new(49));
     let urls = [format!("ldap://{}", listener.local_addr().unwrap())];
     let _proxy = JoinSet::from_iter([replace_bind_results(listener, slapd.ldap_address, code.clone())]);
     let server = SingleServer::start_with(&ldap_options(&ca, &urls, "starttls = false")).await;
@@ -71,7 +73,8 @@ async fn directory_names_are_escaped() {
     let urls = [format!("ldap://{}", slapd.ldap_address)];
     let server =
         start_synchronized(&ldap_options(&ca, &urls, "shared_groups = ['Staff']\nroles.viewer = ['Staff']")).await;
-    let (access, password) = (&server.endpoints, "Ann Lee's password");
+    let access = &server.endpoints;
+    let password = "Ann Lee's password";
     for command in ["role list", "group show vesta.example Staff"] {
         assert_eq!(listed_names(access, command).await, [r"ann\20lee", r"o\27neil"]);
     }
@@ -143,7 +146,8 @@ async fn compat_tree_primary_groups_and_expiry_are_understood() {
 #[tokio::test]
 async fn explicit_key_overrides_the_preset_even_with_its_default_value() {
     let server = SingleServer::start().await;
-    let (person, user) = ("(objectClass=person)", "(&(objectCategory=person)(objectClass=user))");
+    let person = "(objectClass=person)";
+    let user = "(&(objectCategory=person)(objectClass=user))";
     for (command, filter, attribute) in [
         ("ldap configure vesta.example --preset active-directory", user, "sAMAccountName"),
         ("ldap configure vesta.example --preset lldap", person, "uid"),

@@ -27,7 +27,8 @@ fn replace_members(name: &str) -> String {
 #[ignore = "needs OpenLDAP: tests/run --ci"]
 async fn manual_works_beyond_the_size_limit_of_stock_openldap() {
     let directory = tempfile::tempdir().unwrap();
-    let (ca, password_file) = (Ca::new(directory.path(), "ca"), directory.path().join("password"));
+    let ca = Ca::new(directory.path(), "ca");
+    let password_file = directory.path().join("password");
     std::fs::write(&password_file, SERVICE_PASSWORD).unwrap();
     let names = (0..500)
         .map(|it| format!("g{it}"))
@@ -94,7 +95,8 @@ async fn mass_removal_waits_for_confirmation() {
     let directory = tempfile::tempdir().unwrap();
     let ca = Ca::new(directory.path(), "ca");
     let groups = group_ldif("Staff", (0..7).map(|it| format!("uid=u{it}"))) + &group_ldif("Admins", ["uid=u0"]);
-    let (mut primary, replica) = (Slapd::start(&ca, &(people(7) + &groups)).await, Slapd::start(&ca, "").await);
+    let mut primary = Slapd::start(&ca, &(people(7) + &groups)).await;
+    let replica = Slapd::start(&ca, "").await;
     let urls = [&primary, &replica].map(|it| format!("ldap://{}", it.ldap_address));
     let server =
         start_synchronized(&ldap_options(&ca, &urls, "shared_groups = ['Staff']\nroles.administrator = ['Admins']"))
@@ -154,7 +156,8 @@ async fn replica_without_groups_does_not_revoke_the_only_administrator() {
     let directory = tempfile::tempdir().unwrap();
     let ca = Ca::new(directory.path(), "ca");
     let groups = ["Admins", "Staff"].map(|name| group_ldif(name, ["uid=u0"])).concat();
-    let (mut primary, replica) = (Slapd::start(&ca, &(people(2) + &groups)).await, Slapd::start(&ca, &people(2)).await);
+    let mut primary = Slapd::start(&ca, &(people(2) + &groups)).await;
+    let replica = Slapd::start(&ca, &people(2)).await;
     let urls = [&primary, &replica].map(|it| format!("ldap://{}", it.ldap_address));
     let server = start_synchronized(&ldap_options(&ca, &urls, "roles.administrator = ['Admins']")).await;
     let access = &server.endpoints;
@@ -178,8 +181,8 @@ async fn role_is_revoked_while_a_mass_removal_waits() {
         + &group_ldif("Inner", ["uid=u0", "uid=u1"])
         + &group_ldif("Admins", ["cn=Inner"]);
     let slapd = Slapd::start(&ca, &(people(7) + &groups)).await;
-    let (urls, keys) =
-        ([format!("ldap://{}", slapd.ldap_address)], "shared_groups = ['Staff']\nroles.administrator = ['Admins']");
+    let urls = [format!("ldap://{}", slapd.ldap_address)];
+    let keys = "shared_groups = ['Staff']\nroles.administrator = ['Admins']";
     let server = start_synchronized(&ldap_options(&ca, &urls, keys)).await;
     let access = &server.endpoints;
     slapd.modify_entry("cn=Staff", "changetype: delete").await;
@@ -225,7 +228,8 @@ async fn withheld_password_date_ends_no_session() {
 #[ignore = "needs OpenLDAP: tests/run --ci"]
 async fn names_with_irregular_lower_case_log_in() {
     let directory = tempfile::tempdir().unwrap();
-    let (ca, names) = (Ca::new(directory.path(), "ca"), ["İrem", "ΟΔΟΣ", "Νίκος"]);
+    let ca = Ca::new(directory.path(), "ca");
+    let names = ["İrem", "ΟΔΟΣ", "Νίκος"];
     let slapd = Slapd::start(&ca, &names.map(|it| person_ldif(it).replace("mail:", "description:")).concat()).await;
     let server = start_synchronized(&ldap_options(&ca, &[format!("ldap://{}", slapd.ldap_address)], "")).await;
     for name in names {

@@ -28,16 +28,18 @@ pub fn bearer_token_config(access: &Endpoints, name: &str, token: &str) -> vesta
 #[tokio::test]
 #[ignore = "needs PostgreSQL, Node.js: tests/run --ci"]
 async fn only_valid_tokens_of_the_provider_log_in() {
-    let (directory, address) = (tempfile::tempdir().unwrap(), free_address(None));
+    let directory = tempfile::tempdir().unwrap();
+    let address = free_address(None);
     let mut provider = start_oidc_provider(address.port(), &directory.path().join("first")).await;
-    let (issuer, secret_file) = (format!("http://{address}"), directory.path().join("secret"));
+    let issuer = format!("http://{address}");
+    let secret_file = directory.path().join("secret");
     std::fs::write(&secret_file, CLIENT_SECRET).unwrap();
     let replacements =
         [("https://login.example.com", issuer.as_str()), ("/etc/vesta/oidc-secret", secret_file.to_str().unwrap())];
     let settings = vesta_tests::manual::adapted_code_block("operators/accounts/sso.md", "issuer", &replacements);
     let cluster = Cluster::start_with(&Options::with_overrides(&settings)).await;
-    let (access, http) =
-        (&cluster.endpoints, reqwest::Client::builder().no_proxy().pool_max_idle_per_host(0).build().unwrap());
+    let access = &cluster.endpoints;
+    let http = reqwest::Client::builder().no_proxy().pool_max_idle_per_host(0).build().unwrap();
     let mint = async |query: &str| {
         http.get(format!("http://{address}/mint?{query}")).send().await.unwrap().text().await.unwrap()
     };
@@ -61,7 +63,8 @@ async fn only_valid_tokens_of_the_provider_log_in() {
             "{claims}"
         );
     }
-    let (parts, ben): (Vec<_>, _) = (jwt.split('.').collect(), mint("user=ben&jwt={}").await);
+    let parts: Vec<_> = jwt.split('.').collect();
+    let ben = mint("user=ben&jwt={}").await;
     for header in [r#"{"alg":"none"}"#, r#"{"alg":"HS256"}"#] {
         assert_eq!(
             try_token("ann", &format!("{}.{}.", URL_SAFE_NO_PAD.encode(header), parts[1])).await,

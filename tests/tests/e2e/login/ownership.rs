@@ -21,7 +21,8 @@ async fn set_providers(access: &Endpoints, providers: &str) {
 #[ignore = "needs OpenLDAP: tests/run --ci"]
 async fn stored_password_stops_working_when_ldap_takes_over_the_account() {
     let directory = tempfile::tempdir().unwrap();
-    let (ca, admins) = (Ca::new(directory.path(), "ca"), group_ldif("admins", ["uid=bot"]));
+    let ca = Ca::new(directory.path(), "ca");
+    let admins = group_ldif("admins", ["uid=bot"]);
     let mut slapd = Slapd::start(&ca, &["ann", "ben", "boss"].map(person_ldif).concat()).await;
     let settings = format!(
         "[authentication.ldap]\nurls = ['ldap://{}']\nca_file = {:?}\nbase_dn = '{BASE_DN}'\nbind_dn = 'cn=vesta,{BASE_DN}'\n\
@@ -112,7 +113,8 @@ pub(super) async fn register(access: &Endpoints, name: &str) -> String {
 #[tokio::test]
 #[ignore = "needs PostgreSQL, Node.js: tests/run --ci"]
 async fn oidc_login_cannot_take_over_a_self_registered_or_privileged_account() {
-    let (directory, issuer) = (tempfile::tempdir().unwrap(), free_address(None));
+    let directory = tempfile::tempdir().unwrap();
+    let issuer = free_address(None);
     let _provider = oidc::start_oidc_provider(issuer.port(), &directory.path().join("log")).await;
     let settings = format!(
         "modules.registration.enabled = true\nmodules.muc.administrators = ['warden@{DOMAIN}']\n\
@@ -120,7 +122,8 @@ async fn oidc_login_cannot_take_over_a_self_registered_or_privileged_account() {
          oidc = {{ issuer = 'http://{issuer}', client_id = 'vesta', client_secret = '{CLIENT_SECRET}' }}"
     );
     let cluster = Cluster::start_with(&Options::with_overrides(&settings)).await;
-    let (access, http) = (&cluster.endpoints, reqwest::Client::builder().no_proxy().build().unwrap());
+    let access = &cluster.endpoints;
+    let http = reqwest::Client::builder().no_proxy().build().unwrap();
     let sign_on = async |name: &str, provider_username: &str| {
         let minted = http.get(format!("http://{issuer}/mint?user={provider_username}&jwt={{}}")).send().await.unwrap();
         login_outcome(&bearer_token_config(access, name, &minted.text().await.unwrap())).await

@@ -20,7 +20,8 @@ fn client_tls_config(
     version: &'static SupportedProtocolVersion,
     is_post_quantum: bool,
 ) -> ConfigBuilder<ClientConfig, rustls::client::WantsClientCert> {
-    let (mut roots, mut provider) = (RootCertStore::empty(), default_provider());
+    let mut roots = RootCertStore::empty();
+    let mut provider = default_provider();
     roots.add(access.certificate.der.clone()).expect("a certificate");
     if !is_post_quantum {
         provider.kx_groups = vec![kx_group::X25519, kx_group::SECP256R1];
@@ -46,7 +47,8 @@ pub(super) fn user_with_certificate(access: &Endpoints, name: &str, ca: &Ca, add
 #[tokio::test]
 async fn a_certificate_logs_in_only_as_an_address_that_the_ca_has_certified() {
     let directory = tempfile::tempdir().unwrap();
-    let (ca, unknown) = (Ca::new(directory.path(), "ca"), Ca::new(directory.path(), "unknown"));
+    let ca = Ca::new(directory.path(), "ca");
+    let unknown = Ca::new(directory.path(), "unknown");
     let server = start_server(&format!(
         "[authentication]\nproviders = ['certificate']\nclient_ca_file = {:?}",
         ca.certificate_path
@@ -137,7 +139,8 @@ async fn weak_passwords_and_weak_connections_are_refused_with_the_reason() {
 async fn assert_guest_cannot_relay_to_remote_servers(guest: &mut TestClient, host: &str) {
     const MUC_NS: &str = "http://jabber.org/protocol/muc";
     const PUBSUB_NS: &str = "http://jabber.org/protocol/pubsub";
-    let (room, remote) = (format!("lobby@rooms.{host}"), "x@remote.example");
+    let room = format!("lobby@rooms.{host}");
+    let remote = "x@remote.example";
     guest.send(&format!("<presence to='{room}/guest'><x xmlns='{MUC_NS}'/></presence>")).await;
     guest.wait_for("the subject", |it| to_xml(it).contains("<subject")).await;
     guest

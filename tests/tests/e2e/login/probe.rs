@@ -195,7 +195,8 @@ async fn probe_follows_new_passwords_and_certificates_but_refuses_an_expired_one
     assert_fails(&probe_once(&server, "short", "").await, "at least 20");
 
     let served = &server.endpoints.certificate;
-    let (password, trusted) = (directory.path().join("password"), directory.path().join("trusted"));
+    let password = directory.path().join("password");
+    let trusted = directory.path().join("trusted");
     std::fs::write(&password, "wrong").unwrap();
     std::fs::copy(&served.certificate_path, &trusted).unwrap();
     let mut probe =
@@ -240,7 +241,8 @@ async fn probe_sends_a_directory_password_only_to_a_verified_server() {
 #[tokio::test]
 #[ignore = "needs Node.js: tests/run --ci"]
 async fn probe_logs_in_with_client_credentials() {
-    let (directory, address) = (tempfile::tempdir().unwrap(), free_address(None));
+    let directory = tempfile::tempdir().unwrap();
+    let address = free_address(None);
     let _provider = start_oidc_provider(address.port(), &directory.path().join("log")).await;
     let settings = format!(
         "authentication.providers = ['oidc']\n[authentication.oidc]\nissuer = 'http://{address}'\nclient_id = 'vesta'\n\

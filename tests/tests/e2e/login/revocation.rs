@@ -71,10 +71,8 @@ async fn stream_cannot_bind_after_its_access_is_revoked() {
 async fn stream_authenticated_with_the_old_password_cannot_resume() {
     let server = start_server("modules.registration.enabled = true").await;
     server.endpoints.add_user(ANN_JID).await;
-    let (mut thief, mut ann) = (
-        unbound_stream(&server.endpoints).await,
-        TestClient::new_logged_in("ann", user_config(&server.endpoints, "ann", PASSWORD)).await,
-    );
+    let mut thief = unbound_stream(&server.endpoints).await;
+    let mut ann = TestClient::new_logged_in("ann", user_config(&server.endpoints, "ann", PASSWORD)).await;
     ann.send("<enable xmlns='urn:xmpp:sm:3' resume='true'/>").await;
     let id = ann.receive_element().await.attribute("id").expect("resumption").to_owned();
     let change = "<query xmlns='jabber:iq:register'><username>ann</username><password>another</password></query>";

@@ -54,13 +54,15 @@ impl Slapd {
             "dn: {BASE_DN}\nobjectClass: domain\ndc: verona\n\ndn: cn=vesta,{BASE_DN}\nobjectClass: applicationProcess\nobjectClass: simpleSecurityObject\n\
              cn: vesta\nuserPassword: {SERVICE_PASSWORD}\n\n"
         );
-        let (config_directory, file) = (format!("{path}/slapd.d"), format!("{path}/initial.ldif"));
+        let config_directory = format!("{path}/slapd.d");
+        let file = format!("{path}/initial.ldif");
         std::fs::create_dir(&config_directory).expect("a writable directory");
         for (suffix, ldif) in [("cn=config", config), (BASE_DN, top + entries)] {
             std::fs::write(&file, ldif).expect("a writable directory");
             run_program(system_program("slapadd"), &["-q", "-F", &config_directory, "-b", suffix, "-l", &file]).await;
         }
-        let (ldap_address, ldaps_address) = (free_address(None), free_address(None));
+        let ldap_address = free_address(None);
+        let ldaps_address = free_address(None);
         Self { process: launch(&directory, ldap_address, ldaps_address).await, ldap_address, ldaps_address, directory }
     }
 
@@ -77,7 +79,8 @@ impl Slapd {
     pub async fn apply(&self, suffix: &str, ldif: &str) {
         let file = self.directory.path().join("change.ldif");
         std::fs::write(&file, ldif).expect("a writable directory");
-        let (url, root) = (format!("ldap://{}", self.ldap_address), format!("cn=admin,{suffix}"));
+        let url = format!("ldap://{}", self.ldap_address);
+        let root = format!("cn=admin,{suffix}");
         run_program(
             "ldapmodify",
             &["-a", "-x", "-H", &url, "-D", &root, "-w", "root", "-f", file.to_str().expect("a plain path")],
@@ -96,7 +99,8 @@ impl Slapd {
 }
 
 async fn launch(directory: &TempDir, ldap: SocketAddr, ldaps: SocketAddr) -> Process {
-    let (config, log) = (format!("{}/slapd.d", directory.path().display()), directory.path().join("log"));
+    let config = format!("{}/slapd.d", directory.path().display());
+    let log = directory.path().join("log");
     std::fs::write(&log, "").expect("a writable directory");
     let arguments = ["-d", "stats", "-F", &config, "-h", &format!("ldap://{ldap} ldaps://{ldaps}")];
     let mut process = start_program("slapd", &system_program("slapd"), &arguments, &log);

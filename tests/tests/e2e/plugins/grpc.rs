@@ -20,12 +20,13 @@ async fn send_until_received_as(from: &User, to: &mut User, word: &str, expected
 #[tokio::test]
 #[ignore = "needs PostgreSQL, grpcio: tests/run --ci"]
 async fn the_word_filter_is_added_disabled_and_removed_on_all_routers() {
-    let (cluster, listen) = (Cluster::start().await, free_address(None).to_string());
+    let cluster = Cluster::start().await;
+    let listen = free_address(None).to_string();
     let _filter =
         start_python("docs/developers/word_filter.py", &[&listen, "plague"], &cluster.directory().join("filter.log"))
             .await;
-    let (access, [mut romeo, senders @ ..]) =
-        (&cluster.endpoints, online_users(&cluster.endpoints, ["romeo", "a", "b", "c", "d", "e", "f"]).await);
+    let access = &cluster.endpoints;
+    let [mut romeo, senders @ ..] = online_users(&cluster.endpoints, ["romeo", "a", "b", "c", "d", "e", "f"]).await;
     for (command, expected) in [
         (format!("add words http://{listen} --kinds message --timeout 10s"), "a ***!"),
         ("disable words".into(), "a Plague!"),
@@ -50,7 +51,8 @@ async fn the_word_filter_is_added_disabled_and_removed_on_all_routers() {
 #[tokio::test]
 #[ignore = "needs grpcio: tests/run --ci"]
 async fn events_are_queued_until_the_plug_in_connects() {
-    let (single, listen) = (SingleServer::start().await, free_address(None).to_string());
+    let single = SingleServer::start().await;
+    let listen = free_address(None).to_string();
     run_ctl(&single.endpoints, &format!("plugin add probe http://{listen} --events login")).await;
     let [mut early] = online_users(&single.endpoints, ["early"]).await;
     let _probe = start_python("tests/plugins/probe.py", &[&listen], &single.directory().join("probe.log")).await;
@@ -60,10 +62,12 @@ async fn events_are_queued_until_the_plug_in_connects() {
 #[tokio::test]
 #[ignore = "needs grpcio: tests/run --ci"]
 async fn plugin_can_filter_stanzas_answer_requests_authenticate_and_send() {
-    let (directory, listen) = (tempfile::tempdir().unwrap(), free_address(None).to_string());
+    let directory = tempfile::tempdir().unwrap();
+    let listen = free_address(None).to_string();
     let mut probe = start_python("tests/plugins/probe.py", &[&listen], &directory.path().join("probe.log")).await;
     let single = start_server("authentication.providers = ['plugin', 'internal']").await;
-    let (access, juliet_address) = (&single.endpoints, account_jid("juliet"));
+    let access = &single.endpoints;
+    let juliet_address = account_jid("juliet");
     let fields = format!(
         "probe http://{listen} --kinds chat --recipients {juliet_address} --namespaces urn:example:oracle --events login --authenticates"
     );

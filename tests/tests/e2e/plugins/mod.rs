@@ -16,8 +16,8 @@ use crate::fixtures::{account_jid, start_program, start_server};
 /// Starts a script with the Python interpreter that has gRPC installed. `script` is relative to the repository.
 async fn start_python(script: &str, arguments: &[&str], log: &Path) -> Process {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
-    let (python, path) =
-        (run_program(root.join("tests/plugins/install"), &[]).await, root.join(script).display().to_string());
+    let python = run_program(root.join("tests/plugins/install"), &[]).await;
+    let path = root.join(script).display().to_string();
     std::fs::write(log, "").expect("a writable directory");
     let mut process = start_program(script, Path::new(python.trim()), &[&[path.as_str()], arguments].concat(), log);
     process.wait_for_log("listening").await;
@@ -41,11 +41,12 @@ async fn extension_adds_configuration_commands_jobs_routes_export_and_metrics() 
     let web = vesta_tests::deployment::free_address(None);
     let mut single = start_server(&format!("web.http = ['{web}']")).await;
     single.process.terminate().await;
-    let (program, config) =
-        (vesta_binary_path().with_file_name("vesta-example-extension"), single.directory().join("extended.toml"));
+    let program = vesta_binary_path().with_file_name("vesta-example-extension");
+    let config = single.directory().join("extended.toml");
     let original = std::fs::read_to_string(single.directory().join("vesta.toml")).unwrap();
     std::fs::write(&config, original + "\n[extensions.brevity]\ncharacters_max = 5\n").unwrap();
-    let (config, data) = (config.to_str().unwrap(), single.endpoints.admin_data_directory.to_str().unwrap());
+    let config = config.to_str().unwrap();
+    let data = single.endpoints.admin_data_directory.to_str().unwrap();
     assert!(
         vesta_tests::process::run_vesta(&["config", "check", config], "")
             .await

@@ -66,7 +66,8 @@ async fn events_survive_a_crash_in_postgresql() {
 
 #[tokio::test]
 async fn private_addresses_are_refused_as_ip_literals_and_as_host_names() {
-    let (single, listener) = (SingleServer::start().await, std::net::TcpListener::bind("127.0.0.1:0").unwrap());
+    let single = SingleServer::start().await;
+    let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let port = listener.local_addr().unwrap().port();
     let refused =
         single.endpoints.run_ctl(&["webhook", "add", "a", &format!("http://127.0.0.1:{port}")], "").await.stderr;

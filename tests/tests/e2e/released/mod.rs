@@ -62,7 +62,8 @@ impl Release {
     }
 
     fn server_options(self, data: Option<&str>) -> Options {
-        let (base_config, data_archive) = (self.read_file("vesta.toml"), data.map(|name| self.file_path(name)));
+        let base_config = self.read_file("vesta.toml");
+        let data_archive = data.map(|name| self.file_path(name));
         // The test harness sets `drain_timeout` by its original name, `drain`, which every release accepts. Use the same name in the base
         // configuration.
         let base_config = base_config.replace("\ndrain_timeout =", "\ndrain =");
@@ -116,7 +117,8 @@ impl Release {
     }
 
     async fn verify_postgres_data(self) {
-        let (database, mut psql) = (postgres::create_database().await, Command::new("psql"));
+        let database = postgres::create_database().await;
+        let mut psql = Command::new("psql");
         run_to_success(
             psql.args(["--quiet", "--no-psqlrc", "-v", "ON_ERROR_STOP=1", &database, "-f"])
                 .arg(self.file_path("postgres.sql")),

@@ -90,11 +90,13 @@ async fn assert_recovery_email_follows_only_administrators(access: &Endpoints, a
 #[ignore = "needs PostgreSQL: tests/run"]
 async fn every_manager_serves_an_account_from_invitation_to_deletion() {
     let settings = "console.enabled = false\nmodules.invitations.accounts = 'administrators'";
-    let (mut cluster, mut listeners) = (Cluster::start_with(&server_options(settings)).await, Vec::new());
+    let mut cluster = Cluster::start_with(&server_options(settings)).await;
+    let mut listeners = Vec::new();
     for manager in &mut cluster.managers {
         listeners.push(listener_address(&mut manager.process, "http").await);
     }
-    let (mut browser, account) = (Browser::new(listeners), format!("ann@{DOMAIN}"));
+    let mut browser = Browser::new(listeners);
+    let account = format!("ann@{DOMAIN}");
     let link = async |command: &[&str]| {
         let output = cluster.endpoints.run_ctl_with_retry(command, "").await;
         between(&output, &format!("{PUBLIC_URL}/account/"), '\n').to_owned()

@@ -176,8 +176,10 @@ async fn directory_that_fails_later_is_reported() {
 #[tokio::test]
 #[ignore = "needs MinIO: tests/run --full stores"]
 async fn manual_works_with_minio_and_its_refusals_are_explained() {
-    let (temporary, address) = (tempfile::tempdir().unwrap(), free_address(None));
-    let (directory, path) = (temporary.path(), temporary.path().display());
+    let temporary = tempfile::tempdir().unwrap();
+    let address = free_address(None);
+    let directory = temporary.path();
+    let path = temporary.path().display();
     let identity = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
     std::fs::write(directory.join("public.crt"), identity.cert.pem()).unwrap();
     std::fs::write(directory.join("private.key"), identity.signing_key.serialize_pem()).unwrap();
@@ -187,7 +189,8 @@ async fn manual_works_with_minio_and_its_refusals_are_explained() {
     let environment = variables.map(|(name, value)| (format!("MINIO_{name}"), value.to_owned())).into();
     let program = run_program(concat!(env!("CARGO_MANIFEST_DIR"), "/tool"), &["minio"]).await;
     let line = format!("server --address {address} --console-address {} -S {path} {path}/data", free_address(None));
-    let (arguments, options) = (Vec::from_iter(line.split(' ')), ProcessOptions { environment, ..Default::default() });
+    let arguments = Vec::from_iter(line.split(' '));
+    let options = ProcessOptions { environment, ..Default::default() };
     let mut minio =
         Process::start_program("MinIO", program.trim().as_ref(), &arguments, &directory.join("log"), &options);
     minio.wait_for_log("API: https").await;
@@ -207,7 +210,8 @@ async fn manual_works_with_minio_and_its_refusals_are_explained() {
         expect_remedy(directory, &settings.replace(right, wrong), remedy).await;
     }
     let mut server = SingleServer::start_with(&server_options(&settings)).await;
-    let (web, bytes) = (listener_address(&mut server.process, "http").await, vec![7; 12_000_000]);
+    let web = listener_address(&mut server.process, "http").await;
+    let bytes = vec![7; 12_000_000];
     let slot = request_slot(&mut new_user(&server.endpoints, "romeo", 1).await, "a", bytes.len(), "a/b").await;
     assert_eq!(put_file(web, &slot.put_path, &bytes).await, 201);
     assert!(get_file(web, &slot.get_path, None).await.bytes().await.unwrap() == bytes);

@@ -125,7 +125,8 @@ async fn slots_and_files_expire() {
     let mut server = SingleServer::start_with(&server_options(settings)).await;
     let web = listener_address(&mut server.process, "http").await;
     let mut romeo = new_user(&server.endpoints, "romeo", 1).await;
-    let (unused, used) = (request_slot(&mut romeo, "a", 1, "a/b").await, request_slot(&mut romeo, "b", 1, "a/b").await);
+    let unused = request_slot(&mut romeo, "a", 1, "a/b").await;
+    let used = request_slot(&mut romeo, "b", 1, "a/b").await;
     assert_eq!(put_file(web, &used.put_path, b"1").await, 201);
     server.process.wait_for_log("deleted expired files").await;
     assert_eq!(count_files(&server.endpoints.admin_data_directory.join("files")), 0);
@@ -138,8 +139,8 @@ async fn slots_and_files_expire() {
 async fn queued_uploads_do_not_block_others_on_the_same_connection() {
     const FILE_BYTES: usize = 1 << 20;
     let mut server = SingleServer::start_with(&server_options("limits.memory = '160 MiB'")).await;
-    let (https, mut romeo) =
-        (listener_address(&mut server.process, "https").await, new_user(&server.endpoints, "romeo", 1).await);
+    let https = listener_address(&mut server.process, "https").await;
+    let mut romeo = new_user(&server.endpoints, "romeo", 1).await;
     let root = reqwest::Certificate::from_der(&server.endpoints.certificate.der).unwrap();
     let client = reqwest::Client::builder().no_proxy().resolve(DOMAIN, https).tls_certs_only([root]);
     let client = client.timeout(vesta_tests::WAIT_TIMEOUT).build().unwrap();
@@ -165,7 +166,8 @@ async fn memory_does_not_grow_with_the_size_of_a_file() {
     let mut server = SingleServer::start_with(&server_options("")).await;
     let web = listener_address(&mut server.process, "http").await;
     let slot = request_slot(&mut new_user(&server.endpoints, "romeo", 1).await, "large", FILE_BYTES, "a/b").await;
-    let (before, mut peak) = (server.process.anonymous_memory_bytes(), 0);
+    let before = server.process.anonymous_memory_bytes();
+    let mut peak = 0;
     let mut upload = RawConnection::connect(web).await;
     upload.send(format!("PUT {} HTTP/1.1\r\nHost: a\r\nContent-Length: {FILE_BYTES}\r\n\r\n", slot.put_path)).await;
     for _ in 0..FILE_BYTES >> 20 {
@@ -173,7 +175,8 @@ async fn memory_does_not_grow_with_the_size_of_a_file() {
         peak = peak.max(server.process.anonymous_memory_bytes());
     }
     assert!(upload.read_until("\r\n\r\n").await.starts_with("HTTP/1.1 201"));
-    let (mut download, mut received) = (get_file(web, &slot.get_path, None).await, 0);
+    let mut download = get_file(web, &slot.get_path, None).await;
+    let mut received = 0;
     peak = peak.max(server.process.anonymous_memory_bytes());
     while let Some(chunk) = download.chunk().await.unwrap() {
         received += chunk.len();
@@ -190,7 +193,8 @@ async fn start_s3_server(directory: &Path) -> (Process, SocketAddr) {
         {"name": "vesta", "credentials": [{"accessKey": "id", "secretKey": "secret"}], "actions": ["Admin"]},
         {"name": "anonymous", "actions": ["Admin"]}]}"#;
     std::fs::write(directory.join("s3.json"), identities).expect("a writable directory");
-    let (s3, path) = (free_address(None), directory.display());
+    let s3 = free_address(None);
+    let path = directory.display();
     let mut arguments = format!(
         "server -dir={path} -ip=127.0.0.1 -ip.bind=127.0.0.1 -master.telemetry=false -master.volumeSizeLimitMB=64 \
          -master.raftHashicorp -s3 -s3.config={path}/s3.json -s3.port={} -s3.port.iceberg=0",
@@ -229,11 +233,11 @@ async fn file_in_s3_is_served_by_any_manager_and_deleted_with_its_account() {
     let mut cluster = Cluster::start_with(&server_options(&settings)).await;
     let first = listener_address(&mut cluster.managers[0].process, "http").await;
     let second = listener_address(&mut cluster.managers[1].process, "http").await;
-    let (mut romeo, mut juliet) =
-        (new_user(&cluster.endpoints, "romeo", 1).await, new_user(&cluster.endpoints, "juliet", 1).await);
+    let mut romeo = new_user(&cluster.endpoints, "romeo", 1).await;
+    let mut juliet = new_user(&cluster.endpoints, "juliet", 1).await;
     let bytes: Vec<u8> = (0..12_000_000u32).map(|number| (number % 251) as u8).collect();
-    let (large, small) =
-        (request_slot(&mut romeo, "a", bytes.len(), "a/b").await, request_slot(&mut juliet, "b", 1, "a/b").await);
+    let large = request_slot(&mut romeo, "a", bytes.len(), "a/b").await;
+    let small = request_slot(&mut juliet, "b", 1, "a/b").await;
     assert_eq!(
         [put_file(first, &large.put_path, &bytes).await, put_file(second, &small.put_path, b"1").await],
         [201, 201]

@@ -37,7 +37,8 @@ async fn connect(
 #[tokio::test]
 async fn bad_input_ends_only_its_own_connection() {
     let mut server = SingleServer::start_with(&server_options("web.origins = ['https://App.example.net/']")).await;
-    let (http, own) = (listener_address(&mut server.process, "http").await, "https://vesta.example");
+    let http = listener_address(&mut server.process, "http").await;
+    let own = "https://vesta.example";
     let mut juliet = new_user(&server.endpoints, "juliet", 1).await;
     assert_eq!(connect(http, "/ws", "chat", own).await.err(), Some(400));
     for origin in ["https://other.example", "null"] {

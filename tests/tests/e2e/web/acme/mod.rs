@@ -68,8 +68,8 @@ async fn one_manager_orders_the_acme_certificate_and_all_nodes_use_it() {
         for manager in &mut cluster.managers {
             let https = listener_address(&mut manager.process, "https").await;
             for name in [DOMAIN, "chat.vesta.example"] {
-                let (client, url) =
-                    (https_client(root.clone(), name, https), format!("https://{name}:{}/ws", https.port()));
+                let client = https_client(root.clone(), name, https);
+                let url = format!("https://{name}:{}/ws", https.port());
                 poll_until("a certificate from Pebble", async || client.get(&url).send().await.ok()).await;
             }
         }
@@ -168,7 +168,8 @@ async fn backoff_survives_a_restart_and_a_retry_replaces_a_lost_account() {
 #[tokio::test]
 #[ignore = "slow; needs Pebble: tests/run --full acme"]
 async fn renewal_information_causes_an_order_that_names_the_replaced_certificate() {
-    let (port_80, mut tasks) = (free_address(None), tokio::task::JoinSet::new());
+    let port_80 = free_address(None);
+    let mut tasks = tokio::task::JoinSet::new();
     let pebble = Pebble::start(port_80.port(), false).await;
     let proxy = Proxy::start(&pebble, &mut tasks).await;
     let single = start_single(&pebble, proxy.address, port_80).await;
@@ -183,7 +184,8 @@ async fn renewal_information_causes_an_order_that_names_the_replaced_certificate
 #[tokio::test]
 #[ignore = "needs Pebble: tests/run --ci"]
 async fn retry_after_delays_the_next_order_even_for_the_operator() {
-    let (port_80, mut tasks) = (free_address(None), tokio::task::JoinSet::new());
+    let port_80 = free_address(None);
+    let mut tasks = tokio::task::JoinSet::new();
     let pebble = Pebble::start(port_80.port(), false).await;
     let proxy = Proxy::start(&pebble, &mut tasks).await;
     proxy.script.send_modify(|script| script.is_rate_limited = true);

@@ -25,7 +25,8 @@ pub struct Pebble {
 }
 
 fn launch(program: &str, arguments: &str, directory: &Path) -> Process {
-    let (arguments, log) = (Vec::from_iter(arguments.split(' ')), directory.join(format!("{program}.log")));
+    let arguments = Vec::from_iter(arguments.split(' '));
+    let log = directory.join(format!("{program}.log"));
     start_program(program, &system_program(program), &arguments, &log)
 }
 

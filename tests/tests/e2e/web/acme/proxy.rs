@@ -82,7 +82,8 @@ async fn respond(State(proxy): State<Proxy>, request: Parts, body: Bytes) -> Res
     let Ok(response) = forwarded.headers(request.headers).body(body).send().await else {
         return StatusCode::BAD_GATEWAY.into_response();
     };
-    let (status, mut headers) = (response.status(), response.headers().clone());
+    let status = response.status();
+    let mut headers = response.headers().clone();
     let mut body = response.bytes().await.expect("a body");
     if let Some((name, value)) = addition {
         let mut document = parse(&body);
