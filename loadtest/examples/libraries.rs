@@ -38,7 +38,8 @@ async fn receive_messages(port: u16, count: u64, tasks: &mut JoinSet<()>) -> Res
     for number in 1..=count {
         let (client, mut events) = Client::connect(config(number, port)?).await?;
         tasks.spawn(async move {
-            let (_client, mut received) = (client, 0);
+            let _client = client;
+            let mut received = 0;
             while let Some(event) = events.next().await {
                 if matches!(event, Event::Message(message) if stanza::body(&message).is_some()) {
                     count_message(&mut received);
@@ -54,9 +55,10 @@ async fn receive_with_tokio_xmpp(port: u16, count: u64, tasks: &mut JoinSet<()>)
     use futures_util::StreamExt;
     use tokio_xmpp::{Client, Event, Stanza, connect::DnsConfig, jid::Jid, parsers::iq::Iq};
     for number in 1..=count {
-        let (jid, server) =
-            (Jid::new(&format!("user{number}@localhost/benchmark"))?, DnsConfig::addr(&format!("127.0.0.1:{port}")));
-        let (mut client, mut received) = (Client::new_starttls(jid, PASSWORD, server, Default::default()), 0);
+        let jid = Jid::new(&format!("user{number}@localhost/benchmark"))?;
+        let server = DnsConfig::addr(&format!("127.0.0.1:{port}"));
+        let mut client = Client::new_starttls(jid, PASSWORD, server, Default::default());
+        let mut received = 0;
         client.next().await.filter(Event::is_online).ok_or("no login")?;
         tasks.spawn(async move {
             while let Some(event) = client.next().await {
@@ -87,8 +89,9 @@ async fn connect(number: u64, port: u16, tasks: &mut JoinSet<()>) -> Result<Clie
 }
 
 async fn send_messages(port: u16, count: u64, tasks: &mut JoinSet<()>) -> Result<()> {
-    let (client, to, body) =
-        (connect(0, port, tasks).await?, Jid::parse("user1@localhost/benchmark")?, "x".repeat(100));
+    let client = connect(0, port, tasks).await?;
+    let to = Jid::parse("user1@localhost/benchmark")?;
+    let body = "x".repeat(100);
     for number in 1..=count {
         client.chat(to.clone(), &body).await?;
         // Any answer to the ping, even an error, shows that the receiver has processed the earlier messages.
@@ -102,11 +105,12 @@ async fn send_messages(port: u16, count: u64, tasks: &mut JoinSet<()>) -> Result
 }
 
 async fn transfer_file(port: u16, bytes: u64, tasks: &mut JoinSet<()>) -> Result<()> {
-    let (sender, receiver, mut options) =
-        (connect(0, port, tasks).await?, connect(1, port, tasks).await?, Options::default());
+    let sender = connect(0, port, tasks).await?;
+    let receiver = connect(1, port, tasks).await?;
+    let mut options = Options::default();
     options.direct_address = Some(Ipv4Addr::LOCALHOST.into());
-    let (mut offers, file) =
-        (receiver.file_offers(), OutgoingFile::new("zeros", bytes, tokio::io::repeat(0).take(bytes)));
+    let mut offers = receiver.file_offers();
+    let file = OutgoingFile::new("zeros", bytes, tokio::io::repeat(0).take(bytes));
     let receive =
         async { Result::Ok(offers.next().await.ok_or("no offer")?.accept(tokio::io::sink(), &options).await?) };
     let send = async { Ok(sender.send_file(receiver.jid().ok_or("no session")?, file, &options).await?) };
@@ -121,7 +125,9 @@ async fn main() -> Result<()> {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     let [role, port, count] = &arguments[..] else { return Err("usage: libraries ROLE PORT COUNT".into()) };
     rustls::crypto::aws_lc_rs::default_provider().install_default().map_err(|_| "no TLS")?;
-    let (port, count, mut tasks) = (port.parse()?, count.parse()?, JoinSet::new());
+    let port = port.parse()?;
+    let count = count.parse()?;
+    let mut tasks = JoinSet::new();
     match role.as_str() {
         "register" => {
             for number in 0..=count {

@@ -28,8 +28,10 @@ impl Account {
     /// Formats the account's line, without a newline. Returns `None` if it has no keys because it has never logged in with SCRAM.
     pub fn to_line(&self) -> Option<String> {
         let Account { name, password, salted_password: Some(salted) } = self else { return None };
-        let (salt, key) = (encode_base64(&salted.salt), encode_base64(salted.password.expose()));
-        let (hash, iterations) = (hash_name(salted.hash), salted.iterations);
+        let salt = encode_base64(&salted.salt);
+        let key = encode_base64(salted.password.expose());
+        let hash = hash_name(salted.hash);
+        let iterations = salted.iterations;
         Some(format!("{name}\t{password}\t{hash}\t{salt}\t{iterations}\t{key}"))
     }
 }

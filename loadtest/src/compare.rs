@@ -37,7 +37,8 @@ impl CompareCommand {
 /// Formats the medians side by side, by scenario and figure, followed by the series that only one file has.
 fn compare(before: &[Run], after: &[Run]) -> String {
     let labels = LabelMatching::for_runs(before, after);
-    let (before, after) = (group_runs(before), group_runs(after));
+    let before = group_runs(before);
+    let after = group_runs(after);
     let mut out = String::new();
     let mut unmatched = Vec::new();
     for (group, series) in all_series(&before) {
@@ -103,7 +104,8 @@ fn write_series_comparison(out: &mut String, group: &RunGroup, before: &Series, 
         true => before.label.to_owned(),
         false => format!("{} → {}", before.label, after.label),
     };
-    let (count_before, count_after) = (before.runs.len(), after.runs.len());
+    let count_before = before.runs.len();
+    let count_after = after.runs.len();
     push_line(out, &format!("{label}, {} (runs: {count_before} and {count_after})", group.title()));
     push_line(out, &format!("  {:<42} {:>12} {:>12} {:>10}", "median", "before", "after", "change"));
     for figure in group.figure_names() {
@@ -120,8 +122,10 @@ fn format_row(figure: &str, before: &MedianAndRange, after: &MedianAndRange) -> 
         Some(false) => "",
         None => " ?",
     };
-    let (name, change) = (figure::title(figure), format_change(before.median, after.median));
-    let (before, after) = (figure::format(before.median), figure::format(after.median));
+    let name = figure::title(figure);
+    let change = format_change(before.median, after.median);
+    let before = figure::format(before.median);
+    let after = figure::format(after.median);
     format!("  {name:<42} {before:>12} {after:>12} {change:>10}{mark}")
 }
 

@@ -100,8 +100,11 @@ impl Pair {
         shared: &SharedState,
     ) -> Self {
         let SharedState { recorder, progress } = shared.clone();
-        let (reader, sequence_tracker) = (ProbeReader::for_messages(), SequenceTracker::default());
-        let (received_count, send_times_us, ack_counter) = (0, Vec::new(), None);
+        let reader = ProbeReader::for_messages();
+        let sequence_tracker = SequenceTracker::default();
+        let received_count = 0;
+        let send_times_us = Vec::new();
+        let ack_counter = None;
         let incoming = ReceivingEnd {
             stream: receiver,
             reader,
@@ -112,7 +115,10 @@ impl Pair {
             recorder: recorder.clone(),
             progress,
         };
-        let (sent_count, bounced_count, bounce_reader, acks) = (0, 0, ProbeReader::for_messages(), None);
+        let sent_count = 0;
+        let bounced_count = 0;
+        let bounce_reader = ProbeReader::for_messages();
+        let acks = None;
         Self {
             sender,
             incoming,
@@ -184,7 +190,8 @@ impl Pair {
 
     /// Sends some or all of the due messages. Returns whether more are due.
     async fn send_due_messages(&mut self) -> Result<bool, Error> {
-        let (now_us, due) = (self.recorder.now_us(), self.due_count());
+        let now_us = self.recorder.now_us();
+        let due = self.due_count();
         let batch = match self.pacing {
             Pacing::Window(_) => self.sent_count..due,
             Pacing::Schedule(_) => self.sent_count..due.min(self.sent_count + BATCH_MESSAGES_MAX),
@@ -314,7 +321,8 @@ mod tests {
 
     #[test]
     fn cumulative_ack_records_a_latency_for_each_message() {
-        let (mut acks, recorder) = (acks_pending(&[0, 0, 0]), Recorder::default());
+        let mut acks = acks_pending(&[0, 0, 0]);
+        let recorder = Recorder::default();
         recorder.start_measurement();
         let begun_us = recorder.now_us();
         acks.send_times_us.iter_mut().for_each(|sent_us| *sent_us = begun_us);

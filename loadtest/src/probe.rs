@@ -172,7 +172,8 @@ mod tests {
 
     fn assert_found_at_any_chunk_size(mut reader: impl FnMut() -> ProbeReader, probes: &[Probe], bytes: &[u8]) {
         for size in 1..bytes.len() {
-            let (mut reader, mut found) = (reader(), Vec::new());
+            let mut reader = reader();
+            let mut found = Vec::new();
             for chunk in bytes.chunks(size) {
                 reader.scan(chunk, |probe| found.push(probe));
             }

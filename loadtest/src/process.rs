@@ -113,7 +113,8 @@ impl MonitoredProcesses {
 
     /// The listed processes and all their descendants.
     fn process_tree(&self) -> BTreeSet<u32> {
-        let (mut tree, mut pending) = (BTreeSet::new(), self.pids.clone());
+        let mut tree = BTreeSet::new();
+        let mut pending = self.pids.clone();
         while let Some(pid) = pending.pop() {
             if tree.insert(pid) {
                 pending.extend(child_pids(pid));

@@ -153,7 +153,8 @@ mod tests {
         progress.wait_until_finished().await;
         progress.begin_stage("logging in", 3);
         progress.add_completed(2);
-        let (mut finished, one) = (std::pin::pin!(progress.wait_until_finished()), async { progress.add_completed(1) });
+        let mut finished = std::pin::pin!(progress.wait_until_finished());
+        let one = async { progress.add_completed(1) };
         tokio::select! {
             biased;
             () = &mut finished => panic!("finished with one item left"),

@@ -63,7 +63,8 @@ impl fmt::Display for Hello {
 /// # Errors
 /// Accepting a connection failed.
 pub async fn serve(listener: TcpListener) -> Result<(), Error> {
-    let (mut hello_tasks, mut relays) = (JoinSet::new(), JoinSet::new());
+    let mut hello_tasks = JoinSet::new();
+    let mut relays = JoinSet::new();
     // The connections whose other end has not connected yet. Bounded only by the number of connections.
     let mut unpaired = HashMap::<u64, (Side, TcpStream)>::new();
     loop {

@@ -109,7 +109,8 @@ mod tests {
 
     #[test]
     fn one_second_stall_makes_one_second_of_messages_due() {
-        let (before, after) = (FAST_SCHEDULE.due_count(1_000_000), FAST_SCHEDULE.due_count(2_000_000));
+        let before = FAST_SCHEDULE.due_count(1_000_000);
+        let after = FAST_SCHEDULE.due_count(2_000_000);
         assert_eq!(after - before, FAST_SCHEDULE.messages_per_second);
         assert_eq!(FAST_SCHEDULE.scheduled_us(before), 1_000_250);
     }

@@ -9,7 +9,8 @@ const SCRAPE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Fetches the number of SQL statements that the Vesta node at `address` has sent since it started.
 pub fn fetch_statement_count(address: SocketAddr) -> io::Result<u64> {
-    let (mut connection, mut response) = (TcpStream::connect_timeout(&address, SCRAPE_TIMEOUT)?, String::new());
+    let mut connection = TcpStream::connect_timeout(&address, SCRAPE_TIMEOUT)?;
+    let mut response = String::new();
     connection.set_read_timeout(Some(SCRAPE_TIMEOUT))?;
     connection.write_all(b"GET /metrics HTTP/1.0\r\nHost: localhost\r\n\r\n")?;
     connection.read_to_string(&mut response)?;

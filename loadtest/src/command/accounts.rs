@@ -58,7 +58,8 @@ impl Scenario for AccountsScenario {
     /// Creates this worker's accounts. Existing accounts are reused unchanged.
     async fn run_on_worker(&self, worker: &mut Worker) -> Result<Tally, Error> {
         let target = Target::new(self.target.clone())?;
-        let (progress, numbers) = (worker.progress.clone(), worker.share.item_range(self.count));
+        let progress = worker.progress.clone();
+        let numbers = worker.share.item_range(self.count);
         progress.begin_stage("making accounts", numbers.len() as u64);
         let create = async |number| {
             let (account, is_new) = self.create_account(&target, format!("{}{number}", self.prefix)).await?;

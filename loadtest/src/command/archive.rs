@@ -99,14 +99,15 @@ impl Scenario for ArchiveScenario {
             ));
         }
         let (target, accounts) = self.common.load()?;
-        let (pair_accounts, progress) =
-            (accounts_of_pairs(&accounts, worker.share.item_range(self.pairs))?, worker.progress.clone());
+        let pair_accounts = accounts_of_pairs(&accounts, worker.share.item_range(self.pairs))?;
+        let progress = worker.progress.clone();
         let mut archives = Vec::new();
         for pair in pair_accounts.chunks_exact(2) {
             archives.push(self.open_archive(&target, pair, &progress).await?);
         }
         worker.wait_at_barrier(Barrier::Connected).await?;
-        let (concurrency, hidden_progress) = (archives.len(), Progress::default());
+        let concurrency = archives.len();
+        let hidden_progress = Progress::default();
         let recorder = Recorder::default();
         worker.wait_at_barrier(Barrier::Begin).await?;
         recorder.start_measurement();

@@ -103,7 +103,9 @@ impl Participant {
         writer: ProbeWriter,
         recorder: Arc<Recorder>,
     ) -> Self {
-        let (index, speaker_count, reader) = (index as u64, speakers as u64, ProbeReader::for_messages());
+        let index = index as u64;
+        let speaker_count = speakers as u64;
+        let reader = ProbeReader::for_messages();
         Self {
             index,
             speaker_count,
@@ -155,9 +157,11 @@ impl Participant {
         if bytes.is_empty() {
             return Err(vesta_client::Error::Closed.into());
         }
-        let (mut numbers, mut sent_us) = (Vec::new(), Vec::new());
-        let (speaker_count, sequence_trackers, arrival_hash) =
-            (self.speaker_count, &mut self.sequence_trackers, &mut self.arrival_order_hash);
+        let mut numbers = Vec::new();
+        let mut sent_us = Vec::new();
+        let speaker_count = self.speaker_count;
+        let sequence_trackers = &mut self.sequence_trackers;
+        let arrival_hash = &mut self.arrival_order_hash;
         self.reader.scan(bytes, |probe| {
             let order = sequence_trackers.entry(probe.sequence_number % speaker_count).or_default();
             probe.sequence_number.hash(arrival_hash);

@@ -263,7 +263,8 @@ pub fn accounts_of_pairs(accounts: &[Account], pairs: Range<usize>) -> Result<&[
 async fn connect_to_relay(target: &Target, number: usize) -> Result<PairStreams, Error> {
     // The process id keeps pair ids unique across the processes and successive runs that share a relay.
     let pair_id = u64::from(std::process::id()) << 32 | number as u64;
-    let (mut sender, mut receiver) = (target.dial().await?, target.dial().await?);
+    let mut sender = target.dial().await?;
+    let mut receiver = target.dial().await?;
     sender.send_raw(Hello { pair_id, side: Side::A }.to_string().as_bytes()).await?;
     receiver.send_raw(Hello { pair_id, side: Side::B }.to_string().as_bytes()).await?;
     Ok(PairStreams { sender, receiver, to: format!("load{}@{}/chat", 2 * number + 1, target.domain()) })

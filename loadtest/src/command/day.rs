@@ -42,7 +42,8 @@ impl Scenario for PhoneConversationsScenario {
 
     async fn run_on_worker(&self, worker: &mut Worker) -> Result<Tally, Error> {
         let population = Population::new(&self.size, self.common.load()?, self.common.mechanism)?;
-        let (fleet, numbers) = (Fleet::new(&population, &worker.progress), worker.share.item_range(self.size.users));
+        let fleet = Fleet::new(&population, &worker.progress);
+        let numbers = worker.share.item_range(self.size.users);
         if numbers.is_empty() || self.size.contacts == 0 {
             return Err(Error::Usage("each process needs a user, and each user needs contacts".into()));
         }

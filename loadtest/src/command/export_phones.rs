@@ -56,7 +56,8 @@ impl ExportPhonesCommand {
     }
 
     fn write(&self, credentials: &str) -> io::Result<()> {
-        let (mut out, domain) = (BufWriter::new(File::create(&self.out)?), &self.domain);
+        let mut out = BufWriter::new(File::create(&self.out)?);
+        let domain = &self.domain;
         writeln!(out, "<server-data xmlns='urn:xmpp:pie:0'><host jid='{domain}'>")?;
         for number in 0..self.size.users {
             write!(out, "<user name='phone{number}'>{credentials}<query xmlns='{}'>", ns::ROSTER)?;

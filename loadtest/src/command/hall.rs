@@ -49,7 +49,8 @@ impl Scenario for LargeRoomScenario {
         let size =
             PopulationArguments { users: self.occupants.get(), contacts: 0, room_service: self.room_service.clone() };
         let population = Population::new(&size, self.common.load()?, self.common.mechanism)?;
-        let (fleet, numbers) = (Fleet::new(&population, &worker.progress), worker.share.item_range(size.users));
+        let fleet = Fleet::new(&population, &worker.progress);
+        let numbers = worker.share.item_range(size.users);
         let room = format!("hall@{}.{}", self.room_service, population.target.domain());
         if numbers.contains(&0) {
             let mut owner = Phone::connect(&population, 0).await?;
@@ -83,7 +84,8 @@ impl Scenario for LargeRoomScenario {
     }
 
     fn report(&self, run: &RunResults) -> Result<Report, Error> {
-        let (occupants, deliveries) = (self.occupants.get() as u64, run.tally.count("messages"));
+        let occupants = self.occupants.get() as u64;
+        let deliveries = run.tally.count("messages");
         let joins = run.cost_between(Barrier::Start, Barrier::Settled);
         let growth = run.memory_bytes(Barrier::Settled).saturating_sub(run.memory_bytes(Barrier::Start));
         let report = Report::new(Self::NAME)

@@ -50,7 +50,8 @@ impl Scenario for IdleScenario {
         let progress = worker.progress.clone();
         let numbers = worker.share.item_range(self.sessions.unwrap_or(accounts.len()));
         let connect = async |number: usize| {
-            let (account, resource) = (&accounts[number % accounts.len()], format!("idle{number}"));
+            let account = &accounts[number % accounts.len()];
+            let resource = format!("idle{number}");
             let (mut stream, _) = log_in(&target, account, self.common.mechanism, &resource).await?;
             if !self.unavailable {
                 stream.send_raw(b"<presence/>").await?;
@@ -76,7 +77,8 @@ impl Scenario for IdleScenario {
 
     fn report(&self, run: &RunResults) -> Result<Report, Error> {
         let sessions = run.tally.count("sessions");
-        let (before, after) = (run.memory_bytes(Barrier::Start), run.memory_bytes(Barrier::Settled));
+        let before = run.memory_bytes(Barrier::Start);
+        let after = run.memory_bytes(Barrier::Settled);
         let logins = run.cost_between(Barrier::Start, Barrier::Connected);
         let idle_cost = run.cost();
         let per_second = |amount: f64| amount / idle_cost.elapsed.as_secs_f64();

@@ -43,8 +43,10 @@ impl Scenario for LoginScenario {
 
     async fn run_on_worker(&self, worker: &mut Worker) -> Result<Tally, Error> {
         let (target, accounts) = self.common.load()?;
-        let (share, progress) = (worker.share, worker.progress.clone());
-        let (recorder, context) = (Recorder::default(), LoginContext { target, accounts });
+        let share = worker.share;
+        let progress = worker.progress.clone();
+        let recorder = Recorder::default();
+        let context = LoginContext { target, accounts };
         progress.begin_stage("warming up", share.item_count(self.warm_up as u64));
         self.run_logins(&context, share.item_range(self.warm_up), &recorder, &progress).await?;
         worker.wait_at_barrier(Barrier::Begin).await?;

@@ -213,7 +213,8 @@ impl SimulatedUser {
 
     fn handle_input(&mut self, bytes: &[u8]) {
         let Self { message_reader, presence_reader, recorder, tally, logged_in_at_us, .. } = self;
-        let (now_us, own_number) = (recorder.now_us(), self.user.index as u64);
+        let now_us = recorder.now_us();
+        let own_number = self.user.index as u64;
         let mut count = |name, probe: Probe| {
             if probe.sequence_number != own_number && probe.sent_us >= *logged_in_at_us {
                 tally.add(name, 1);
@@ -253,7 +254,8 @@ impl SimulatedUser {
         self.user.stream.send_raw([ROSTER_GET, "<presence/>"].concat().as_bytes()).await?;
         self.logged_in_at_us = self.recorder.now_us();
         self.tally.add("logins", 1);
-        (self.message_reader, self.presence_reader) = (ProbeReader::for_messages(), ProbeReader::for_presence());
+        self.message_reader = ProbeReader::for_messages();
+        self.presence_reader = ProbeReader::for_presence();
         Ok(self)
     }
 }

@@ -44,7 +44,8 @@ impl Scenario for PhoneLoginScenario {
 
     async fn run_on_worker(&self, worker: &mut Worker) -> Result<Tally, Error> {
         let population = Population::new(&self.size, self.common.load()?, self.common.mechanism)?;
-        let (fleet, numbers) = (Fleet::new(&population, &worker.progress), worker.share.item_range(self.size.users));
+        let fleet = Fleet::new(&population, &worker.progress);
+        let numbers = worker.share.item_range(self.size.users);
         if self.bystanders == 1 || self.bystanders >= numbers.len() {
             return Err(Error::Usage(
                 "--bystanders must be 0, or at least 2 and fewer than the users of one process".into(),

@@ -82,8 +82,8 @@ impl Scenario for OfflineScenario {
 
     async fn run_on_worker(&self, worker: &mut Worker) -> Result<Tally, Error> {
         let (target, accounts) = self.common.load()?;
-        let (pair_accounts, progress) =
-            (accounts_of_pairs(&accounts, worker.share.item_range(self.pairs))?, worker.progress.clone());
+        let pair_accounts = accounts_of_pairs(&accounts, worker.share.item_range(self.pairs))?;
+        let progress = worker.progress.clone();
         let context = TaskContext { target, recorder: Recorder::default(), progress: &progress };
         progress.begin_stage("logging in", pair_accounts.len() as u64);
         let connect = |pair| self.connect(&context.target, pair);
@@ -91,8 +91,9 @@ impl Scenario for OfflineScenario {
         worker.wait_at_barrier(Barrier::Connected).await?;
         context.recorder.start_measurement();
         // The progress display counts messages, so `for_each_concurrently` gets a separate, hidden counter for sender and recipient pairs.
-        let (concurrency, messages, hidden_progress) =
-            (senders.len(), senders.len() as u64 * self.messages_each, Progress::default());
+        let concurrency = senders.len();
+        let messages = senders.len() as u64 * self.messages_each;
+        let hidden_progress = Progress::default();
         progress.begin_stage("writing", messages);
         let recipients = for_each_concurrently(senders, concurrency, &hidden_progress, |sender| {
             self.send_messages(&context, sender)
@@ -128,7 +129,8 @@ impl Scenario for OfflineScenario {
 
 /// Adds the rate and CPU cost of one phase of a run to the report.
 pub(super) fn with_phase_figures(report: Report, name: &str, events: u64, cost: &ResourceCost) -> Report {
-    let (events, seconds) = (events as f64, cost.elapsed.as_secs_f64());
+    let events = events as f64;
+    let seconds = cost.elapsed.as_secs_f64();
     report.with_number(&format!("{name}_per_second"), events / seconds).with_number(
         &format!("{name}_cpu_seconds_per_100_000"),
         cost.server_usage.cpu_seconds() * 100_000.0 / events.max(1.0),
@@ -148,8 +150,11 @@ impl OfflineScenario {
         let TaskContext { target, recorder, progress } = context;
         let Sender { mut stream, to } = sender;
         let writer = ProbeWriter::for_chat_messages(&format!("{}@{}", to.name, target.domain()), self.size);
-        let (mut counter, mut bounces, mut bounced_count) = (AckCounter::default(), ProbeReader::for_messages(), 0);
-        let (mut sent_us, mut acknowledged) = (Vec::new(), 0);
+        let mut counter = AckCounter::default();
+        let mut bounces = ProbeReader::for_messages();
+        let mut bounced_count = 0;
+        let mut sent_us = Vec::new();
+        let mut acknowledged = 0;
         while acknowledged < self.messages_each {
             let due = self.messages_each.min(acknowledged + self.window);
             let mut out = Vec::new();
@@ -187,7 +192,9 @@ impl OfflineScenario {
         let TaskContext { target, recorder, progress } = context;
         let Recipient { account, bounced_count } = recipient;
         let (mut stream, _) = log_in(target, account, self.common.mechanism, "offline").await?;
-        let (mut reader, mut order, mut received) = (ProbeReader::for_messages(), SequenceTracker::default(), 0);
+        let mut reader = ProbeReader::for_messages();
+        let mut order = SequenceTracker::default();
+        let mut received = 0;
         let requested_us = recorder.now_us();
         stream.send_raw(b"<presence/>").await?;
         let mut count_received = |bytes: &[u8]| {

@@ -35,8 +35,9 @@ impl Scenario for PopulateScenario {
 
     async fn run_on_worker(&self, worker: &mut Worker) -> Result<Tally, Error> {
         let population = Population::new(&self.size, self.common.load()?, self.common.mechanism)?;
-        let (numbers, progress, domain) =
-            (worker.share.item_range(self.size.users), worker.progress.clone(), population.target.domain());
+        let numbers = worker.share.item_range(self.size.users);
+        let progress = worker.progress.clone();
+        let domain = population.target.domain();
         // Use two rounds, so that all subscription requests are stored before the first is approved.
         for kind in ["subscribe", "subscribed"].into_iter().filter(|_| !self.rooms_only) {
             // Reset the counts, so that only the second round's error replies count: ejabberd sometimes refuses the publish request that

@@ -158,10 +158,11 @@ impl Member {
             return Err(vesta_client::Error::Closed.into());
         }
         let mut sent_us = Vec::new();
-        let (position, sequence_trackers) = (self.position_in_group, &mut self.sequence_trackers);
+        let position = self.position_in_group;
+        let sequence_trackers = &mut self.sequence_trackers;
         self.reader.scan(bytes, |probe| {
-            let (sender, round) =
-                (probe.sequence_number >> ROUND_BITS, probe.sequence_number & ((1 << ROUND_BITS) - 1));
+            let sender = probe.sequence_number >> ROUND_BITS;
+            let round = probe.sequence_number & ((1 << ROUND_BITS) - 1);
             let order = sequence_trackers.get_mut(sender as usize).filter(|_| sender != position);
             if order.is_some_and(|order| order.record(round)) {
                 sent_us.push(probe.sent_us);

@@ -63,7 +63,8 @@ impl Scenario for PubsubScenario {
     }
 
     async fn run_on_worker(&self, worker: &mut Worker) -> Result<Tally, Error> {
-        let ((target, accounts), size) = (self.common.load()?, self.subscribers.get());
+        let (target, accounts) = self.common.load()?;
+        let size = self.subscribers.get();
         if self.nodes.saturating_mul(size) > accounts.len() {
             return Err(Error::Usage(format!(
                 "{} nodes with {size} subscribers each need one account per subscriber",
@@ -72,9 +73,11 @@ impl Scenario for PubsubScenario {
         }
         let service = self.service.clone().unwrap_or_else(|| format!("pubsub.{}", target.domain()));
         let service = Jid::parse(&service).map_err(|error| Error::Usage(format!("{service}: {error}")))?;
-        let (progress, recorder) = (worker.progress.clone(), Arc::new(Recorder::default()));
+        let progress = worker.progress.clone();
+        let recorder = Arc::new(Recorder::default());
         worker.wait_at_barrier(Barrier::Start).await?;
-        let (nodes, mut subscribers) = (worker.share.item_range(self.nodes), Vec::new());
+        let nodes = worker.share.item_range(self.nodes);
+        let mut subscribers = Vec::new();
         progress.begin_stage("subscribing", (nodes.len() * size) as u64);
         for number in nodes {
             let node = format!("load{}-{number}", std::process::id());

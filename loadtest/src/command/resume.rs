@@ -86,7 +86,8 @@ impl Scenario for ResumeScenario {
             accounts,
             targets: self.common.target.split_by_server().map(Target::new).collect::<Result<_, _>>()?,
         };
-        let (progress, recorder) = (worker.progress.clone(), Recorder::default());
+        let progress = worker.progress.clone();
+        let recorder = Recorder::default();
         progress.begin_stage("logging in", numbers.len() as u64);
         let open = |number| self.open_session(&context, number);
         let opened = for_each_concurrently(numbers, self.at_once, &progress, open).await?;
@@ -96,7 +97,8 @@ impl Scenario for ResumeScenario {
         let began_us = recorder.now_us();
         drop(streams);
         progress.begin_stage("resuming", sessions.len() as u64);
-        let (is_error_printed, refused) = (AtomicBool::new(false), AtomicU64::new(0));
+        let is_error_printed = AtomicBool::new(false);
+        let refused = AtomicU64::new(0);
         let resume = async |session: Session| {
             for attempt in 0..self.attempts {
                 match self.resume(&context, &session).await {
@@ -144,7 +146,8 @@ impl Scenario for ResumeScenario {
 impl ResumeScenario {
     /// Logs in, enables stream management with resumption, and sends initial presence.
     async fn open_session(&self, context: &ResumeContext, number: usize) -> Result<(Session, Stream), Error> {
-        let (account, resource) = (&context.accounts[number % context.accounts.len()], format!("resume{number}"));
+        let account = &context.accounts[number % context.accounts.len()];
+        let resource = format!("resume{number}");
         let (mut stream, jid) = log_in(context.target(number), account, self.common.mechanism, &resource).await?;
         let Some(id) = stream_management::enable(&mut stream, true).await? else {
             return Err(Error::Usage("the server does not offer stream resumption".into()));

@@ -82,7 +82,8 @@ impl Scenario for RoomsScenario {
                 self.rooms, self.occupants
             )));
         }
-        let (progress, recorder) = (worker.progress.clone(), Arc::new(Recorder::default()));
+        let progress = worker.progress.clone();
+        let recorder = Arc::new(Recorder::default());
         worker.wait_at_barrier(Barrier::Start).await?;
         let rooms = worker.share.item_range(self.rooms);
         progress.begin_stage("joining rooms", (rooms.len() * self.occupants) as u64);

@@ -50,12 +50,14 @@ impl Scenario for LoginStormScenario {
     async fn run_on_worker(&self, worker: &mut Worker) -> Result<Tally, Error> {
         let (target, accounts) = self.common.load()?;
         let groups = Arc::new(ContactGroups::new(target, accounts, self.common.mechanism, &self.contacts)?);
-        let (numbers, progress) = (groups.users_in_share(worker.share), worker.progress.clone());
+        let numbers = groups.users_in_share(worker.share);
+        let progress = worker.progress.clone();
         // Build the rosters first. This costs one login even for a user whose roster exists.
         let users = groups.prepare_users(numbers.clone(), "before-storm", &progress).await?;
         progress.begin_stage("logging out", users.len() as u64);
         for_each_concurrently(users, self.contacts.at_once, &progress, |user| log_out(user.stream)).await?;
-        let (recorder, permits) = (Arc::new(Recorder::default()), Arc::new(Semaphore::new(self.storm_at_once.max(1))));
+        let recorder = Arc::new(Recorder::default());
+        let permits = Arc::new(Semaphore::new(self.storm_at_once.max(1)));
         worker.wait_at_barrier(Barrier::Begin).await?;
         recorder.start_measurement();
         let began_us = recorder.now_us();
@@ -64,7 +66,8 @@ impl Scenario for LoginStormScenario {
         for number in numbers {
             tasks.spawn(log_in_and_await_contacts(groups.clone(), number, permits.clone()));
         }
-        let (mut online_users, mut unseen) = (Vec::new(), 0);
+        let mut online_users = Vec::new();
+        let mut unseen = 0;
         while let Some(ended) = tasks.join_next().await {
             let (user, missing) = ended.map_err(Error::from_join_error)??;
             recorder.record(recorder.now_us(), [began_us]);

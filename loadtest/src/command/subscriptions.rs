@@ -75,9 +75,11 @@ impl Scenario for SubscriptionsScenario {
                 self.rooms, self.subscribers
             )));
         }
-        let (progress, recorder) = (worker.progress.clone(), Arc::new(Recorder::default()));
+        let progress = worker.progress.clone();
+        let recorder = Arc::new(Recorder::default());
         worker.wait_at_barrier(Barrier::Start).await?;
-        let (rooms, mut online) = (worker.share.item_range(self.rooms), Vec::new());
+        let rooms = worker.share.item_range(self.rooms);
+        let mut online = Vec::new();
         progress.begin_stage("subscribing", (rooms.len() * self.subscribers) as u64);
         for number in rooms {
             let accounts = &accounts[number * self.subscribers..][..self.subscribers];

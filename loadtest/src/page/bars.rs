@@ -50,7 +50,9 @@ impl Bar {
     fn write(&self, out: &mut fmt::Formatter<'_>, scale: &Scale, top: f64) -> fmt::Result {
         let [begin, end, min, max] =
             [0.0, self.value.median, self.value.min, self.value.max].map(|it| scale.coordinate(it));
-        let (text, bar, middle) = (top + 14.0, top + 20.0, top + 29.0);
+        let text = top + 14.0;
+        let bar = top + 20.0;
+        let middle = top + 29.0;
         // A zero-length bar stays visible.
         let width = (end - begin).max(1.0);
         writeln!(out, "<text x=\"{begin}\" y=\"{text}\">{}</text>", Escaped(&self.label))?;
@@ -62,7 +64,9 @@ impl Bar {
         if max > min {
             writeln!(out, "<line class=\"whisker\" x1=\"{min:.1}\" y1=\"{middle}\" x2=\"{max:.1}\" y2=\"{middle}\"/>")?;
         }
-        let (x, y, value) = (max.max(begin + width) + 6.0, middle + 4.5, figure::format(self.value.median));
+        let x = max.max(begin + width) + 6.0;
+        let y = middle + 4.5;
+        let value = figure::format(self.value.median);
         writeln!(out, "<text class=\"value\" x=\"{x:.1}\" y=\"{y}\">{}</text>", Escaped(value))
     }
 }

@@ -85,7 +85,8 @@ impl Chart {
         for (value, text) in &self.y.ticks {
             let y = self.y.scale.coordinate(*value);
             writeln!(out, "<line class=\"grid\" x1=\"{left}\" y1=\"{y:.1}\" x2=\"{right}\" y2=\"{y:.1}\"/>")?;
-            let (x, baseline) = (left - 6.0, y + 4.0);
+            let x = left - 6.0;
+            let baseline = y + 4.0;
             writeln!(out, "<text x=\"{x}\" y=\"{baseline:.1}\" text-anchor=\"end\">{}</text>", Escaped(text))?;
         }
         Ok(())
@@ -121,7 +122,8 @@ mod tests {
         let axis = |range| Axis { scale: Scale::from_zero(10.0, range), ticks: vec![(0.0, "0 <s>".into())] };
         let line = |points| Line { label: "<vesta>".into(), colour_index: 9, points };
         let lines = vec![line(vec![(0.0, 0.0), (10.0, 10.0)]), line(vec![(5.0, 5.0)])];
-        let (x, y) = (axis(X_RANGE), axis(Y_RANGE));
+        let x = axis(X_RANGE);
+        let y = axis(Y_RANGE);
         let svg = Chart { caption: "a & b".into(), description: "c".into(), x, y, lines }.to_string();
         assert!(svg.contains(r#"<polyline class="line c1" points="44.0,204.0 376.0,10.0 "/>"#), "{svg}");
         assert!(svg.contains("<title>a &amp; b. c</title>") && svg.contains(">0 &lt;s&gt;</text>"), "{svg}");

@@ -45,7 +45,8 @@ impl Display for Document<'_> {
 }
 
 fn write_group(out: &mut fmt::Formatter<'_>, group: &RunGroup, labels: &[&str]) -> fmt::Result {
-    let (scenario, parameters) = (Escaped(group.scenario), Escaped(&group.parameters));
+    let scenario = Escaped(group.scenario);
+    let parameters = Escaped(&group.parameters);
     writeln!(out, "<section><h2>{scenario} <small>{parameters}</small></h2>")?;
     writeln!(out, "{}<div class=\"plots\">", tables::headline_figures_table(group))?;
     if let Some(bars) = plots::cost_chart(group, labels) {

@@ -66,7 +66,8 @@ fn percentile_chart(group: &RunGroup, labels: &[&str], prefix: &str, subject: &s
 /// A chart of throughput (such as messages or logins per second) over time, with one line per run.
 pub fn timeline_chart(group: &RunGroup, labels: &[&str]) -> Option<Chart> {
     let lines_for = |series: &Series| {
-        let (label, colour) = (series.label.to_owned(), colour_index(series, labels));
+        let label = series.label.to_owned();
+        let colour = colour_index(series, labels);
         let timelines = series.runs.iter().map(|run| without_last_second(run.number_pairs("timeline")));
         timelines
             .filter(|points| points.len() > 1)

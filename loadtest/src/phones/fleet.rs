@@ -66,7 +66,8 @@ impl Fleet {
     /// Has the phones send `count` batches of stanzas at a fixed interval. `next` gets the time at which a batch is due, and returns the
     /// sending phone and the stanzas.
     pub async fn send_paced(&self, count: u32, interval: Duration, mut next: impl FnMut(u64) -> (usize, Vec<String>)) {
-        let (began, began_us) = (Instant::now(), stanzas::wall_clock_us());
+        let began = Instant::now();
+        let began_us = stanzas::wall_clock_us();
         for offset in (0..count).map(|index| interval * index) {
             sleep_until(began + offset).await;
             let (number, stanzas) = next(began_us + offset.as_micros() as u64);

@@ -32,7 +32,8 @@ impl Phone {
     }
 
     async fn log_in_once(population: &Arc<Population>, number: usize) -> Result<Self, Error> {
-        let (mut phone, domain) = (Self::connect(population, number).await?, population.target.domain());
+        let mut phone = Self::connect(population, number).await?;
+        let domain = population.target.domain();
         phone.request(stanzas::post_login_requests(domain)).await?;
         phone.send(vec![stanzas::initial_presence()]).await?;
         for (room, _) in population.arguments.rooms_of(number, domain) {
@@ -83,7 +84,8 @@ impl Phone {
                 },
             };
             if let Err(error) = outcome {
-                let (population, number) = (self.0.population.clone(), self.0.phone_index);
+                let population = self.0.population.clone();
+                let number = self.0.phone_index;
                 back_off(&population, number, 1, error).await?;
                 self = Self::log_in(&population, number).await?;
             }
@@ -141,7 +143,8 @@ impl Phone {
     async fn record_and_acknowledge_message(&mut self, message: &Envelope) -> Result<(), Error> {
         let due_us = message.id.as_deref().and_then(|id| id.parse().ok());
         let (Some(from), Some(due_us)) = (&message.from, due_us) else { return Ok(()) };
-        let (recorder, latency_us) = (&self.0.population.recorder, stanzas::wall_clock_us().saturating_sub(due_us));
+        let recorder = &self.0.population.recorder;
+        let latency_us = stanzas::wall_clock_us().saturating_sub(due_us);
         let now_us = recorder.now_us();
         let was_interrupted =
             message.to.iter().chain([from]).any(|jid| self.0.population.has_resumed_since(jid, due_us));

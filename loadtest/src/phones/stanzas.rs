@@ -137,7 +137,8 @@ pub fn wall_clock_us() -> u64 {
 
 /// A message whose id is the time at which it was due.
 fn message_xml(kind: &str, to: &str, due_us: u64, extra: &str) -> String {
-    let (body, origin) = ("a".repeat(BODY_BYTES), ns::STANZA_ID);
+    let body = "a".repeat(BODY_BYTES);
+    let origin = ns::STANZA_ID;
     format!(
         "<message type='{kind}' to='{to}' id='{due_us}'><body>{body}</body><origin-id xmlns='{origin}' id='{due_us}'/>{extra}</message>"
     )

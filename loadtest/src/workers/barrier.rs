@@ -45,7 +45,8 @@ impl UsageReading {
             Barrier::Start | Barrier::Settled => processes.memory_bytes()?,
             Barrier::Connected | Barrier::Begin | Barrier::End => 0,
         };
-        let (server_usage, load_generator_usage) = (processes.usage()?, MonitoredProcesses::current().usage()?);
+        let server_usage = processes.usage()?;
+        let load_generator_usage = MonitoredProcesses::current().usage()?;
         Ok(Self {
             taken_at: Instant::now(),
             server_usage,
@@ -72,7 +73,8 @@ impl RunResults {
 
     /// The resources used between two barriers.
     pub fn cost_between(&self, from: Barrier, to: Barrier) -> ResourceCost {
-        let (from, to) = (self.reading_at(from), self.reading_at(to));
+        let from = self.reading_at(from);
+        let to = self.reading_at(to);
         ResourceCost {
             elapsed: to.taken_at - from.taken_at,
             server_usage: to.server_usage.since(&from.server_usage),

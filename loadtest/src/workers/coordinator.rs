@@ -107,8 +107,10 @@ impl WorkerPool {
         let mut pool = Self { workers: Vec::new(), lines };
         for index in 0..count {
             let mut child = spawn_worker(index, count)?;
-            let (input, output) = (child.stdin.take(), child.stdout.take());
-            let (input, output) = (input.expect("stdio is piped"), output.expect("stdio is piped"));
+            let input = child.stdin.take();
+            let output = child.stdout.take();
+            let input = input.expect("stdio is piped");
+            let output = output.expect("stdio is piped");
             let sender = sender.clone();
             // The thread ends with the worker's output, or when the receiver is dropped.
             thread::spawn(move || forward_lines(index, output, &sender));
