@@ -15,7 +15,9 @@ impl Command {
         }
         let command = self.name;
         let role = self.role.name();
-        if let Some(scope) = self.back_end_scope.filter(|_| caller.is_back_end).map(|it| it.name()) {
+        if let Some(scope) = self.back_end_scope.map(|it| it.name())
+            && caller.is_back_end
+        {
             return Err(failure!(
                 Forbidden,
                 "token-scope-missing",
@@ -54,7 +56,10 @@ impl Admin {
             if let Some(domain) = own_domain.filter(|own_domain| host.as_ref() != Some(own_domain)) {
                 return Err(failure!(Forbidden, "role-limited-to-domain", "your role is limited to {domain}", domain));
             }
-            if let Some(address) = address.filter(|_| is_account && (caller.is_back_end || !command.is_read())) {
+            if let Some(address) = address
+                && is_account
+                && (caller.is_back_end || !command.is_read())
+            {
                 self.check_may_manage(caller, &address.to_bare()).await?;
                 if command.role == Role::UserManager && !command.allows_notified_account && !command.is_read() {
                     self.check_may_take_over(caller, &address.to_bare())?;

@@ -95,7 +95,8 @@ impl Admin {
             return command.execute(call, input).await;
         }
         let mut output = self.run_to_completion((Catalog::get().run_audited)(command, call, domain, input)).await??;
-        if let Some(message) = output.get_mut("message").filter(|_| !ignored.is_empty())
+        if let Some(message) = output.get_mut("message")
+            && !ignored.is_empty()
             && let Ok(notice) = serde_json::from_value::<Notice>(message.clone())
         {
             let fields = ignored.join(", ");

@@ -22,7 +22,11 @@ pub(super) fn domain_or_empty(domain: &Option<Domain>) -> &str {
 /// same table as accounts.
 pub(super) async fn require_account(call: &Call, account: &Account) -> Result<StoredUser> {
     let stored = call.store.user(account).await?;
-    stored.filter(|_| call.require_host(account.domain()).is_ok()).ok_or_else(|| no_account(account).at("account"))
+    let is_hosted = call.require_host(account.domain()).is_ok();
+    match stored {
+        Some(stored) if is_hosted => Ok(stored),
+        _ => Err(no_account(account).at("account")),
+    }
 }
 
 /// Attributes the errors whose code begins with `subject` to an input field, which a shard does not know.

@@ -44,7 +44,10 @@ impl Module for BridgeReports {
 impl IqHandler for BridgeReports {
     async fn answer(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> IqAnswer {
         let is_component = context.domain_kind(request.from.as_str()) == Some(DomainKind::Component);
-        let admin = self.0.get().and_then(Weak::upgrade).filter(|_| is_component).ok_or(Condition::Forbidden)?;
+        if !is_component {
+            return Err(Condition::Forbidden.into());
+        }
+        let admin = self.0.get().and_then(Weak::upgrade).ok_or(Condition::Forbidden)?;
         let report = Some(request.payload()?.to_bytes(""))
             .filter(|it| it.len() <= REPORT_BYTES_MAX)
             .ok_or(Condition::PolicyViolation)?;

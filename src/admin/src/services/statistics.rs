@@ -170,7 +170,7 @@ async fn measure_host(admin: &Admin, host: &str, sample: Option<&ArchiveSample>)
         let mut after = String::new();
         while let Some((last, sum)) = admin.store.estimated_bytes_after(domain, &after, sample).await? {
             after = last;
-            bytes = bytes + sum;
+            bytes += sum;
             tokio::time::sleep(STORAGE_SCAN_PAUSE).await;
         }
     }

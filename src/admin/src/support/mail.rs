@@ -179,7 +179,7 @@ impl Smtp {
 
 /// Converts an internationalized domain to Punycode, so that the mail server needs no SMTPUTF8 for it.
 fn with_ascii_domain(address: &Address) -> Address {
-    let domain = url::Host::parse(address.domain()).ok().filter(|_| !address.domain().is_ascii());
+    let domain = if address.domain().is_ascii() { None } else { url::Host::parse(address.domain()).ok() };
     domain.and_then(|it| Address::new(address.user(), it.to_string()).ok()).unwrap_or_else(|| address.clone())
 }
 

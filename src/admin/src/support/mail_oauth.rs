@@ -78,7 +78,8 @@ impl OAuth {
             let (status, body) =
                 http::send(request, RESPONSE_BYTES_MAX).await.map_err(|it| refused(ErrorKind::Unavailable, it))?;
             let answer: Value = serde_json::from_slice(&body).unwrap_or_default();
-            answer["access_token"].as_str().filter(|_| status.is_success()).map(str::to_owned).ok_or_else(|| {
+            let token = if status.is_success() { answer["access_token"].as_str() } else { None };
+            token.map(str::to_owned).ok_or_else(|| {
                 let kind = if status.is_server_error() || status == 429 {
                     ErrorKind::Unavailable
                 } else {

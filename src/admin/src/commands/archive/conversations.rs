@@ -71,7 +71,7 @@ struct Tally {
 
 impl Tally {
     fn add(&mut self, message: &Message) {
-        self.messages = self.messages + 1;
+        self.messages += 1;
         self.last = self.last.max(message.id);
         let rank = (!message.body.is_empty(), message.id);
         if rank > self.quoted {

@@ -342,7 +342,7 @@ async fn index_domain(admin: &Admin, domain: &str) -> Result<usize> {
             {
                 admin.store.index_messages(&record.account, &messages).await?;
                 query.before = Some(first.id);
-                count = count + messages.len();
+                count += messages.len();
             }
         }
     }

@@ -232,7 +232,8 @@ fn shard_groups(status: &ClusterStatus) -> impl Iterator<Item = &GroupStatus> {
 /// A group's leader, unless the group has lost its quorum. No election can then replace the last known leader.
 pub(crate) fn working_leader(status: &ClusterStatus, group: &GroupStatus) -> Option<NodeId> {
     let lost = status.routers.iter().filter(|it| !it.reachable && group.voters.contains(&it.node)).count();
-    group.leader.filter(|_| lost == 0 || 2 * lost < group.voters.len())
+    let has_quorum = lost == 0 || 2 * lost < group.voters.len();
+    if has_quorum { group.leader } else { None }
 }
 
 async fn list_routers(call: Call, _: Nothing) -> Result<Page<Router>> {

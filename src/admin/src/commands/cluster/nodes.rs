@@ -70,7 +70,8 @@ async fn list_nodes(call: Call, _: Nothing) -> Result<Page<Node>> {
         problem: it.problem,
         ..Node::of(processes.remove(&it.router).unwrap_or_default())
     });
-    let managers = call.nodes.reports().into_iter().filter(|_| !is_single).map(|(node, report)| Node {
+    let reports = if is_single { Default::default() } else { call.nodes.reports() };
+    let managers = reports.into_iter().map(|(node, report)| Node {
         node,
         role: "manager",
         status: if report.is_draining { "draining" } else { "ready" },

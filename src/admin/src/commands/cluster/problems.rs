@@ -127,7 +127,9 @@ async fn check_cluster(call: &Call) -> Result<Vec<Problem>> {
     for router in status.routers {
         if !router.reachable {
             problems.push(Kind::RouterUnreachable.of(router.name, ""));
-        } else if let Some(problem) = router.problem.filter(|_| !router.is_leaving) {
+        } else if let Some(problem) = router.problem
+            && !router.is_leaving
+        {
             problems.push(Kind::RouterNotReady.of(router.name, problem));
         }
     }

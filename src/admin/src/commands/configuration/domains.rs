@@ -193,7 +193,8 @@ pub(crate) fn check_setting_change(call: &Call, setting: &Setting, value: Option
     }
     // An account that is listed in an `.administrators` or `.notify` setting is shielded from its own domain's administrators, so another
     // domain's administrator must not add it there.
-    let entries = value.filter(|_| key.ends_with(".administrators") || key.ends_with(".notify")).unwrap_or_default();
+    let lists_accounts = key.ends_with(".administrators") || key.ends_with(".notify");
+    let entries = if lists_accounts { value.unwrap_or_default() } else { "" };
     let mut accounts =
         entries.split(|it: char| it.is_whitespace() || ",[]\"'".contains(it)).filter_map(|it| BareJid::parse(it).ok());
     if let Some(domain) = &call.caller.grant.domain
@@ -206,7 +207,7 @@ pub(crate) fn check_setting_change(call: &Call, setting: &Setting, value: Option
         let text = format!("your role is limited to {domain}, so you cannot give rights to {account}");
         return Err(failure!(Forbidden, "setting-grants-foreign-rights", "{text}", domain, account).at(key));
     }
-    let subdomains = value.filter(|_| key == rooms::ADDITIONAL_SERVICES_SETTING).unwrap_or_default();
+    let subdomains = if key == rooms::ADDITIONAL_SERVICES_SETTING { value.unwrap_or_default() } else { "" };
     for name in list_items(subdomains) {
         super::room_services::address("host", name).map_err(|error| error.at(key))?;
     }

@@ -36,7 +36,7 @@ pub(crate) fn register(registry: &mut Registry) {
 /// The address of a service, which need not exist.
 pub(crate) fn address(domain: &str, name: &str) -> Result<BareJid> {
     let is_valid = !name.contains([',', '@']) && !name.split('.').any(str::is_empty);
-    let address = BareJid::parse(&format!("{name}.{domain}")).ok().filter(|_| is_valid);
+    let address = if is_valid { BareJid::parse(&format!("{name}.{domain}")).ok() } else { None };
     address.ok_or_else(|| {
         invalid!("subdomain-invalid", "{name:?} is not a subdomain, such as \"conference\"", name).at("name")
     })

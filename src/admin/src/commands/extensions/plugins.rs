@@ -112,7 +112,7 @@ async fn list(call: Call, _: Nothing) -> Result<Page<PluginRow>> {
         let statuses_by_router = || routers.iter().filter_map(|statuses| statuses.get(&name));
         let calls = statuses_by_router().map(|it| it.calls).sum();
         let failures = statuses_by_router().map(|it| it.failures).sum();
-        let description = statuses_by_router().find_map(|it| it.error.clone()).filter(|_| plugin.enabled);
+        let description = if plugin.enabled { statuses_by_router().find_map(|it| it.error.clone()) } else { None };
         let status = if plugin.enabled { description.as_ref().map_or("working", |_| "failing") } else { "disabled" };
         let timeout = Period(plugin.timeout.0);
         PluginRow {

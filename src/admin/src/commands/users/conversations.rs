@@ -108,7 +108,8 @@ async fn delete(call: Call, OneConversation { account, jid }: OneConversation) -
         while let batch = call.store.log_page(&account, &query).await?
             && let Some(oldest) = batch.first()
         {
-            let messages = batch.iter().filter(|_| is_room).filter_map(|it| Envelope::read_standalone(&it.stanza).ok());
+            let entries = if is_room { &batch[..] } else { &[] };
+            let messages = entries.iter().filter_map(|it| Envelope::read_standalone(&it.stanza).ok());
             let occupants =
                 messages.flat_map(|it| [it.from, it.to]).flatten().filter(|it| it.bare_str() == peer.bare_str());
             for entry in Vec::from_iter(occupants.chain([peer.clone()]).filter(|it| forgotten.insert(it.clone()))) {

@@ -117,7 +117,7 @@ async fn read_page(
         let skipped = call.store.users(query, order, &cursor, step + 1).await?;
         let Some(next) = skipped.into_iter().nth(step as usize) else { return Ok(Page::from_iter([])) };
         cursor = next.cursor;
-        remaining = remaining - step;
+        remaining -= step;
     }
     paging.page_at_position(call.store.users(query, order, &cursor, paging.fetch_limit()).await?, 0)
 }

@@ -29,7 +29,8 @@ pub(crate) fn register(registry: &mut Registry) {
 }
 
 pub(crate) async fn require_access(call: &Call, account: &Account) -> Result<AccountAccess> {
-    let access = call.store.access(account).await?.filter(|_| call.require_host(account.domain()).is_ok());
+    let access = call.store.access(account).await?;
+    let access = if call.require_host(account.domain()).is_ok() { access } else { None };
     access.ok_or_else(|| no_account(account))
 }
 

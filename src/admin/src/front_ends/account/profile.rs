@@ -106,7 +106,10 @@ pub(super) async fn save(visit: &Visit, user: &User) -> PageResult {
 pub(super) async fn upload_avatar(visit: &Visit, user: &User) -> PageResult {
     let not_an_image = || PageError::invalid("avatar", "not-an-image");
     let bytes = decode_base64(visit.field("avatar")).map_err(|_| not_an_image())?;
-    let avatar = Photo::from_bytes(&bytes).filter(|_| photo::is_complete(&bytes)).ok_or_else(not_an_image)?;
+    if !photo::is_complete(&bytes) {
+        return Err(not_an_image());
+    }
+    let avatar = Photo::from_bytes(&bytes).ok_or_else(not_an_image)?;
     if bytes.len() > AVATAR_BYTES_MAX {
         return Err(PageError::invalid("avatar", "too-large"));
     }

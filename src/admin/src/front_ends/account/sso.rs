@@ -34,7 +34,10 @@ async fn provider(visit: &Visit, domain: &str) -> PageResult<(Oidc, String)> {
     let admin = &visit.admin;
     admin.throttle_sso(visit.client).await?;
     let is_enabled = admin.hosts_with_provider(oidc::PROVIDER_NAME).iter().any(|host| host == domain);
-    let url = admin.configuration.account_policy(domain).url.filter(|_| is_enabled).ok_or(REFUSED)?;
+    if !is_enabled {
+        return Err(REFUSED);
+    }
+    let url = admin.configuration.account_policy(domain).url.ok_or(REFUSED)?;
     let provider = Oidc::new(&admin.identity_settings(domain)?.oidc, domain);
     Ok((provider.map_err(|reason| ErrorKind::Unavailable.because(reason))?, url + CALLBACK_PAGE))
 }
@@ -51,7 +54,10 @@ pub(super) async fn begin(visit: &Visit) -> PageResult {
 
 pub(super) async fn finish(visit: &Visit) -> PageResult {
     let pending = visit.cookie(PENDING_LOGIN_COOKIE).split_once(':');
-    let (secret, domain) = pending.filter(|_| !visit.query("code").is_empty()).ok_or(REFUSED)?;
+    if visit.query("code").is_empty() {
+        return Err(REFUSED);
+    }
+    let (secret, domain) = pending.ok_or(REFUSED)?;
     let domain = percent_decode_str(domain).decode_utf8_lossy();
     let engine = visit.admin.router.engine().clone();
     let (provider, callback) = provider(visit, &domain).await?;

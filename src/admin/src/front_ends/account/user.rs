@@ -55,7 +55,7 @@ impl User {
         let access = admin.store.access(&account).await?.ok_or_else(logged_out)?;
         let policy = admin.configuration.account_policy(account.domain());
         let is_external = !admin.manages_password(&account, &access);
-        let signed_on_at = session.signed_on_at.filter(|_| is_external);
+        let signed_on_at = if is_external { session.signed_on_at } else { None };
         let has_rights = access.has_role || admin.router.engine().is_privileged(&account);
         Ok(Self { account, access, policy, is_external, has_rights, signed_on_at, csrf_token })
     }

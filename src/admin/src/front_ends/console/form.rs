@@ -111,7 +111,8 @@ async fn run(request: &ConsoleRequest, command: &Command, input: Input) -> Resul
 /// The page after a success. In `_next`, a parameter's value `{NAME}` stands for that field of the output or the input.
 /// `_next_if_deleted` is the page after an edit that returns only a message, because its object no longer exists.
 fn next_path(request: &ConsoleRequest, input: &Input, output: &Value) -> String {
-    let gone = request.parameter("_next_if_deleted").filter(|_| output.as_object().is_some_and(|it| it.len() == 1));
+    let has_only_message = output.as_object().is_some_and(|it| it.len() == 1);
+    let gone = if has_only_message { request.parameter("_next_if_deleted") } else { None };
     let Some(next) = gone.or(request.parameter("_next")) else { return request.back_path().into() };
     let (path, query) = next.split_once('?').unwrap_or((next, ""));
     let field = |value: &str| {

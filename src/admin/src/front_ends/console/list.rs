@@ -162,7 +162,7 @@ impl<'a> List<'a> {
                 step /= 2;
                 continue;
             };
-            page = page + step;
+            page += step;
             cursor = Some(next.into());
             // The pages of a list without a total may differ in length.
             if page == 2 && output["total"].is_u64() && output["items"].as_array().map(Vec::len) == Some(PAGE_LENGTH) {

@@ -164,7 +164,8 @@ pub(super) fn is_permitted(request: &ConsoleRequest, page: &str) -> bool {
 pub(super) fn menu(request: &ConsoleRequest) -> Vec<MenuSection> {
     let host = request.named_host();
     let page = |&(name, command, scope): &(&'static str, &str, DomainScope)| {
-        let href = url(&path_of(name), host.iter().filter(|_| scope == OneDomain).map(|host| ("domain", host)));
+        let domain = if scope == OneDomain { host.as_ref() } else { None };
+        let href = url(&path_of(name), domain.map(|host| ("domain", host)));
         request.may_run(command).then(|| MenuPage { name, href, scope, is_current: path_of(name) == request.path })
     };
     let section = |it: &Section| {

@@ -197,7 +197,8 @@ fn describe(command: &Command) -> Value {
         })
     };
     let is_reader = |it: &&Command| it.effect == Effect::Read && it.path == command.path && !it.is_list;
-    let reader = commands().iter().find(is_reader).filter(|_| matches!(command.method, "PUT" | "PATCH"));
+    let is_edit = matches!(command.method, "PUT" | "PATCH");
+    let reader = if is_edit { commands().iter().find(is_reader) } else { None };
     to_value(&json!({
         "name": command.name, "id": command.name.replace('.', "-"), "title": command.title, "details": command.details,
         "role": command.role.name(), "method": command.method, "path": command.path, "reader": reader.map(|it| it.name),

@@ -65,7 +65,9 @@ impl Affiliations {
 
     /// Makes the caller's account the owner, if there is no other and the account has no affiliation.
     pub(super) fn add_default_owner(&mut self, call: &Call) {
-        if let Some(account) = call.caller.account.as_ref().filter(|_| self.holders("owner").is_empty()) {
+        if let Some(account) = call.caller.account.as_ref()
+            && self.holders("owner").is_empty()
+        {
             self.0.entry(Holder::Address(account.to_string())).or_insert_with(|| "owner".into());
         }
     }

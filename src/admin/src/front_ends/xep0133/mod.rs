@@ -82,7 +82,10 @@ impl DiscoNodes for ServiceAdministration {
         let node = query.attribute("node").unwrap_or_default();
         let is_list = node == ns::COMMANDS && query.namespace() == ns::DISCO_ITEMS;
         let is_for_this_module = request.scope == Scope::Server && (is_list || command_name(node).is_some());
-        let Some(admin) = self.admin().filter(|_| is_for_this_module) else { return Ok(None) };
+        if !is_for_this_module {
+            return Ok(None);
+        }
+        let Some(admin) = self.admin() else { return Ok(None) };
         let caller = admin.caller_for_account(&request.from.to_bare(), FRONT_END_NAME).await?;
         let mut commands = caller.iter().flat_map(permitted_commands);
         if is_list {

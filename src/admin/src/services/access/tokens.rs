@@ -135,11 +135,10 @@ impl Admin {
     /// idle timer.
     pub(crate) async fn caller_for_session(&self, secret: &str, is_user_action: bool) -> Result<Caller> {
         let (session, _) = self.find_valid_token("session", secret).await?;
-        let account = session
-            .account
-            .as_ref()
-            .filter(|_| session.last_used_at + SESSION_IDLE_TIMEOUT_MS >= now())
-            .ok_or_else(expired_error)?;
+        if session.last_used_at + SESSION_IDLE_TIMEOUT_MS < now() {
+            return Err(expired_error());
+        }
+        let account = session.account.as_ref().ok_or_else(expired_error)?;
         let generation =
             self.validate_credential_generation(account, session.generation).await?.ok_or_else(expired_error)?;
         // Compare the password's fingerprint too, because a router of release 0.1.1 changes a password without raising the credential

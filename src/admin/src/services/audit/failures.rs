@@ -11,7 +11,9 @@ use crate::error::Notice;
 /// Appends the notice to an entry's subjects, unless it has no code or quotes a URL, which may hold credentials.
 pub(super) fn append(subjects: &str, failure: &Notice) -> Option<String> {
     let failure = &without_english(failure);
-    failure.code().filter(|_| !failure.to_json().contains("://"))?;
+    if failure.code().is_none() || failure.to_json().contains("://") {
+        return None;
+    }
     let mut subjects: Vec<Value> = serde_json::from_str(subjects).ok()?;
     let carrier = json!(Subject { account: String::new(), field: None, item: 0, bytes: 0..0 });
     subjects.push_mut(carrier)["failure"] = json!(failure);

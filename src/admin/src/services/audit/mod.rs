@@ -48,7 +48,9 @@ pub(crate) fn run_command(command: &Command, call: Call, domain: String, input: 
         let entry = begin_entry(&admin, &call.caller, command.name, &domain, &recorded).await?;
         let outcome = command.execute(call, input).await;
         finish_entry(&admin, entry, outcome.as_ref().err().map(|error| error.notice.clone())).await;
-        if let Some(key) = repeat_key.filter(|_| outcome.is_ok()) {
+        if let Some(key) = repeat_key
+            && outcome.is_ok()
+        {
             admin.audited_calls.insert(key);
         }
         outcome

@@ -200,7 +200,7 @@ fn erase_personal_fields(entry: &mut Entry, input: &mut Input, subjects: &[Subje
             input.get_mut(*field).map(|value| strings_without_subjects(field, value, subjects)).unwrap_or_default()
         {
             replace_quoted(&mut entry.outcome, text, ERASED_PLACEHOLDER);
-            let key = text.find('=').filter(|_| *field == "properties").map_or(0, |index| index + 1);
+            let key = if *field == "properties" { text.find('=').map_or(0, |index| index + 1) } else { 0 };
             text.replace_range(key.., ERASED_PLACEHOLDER);
         }
     }

@@ -12,7 +12,10 @@ const HOUR_MS: u64 = 3_600_000;
 
 /// The key that a call shares with its repeats. `None` if each such call gets an entry.
 pub(crate) fn key(caller: &Caller, command: &Command, input: &Input, now: u64) -> Option<u128> {
-    let token = caller.token.as_ref().filter(|_| caller.is_back_end && command.back_end == BackEndAccess::Chat)?;
+    if !caller.is_back_end || command.back_end != BackEndAccess::Chat {
+        return None;
+    }
+    let token = caller.token.as_ref()?;
     let addresses = ADDRESS_FIELDS.map(|name| input.get(name));
     Some(digest128(&[json!([token.hash, command.name, now / HOUR_MS, addresses]).to_string().as_bytes()]))
 }

@@ -135,7 +135,7 @@ fn find_in_text(text: &str, syntax: AddressSyntax, domain: &str) -> Vec<AddressM
         ),
         AddressSyntax::XmlRequest => find_in_request(text, domain),
         AddressSyntax::List | AddressSyntax::AssignedList => {
-            let separator = text.find('=').filter(|_| matches!(syntax, AddressSyntax::AssignedList));
+            let separator = if matches!(syntax, AddressSyntax::AssignedList) { text.find('=') } else { None };
             let mut start = separator.map_or(0, |at| at + 1);
             let ranges = text[start..].split([',', '\n']).map(|value| {
                 let range = start..start + value.len();

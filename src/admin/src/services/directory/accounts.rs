@@ -27,7 +27,8 @@ pub(super) async fn read_accounts(admin: &Admin, host: &str) -> Result<IdentityR
         after = page.get(PAGE_SIZE as usize - 1).map(|(account, _)| account.clone());
         for (account, access) in page {
             let is_owned = access.owning_provider() == Some(ldap::PROVIDER_NAME);
-            accounts.insert(account, access.provider_link(ldap::PROVIDER_NAME).filter(|_| is_owned).cloned());
+            let link = if is_owned { access.provider_link(ldap::PROVIDER_NAME).cloned() } else { None };
+            accounts.insert(account, link);
         }
         if after.is_none() {
             return Ok(accounts);

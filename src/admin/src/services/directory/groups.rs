@@ -74,7 +74,10 @@ impl GroupWriter<'_> {
         let mut current = BTreeSet::new();
         let mut unfinished = Vec::new();
         for (name, source) in &mut state.sources {
-            let Some(planned) = self.plan.groups.get(name).filter(|_| claimed.contains(name)) else { continue };
+            if !claimed.contains(name) {
+                continue;
+            }
+            let Some(planned) = self.plan.groups.get(name) else { continue };
             let outcome = self.apply_sharing(name, planned.selection.is_shared(), source).await;
             // A group that should be hidden gets no members until it is.
             if report.record_failure(format!("the group {name:?}"), outcome).is_none()

@@ -47,9 +47,9 @@ pub(crate) async fn run(admin: Arc<Admin>) {
     loop {
         let trigger = schedule.wait(POLL_INTERVAL).await;
         let mut due = Vec::new();
-        for host in
-            admin.hosts_with_provider(ldap::PROVIDER_NAME).into_iter().filter(|_| admin.router.feature_level() > 0)
-        {
+        let has_joined_cluster = admin.router.feature_level() > 0;
+        let hosts = if has_joined_cluster { admin.hosts_with_provider(ldap::PROVIDER_NAME) } else { Vec::new() };
+        for host in hosts {
             let Ok(settings) = admin.identity_settings(&host) else { continue };
             let interval = settings.ldap.sync_interval.0;
             if trigger == Trigger::Request
@@ -124,8 +124,8 @@ pub(crate) async fn synchronize(admin: &Arc<Admin>, host: &str, confirmed: Optio
         );
         // Updating the accounts can take minutes, in which another synchronization may have created groups.
         state = load_state(admin, host).await?;
-        state.directory_size =
-            directory_size(listing).filter(|_| !keeps_missing).or(state.directory_size).or(Some(state.report.users));
+        let listed_size = if keeps_missing { None } else { directory_size(listing) };
+        state.directory_size = listed_size.or(state.directory_size).or(Some(state.report.users));
         if (pending.is_none() || allows_role_changes) && are_groups_known {
             let may_change = |account: &BareJid| pending.is_none() || listing.users.contains_key(account);
             report.record_failure("the roles", roles::apply_roles(admin, host, &plan, may_change).await);

@@ -90,7 +90,9 @@ impl Removal {
         if percent_max >= 100 {
             return None;
         }
-        if let Some(revoked) = self.revoked_roles.as_ref().filter(|_| self.allows_role_changes()) {
+        if let Some(revoked) = self.revoked_roles.as_ref()
+            && self.allows_role_changes()
+        {
             self.roles.items = &self.roles.items - revoked;
         }
         let exceeds = |lost: usize, total: usize| lost > 1 && lost * 100 > total * usize::from(percent_max);

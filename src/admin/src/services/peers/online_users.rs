@@ -57,7 +57,9 @@ pub(crate) async fn page(admin: &Admin, domain: &str, start: &str, limit: usize)
     }
     let mut online = Vec::new();
     let mut next = Some(start.to_owned());
-    while let Some(from) = next.filter(|_| online.len() < limit) {
+    while let Some(from) = next
+        && online.len() < limit
+    {
         let request = Request::OnlineInDomain { domain: domain.into(), from, limit: Some(limit) };
         let batches = admin.query_all_routers::<Batch>(request).await?;
         next = batches.iter().filter_map(|batch| batch.next.clone()).min();

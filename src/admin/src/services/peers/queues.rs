@@ -25,7 +25,8 @@ pub(crate) async fn erase_locally(admin: &Admin, account: &BareJid, keep_convers
                 tokio::task::consume_budget().await;
                 let element = match without_status(&stanza) {
                     Some(_) => stanza.to_element().ok(),
-                    None => inner_message(&stanza).filter(|_| !keep_conversations),
+                    None if keep_conversations => None,
+                    None => inner_message(&stanza),
                 };
                 let Some(element) = element else { continue };
                 let (from, occupant) = author(&element);

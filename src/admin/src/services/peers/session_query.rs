@@ -57,7 +57,8 @@ impl Filter {
 
     /// The text that a session's JID must start with.
     fn prefix(&self) -> String {
-        let prefix = self.search.as_deref().filter(|_| !self.anywhere).unwrap_or_default().trim();
+        let prefix = if self.anywhere { None } else { self.search.as_deref() };
+        let prefix = prefix.unwrap_or_default().trim();
         prefix
             .split_once('/')
             .map_or_else(|| prefix.to_lowercase(), |(bare, resource)| format!("{}/{resource}", bare.to_lowercase()))

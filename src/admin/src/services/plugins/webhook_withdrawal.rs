@@ -29,7 +29,11 @@ async fn is_withdrawn(admin: &Admin, data: &Value, time: u64) -> Result<bool, St
     let has = |name| data.get(name).is_some();
     let mut addresses = ["to", "from"].into_iter().filter_map(|name| BareJid::parse(data[name].as_str()?).ok());
     let owner = addresses.find(|it| admin.router.engine().routes().is_local(it.domain()));
-    let Some(owner) = owner.filter(|_| has("stanza_id") && (has("body") || has("payload"))) else { return Ok(false) };
+    let has_content = has("body") || has("payload");
+    if !has("stanza_id") || !has_content {
+        return Ok(false);
+    }
+    let Some(owner) = owner else { return Ok(false) };
     // The event has the time of its archive entry.
     let [first, end] = [time, time + 1].map(|it| StoredId::first_at_or_after(Timestamp(it)));
     let after = first.0.checked_sub(1).map(StoredId);

@@ -183,7 +183,7 @@ mod tests {
     fn message_event_queue_is_bounded_and_keeps_room_for_other_senders() {
         let mut level = QueueLevel::default();
         let queue = Queue::Messages;
-        assert_eq!((0..queue.capacity()).filter(|_| level.try_add("flooder", queue)).count(), 50_100);
+        assert_eq!((0..queue.capacity()).map(|_| usize::from(level.try_add("flooder", queue))).sum::<usize>(), 50_100);
         assert_eq!((0..queue.capacity()).filter(|user| level.try_add(&user.to_string(), queue)).count(), 49_900);
     }
 }

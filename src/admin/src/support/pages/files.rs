@@ -15,7 +15,8 @@ type Files = BTreeMap<String, &'static str>;
 
 static FILES: LazyLock<Files> = LazyLock::new(|| {
     let mut files = Files::new();
-    match std::env::var_os(SOURCE_VARIABLE).filter(|_| cfg!(debug_assertions)) {
+    let source_directory = if cfg!(debug_assertions) { std::env::var_os(SOURCE_VARIABLE) } else { None };
+    match source_directory {
         Some(directory) => add_from_disk(Path::new(&directory), "", &mut files)
             .unwrap_or_else(|error| tracing::error!(%error, "cannot read the folder in {SOURCE_VARIABLE}")),
         None => add_embedded(&EMBEDDED, &mut files),

@@ -24,7 +24,8 @@ impl Language {
             let (tag, weight) = range.split_once(';').unwrap_or((range, "q=1"));
             let primary = tag.trim().split('-').next()?;
             let weight = weight.split_once('=')?.1.trim().parse::<f32>().ok()?;
-            Some((TAGS.iter().position(|it| it.eq_ignore_ascii_case(primary))?, weight)).filter(|_| weight > 0.0)
+            let index = TAGS.iter().position(|it| it.eq_ignore_ascii_case(primary))?;
+            (weight > 0.0).then_some((index, weight))
         };
         let best = accepted.rsplit(',').filter_map(parse).max_by(|a, b| a.1.total_cmp(&b.1));
         best.map_or(Self::ENGLISH, |(index, _)| Self(index))
