@@ -54,7 +54,10 @@ pub(crate) fn build_bridges<P: Protocol>(
             }
         }) as BridgeFuture)
     };
-    configs.iter().filter(|_| only.is_none_or(|name| name == P::NAME)).map(prepare).collect()
+    if only.is_some_and(|name| name != P::NAME) {
+        return Ok(Vec::new());
+    }
+    configs.iter().map(prepare).collect()
 }
 
 async fn run_with_reconnect<P: Protocol>(mut protocol: P, xmpp: &Arc<XmppHandle>, mut events: Events) -> Infallible {

@@ -86,7 +86,9 @@ impl Service {
         mut event: Event,
     ) -> Result<(RemoteUser, Envelope), (DropReason, &'static str)> {
         let unknown_target = (DropReason::NoTarget, "a Matrix event refers to a message that the bridge does not know");
-        if let Some(sticker) = event.content.as_object_mut().filter(|_| event.kind == "m.sticker") {
+        if let Some(sticker) = event.content.as_object_mut()
+            && event.kind == "m.sticker"
+        {
             sticker.insert("msgtype".into(), "m.image".into());
         }
         let message = match event.kind.as_str() {
@@ -158,7 +160,10 @@ impl Service {
                     .author_by_event_id
                     .get(edit.event_id.as_str())
                     .is_some_and(|author| author.id != sender.id);
-                msgtype = Some(edit.new_content.msgtype).filter(|_| !is_other_author)?;
+                if is_other_author {
+                    return None;
+                }
+                msgtype = edit.new_content.msgtype;
                 relation = Some(
                     Element::new(ns::CORRECTION, "replace").with("id", strip_invalid_xml_chars(edit.event_id.as_str())),
                 );

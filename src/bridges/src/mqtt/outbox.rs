@@ -68,7 +68,9 @@ impl Outbox {
             && self.unacked.back().is_none_or(|it| !it.is_retransmission)
             && let Some(mut next) = self.waiting.pop_front()
         {
-            next.message.id = next.message.id.filter(|_| limits.has_qos_1);
+            if !limits.has_qos_1 {
+                next.message.id = None;
+            }
             next.message.retain &= limits.has_retain;
             match version.encode_publish(&next.message, next.is_retransmission && next.message.id.is_some()) {
                 Err(error) => next.discard(xmpp, DropReason::Malformed, &format!("cannot encode it: {error}")),
@@ -120,17 +122,17 @@ impl Outbox {
 
     /// `suspicion` is the connection's error, unless the broker has given a reason that cannot concern a packet.
     pub(super) fn on_disconnect(&mut self, xmpp: &XmppHandle, suspicion: Option<&str>) {
-        let suspicion = suspicion.filter(|_| self.unacked.len() == 1 && self.unconfirmed.is_empty());
+        let suspicion = if self.unacked.len() == 1 && self.unconfirmed.is_empty() { suspicion } else { None };
         while let Some(mut sent) = self.unacked.pop_back() {
             sent.disconnects += u32::from(suspicion.is_some());
-            match suspicion.filter(|_| sent.disconnects >= DISCONNECTS_MAX) {
-                Some(error) => {
+            match suspicion {
+                Some(error) if sent.disconnects >= DISCONNECTS_MAX => {
                     let cause = format!(
                         "the broker disconnects whenever it gets this message; check its limits on size, QoS, retention and topics ({error})"
                     );
                     sent.discard(xmpp, DropReason::Refused, &cause);
                 }
-                None => self.waiting.push_front(Outgoing { is_retransmission: true, ..sent }),
+                _ => self.waiting.push_front(Outgoing { is_retransmission: true, ..sent }),
             }
         }
         for (_, origin) in self.unconfirmed.drain(..) {

@@ -144,7 +144,9 @@ impl Relay {
             }));
             xmpp.try_enqueue(None, Action::send(answer.with_from(from.to_bare()).with_to(account.clone())));
         }
-        if let Some(status) = self.presence_payloads.get(topic).filter(|_| may_watch) {
+        if let Some(status) = self.presence_payloads.get(topic)
+            && may_watch
+        {
             xmpp.try_enqueue(
                 None,
                 Action::send(route::presence_from_payload(status).with_from(from).with_to(account.clone())),

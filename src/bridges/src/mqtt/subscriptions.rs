@@ -84,12 +84,11 @@ pub(super) struct Subscriptions {
 impl Subscriptions {
     fn add(&mut self, routes: &[Route], link: LinkId, may_merge: bool) {
         let (Some(mut filter), mut links) = (routes[link].filter.clone(), vec![link]) else { return };
-        while let Some((at, merged)) = self
-            .all
-            .iter()
-            .enumerate()
-            .find_map(|(at, it)| Some((at, it.filter.merge(&filter).filter(|_| may_merge || it.filter == filter)?)))
-        {
+        let merge_with_new = |(at, it): (usize, &Subscription), filter: &_| {
+            let is_mergeable = may_merge || it.filter == *filter;
+            if is_mergeable { Some((at, it.filter.merge(filter)?)) } else { None }
+        };
+        while let Some((at, merged)) = self.all.iter().enumerate().find_map(|entry| merge_with_new(entry, &filter)) {
             links.extend(self.all.remove(at).links);
             filter = merged;
         }
@@ -194,7 +193,9 @@ impl Subscriptions {
         let Some(at) = self.position(State::Requested) else { return };
         self.all[at].state = State::Wanted;
         self.all[at].disconnects += u32::from(suspicion.is_some());
-        if let Some(cause) = suspicion.filter(|_| self.all[at].disconnects >= DISCONNECTS_MAX) {
+        if let Some(cause) = suspicion
+            && self.all[at].disconnects >= DISCONNECTS_MAX
+        {
             self.refuse(status, routes, at, cause, RETRY_TICKS_AFTER_DISCONNECT);
         }
     }
@@ -249,7 +250,9 @@ impl Subscriptions {
             let is_active = subscription.is_in_effect || (message.id.is_none() && subscription.state == State::Active);
             let is_theirs = message.subscription_ids.is_empty() || is_named(subscription) || !(is_known || is_active);
             let matching = subscription.links.iter().filter(|link| routes[**link].subscribes_to(&message.topic));
-            links.extend(matching.filter(|_| is_theirs || is_active).map(|link| (*link, is_theirs)));
+            if is_theirs || is_active {
+                links.extend(matching.map(|link| (*link, is_theirs)));
+            }
         }
         links
     }

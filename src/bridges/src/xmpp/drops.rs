@@ -112,7 +112,7 @@ impl XmppHandle {
 #[test]
 fn notices_are_limited_per_sender_and_per_bridge() {
     let mut limit = NoticeLimit::default();
-    assert_eq!((0..100).filter(|_| limit.admit("romeo", 0)).count(), 5);
+    assert_eq!((0..100).map(|_| usize::from(limit.admit("romeo", 0))).sum::<usize>(), 5);
     assert_eq!((0..100).filter(|it| limit.admit(&format!("user{it}"), 1)).count(), 55);
     assert!(limit.admit("romeo", NOTICE_WINDOW_MS));
 }

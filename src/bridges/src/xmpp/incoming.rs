@@ -93,7 +93,8 @@ impl XmppHandle {
     fn on_room_message(&self, state: &mut State, address: &BareJid, message: &Element) -> Option<RoomEvent> {
         let post = GroupchatMessage::parse(message, address);
         let room = state.rooms.get_mut(address)?;
-        if let Some(subject) = message.child(ns::CLIENT, "subject").map(Element::text).filter(|_| post.body.is_empty())
+        if let Some(subject) = message.child(ns::CLIENT, "subject").map(Element::text)
+            && post.body.is_empty()
         {
             // The room sends its subject on every join, so the first one is not a change.
             let before = room.subject.replace(subject.clone());

@@ -114,9 +114,11 @@ impl Room {
     }
 
     fn join_payload(&mut self, wants_history: bool) -> Element {
-        let history = match self.history_since_ms.filter(|_| wants_history) {
-            Some(since) => Element::new(ns::MUC, "history").with("since", DateTime::from_unix_ms(since).to_string()),
-            None => Element::new(ns::MUC, "history").with("maxstanzas", "0"),
+        let history = match self.history_since_ms {
+            Some(since) if wants_history => {
+                Element::new(ns::MUC, "history").with("since", DateTime::from_unix_ms(since).to_string())
+            }
+            _ => Element::new(ns::MUC, "history").with("maxstanzas", "0"),
         };
         let password = self.config.password.iter().map(|it| Element::new(ns::MUC, "password").with_text(&it.0));
         Element::new(ns::MUC, "x").with_child(history).with_children(password)
