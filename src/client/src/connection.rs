@@ -101,7 +101,7 @@ impl Connection {
             if self.management.resumption().is_none() {
                 self.end_session();
             }
-            let unresponsive = endpoint.filter(|_| matches!(error, Error::TimedOut(_)));
+            let unresponsive = if matches!(error, Error::TimedOut(_)) { endpoint } else { None };
             match self.reconnect(error, unresponsive).await {
                 Ok(reconnected) => (stream, session_start) = reconnected,
                 Err(end) => break end,
@@ -128,7 +128,7 @@ impl Connection {
         }
         let mut attempt = 0;
         loop {
-            let backoff = self.config.reconnect.as_ref().filter(|_| error.is_transient());
+            let backoff = if error.is_transient() { self.config.reconnect.as_ref() } else { None };
             let Some(pause) = backoff.and_then(|backoff| backoff.delay_for_attempt(attempt, random::next_u64())) else {
                 return Err(ConnectionEnd::Lost(error));
             };

@@ -36,8 +36,8 @@ impl State {
     }
 
     pub(crate) fn add_caps(&self, presence: &mut Envelope) {
-        if let Some((_, hash)) =
-            self.own_info.as_ref().filter(|_| presence.to_element().is_ok_and(|it| it.child(ns::CAPS, "c").is_none()))
+        if let Some((_, hash)) = self.own_info.as_ref()
+            && presence.to_element().is_ok_and(|it| it.child(ns::CAPS, "c").is_none())
         {
             presence
                 .append(&Element::new(ns::CAPS, "c").with("hash", "sha-1").with("node", CAPS_NODE).with("ver", hash));

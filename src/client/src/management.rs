@@ -207,7 +207,9 @@ impl StreamManagement {
         let is_resent = |stanza: &Envelope| resends && matches!(stanza.kind, StanzaType::Message(_));
         let (resent, unacknowledged): (Vec<_>, _) = previous_unacked.into_iter().partition(is_resent);
         let mut outputs = Vec::new();
-        if let Some(policy) = self.policy.as_ref().filter(|_| offered) {
+        if let Some(policy) = self.policy.as_ref()
+            && offered
+        {
             self.state = State::Enabling;
             outputs.push(Output::Write(Command::Enable { resume: policy.resume, max: None }.to_element()));
         }

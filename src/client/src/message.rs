@@ -148,7 +148,10 @@ impl Message {
     /// Parses a message. Returns `None` for other stanzas and for error messages.
     pub fn parse(stanza: &Envelope) -> Option<Self> {
         let StanzaType::Message(kind) = stanza.kind else { return None };
-        let from = stanza.from.clone().filter(|_| kind != MessageType::Error)?;
+        if kind == MessageType::Error {
+            return None;
+        }
+        let from = stanza.from.clone()?;
         let element = stanza.to_element().ok()?;
         let id_of = |namespace, name| element.child(namespace, name)?.attribute("id").map(str::to_owned);
         let id = stanza.id.as_deref().map(str::to_owned);
@@ -158,7 +161,7 @@ impl Message {
             .find(|it| it.is(FALLBACK_NAMESPACE, "fallback") && it.attribute("for") == Some(REPLY_NAMESPACE));
         let offset = |name| quotation?.child(FALLBACK_NAMESPACE, "body")?.attribute(name)?.parse::<usize>().ok();
         let quoted = offset("start").unwrap_or(0)..offset("end").unwrap_or(0);
-        let body = element.child(ns::CLIENT, "body").filter(|_| retracts.is_none());
+        let body = if retracts.is_none() { element.child(ns::CLIENT, "body") } else { None };
         let reactions = element.child(ns::REACTIONS, "reactions").map(|it| it.children().map(Element::text).collect());
         Some(Self {
             reference: if kind == MessageType::Groupchat {

@@ -124,7 +124,7 @@ pub fn body(message: &Envelope) -> Option<String> {
 fn plain_body(content: &[u8]) -> Option<&str> {
     let rest = content.strip_prefix(b"<body>")?;
     let (text, end) = rest.split_at(rest.iter().position(|byte| b"<&\r".contains(byte))?);
-    std::str::from_utf8(text).ok().filter(|_| end.starts_with(b"</body>"))
+    if end.starts_with(b"</body>") { std::str::from_utf8(text).ok() } else { None }
 }
 
 /// The error in a stanza of type `error`.

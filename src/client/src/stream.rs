@@ -119,7 +119,7 @@ impl Stream {
     ) -> Result<(Self, SessionStart), Error> {
         let mut endpoints = discovery::resolve_endpoints(config).await?;
         let security = endpoints.first().map_or(Security::StartTls, |first| first.security);
-        let location = location.filter(|_| !config.known.transport.uses_web_transport());
+        let location = if !config.known.transport.uses_web_transport() { location } else { None };
         if let Some(preferred) = location.and_then(|location| discovery::parse_location(location, security)) {
             endpoints.retain(|endpoint| *endpoint != preferred);
             endpoints.insert(0, preferred);

@@ -81,8 +81,10 @@ fn call_message(to: Jid, verb: &str, id: &str, children: impl IntoIterator<Item 
 
 /// Returns the sender and the payload of a Jingle Message Initiation message (XEP-0353).
 fn parse_call_message(stanza: &Envelope) -> Option<(Jid, Element)> {
-    let element = parse_message_with_namespace(stanza, ns::JINGLE_MESSAGE)
-        .filter(|_| stanza.kind != StanzaType::Message(MessageType::Groupchat))?;
+    if stanza.kind == StanzaType::Message(MessageType::Groupchat) {
+        return None;
+    }
+    let element = parse_message_with_namespace(stanza, ns::JINGLE_MESSAGE)?;
     Some((stanza.from.clone()?, element.children().find(|it| it.namespace() == ns::JINGLE_MESSAGE)?.clone()))
 }
 
@@ -121,9 +123,10 @@ impl Client {
         let offer_client = self.clone();
         let observe = move |stanza: &Envelope, subscription: &SubscriptionSender<Incoming>| {
             // Ignore delayed proposals: they come from offline storage and are stale.
-            let Some((from, signal)) =
-                parse_call_message(stanza).filter(|_| !stanza.flags.has(vesta_xmpp::Flags::DELAY))
-            else {
+            if stanza.flags.has(vesta_xmpp::Flags::DELAY) {
+                return;
+            }
+            let Some((from, signal)) = parse_call_message(stanza) else {
                 return;
             };
             let id = signal.attribute("id").unwrap_or_default().to_owned();

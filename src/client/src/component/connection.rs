@@ -117,7 +117,7 @@ fn start_handler(component: &Component, stanza: Envelope) -> Option<BoxFuture<'s
     let handlers = &component.handlers;
     match stanza.kind {
         StanzaType::Message(kind) => {
-            let body = stanza::body(&stanza).filter(|_| !stanza.kind.is_error());
+            let body = if stanza.kind.is_error() { None } else { stanza::body(&stanza) };
             Some(handlers.message.as_ref()?(component.link(), Message { from, to, kind, body, stanza }))
         }
         StanzaType::Presence(kind) => {

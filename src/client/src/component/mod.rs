@@ -138,9 +138,9 @@ impl Link {
         let answer = tokio::time::timeout(self.timeout, answer);
         Ok(async move {
             let iq = answer.await.map_err(|_| Error::TimedOut("the request"))?.map_err(|_| Error::NotConnected)??.iq;
-            match stanza::error(&iq).filter(|_| iq.kind.is_error()) {
-                Some(error) => Err(error.into()),
-                None => Ok(iq.payload_element()?),
+            match stanza::error(&iq) {
+                Some(error) if iq.kind.is_error() => Err(error.into()),
+                _ => Ok(iq.payload_element()?),
             }
         })
     }
@@ -295,7 +295,7 @@ impl Component {
                 Err(error) => error,
             };
             self.handlers.disconnect.iter().for_each(|handler| handler(&error));
-            let backoff = self.config.reconnect.as_ref().filter(|_| error.is_transient());
+            let backoff = if error.is_transient() { self.config.reconnect.as_ref() } else { None };
             let Some(pause) = backoff.and_then(|backoff| backoff.delay_for_attempt(attempt, random::next_u64())) else {
                 return Err(error);
             };

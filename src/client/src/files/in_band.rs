@@ -96,7 +96,10 @@ impl InBandStream {
                 self.is_open && payload.attribute("seq").and_then(|it| it.parse().ok()) == Some(sequence);
             match payload.name() {
                 "open" if payload.attribute("stanza").is_none_or(|it| it == "iq") => self.is_open = true,
-                "data" if let Some(block) = stanza::decode_base64(&payload.text()).filter(|_| has_expected_seq) => {
+                "data"
+                    if let Some(block) = stanza::decode_base64(&payload.text())
+                        && has_expected_seq =>
+                {
                     sink.write(&block).await?;
                     sequence = sequence.wrapping_add(1);
                 }

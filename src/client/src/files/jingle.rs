@@ -333,9 +333,8 @@ impl JingleOffer {
                 transfer
                     .send("session-accept", description.take().into_iter().chain([socks5_transport(&sid, &own_hosts)]))
                     .await?;
-                stream = transfer
-                    .negotiate_socks5(&sid, own_hosts, Some(&transport).filter(|_| !options.in_band_only), false)
-                    .await?;
+                let offered = if options.in_band_only { None } else { Some(&transport) };
+                stream = transfer.negotiate_socks5(&sid, own_hosts, offered, false).await?;
                 if stream.is_none() {
                     let replacement = with_stall_timeout(transfer.wait_for_action(&["transport-replace"])).await??;
                     transport = transport_of(&replacement)

@@ -107,7 +107,9 @@ impl OfferedHosts {
         let mut listener = JoinSet::new();
         let mut hosts = Vec::new();
         let socks5_destination = bytestreams::destination_address(sid, &own_jid, peer);
-        if let Some(ip) = options.direct_address.filter(|_| !options.in_band_only) {
+        if let Some(ip) = options.direct_address
+            && !options.in_band_only
+        {
             let socket = TcpListener::bind((ip, 0)).await?;
             hosts.push(StreamHost {
                 jid: own_jid.clone(),

@@ -114,7 +114,9 @@ impl Rooms {
                 let user = User::from_stanza(&element)?;
                 let nick = from.resource()?.to_owned();
                 let next = user.items.first().and_then(|item| item.nick.clone());
-                if let Some(to) = next.filter(|_| user.statuses.contains(&Status::NickChanged)) {
+                if let Some(to) = next
+                    && user.statuses.contains(&Status::NickChanged)
+                {
                     return Some((room, RoomEvent::NickChanged { from: nick, to }));
                 }
                 let departure = departure_reason(&user);
@@ -217,9 +219,9 @@ impl RoomMessage {
         let nick = message.from.as_ref().and_then(|from| from.resource()).map(str::to_owned);
         let has = |flag| message.flags.has(flag);
         let sets_subject = has(Flags::SUBJECT) && !has(Flags::BODY) && !has(Flags::THREAD);
-        match element.child(ns::CLIENT, "subject").filter(|_| sets_subject) {
-            Some(subject) => RoomEvent::Subject { nick, subject: Element::text(subject) },
-            None => RoomEvent::Message { nick, said_at: delayed_at, message: message.clone() },
+        match element.child(ns::CLIENT, "subject") {
+            Some(subject) if sets_subject => RoomEvent::Subject { nick, subject: Element::text(subject) },
+            _ => RoomEvent::Message { nick, said_at: delayed_at, message: message.clone() },
         }
     }
 }

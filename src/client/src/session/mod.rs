@@ -95,13 +95,11 @@ impl<'a> Session<'a> {
         match start {
             SessionStart::Resumed { handled_count, features } => {
                 // A resumption through SASL2 brings no stream features, so keep those of the previous stream.
-                let previous_features = self
-                    .connection
-                    .session
-                    .borrow()
-                    .as_ref()
-                    .filter(|_| features.nodes().is_empty())
-                    .map(|it| it.features.clone());
+                let previous_features = if features.nodes().is_empty() {
+                    self.connection.session.borrow().as_ref().map(|it| it.features.clone())
+                } else {
+                    None
+                };
                 self.publish_session_info(previous_features.unwrap_or(features));
                 self.emit(Event::Resumed);
                 self.step_stream_management(Input::Resumed(handled_count))

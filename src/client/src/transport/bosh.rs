@@ -188,7 +188,7 @@ impl Session {
         if self.is_ending || (content.is_empty() && attributes.is_empty() && !(may_poll && self.sid.is_some())) {
             return None;
         }
-        self.rid = self.rid + 1;
+        self.rid += 1;
         self.is_ending = attributes.iter().any(|(name, _)| *name == "type");
         attributes.extend(
             [("xmlns", ns::HTTP_BIND.into()), ("rid", self.rid.to_string())]
