@@ -90,9 +90,11 @@ impl<P: Clone + Eq + Hash> Permit<P> {
         if !self.pool.budget.admits(usage.total, own, amount) {
             return false;
         }
-        usage.total = usage.total + amount;
-        self.amount = self.amount + amount;
-        if let Some(party) = self.party.clone().filter(|_| amount > 0) {
+        usage.total += amount;
+        self.amount += amount;
+        if let Some(party) = self.party.clone()
+            && amount > 0
+        {
             usage.by_party.insert(party, own + amount);
         }
         true
