@@ -106,7 +106,7 @@ impl Schedule {
             self.outages += 1;
             backoff(OUTAGE_BACKOFF, self.outages)
         } else {
-            self.failures = self.failures + 1;
+            self.failures += 1;
             self.outages = 0;
             backoff(FAILURE_BACKOFF, self.failures)
         };

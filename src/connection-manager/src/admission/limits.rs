@@ -419,7 +419,7 @@ mod tests {
         let allowed = |admission: &Arc<AdmissionControl>, address: &str| {
             let admitted =
                 admit(admission, address.parse().expect("an address"), now).expect("the connection is admitted");
-            (0..20).filter(|_| admitted.try_take_registration_quota(now)).count()
+            (0..20).map(|_| usize::from(admitted.try_take_registration_quota(now))).sum::<usize>()
         };
         let default = admission(|_| ());
         assert_eq!(["192.0.2.7", "2001:db8::1", "2001:db8::2"].map(|it| allowed(&default, it)), [5, 5, 0]);

@@ -125,8 +125,9 @@ impl Request {
         let stream_id_to_verify =
             (element.name() == "verify").then(|| element.attribute("id").unwrap_or_default().to_owned());
         let verification = context.config.trust_store.verify(chain, &remote);
-        if let Some(cause) =
-            verification.as_ref().err().filter(|_| stream_id_to_verify.is_none() && !domains.allows_dialback(&remote))
+        if let Some(cause) = verification.as_ref().err()
+            && stream_id_to_verify.is_none()
+            && !domains.allows_dialback(&remote)
         {
             tracing::info!(
                 domain = remote,

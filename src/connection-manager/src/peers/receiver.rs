@@ -83,7 +83,8 @@ impl Receiver {
         stanza.strip_impersonations(is_ours).map_err(|error| CloseCause::Refused(error.into()))?;
         self.stanzas_read += 1;
         // The sender's domain is part of the deduplication key, so that no peer can suppress another's messages.
-        let id = self.next_message_id.take().filter(|_| matches!(stanza.kind, StanzaType::Message(_)));
+        let next_id = self.next_message_id.take();
+        let id = if matches!(stanza.kind, StanzaType::Message(_)) { next_id } else { None };
         self.push(id.map(|id| digest128(&[from.domain().as_bytes(), id.as_bytes()]) as u64), stanza);
         Ok(())
     }
@@ -176,10 +177,11 @@ impl Receiver {
         self.pending_bytes = 0;
         let call = move |is_repeated: bool| {
             let mut stanzas = stanzas.clone();
-            stanzas
-                .iter_mut()
-                .filter(|_| is_repeated)
-                .for_each(|(_, stanza)| Arc::make_mut(stanza).flags.set(Flags::MAYBE_APPLIED));
+            if is_repeated {
+                for (_, stanza) in &mut stanzas {
+                    Arc::make_mut(stanza).flags.set(Flags::MAYBE_APPLIED);
+                }
+            }
             PeerCall::Submit { stanzas, authentication_method: authentication.clone() }
         };
         Some(Box::pin(async move { uplink.call_peer_queue(&queue_jid, NEGOTIATION_TIMEOUT, call).await.map(|_| read) }))

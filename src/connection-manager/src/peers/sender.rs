@@ -115,7 +115,9 @@ impl Sender {
             }
             let start = out.len();
             let takes_id = negotiated.has_message_ids && matches!(queued.stanza.kind, StanzaType::Message(_));
-            if let Some(id) = queued.id.filter(|_| takes_id) {
+            if let Some(id) = queued.id
+                && takes_id
+            {
                 write!(out, "<id xmlns='{MESSAGE_IDS_NAMESPACE}' value='{id:x}'/>")
                     .expect("writing to a vector cannot fail");
             }

@@ -56,6 +56,9 @@ impl ClientCa {
 fn xmpp_address(name: &GeneralName<'_>) -> Option<BareJid> {
     let GeneralName::OtherName(oid, value) = name else { return None };
     // The string is inside an explicit tag.
-    let (_, tagged) = Any::from_der(value).ok().filter(|_| oid.to_id_string() == XMPP_ADDR_OID)?;
+    if oid.to_id_string() != XMPP_ADDR_OID {
+        return None;
+    }
+    let (_, tagged) = Any::from_der(value).ok()?;
     BareJid::parse(Utf8String::from_der(tagged.data).ok()?.1.as_ref()).ok()
 }

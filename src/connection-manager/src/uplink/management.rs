@@ -224,8 +224,11 @@ impl StreamManagement {
 
     /// The seconds for which periodic checks have found an ack request unanswered. They start again unless the socket `is_being_read`.
     pub(super) fn ack_delay_s(&mut self, now_s: u32, is_being_read: bool) -> u32 {
-        self.ack_awaited_since_s =
-            self.ack_awaited_since_s.or(Some(now_s)).filter(|_| self.awaits_ack && is_being_read);
+        if self.awaits_ack && is_being_read {
+            self.ack_awaited_since_s.get_or_insert(now_s);
+        } else {
+            self.ack_awaited_since_s = None;
+        }
         self.ack_awaited_since_s.map_or(0, |since| now_s.saturating_sub(since))
     }
 
@@ -267,7 +270,7 @@ impl StreamManagement {
     /// Schedules copies of the unacked stanzas up to `received` to be sent to a new shard leader. `None` means that the leader does not
     /// need them.
     pub(super) fn schedule_restore(&mut self, received: Option<Sequence>) {
-        self.restore_up_to = received.filter(|_| !self.unacked_queue.is_empty());
+        self.restore_up_to = if self.unacked_queue.is_empty() { None } else { received };
     }
 
     /// Whether unacked stanzas remain to be sent to a new leader, which restores its outbox from them.

@@ -80,7 +80,10 @@ impl Bytestreams {
         let number = crate::random::next_u64();
         let client = network_of(client);
         let count = *self.connections_per_address.lock().entry(client).and_modify(|count| *count += 1).or_insert(1);
-        let _entry = Some(ConnectionGuard(self, client, number)).filter(|_| count <= CONNECTIONS_PER_ADDRESS_MAX)?;
+        let _entry = ConnectionGuard(self, client, number);
+        if count > CONNECTIONS_PER_ADDRESS_MAX {
+            return None;
+        }
         let (address, reply) = timeout(shared.limits.handshake_timeout, socks5_handshake(&mut stream)).await.ok()??;
         let (reads, read_queue) = mpsc::channel(1);
         let (writes, write_queue) = mpsc::channel(1);
@@ -168,7 +171,10 @@ impl Bytestreams {
 async fn socks5_handshake(stream: &mut TcpStream) -> Option<(String, [u8; REQUEST_BYTES])> {
     let mut greeting = [0; 2];
     let mut request = [0; REQUEST_BYTES];
-    stream.read_exact(&mut greeting).await.ok().filter(|_| greeting[0] == 5)?;
+    stream.read_exact(&mut greeting).await.ok()?;
+    if greeting[0] != 5 {
+        return None;
+    }
     stream.read_exact(&mut vec![0; greeting[1].into()]).await.ok()?;
     stream.write_all(&METHOD_REPLY).await.ok()?;
     stream.read_exact(&mut request).await.ok()?;

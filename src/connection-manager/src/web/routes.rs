@@ -101,7 +101,8 @@ async fn respond(web: &Arc<WebServer>, connection: &Connection, route: Route, re
         Route::Bosh if caller::is_origin_allowed(web, &request) => request.headers().get(header::ORIGIN).cloned(),
         _ => None,
     };
-    let languages = request.headers().get(header::ACCEPT_LANGUAGE).filter(|_| route == Route::Account).cloned();
+    let languages =
+        if route == Route::Account { request.headers().get(header::ACCEPT_LANGUAGE).cloned() } else { None };
     let is_head = request.method() == Method::HEAD;
     let mut response = match dispatch(web, connection, route, request).await {
         Err(error) if route == Route::Account => account_pages::refusal(web, error, languages.as_ref()),

@@ -136,13 +136,8 @@ impl WebServer {
         let outcome = match timeout(limit, tls::read_client_hello(stream)).await {
             Ok(Ok(hello)) => {
                 let accept = async { timeout(limit, tls::accept_web(&shared.certificates, hello)).await };
-                shared
-                    .run_handshake_when_admitted(
-                        shared.admission.quota_key(peer).filter(|_| !self.is_trusted_proxy(peer)),
-                        accept,
-                    )
-                    .await
-                    .ok()?
+                let quota_key = if self.is_trusted_proxy(peer) { None } else { shared.admission.quota_key(peer) };
+                shared.run_handshake_when_admitted(quota_key, accept).await.ok()?
             }
             Ok(Err(error)) => Ok(Err(error)),
             Err(elapsed) => Err(elapsed),

@@ -93,7 +93,8 @@ impl ReputationTracker {
 
     /// The shared store, if it is available.
     fn shared_store(&self) -> Option<&dyn ReputationStore> {
-        self.shared_store.as_deref().filter(|_| *self.is_shared_store_available.lock() == Some(true))
+        let is_available = *self.is_shared_store_available.lock() == Some(true);
+        if is_available { self.shared_store.as_deref() } else { None }
     }
 
     /// The failure counts of an address, in total and at an account.

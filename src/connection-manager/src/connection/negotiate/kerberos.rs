@@ -26,7 +26,8 @@ impl Negotiation {
         let Some(acceptor) = self.shared.kerberos_acceptors.load().get(host.as_str()).cloned() else {
             return Ok(Step::Failure(SaslCondition::InvalidMechanism));
         };
-        let exchange = self.login.kerberos_exchange.take().filter(|_| !message.is_first);
+        let previous = self.login.kerberos_exchange.take();
+        let exchange = if message.is_first { None } else { previous };
         let progress = run_blocking(move || match exchange {
             Some(exchange) => exchange.respond(message.token.expose()),
             None => acceptor.start(message.token.expose()),

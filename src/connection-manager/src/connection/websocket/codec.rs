@@ -122,7 +122,7 @@ impl Codec {
             OpCode::Data(data) => (data == Data::Continue) == self.fragments.is_some(),
             OpCode::Control(_) => header.is_final && length <= CONTROL_PAYLOAD_BYTES_MAX,
         };
-        let mask = header.mask.filter(|_| is_valid && !(header.rsv1 || header.rsv2 || header.rsv3));
+        let mask = if is_valid && !(header.rsv1 || header.rsv2 || header.rsv3) { header.mask } else { None };
         let buffered = self.fragments.as_ref().map_or(0, Vec::len);
         if matches!(header.opcode, OpCode::Data(_)) && length > self.message_bytes_max.saturating_sub(buffered) as u64 {
             let text = format!("the message is larger than {} bytes", self.message_bytes_max);

@@ -74,7 +74,7 @@ impl Rebalancer {
             planner.record_disturbance(now_s);
         }
         // A late answer skips this step, but does not restart the delay: a cluster that needs relief is often slow.
-        let answer = answers.first().filter(|_| answers.len() >= routers.count);
+        let answer = if answers.len() >= routers.count { answers.first() } else { None };
         let Some((own, answer)) = own.zip(answer) else { return self.set_state(State::Waiting) };
         let cluster = Cluster { own, others: answer.ready_managers() };
         let Decision { state, moves } = planner.step(now_s, &cluster);

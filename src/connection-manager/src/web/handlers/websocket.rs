@@ -26,7 +26,9 @@ pub(crate) fn upgrade(
     };
     let is_upgrade = header_contains(header::UPGRADE, "websocket") && header_contains(header::CONNECTION, "upgrade");
     let key = request.headers().get(header::SEC_WEBSOCKET_KEY);
-    let Some(key) = key.filter(|_| is_upgrade && header_contains(header::SEC_WEBSOCKET_VERSION, "13")) else {
+    let is_supported = is_upgrade && header_contains(header::SEC_WEBSOCKET_VERSION, "13");
+    let key = if is_supported { key } else { None };
+    let Some(key) = key else {
         let headers = [(header::UPGRADE, "websocket"), (header::SEC_WEBSOCKET_VERSION, "13")];
         return Ok(
             (StatusCode::UPGRADE_REQUIRED, headers, "This URL accepts only XMPP over WebSocket.\n").into_response()
