@@ -45,10 +45,9 @@ impl Context<'_> {
         }
         let mut account = Account::new(recipient.clone());
         let mut rules = Vec::new();
-        if let Some(mut context) = self
-            .deployment
-            .context(&mut account, None, self.ports)
-            .filter(|_| !hooks.filters.is_empty() && !self.store().is_away())
+        if let Some(mut context) = self.deployment.context(&mut account, None, self.ports)
+            && !hooks.filters.is_empty()
+            && !self.store().is_away()
         {
             // This copy is not cached, so it needs no fence.
             context.account.load_keys(self.ports).await?;

@@ -65,7 +65,8 @@ impl Context<'_> {
     /// [`StoredMessage::parse_with_size_limit`] for one of the account's messages.
     pub fn parse_stored_message(&self, ids: ArchiveIds, message: &StoredMessage) -> Option<Envelope> {
         let owner = &self.account.jid;
-        let Some(name) = self.former_name_at(message.id).filter(|_| message.archived) else {
+        let former_name = if message.archived { self.former_name_at(message.id) } else { None };
+        let Some(name) = former_name else {
             return message.parse_with_size_limit(owner, ids, self.limits());
         };
         let without_id = StoredMessage { id: message.id, archived: false, stanza: message.stanza.clone() };

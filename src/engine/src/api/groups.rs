@@ -116,8 +116,8 @@ impl GroupView {
 
     /// The viewers who are in one of the view's groups. That is all of them, unless the whole domain sees the account.
     pub(crate) fn listed_viewers(&self, account: &BareJid) -> Vec<Jid> {
-        let mut viewers =
-            other_members(self.viewers.iter().chain(self.shown.iter().filter(|_| self.is_public())), account);
+        let shown = if self.is_public() { Some(self.shown.iter()) } else { None };
+        let mut viewers = other_members(self.viewers.iter().chain(shown.into_iter().flatten()), account);
         viewers.retain(|it| !self.is_public() || self.is_viewer(it));
         viewers
     }
@@ -217,7 +217,9 @@ pub(crate) async fn load(context: &mut Context<'_>) -> Result<(), StoreError> {
 pub(crate) async fn get_or_load(context: &mut Context<'_>) -> Result<Groups, StoreError> {
     let is_cheap = context.hooks.group_source.as_ref().is_some_and(|source| source.is_cached());
     // Presence does not wait for an unavailable database.
-    if let Some(groups) = context.account.groups.as_ref().filter(|_| !is_cheap || context.store().is_away()) {
+    if let Some(groups) = context.account.groups.as_ref()
+        && (!is_cheap || context.store().is_away())
+    {
         return Ok(groups.clone());
     }
     let groups = load_for_account(context, &context.account.jid).await?;

@@ -63,7 +63,10 @@ pub(crate) async fn respond(context: &mut Context<'_>, stanza: &Envelope) -> IqA
     let covers = |route: &str| route == path || (route.ends_with('/') && path.starts_with(route));
     let route =
         context.hooks.http_routes.iter().find(|(route_method, route, _)| *route_method == method && covers(route));
-    let (.., handler) = route.filter(|_| context.account.jid.is_domain()).ok_or(Condition::ItemNotFound)?;
+    if !context.account.jid.is_domain() {
+        return Err(Condition::ItemNotFound.into());
+    }
+    let (.., handler) = route.ok_or(Condition::ItemNotFound)?;
     let response = handler.respond(context, HttpRequest { path, query, body }).await?;
     if response.body.len() > RESPONSE_BYTES_MAX {
         return Err(

@@ -34,7 +34,10 @@ impl StoredKeys {
 
     pub(super) fn insert(&self, key: &str) {
         let mut loaded = self.hashes();
-        let Some(hashes) = loaded.as_mut().filter(|_| !key.starts_with(UNLISTED_KEY_PREFIX)) else { return };
+        if key.starts_with(UNLISTED_KEY_PREFIX) {
+            return;
+        }
+        let Some(hashes) = loaded.as_mut() else { return };
         if let Err(at) = hashes.binary_search(&hash(key)) {
             hashes.insert(at, hash(key));
             loaded.take_if(|hashes| hashes.len() % NEW_KEYS_PER_RELOAD == 0);

@@ -46,7 +46,7 @@ impl Audience {
     #[must_use]
     pub fn combine(&self, other: &Self, includes: impl Fn(bool, bool) -> bool) -> Self {
         let has_domain = includes(self.domain.is_some(), other.domain.is_some());
-        let domain = self.domain.as_ref().or(other.domain.as_ref()).filter(|_| has_domain).cloned();
+        let domain = if has_domain { self.domain.as_ref().or(other.domain.as_ref()).cloned() } else { None };
         let mut result = Self { domain, exceptions: BTreeSet::new() };
         for address in self.exceptions.union(&other.exceptions) {
             result.set(address, includes(self.contains(address), other.contains(address)));

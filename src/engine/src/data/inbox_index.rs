@@ -109,7 +109,8 @@ pub fn displaced(values: Vec<(String, Bytes)>, stranger_domain: Option<&str>) ->
     for chat in &chats {
         let (.., is_accepted) = parse(&chat.value).unwrap_or_default();
         let domain = chat.key.strip_prefix(KEY_PREFIX)?.split('/').next()?.rsplit('@').next();
-        by_domain.entry(domain.filter(|_| !is_accepted)).or_default().push(chat);
+        let domain = if is_accepted { None } else { domain };
+        by_domain.entry(domain).or_default().push(chat);
     }
     by_domain
         .into_iter()

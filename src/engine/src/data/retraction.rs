@@ -58,9 +58,7 @@ pub fn inner_message(stanza: &Envelope) -> Option<Element> {
     let outer = matches!(stanza.kind, StanzaType::Message(_)).then(|| stanza.to_element().ok())??;
     let is_carbon = stanza.flags.has(Flags::SESSION_COPY) && stanza.from.as_ref().is_some_and(|it| !it.is_full());
     let mut wrappers = std::iter::successors(Some(&outer), |it| it.children().next());
-    let inner = wrappers
-        .find_map(|it| it.child(ns::CLIENT, "message"))
-        .filter(|_| is_carbon || stanza.flags.has(Flags::FEED))
-        .cloned();
+    let is_wrapper = is_carbon || stanza.flags.has(Flags::FEED);
+    let inner = if is_wrapper { wrappers.find_map(|it| it.child(ns::CLIENT, "message")).cloned() } else { None };
     inner.or(Some(outer))
 }

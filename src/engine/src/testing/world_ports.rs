@@ -276,7 +276,7 @@ impl RoutingPorts for WorldPorts {
         assert!(self.domain_kind(&domain).is_some(), "routed to nowhere: {domain}");
         let mut state = self.state();
         if state.routes.is_local(&domain) {
-            let ingress = state.server_key.filter(|_| state.is_client_frame);
+            let ingress = if state.is_client_frame { state.server_key } else { None };
             state.events.push_back(Event::Inbound(stanza, ingress));
         } else {
             state.sent_to_remote.push_back(Arc::unwrap_or_clone(stanza));

@@ -74,7 +74,9 @@ async fn try_admit_login(
         ownership::mark_internally_owned(context).await?;
     }
     let provider = identity.as_ref().map_or(INTERNAL_PROVIDER, |identity| identity.provider.as_str());
-    if let Some(agent) = attempt.agent.as_ref().filter(|_| provider != ANONYMOUS_PROVIDER) {
+    if let Some(agent) = attempt.agent.as_ref()
+        && provider != ANONYMOUS_PROVIDER
+    {
         grant.token = devices::record_login(context, agent, provider, attempt.token_request, access.generation).await?;
     }
     context.cache_accepted_login(access.generation);

@@ -254,7 +254,9 @@ pub(super) async fn record_login(
         policy.token_lifetime.min(policy.external_token_lifetime)
     };
     let mut token = None;
-    if let Some(mechanism) = request.filter(|_| !lifetime.is_zero()) {
+    if let Some(mechanism) = request
+        && !lifetime.is_zero()
+    {
         device.tokens.clear();
         token = Some(issue_token(
             context,

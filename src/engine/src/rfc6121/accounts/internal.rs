@@ -155,9 +155,9 @@ async fn find_verifier(
         decoy_verifier(&decoy_secret(deployment, ports).await?, account, hash, deployment.settings.scram_iterations);
     let verifier = ports.store().login_verifier(account, hash).await?;
     let is_hosted = deployment.hooks_by_host.contains_key(account.domain());
-    Ok(match verifier.filter(|_| is_hosted) {
-        Some((verifier, generation)) => LoginVerifier { verifier, generation: Some(generation) },
-        None => LoginVerifier { verifier: decoy, generation: None },
+    Ok(match verifier {
+        Some((verifier, generation)) if is_hosted => LoginVerifier { verifier, generation: Some(generation) },
+        _ => LoginVerifier { verifier: decoy, generation: None },
     })
 }
 

@@ -119,10 +119,11 @@ async fn fill_vcard(context: &mut Context<'_>, identity: &Identity) -> Result<()
     };
     for (path, value) in &identity.profile {
         let (outer, inner) = path.split_once('/').map_or((path.as_str(), None), |(outer, inner)| (outer, Some(inner)));
-        let mut field = card
-            .take_child(ns::VCARD, outer)
-            .filter(|_| inner.is_some())
-            .unwrap_or_else(|| Element::new(ns::VCARD, outer));
+        let existing = card.take_child(ns::VCARD, outer);
+        let mut field = match existing {
+            Some(field) if inner.is_some() => field,
+            _ => Element::new(ns::VCARD, outer),
+        };
         match inner {
             Some(inner) => {
                 field.take_child(ns::VCARD, inner);

@@ -73,9 +73,9 @@ fn stateless_service<'a>(context: &Context<'a>, stanza: &Envelope) -> Option<(Ba
     let to = stanza.to.as_ref().filter(|to| to.is_domain() && stanza.kind.may_be_answered())?;
     let service = &*context.services.get(to.domain())?.service;
     let extension = iq::service_extension(context.deployment.hooks_for(to.domain())?, to.domain(), stanza);
-    let is_stateless = match extension.filter(|_| matches!(stanza.kind, StanzaType::Iq(_))) {
-        Some(extension) => extension.is_stateless(),
-        None => service.is_stateless(stanza),
+    let is_stateless = match extension {
+        Some(extension) if matches!(stanza.kind, StanzaType::Iq(_)) => extension.is_stateless(),
+        _ => service.is_stateless(stanza),
     };
     (is_stateless && service.locate(stanza).is_none()).then(|| (to.to_bare(), service))
 }

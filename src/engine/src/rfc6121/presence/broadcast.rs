@@ -129,7 +129,7 @@ pub(crate) async fn session_ended(context: &mut Context<'_>, session: &Arc<Sessi
 
 /// Sends `stanza` to the session's directed presence recipients, except those that get it as subscribers.
 fn notify_directed_recipients(context: &Context<'_>, session: &Session, stanza: &Envelope) {
-    let roster = context.account.last_known_roster().filter(|_| session.available.is_some());
+    let roster = if session.available.is_some() { context.account.last_known_roster() } else { None };
     for entity in session.directed.iter().filter(|entity| !roster.is_some_and(|roster| roster.is_subscriber(entity))) {
         send_filtered(context, stanza.clone().with_to(entity.clone()));
     }

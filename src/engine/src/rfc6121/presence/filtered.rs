@@ -30,14 +30,13 @@ fn send_visibility_changes(context: &Context<'_>, before: &RuleSet) {
     group_subscribers.extend(groups.listed_viewers(&account.jid));
     group_subscribers.retain(|it| !roster.is_some_and(|roster| roster.is_subscriber(it)));
     for session in context.sessions() {
-        let subscribers = roster
-            .into_iter()
-            .flat_map(Roster::subscribers)
-            .chain(&group_subscribers)
-            .filter(|_| session.available.is_some());
+        let mut subscribers = Vec::new();
+        if session.available.is_some() {
+            subscribers.extend(roster.into_iter().flat_map(Roster::subscribers).chain(&group_subscribers));
+        }
         let unavailable = presence(PresenceType::Unavailable).with_from(session.jid.clone());
         for (peer, is_subscriber) in
-            subscribers.map(|it| (it, true)).chain(session.directed.iter().map(|it| (it, false)))
+            subscribers.into_iter().map(|it| (it, true)).chain(session.directed.iter().map(|it| (it, false)))
         {
             let unavailable = unavailable.clone().with_to(peer.clone());
             match (change(Direction::Outbound, &unavailable), &session.available) {

@@ -43,12 +43,14 @@ impl Context<'_> {
         };
         let former = viewers.combine(&current, |is_affected, is_viewer| is_affected && !is_viewer);
         push_items(self, &Vec::from_iter(contacts), Flags::BULK);
-        for session in self.sessions().iter().filter(|_| !viewers.is_empty()) {
-            let Some(available) = &session.available else { continue };
-            let unavailable =
-                Envelope::new(StanzaType::Presence(PresenceType::Unavailable)).with_from(session.jid.clone());
-            send_to_viewers(self, &available.stanza, current.clone()).await;
-            send_to_viewers(self, &unavailable, former.clone()).await;
+        if !viewers.is_empty() {
+            for session in self.sessions().iter() {
+                let Some(available) = &session.available else { continue };
+                let unavailable =
+                    Envelope::new(StanzaType::Presence(PresenceType::Unavailable)).with_from(session.jid.clone());
+                send_to_viewers(self, &available.stanza, current.clone()).await;
+                send_to_viewers(self, &unavailable, former.clone()).await;
+            }
         }
         Ok(())
     }

@@ -67,7 +67,10 @@ impl RosterPush {
     /// [retransmission](Flags::MAYBE_APPLIED). Its first copy may have changed the item without a push.
     pub(crate) fn or_resend_if_retransmitted(self, context: &Context<'_>, contact: &Jid, cause: &Envelope) -> Self {
         let repeat = || {
-            let roster = context.account.last_known_roster().filter(|_| cause.flags.has(Flags::MAYBE_APPLIED))?;
+            if !cause.flags.has(Flags::MAYBE_APPLIED) {
+                return None;
+            }
+            let roster = context.account.last_known_roster()?;
             let shown = roster.get(contact).and_then(RosterItem::to_client_item);
             // Only a roster set can have removed the item, so a subscription stanza needs no push for a missing item.
             let is_request = matches!(cause.kind, StanzaType::Iq(_));
@@ -84,7 +87,10 @@ impl RosterPush {
 
 /// Pushes these contacts' current items to the interested resources.
 pub(crate) fn push_items(context: &Context<'_>, contacts: &[Jid], flags: Flags) {
-    let Some(roster) = context.account.last_known_roster().filter(|_| !contacts.is_empty()) else { return };
+    if contacts.is_empty() {
+        return;
+    }
+    let Some(roster) = context.account.last_known_roster() else { return };
     let interested: Sessions = context.sessions().into_iter().filter(|session| session.interested).collect();
     let groups = groups::cached_groups(context);
     let version = groups.roster_version(roster.version);

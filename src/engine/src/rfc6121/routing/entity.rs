@@ -34,7 +34,8 @@ pub(crate) async fn store_and_send(
         }
         if context.account.message_store.is_entry_pending(first_copy_id) {
             enqueue(context, None, AfterWriteStep::Duplicate { stanza: cause.clone(), dedup_hashes });
-        } else if let Some(publication) = publication.filter(|_| is_inherited || cause.flags.has(Flags::MAYBE_APPLIED))
+        } else if let Some(publication) = publication
+            && (is_inherited || cause.flags.has(Flags::MAYBE_APPLIED))
         {
             // The earlier leader may have died before it reached the subscribers' watchers and other servers. Sessions skip the duplicate.
             let mut message = message;

@@ -58,9 +58,9 @@ pub(crate) async fn handle_inbound(context: &mut Context<'_>, stanza: Arc<Envelo
     // Boxed, because it would otherwise enlarge the future of every event.
     Box::pin(filter::try_load(context)).await;
     // The reader also sees blocked messages, so that it does not take them for a gap later.
-    let is_due = match context.hooks.feed_reader.as_ref().filter(|_| stanza.stored_id() > 0) {
-        Some(reader) => reader.fill_gap(context, &session, &stanza).await,
-        None => true,
+    let is_due = match context.hooks.feed_reader.as_ref() {
+        Some(reader) if stanza.stored_id() > 0 => reader.fill_gap(context, &session, &stanza).await,
+        _ => true,
     };
     if is_due && !is_announcement(&stanza) && context.may_receive(&stanza) {
         deliver(context, &[session], stanza);

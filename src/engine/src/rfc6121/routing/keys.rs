@@ -25,7 +25,10 @@ pub(super) fn direct_message_key(context: &Context<'_>, stanza: &Envelope) -> Op
 
 /// The key of a service's notification. It comes by fan-out, and so has no ingress id.
 pub(super) fn notification_key(stanza: &Envelope) -> Option<DedupHash> {
-    let key = stanza.unstored_dedup_key().filter(|_| stanza.kind == StanzaType::Message(MessageType::Headline))?;
+    if stanza.kind != StanzaType::Message(MessageType::Headline) {
+        return None;
+    }
+    let key = stanza.unstored_dedup_key()?;
     Some(DedupHash::ingress(0, 0, key.sender, key.sequence, 0))
 }
 

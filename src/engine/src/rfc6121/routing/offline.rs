@@ -87,7 +87,10 @@ async fn would_be_out_of_order(
     let is_flushing = context.account.message_store.is_loaded() && context.account.message_store.is_flushing();
     let may_be_out_of_order = recipient_state == RecipientState::Connected
         || (recipient_state == RecipientState::AcceptsMessages && is_flushing);
-    let Some(from) = stanza.from.as_ref().filter(|_| may_be_stored_offline && may_be_out_of_order) else {
+    if !may_be_stored_offline || !may_be_out_of_order {
+        return Ok(false);
+    }
+    let Some(from) = stanza.from.as_ref() else {
         return Ok(false);
     };
     if context.account.offline_message_count(context.ports).await? == 0 || is_flush_suspended(context) {

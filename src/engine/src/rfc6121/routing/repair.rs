@@ -144,14 +144,14 @@ struct Attempt;
 #[async_trait]
 impl Hook<Timer> for Attempt {
     async fn on(&self, context: &mut Context<'_>, _: &mut Timer) -> Flow {
-        match context.account.message_store.repairs.as_ref().filter(|_| !context.store().is_away()) {
+        match context.account.message_store.repairs.as_ref() {
             // Even without changes, the write shows that the deletion will not block the account's events.
-            Some(repairs) => {
+            Some(repairs) if !context.store().is_away() => {
                 let changes = repairs.changes.clone();
                 let step = AfterWriteStep::Repaired(repairs.changes.clone());
                 submit_write(context, changes, None, StoredId(0), OfflineState::NotOffline, step);
             }
-            None => schedule(context),
+            _ => schedule(context),
         }
         Flow::Continue
     }

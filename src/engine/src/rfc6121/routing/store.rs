@@ -103,7 +103,9 @@ async fn copy_unarchived_in_order(context: &mut Context<'_>, stanza: &Arc<Envelo
 /// Adds the hash of the origin id (XEP-0359) to the deduplication key that an unstored message carries, so that the next leader can find
 /// it.
 pub(super) fn with_origin_key(mut stanza: Arc<Envelope>, keys: DedupHashes) -> Arc<Envelope> {
-    if let Some(DedupHash(origin)) = keys.origin_id_hash.filter(|_| stanza.unstored_dedup_key().is_some()) {
+    if let Some(DedupHash(origin)) = keys.origin_id_hash
+        && stanza.unstored_dedup_key().is_some()
+    {
         Arc::make_mut(&mut stanza).set_dedup_origin(origin as u64);
     }
     stanza

@@ -37,11 +37,10 @@ async fn deleted_from_store(context: &mut Context<'_>, stanzas: &[Arc<Envelope>]
     let mut by_owner = BTreeMap::<BareJid, Vec<(usize, StoredId)>>::new();
     for (index, stanza) in stanzas.iter().enumerate().filter(|(_, it)| it.stored_id() > 0) {
         let id = StoredId(stanza.stored_id());
-        let (stanza_id, owner) =
-            match stanza.sender_bare_jid().filter(|_| stanza.kind == StanzaType::Message(MessageType::Groupchat)) {
-                Some(room) => (ids.format(&room, id), room),
-                None => (context.format_archive_id(ids, id), context.account.jid.clone()),
-            };
+        let (stanza_id, owner) = match stanza.sender_bare_jid() {
+            Some(room) if stanza.kind == StanzaType::Message(MessageType::Groupchat) => (ids.format(&room, id), room),
+            _ => (context.format_archive_id(ids, id), context.account.jid.clone()),
+        };
         // Only an archived message has its stanza id. Any other entry is deleted when it is queued.
         let mentions = |text: &str| memchr::memmem::find(&stanza.content, text.as_bytes()).is_some();
         if mentions("<stanza-id") && mentions(&stanza_id) {

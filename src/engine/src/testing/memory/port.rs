@@ -133,7 +133,9 @@ impl Store for MemoryStore {
         now: Timestamp,
     ) -> Result<bool, StoreError> {
         let is_created = self.create_account(fence, account, credentials, now).await?;
-        if let Some(row) = self.lock().accounts.get_mut(account).filter(|_| is_created) {
+        if let Some(row) = self.lock().accounts.get_mut(account)
+            && is_created
+        {
             row.id = Some(id);
         }
         Ok(is_created)
