@@ -46,11 +46,12 @@ fn parse_secrets(text: &str) -> Result<Vec<SigningKey>, String> {
 }
 
 fn shared_key(bytes: &[u8]) -> Result<DecodingKey, String> {
-    DecodingKey::from_secret(bytes).ok().filter(|_| bytes.len() >= SECRET_BYTES_MIN).ok_or_else(|| {
-        format!(
+    match DecodingKey::from_secret(bytes) {
+        Ok(key) if bytes.len() >= SECRET_BYTES_MIN => Ok(key),
+        _ => Err(format!(
             "a shared key needs at least {SECRET_BYTES_MIN} bytes on one line; create one with `openssl rand -hex 32`"
-        )
-    })
+        )),
+    }
 }
 
 fn parse_key_file(text: &str) -> Result<Vec<SigningKey>, String> {
@@ -74,13 +75,13 @@ fn parse_jwks(text: &str) -> Result<Vec<SigningKey>, String> {
     let jwks = document["keys"].as_array().map_or(std::slice::from_ref(&document), Vec::as_slice);
     let mut keys = Vec::new();
     for jwk in jwks.iter().filter(|jwk| jwk["use"] != "enc") {
-        let key = match jwk["k"].as_str().filter(|_| jwk["kty"] == "oct") {
-            Some(encoded) => {
+        let key = match jwk["k"].as_str() {
+            Some(encoded) if jwk["kty"] == "oct" => {
                 let bytes =
                     URL_SAFE_NO_PAD.decode(encoded.trim_end_matches('=')).map_err(|_| "\"k\" must be base64url")?;
                 Some(shared_key(&bytes)?)
             }
-            None => public_key(jwk),
+            _ => public_key(jwk),
         };
         keys.extend(key.map(|key| SigningKey { id: jwk["kid"].as_str().map(str::to_owned), key }));
     }

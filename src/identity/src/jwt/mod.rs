@@ -80,7 +80,10 @@ impl AppTokens {
             return Ok(true);
         }
         let is_hmac = AlgorithmFamily::Hmac.algorithms().contains(&algorithm);
-        let Some(remote) = self.remote_keys.as_ref().filter(|_| !is_hmac) else { return Ok(false) };
+        if is_hmac {
+            return Ok(false);
+        }
+        let Some(remote) = self.remote_keys.as_ref() else { return Ok(false) };
         // If no cached key fits, the app may have published a new one.
         let started_at = Instant::now();
         Ok(jwt.is_signed_by(algorithm, &*remote.get(None).await?)

@@ -53,7 +53,8 @@ impl RemoteKeys {
             .is_array()
             .then(|| KeySet::parse(&document))
             .or_else(|| KeySet::from_certificates(&document));
-        keys.filter(|_| status == StatusCode::OK).ok_or_else(|| match document["jwks_uri"].as_str() {
+        let keys = if status == StatusCode::OK { keys } else { None };
+        keys.ok_or_else(|| match document["jwks_uri"].as_str() {
             Some(url) => format!("this is the issuer's discovery document; set jwks_url to {url:?}"),
             None => format!("the server has answered {status} without a key set; check jwks_url"),
         })

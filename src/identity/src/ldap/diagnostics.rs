@@ -19,7 +19,9 @@ impl Ldap {
         for server in 0..self.config.urls.len() {
             is_readable |= self.diagnose_server(server, &mut steps).await.is_some();
         }
-        if let Some(account) = account.filter(|_| is_readable) {
+        if let Some(account) = account
+            && is_readable
+        {
             self.diagnose_user(account, password, &mut steps).await;
         }
         steps

@@ -68,7 +68,10 @@ fn is_disabled(entry: &SearchEntry, unix_seconds: u64) -> bool {
 
 /// Parses a Generalized Time (RFC 4517 §3.3.13), without its fraction.
 fn parse_time(text: &str) -> Option<DateTime> {
-    let (time, zone) = text.split_at(text.find(['Z', '+', '-']).filter(|_| text.is_ascii())?);
+    if !text.is_ascii() {
+        return None;
+    }
+    let (time, zone) = text.split_at(text.find(['Z', '+', '-'])?);
     let digits = format!("{:0<14}", time.split(['.', ',']).next()?);
     let offset = format!("{:0<5}", zone.replace('Z', "+"));
     let [year, month, day, hour, minute, second] = [0..4, 4..6, 6..8, 8..10, 10..12, 12..14].map(|part| &digits[part]);
@@ -151,7 +154,10 @@ impl Ldap {
     /// Converts a value of the user name attribute to the account's JID, escaped by XEP-0106.
     pub(super) fn account_of(&self, value: &str) -> Option<BareJid> {
         let (name, suffix) = value.split_at_checked(value.len().checked_sub(self.username_suffix.len())?)?;
-        account_from_username(name, &self.host).filter(|_| suffix.eq_ignore_ascii_case(&self.username_suffix))
+        if !suffix.eq_ignore_ascii_case(&self.username_suffix) {
+            return None;
+        }
+        account_from_username(name, &self.host)
     }
 
     /// One user for each of the entry's names that is a valid localpart.

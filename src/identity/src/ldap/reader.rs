@@ -236,8 +236,8 @@ impl Ldap {
     async fn ranged_members(&self, ldap: &mut ldap3::Ldap, entry: &SearchEntry) -> Result<Vec<String>, LdapError> {
         let mut members = Vec::new();
         let mut next = None;
-        while let Some((end, more)) =
-            member_range(next.as_ref().unwrap_or(entry)).filter(|_| members.len() < ENTRIES_MAX)
+        while let Some((end, more)) = member_range(next.as_ref().unwrap_or(entry))
+            && members.len() < ENTRIES_MAX
         {
             members.extend_from_slice(more);
             if end == "*" || more.is_empty() {

@@ -55,13 +55,16 @@ impl<T> Cache<T> {
         if attempted_at.is_none_or(|at| at < requested_at) {
             tokio::time::sleep_until(attempted_at.map_or(requested_at, |at| at + RELOAD_INTERVAL_MIN)).await;
             let new_error = load.await.map(|value| self.set(value)).err();
-            if let Some(cause) = new_error.as_ref().filter(|_| new_error != error) {
+            if let Some(cause) = new_error.as_ref()
+                && new_error != error
+            {
                 tracing::warn!(cause, "{}", self.warning);
             }
             error = new_error;
             *self.last_attempt.lock() = Some((Instant::now(), error.clone()));
         }
-        self.cached(STALE_AGE_MAX, loaded_since.filter(|_| error.is_some())).ok_or_else(|| error.unwrap_or_default())
+        let loaded_since = if error.is_some() { loaded_since } else { None };
+        self.cached(STALE_AGE_MAX, loaded_since).ok_or_else(|| error.unwrap_or_default())
     }
 
     fn cached(&self, age_max: Duration, loaded_since: Option<Instant>) -> Option<Arc<T>> {
