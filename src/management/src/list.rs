@@ -122,7 +122,10 @@ impl Listing {
     /// Whether an address contains the search term. The domain is searched only if the term contains `@`.
     pub fn matches_address(&self, address: &str) -> bool {
         let has_domain = self.search.as_ref().is_some_and(|search| search.contains('@'));
-        self.matches_search(address.split_once('@').filter(|_| !has_domain).map_or(address, |(name, _)| name))
+        match address.split_once('@') {
+            Some((name, _)) if !has_domain => self.matches_search(name),
+            _ => self.matches_search(address),
+        }
     }
 
     /// Filters a whole list by the search term, and returns the requested page. `name` is the searched text and the default sort key.
