@@ -147,7 +147,9 @@ impl Importer {
             ids = runtime.block_on(load_ids(store))?;
             accounts = runtime.block_on(load_account_states(store, &options.source_id))?;
         }
-        if let Some(store) = store.as_ref().filter(|_| !options.dry_run) {
+        if let Some(store) = store.as_ref()
+            && !options.dry_run
+        {
             room_secret_seed = runtime.block_on(store.deployment_secret("import", random_bytes()))?;
             let mut writer = runtime.block_on(store.import_writer(options.source_id.clone(), options.now))?;
             if !accounts.values().any(|state| matches!(state, AccountState::Unfinished(_))) {
@@ -423,7 +425,9 @@ impl Importer {
 
     fn save_settings(&mut self) -> Result<()> {
         for ((domain, key), value) in std::mem::take(&mut self.settings) {
-            if let Some(store) = self.store.as_ref().filter(|_| !self.options.dry_run) {
+            if let Some(store) = self.store.as_ref()
+                && !self.options.dry_run
+            {
                 self.runtime.block_on(store.put_setting(&domain, key, Some(&value), self.options.now.0))?;
             }
             self.report.record_setting(&domain, key, &value);

@@ -18,7 +18,10 @@ impl Owner {
     /// For root, the owner of the first of `paths` that belongs to another user.
     pub(super) fn of(paths: &[&Path]) -> Self {
         let metadata = paths.iter().filter_map(|path| path.metadata().ok()).find(|it| it.uid() != 0);
-        Self(metadata.filter(|_| rustix::process::geteuid().is_root()).map(|it| (it.uid(), it.gid())))
+        if !rustix::process::geteuid().is_root() {
+            return Self(None);
+        }
+        Self(metadata.map(|it| (it.uid(), it.gid())))
     }
 
     pub(super) fn or(self, other: Self) -> Self {

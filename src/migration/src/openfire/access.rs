@@ -65,7 +65,10 @@ impl Context<'_> {
     /// Whether both servers have the account from LDAP, as they do if Vesta synchronized before the import.
     fn is_directory_account(&self, jid: &BareJid) -> Result<bool> {
         let providers = Providers::of(self, Subject::Auth);
-        let Some(store) = self.importer.store.as_ref().filter(|_| providers.includes(Provider::Ldap)) else {
+        if !providers.includes(Provider::Ldap) {
+            return Ok(false);
+        }
+        let Some(store) = self.importer.store.as_ref() else {
             return Ok(false);
         };
         let access = self.importer.runtime.block_on(store.access(jid))?;

@@ -109,7 +109,7 @@ impl Context<'_> {
     fn local_account(&self, address: &str) -> Option<BareJid> {
         let (name, domain) = address.split_once('@')?;
         let is_local = vesta_xmpp::jid::prepare_domain(domain).is_ok_and(|domain| domain == self.domain);
-        self.account_jid(name).ok().filter(|_| is_local)
+        if is_local { self.account_jid(name).ok() } else { None }
     }
 }
 

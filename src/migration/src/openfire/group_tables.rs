@@ -135,7 +135,9 @@ fn keep_used_groups(import: &mut Import<'_>, groups: &mut Groups, origin: Origin
         import.tables.preview(table, |row| mentioned.extend(group_name(row.text("jid"))))?;
     }
     import.tables.preview("ofbookmarkperm", |row| {
-        mentioned.extend(row.clean_text("name").filter(|_| row.number("bookmarktype") != Some(0)));
+        if row.number("bookmarktype") != Some(0) {
+            mentioned.extend(row.clean_text("name"));
+        }
     })?;
     let mut used = BTreeSet::new();
     for name in mentioned {

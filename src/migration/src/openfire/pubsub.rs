@@ -227,7 +227,10 @@ fn save_nodes(
     } else {
         owner_key.service.clone()
     };
-    let Some(owner) = BareJid::parse(&owner).ok().filter(|_| !nodes.is_empty()) else { return Ok(()) };
+    if nodes.is_empty() {
+        return Ok(());
+    }
+    let Some(owner) = BareJid::parse(&owner).ok() else { return Ok(()) };
     items.sort_by(|(_, one), (_, other)| (one.published_at, &one.id).cmp(&(other.published_at, &other.id)));
     let mut convert = |node: Node| {
         let own = items.extract_if(.., |(name, _)| **name == *node.name).map(|(_, item)| item).collect();

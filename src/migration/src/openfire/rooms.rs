@@ -170,7 +170,7 @@ impl Room {
         let (logged_at, author) = self.subject_author.clone().unzip();
         let at = message.to_element().ok().and_then(stamp).or(logged_at).unwrap_or(self.modified_at);
         let from = self.occupant_of(&message).unwrap_or_else(|| self.stored.jid.clone().into());
-        let author = author.filter(|_| from.is_full());
+        let author = if from.is_full() { author } else { None };
         self.stored.subject_changes(
             self.stored.to_archived_message(message, from, author.as_ref().map(|it| (it, importer.id_of(it))))?,
             at,

@@ -67,8 +67,9 @@ impl Survey {
     fn entry_for(&self, address: &Address) -> Option<&Entry> {
         let is_own = self.own_domains.contains(&address.domain);
         let is_service = address.domain.split_once('.').is_some_and(|(_, parent)| self.own_domains.contains(parent));
-        let by_address = self.map.entries.get(&address.to_string()).filter(|_| is_own || is_service);
-        by_address.or(self.map.entries.get(&address.name).filter(|_| is_own))
+        let by_address = if is_own || is_service { self.map.entries.get(&address.to_string()) } else { None };
+        let by_name = if is_own { self.map.entries.get(&address.name) } else { None };
+        by_address.or(by_name)
     }
 }
 

@@ -94,7 +94,10 @@ fn import_user(importer: &mut Importer, user: &User) -> Result<()> {
 }
 
 fn update_existing(importer: &mut Importer, user: &User) -> Result<()> {
-    let Some(store) = importer.store.as_ref().filter(|_| !importer.options.dry_run) else { return Ok(()) };
+    if importer.options.dry_run {
+        return Ok(());
+    }
+    let Some(store) = importer.store.as_ref() else { return Ok(()) };
     Ok(importer.runtime.block_on(async {
         let old = store.data(&user.account, stored::VCARD_KEY).await?.and_then(|value| Element::parse(&value).ok());
         if let Some(card) = user.vcard(old) {

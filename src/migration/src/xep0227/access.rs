@@ -117,7 +117,9 @@ impl Access {
             }
             return importer.add_password(account, password);
         }
-        if let Some(provider) = self.provider.filter(|_| self.verifiers.is_empty()) {
+        if let Some(provider) = self.provider
+            && self.verifiers.is_empty()
+        {
             let reason = format!("the provider {provider:.40} owns it; configure that provider here too");
             importer.report.record_changed("accounts", account, reason);
             return Ok(());

@@ -123,7 +123,7 @@ impl MessageList {
         if self.category == MessageCategory::Offline {
             stanza.to.get_or_insert_with(|| self.owner.clone().into());
         }
-        let peer = stanza.from.clone().filter(|_| self.category == MessageCategory::RoomHistory);
+        let peer = if self.category == MessageCategory::RoomHistory { stanza.from.clone() } else { None };
         let entry = message_entry(&self.owner, own_id.unwrap_or(new_id), stanza, peer, self.category)?;
         self.default_time = time.at;
         if let Some(reason) = time.assumption {

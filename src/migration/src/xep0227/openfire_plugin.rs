@@ -43,7 +43,7 @@ pub(super) fn report_limits_of_xep0227(import: &mut Import<'_>, reader: &mut Rea
 pub(super) fn import(import: &mut Import<'_>, reader: &mut Reader, root: &Element, domain: Option<&str>) -> Result<()> {
     let file = reader.path.display().to_string();
     let hosts = &import.importer.options.hosts;
-    let only_host = hosts.keys().next().filter(|_| hosts.len() == 1).map(String::as_str);
+    let only_host = if hosts.len() == 1 { hosts.keys().next().map(String::as_str) } else { None };
     let host = domain.or(only_host).and_then(|it| BareJid::parse(it).ok()).filter(|it| it.local().is_none());
     let host =
         host.ok_or_else(|| input_error(&reader.path, "the file names no domain; name Openfire's with --domain"))?;

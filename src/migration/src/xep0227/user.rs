@@ -255,7 +255,8 @@ impl PendingUser {
 
     fn add_request(&mut self, presence: &Element) -> Result<(), SkipReason> {
         let request = xml::to_client_stanza(presence)?;
-        let from = request.sender_bare_jid().filter(|_| request.kind == StanzaType::Presence(PresenceType::Subscribe));
+        let is_subscription_request = request.kind == StanzaType::Presence(PresenceType::Subscribe);
+        let from = if is_subscription_request { request.sender_bare_jid() } else { None };
         let from = from.ok_or("not a subscription request with a sender")?;
         let request = request.with_from(from.clone()).with_to(self.account.clone());
         self.roster_entry(from.into()).pending_in = Some(xml::serialize(&request).into());
@@ -344,7 +345,7 @@ fn external_provider(rows: &[Row]) -> Option<String> {
             access.provider_links.push((key.clone(), value.clone()));
         }
     }
-    access.owning_provider().filter(|_| access.is_external()).map(str::to_owned)
+    if access.is_external() { access.owning_provider().map(str::to_owned) } else { None }
 }
 
 fn parse_tigase_password(credentials: &Element) -> Result<Secret, SkipReason> {

@@ -58,7 +58,9 @@ impl Dump {
                     table.name.table
                 ));
             }
-            if let Some(problem) = table.problem.as_ref().filter(|_| table.name.table != "ofversion") {
+            if let Some(problem) = table.problem.as_ref()
+                && table.name.table != "ofversion"
+            {
                 return self.refuse(problem);
             }
         }
@@ -69,7 +71,10 @@ impl Dump {
         let is_utf8 = self.is_hsqldb() || self.known_tables().any(|table| table.has_non_ascii_utf8);
         for table in self.known_tables() {
             let Some(range) = table.ranges.first() else { continue };
-            if let Some(line) = table.line_with_invalid_utf8.filter(|_| !is_utf8 && !range.session.is_unicode) {
+            if let Some(line) = table.line_with_invalid_utf8
+                && !is_utf8
+                && !range.session.is_unicode
+            {
                 let path = &self.inputs[range.input].path;
                 if range.session.dialect == Dialect::MySql {
                     return Err(input_error(path, format!("line {line} is not UTF-8, and {UNDECLARED_CHARSET}")));
@@ -158,7 +163,9 @@ impl Dump {
         for table in self.known_tables().filter(|table| table.row_count() > 0) {
             let layouts = layouts::of(&table.name.table);
             let mut expected = table.definition.columns.clone();
-            if let Some(first) = layouts.first().filter(|_| expected.is_empty()) {
+            if let Some(first) = layouts.first()
+                && expected.is_empty()
+            {
                 expected.clone_from(&first.columns);
                 expected.retain(|column| layouts.iter().all(|layout| layout.columns.contains(column)));
             }

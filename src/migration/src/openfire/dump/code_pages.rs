@@ -49,7 +49,10 @@ impl CodePage {
                 break;
             }
         }
-        Ok(candidates.into_iter().next().filter(|_| !is_ascii))
+        if is_ascii {
+            return Ok(None);
+        }
+        Ok(candidates.into_iter().next())
     }
 
     fn original(&self, line: &[u8]) -> Option<String> {

@@ -182,7 +182,9 @@ impl<'a> Plan<'a> {
     /// Writes the run-time settings, and moves the report's lines to the importer.
     pub(super) fn save(&mut self, importer: &mut Importer) -> Result<()> {
         for SettingRow { scope, key, value } in self.unsaved.drain(..) {
-            if let Some(store) = importer.store.as_ref().filter(|_| !importer.options.dry_run) {
+            if let Some(store) = importer.store.as_ref()
+                && !importer.options.dry_run
+            {
                 importer.runtime.block_on(store.put_setting(&scope, key, Some(&value), importer.options.now.0))?;
             }
         }

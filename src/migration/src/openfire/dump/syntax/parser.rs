@@ -107,7 +107,9 @@ impl<R: BufRead> Parser<R> {
                 true
             }
         };
-        self.rows = self.rows.filter(|_| has_row);
+        if !has_row {
+            self.rows = None;
+        }
         Ok(has_row)
     }
 
