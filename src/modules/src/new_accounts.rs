@@ -74,7 +74,8 @@ struct Usage {
 /// When an account was created. `None` if it has a role.
 async fn created_at(context: &Context<'_>, account: &BareJid) -> Result<Option<u64>, StoreError> {
     let has_role = context.store().access(account).await?.is_some_and(|it| it.has_role);
-    Ok(context.store().name_owner(account).await?.filter(|_| !has_role).map(|it| it.since.0))
+    let owner = context.store().name_owner(account).await?;
+    Ok(if has_role { None } else { owner.map(|it| it.since.0) })
 }
 
 impl NewAccounts {

@@ -26,7 +26,7 @@ fn rewrite_element(rename: &Rename, old: &Element, name: &str) -> Element {
     old.nodes().iter().fold(new, |new, node| match node {
         Node::Element(child) => new.with_child(rewrite_element(rename, child, name)),
         Node::Text(text) => {
-            let address = rename.apply(text).filter(|_| old.name() == name);
+            let address = if old.name() == name { rename.apply(text) } else { None };
             new.with_text(address.map_or_else(|| text.clone(), |it| it.to_string()))
         }
     })

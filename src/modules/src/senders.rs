@@ -31,10 +31,8 @@ impl Senders {
         if let Some(known) = self.0.get(&id) {
             return Ok(known.clone());
         }
-        let found = match (
-            store.id_owner(&id).await?,
-            BareJid::parse(id.as_str()).ok().filter(|_| id.as_str().contains(['@', '.'])),
-        ) {
+        let address = if id.as_str().contains(['@', '.']) { BareJid::parse(id.as_str()).ok() } else { None };
+        let found = match (store.id_owner(&id).await?, address) {
             (Some(owner), _) => Sender { sender: Some(owner.name.to_string()), sender_removed: owner.is_removed },
             (None, Some(name)) => Sender {
                 sender: Some(name.to_string()),

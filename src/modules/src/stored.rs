@@ -48,7 +48,7 @@ pub fn put_pep_nodes(
     let items = |name: &str| nodes.iter().find(|node| node.name == name).map_or(&[][..], |node| &node.items);
     let in_pep = items(LEGACY_NODE).last().and_then(|item| item.payload.clone());
     let in_pep = in_pep.map(|storage| Element::new(ns::PRIVATE, "query").with_child(storage));
-    let source = in_pep.as_ref().or(private).filter(|_| items(NATIVE_NODE).is_empty());
+    let source = if items(NATIVE_NODE).is_empty() { in_pep.as_ref().or(private) } else { None };
     let has_legacy = in_pep.is_some();
     let created = nodes.iter().map(|node| node.created_at).max().unwrap_or_default();
     let publications = conversions.imports.iter().flat_map(|import| source.map(import.convert).unwrap_or_default());

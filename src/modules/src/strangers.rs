@@ -116,7 +116,8 @@ impl StrangerFilter {
     ) -> Result<bool, StoreError> {
         let kind = context.domain_kind(from.domain());
         let may_be_room = !from.is_full() && kind != Some(DomainKind::Host);
-        let Some(sender) = mediated_sender(stanza).filter(|_| may_be_room) else {
+        let mediated = if may_be_room { mediated_sender(stanza) } else { None };
+        let Some(sender) = mediated else {
             return self.is_known_sender(context, from).await;
         };
         let is_local_room = kind == Some(DomainKind::Service);
@@ -146,7 +147,10 @@ impl StrangerFilter {
     }
 
     async fn check_sender(&self, context: &mut Context<'_>, stanza: &mut Arc<Envelope>) -> Flow {
-        let Some(sender) = stanza.from.clone().filter(|_| !stanza.kind.is_error()) else {
+        if stanza.kind.is_error() {
+            return Flow::Continue;
+        }
+        let Some(sender) = stanza.from.clone() else {
             return Flow::Continue;
         };
         match self.admit(context, &sender, stanza).await {

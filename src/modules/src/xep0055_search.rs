@@ -219,7 +219,9 @@ impl UserSearch {
     async fn load_values(&self, context: &Context<'_>, account: &BareJid) -> Result<SearchableValues, StoreError> {
         let mut card =
             context.store().data(account, xep0054_vcard::STORAGE_KEY).await?.and_then(|it| parse_stored_xml(&it).ok());
-        if let Some(card) = card.as_mut().filter(|_| !self.publishes_all) {
+        if let Some(card) = card.as_mut()
+            && !self.publishes_all
+        {
             xep0054_vcard::privacy::redact(context, account, card).await?;
         }
         Ok(card.as_ref().map(searchable_values).unwrap_or_default())
@@ -296,9 +298,10 @@ impl UserSearch {
     }
 
     async fn answer_iq(&self, context: &mut Context<'_>, stanza: &Envelope) -> Result<Element, Refusal> {
-        let payload = payload_of(stanza)
-            .filter(|_| is_service_itself(&context.account.jid))
-            .ok_or(Condition::ServiceUnavailable)?;
+        if !is_service_itself(&context.account.jid) {
+            return Err(Condition::ServiceUnavailable.into());
+        }
+        let payload = payload_of(stanza).ok_or(Condition::ServiceUnavailable)?;
         let is_local = stanza.from.as_ref().is_some_and(|from| from.domain() == context.host.domain);
         match (payload.namespace(), stanza.kind) {
             (ns::DISCO_INFO, StanzaType::Iq(IqType::Get)) => {

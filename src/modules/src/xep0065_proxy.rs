@@ -74,9 +74,10 @@ impl Proxy {
     }
 
     fn answer_iq(&self, context: &Context<'_>, stanza: &Envelope) -> IqAnswer {
-        let query = payload_of(stanza)
-            .filter(|_| matches!(stanza.kind, StanzaType::Iq(_)))
-            .ok_or(Condition::ServiceUnavailable)?;
+        if !matches!(stanza.kind, StanzaType::Iq(_)) {
+            return Err(Condition::ServiceUnavailable.into());
+        }
+        let query = payload_of(stanza).ok_or(Condition::ServiceUnavailable)?;
         let is_local =
             stanza.from.as_ref().is_some_and(|from| context.domain_kind(from.domain()) == Some(DomainKind::Host));
         match (query.namespace(), context.account.jid.local()) {

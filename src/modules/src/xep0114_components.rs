@@ -63,10 +63,10 @@ pub fn permission_announcements(config: &crate::Config, host: &str, domain: &str
         message.append(&grant);
         message.with_from(host.clone()).with_to(component.address.clone())
     };
-    let grants = [
-        component.privileges.advertisement().filter(|_| config.privilege.enabled),
-        crate::xep0355_delegation::advertisement(component).filter(|_| config.delegation.enabled),
-    ];
+    let privileges = if config.privilege.enabled { component.privileges.advertisement() } else { None };
+    let delegations =
+        if config.delegation.enabled { crate::xep0355_delegation::advertisement(component) } else { None };
+    let grants = [privileges, delegations];
     Some(grants.into_iter().flatten().map(message).collect())
 }
 

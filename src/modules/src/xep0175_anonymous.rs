@@ -152,10 +152,10 @@ impl Rules for LocalOnlyRules {
         if self.0.kind(peer.domain()) != Some(DomainKind::Remote) {
             return FilterDecision::Pass;
         }
-        stanza
-            .error(&federation_error())
-            .filter(|_| direction == Direction::Outbound)
-            .map_or(FilterDecision::Drop, |error| FilterDecision::Refuse(Box::new(error)))
+        match stanza.error(&federation_error()) {
+            Some(error) if direction == Direction::Outbound => FilterDecision::Refuse(Box::new(error)),
+            _ => FilterDecision::Drop,
+        }
     }
 }
 

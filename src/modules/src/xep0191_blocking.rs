@@ -208,7 +208,9 @@ impl IqHandler for Blocking {
         self.edit(context, &list, blocks, &items).await?;
         push_change(context, payload.name(), &items);
         apply_change(context, &if blocks { items } else { BTreeSet::new() }).await?;
-        if let Some(reports) = self.1.as_ref().filter(|_| blocks) {
+        if let Some(reports) = self.1.as_ref()
+            && blocks
+        {
             reports.store_reports(context, &payload).await?;
         }
         Ok(None)
@@ -318,7 +320,10 @@ fn parse_items(payload: &Element) -> Result<BTreeSet<String>, StanzaError> {
     let parse = |item: &Element| {
         let missing =
             || StanzaError::new(Condition::BadRequest).with_text("Each child must be an item with a jid attribute.");
-        let jid = item.attribute("jid").filter(|_| item.is(NAMESPACE, "item")).ok_or_else(missing)?;
+        if !item.is(NAMESPACE, "item") {
+            return Err(missing());
+        }
+        let jid = item.attribute("jid").ok_or_else(missing)?;
         let jid =
             Jid::parse(jid).map_err(|error| StanzaError::new(Condition::JidMalformed).with_text(error.to_string()))?;
         Ok(jid.to_string())

@@ -99,9 +99,9 @@ impl TryFrom<String> for ServiceUri {
                 .filter(|kind| ["stun", "stuns", "turn", "turns"].contains(&kind.as_str()))?;
             let (address, transport) =
                 rest.split_once("?transport=").unwrap_or((rest, if kind.ends_with('s') { "tcp" } else { "udp" }));
-            let (host, port) = match address.rsplit_once(':').filter(|_| !address.ends_with(']')) {
-                Some((host, port)) => (host, port.parse().ok().filter(|port| *port > 0)?),
-                None => (address, if kind.ends_with('s') { 5349 } else { 3478 }),
+            let (host, port) = match address.rsplit_once(':') {
+                Some((host, port)) if !address.ends_with(']') => (host, port.parse().ok().filter(|port| *port > 0)?),
+                _ => (address, if kind.ends_with('s') { 5349 } else { 3478 }),
             };
             let ipv6 = host
                 .strip_prefix('[')

@@ -147,11 +147,11 @@ impl Interceptor for Delegation {
     }
 
     async fn take(&self, context: &mut Context<'_>, stanza: &Envelope) -> bool {
-        let response = match self.delegate_for(stanza).filter(|_| stanza.kind.may_be_answered()) {
-            Some(component) => {
+        let response = match self.delegate_for(stanza) {
+            Some(component) if stanza.kind.may_be_answered() => {
                 self.forward(context, stanza, component).await.err().and_then(|error| stanza.error(&error))
             }
-            None => self.unwrap_response(context, stanza).await,
+            _ => self.unwrap_response(context, stanza).await,
         };
         response.into_iter().for_each(|response| context.respond(response));
         true

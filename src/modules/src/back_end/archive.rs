@@ -137,7 +137,10 @@ impl<'a> Archive<'a> {
 
     /// The sender's nickname in a room.
     pub(super) fn nick<'m>(&self, message: &'m Element) -> Option<&'m str> {
-        Some(message.attribute("from").filter(|_| self.peer.is_none())?.split_once('/')?.1)
+        if self.peer.is_some() {
+            return None;
+        }
+        Some(message.attribute("from")?.split_once('/')?.1)
     }
 
     /// The real sender. Earlier releases have stored it only in rooms that show real addresses.

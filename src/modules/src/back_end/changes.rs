@@ -78,7 +78,7 @@ async fn draft_as_author(
 ) -> Result<Draft> {
     let message = parse_stored_xml(&stored.stanza)?;
     let sender = archive.sender(&message).await?;
-    let author = sender.sender.filter(|_| !sender.sender_removed).and_then(|it| BareJid::parse(&it).ok());
+    let author = if sender.sender_removed { None } else { sender.sender.and_then(|it| BareJid::parse(&it).ok()) };
     let is_managed =
         |it: &BareJid| enabled_host(call, it).is_ok_and(|host| call.caller_domain().is_none_or(|own| own == host));
     let author = author.filter(is_managed).ok_or_else(|| {

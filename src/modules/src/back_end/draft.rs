@@ -57,7 +57,7 @@ impl Draft {
             message.append(&Element::new(ns::CLIENT, "body").with_text(&self.body));
         }
         if let Some(nick) = &self.nick {
-            let occupant = self.to.with_resource(nick).ok().filter(|_| !nick.trim().is_empty());
+            let occupant = if nick.trim().is_empty() { None } else { self.to.with_resource(nick).ok() };
             let occupant =
                 occupant.ok_or_else(|| invalid!("nick-invalid", "nick is not a valid nickname").at("nick"))?;
             message.append(&Element::new(submission::NAMESPACE, "nick").with_text(occupant.resource()));

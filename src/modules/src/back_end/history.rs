@@ -134,7 +134,7 @@ async fn read_page(call: &CommandContext, mut archive: Archive<'_>, paging: &Pag
     }
     let (messages, next) = builder.finish(scan.rest.and_then(|it| it.before));
     let ids = archive.stanza_ids(messages.iter().map(|(id, _)| id.0).collect()).await?;
-    let mut page = Page { items: Vec::new(), next: next.filter(|_| ids.len() == messages.len()), total: None };
+    let mut page = Page { items: Vec::new(), next: if ids.len() == messages.len() { next } else { None }, total: None };
     for (id, (first_id, versions)) in ids.into_iter().zip(messages) {
         let first = &versions[&first_id];
         let sender = archive.sender(first).await?;

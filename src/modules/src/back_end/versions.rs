@@ -56,8 +56,12 @@ impl PageBuilder {
             }
             let key = |id: &str| [author(&message).0, author(&message).1, id].map(str::to_owned);
             // Clients show a correction that follows a retraction as a new message.
-            let ids = sender_assigned_ids(&message).filter(|_| !retraction::is_tombstone(&entry.stanza));
-            let corrections = ids.filter_map(|id| self.unmatched.remove(&key(id))).flatten();
+            let ids = if retraction::is_tombstone(&entry.stanza) {
+                Vec::new()
+            } else {
+                sender_assigned_ids(&message).collect()
+            };
+            let corrections = ids.into_iter().filter_map(|id| self.unmatched.remove(&key(id))).flatten();
             let mut versions = corrections
                 .filter_map(|id| self.by_first_id.remove(&id))
                 .reduce(|mut all, next| {

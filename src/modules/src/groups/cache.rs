@@ -206,7 +206,7 @@ impl HostGroups {
                 return Ok(());
             }
             validity.started += 1;
-            validity.position.clone().filter(|_| validity.is_valid())
+            if validity.is_valid() { validity.position.clone() } else { None }
         };
         let changes = store.group_changes(&service_domain(&self.host), since.as_ref()).await?;
         match changes.groups.map(|groups| groups.iter().filter_map(GroupId::of_address).collect()) {

@@ -247,7 +247,7 @@ async fn find_copy(
     let is_relayed = message.child(ns::OCCUPANT_ID, "occupant-id").is_some();
     let identity = |it: &Element| {
         (
-            [it.attribute("from").filter(|_| !is_relayed), it.attribute("id")].map(|it| it.map(str::to_owned)),
+            [if is_relayed { None } else { it.attribute("from") }, it.attribute("id")].map(|it| it.map(str::to_owned)),
             audit::body(it),
         )
     };

@@ -144,7 +144,9 @@ impl<'a> Corrections<'a> {
     pub(crate) fn include(&mut self, message: &Element) -> bool {
         let corrects = author(message) == author(self.original)
             && self.ids.iter().any(|id| Some(id.as_str()) == corrected_id(message));
-        self.ids.extend(sender_assigned_ids(message).filter(|_| corrects).map(str::to_owned));
+        if corrects {
+            self.ids.extend(sender_assigned_ids(message).map(str::to_owned));
+        }
         corrects
     }
 }

@@ -180,7 +180,10 @@ impl IqHandler for VCards {
             return self.set(context, request.from, VCard::parse(request.payload()?)?).await;
         }
         let mut card = load_vcard(context).await?;
-        if let Some(card) = card.as_mut().filter(|_| request.scope != Scope::OwnAccount && !self.publishes_all) {
+        if let Some(card) = card.as_mut()
+            && request.scope != Scope::OwnAccount
+            && !self.publishes_all
+        {
             privacy::redact(context, &context.account.jid, card).await?;
         }
         for extension in &self.extensions {

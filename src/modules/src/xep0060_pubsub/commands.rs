@@ -93,7 +93,10 @@ impl Node {
     async fn send_request<R: ShardRequest>(&self, call: &CommandContext, request: R) -> Result<R::Response> {
         let entity = node_address(&call.service_of("pubsub", self.domain.as_str())?, &self.node);
         let unnamed = || invalid!("pubsub-node-unnamed", "the node needs a name").at("node");
-        let entity = entity.filter(|_| !self.node.is_empty()).ok_or_else(unnamed)?;
+        if self.node.is_empty() {
+            return Err(unnamed());
+        }
+        let entity = entity.ok_or_else(unnamed)?;
         none_if_not_found(call.request(&entity, request).await)?.ok_or_else(|| no_node(&self.node))
     }
 }

@@ -75,7 +75,7 @@ pub(super) async fn read_discoverable(
     for row in &rows {
         memberships.remove(&row.name);
     }
-    let last = rows.last().filter(|_| rows.len() == query.limit);
+    let last = if rows.len() == query.limit { rows.last() } else { None };
     memberships.retain(|name, _| {
         is_within_bound(query, name) && last.is_none_or(|last| (*name > last.name) == query.descending)
     });

@@ -49,8 +49,9 @@ impl Item {
     }
 
     pub(super) fn into_element(self, namespace: &str, node: &Node) -> Element {
-        let publisher = Some(self.publisher).filter(|_| node.options.get("itemreply") == "publisher");
-        let payload = self.payload.filter(|_| namespace == ns::PUBSUB || node.options.is_enabled("deliver_payloads"));
+        let publisher = (node.options.get("itemreply") == "publisher").then_some(self.publisher);
+        let payload =
+            if namespace == ns::PUBSUB || node.options.is_enabled("deliver_payloads") { self.payload } else { None };
         Element::new(namespace, "item").with("id", self.id).with_optional("publisher", publisher).with_children(payload)
     }
 }
@@ -211,7 +212,9 @@ impl Transaction<'_> {
         let should_notify = options.is_enabled("notify_retract");
         let index = self.load_index(context, name).await?;
         let is_full = index.len() as u64 >= max_items && index.iter().all(|entry| entry.key != id);
-        if let Some(oldest) = index.first().filter(|_| is_full).map(|entry| entry.key.clone()) {
+        if let Some(oldest) = index.first().map(|entry| entry.key.clone())
+            && is_full
+        {
             Box::pin(self.remove_item(context, name, &oldest, should_notify)).await?;
         }
         Ok(())

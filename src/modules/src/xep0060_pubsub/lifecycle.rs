@@ -47,7 +47,10 @@ impl Transaction<'_> {
             }
         }
         let is_instant = !is_named || request.action_element.attribute(INSTANT_NODE_ATTRIBUTE).is_some();
-        Ok(wrap_in_pubsub(Element::new(ns::PUBSUB, "create").with("node", name)).filter(|_| is_instant))
+        if !is_instant {
+            return Ok(None);
+        }
+        Ok(wrap_in_pubsub(Element::new(ns::PUBSUB, "create").with("node", name)))
     }
 
     pub(super) fn initial_options(&self, name: &str, form: Option<&Form>) -> Result<Options, Refusal> {

@@ -185,9 +185,9 @@ impl Options {
                 OptionKind::Texts | OptionKind::Jids => self.values_of(name).to_vec(),
                 _ => Some(self.get(name).to_owned()).filter(|value| !value.is_empty()).into_iter().collect(),
             };
+            let choices = if kind == FormKind::Form { choices } else { Vec::new() };
             let options = choices
                 .into_iter()
-                .filter(|_| kind == FormKind::Form)
                 .map(|it| FieldOption { label: choice_label(it).map(String::from), value: it.into() });
             Field {
                 kind: Some(field_kind),

@@ -148,7 +148,10 @@ impl Pubsub {
     /// §8.1.2: generates a name for an instant node, and forwards the request to that node's internal JID. Returns `false` for other
     /// stanzas.
     fn name_instant_node(&self, context: &Context<'_>, stanza: &Envelope) -> bool {
-        let Some(mut pubsub) = payload_of(stanza).filter(|_| stanza.kind == StanzaType::Iq(IqType::Set)) else {
+        if stanza.kind != StanzaType::Iq(IqType::Set) {
+            return false;
+        }
+        let Some(mut pubsub) = payload_of(stanza) else {
             return false;
         };
         if !pubsub.is(ns::PUBSUB, "pubsub") || action_element(&pubsub).is_none_or(|verb| verb.name() != "create") {

@@ -193,7 +193,9 @@ impl<'p> Transaction<'p> {
             (_, "collection", _) => Err(unsupported("collections")),
             _ => Err(bad_request("Unknown publish-subscribe request.")),
         }?;
-        if let Some(before) = before.filter(|_| self.has_node_changes || !self.changed_members.is_empty()) {
+        if let Some(before) = before
+            && (self.has_node_changes || !self.changed_members.is_empty())
+        {
             self.check_metadata_growth(context, verb.attribute("node").unwrap_or_default(), before).await?;
         }
         Ok(answer)

@@ -184,7 +184,7 @@ impl Capabilities {
         is_initial: bool,
         listener: Arc<dyn InterestListener>,
     ) {
-        let before = session_caps(context, session.key.number).filter(|_| !is_initial);
+        let before = if is_initial { None } else { session_caps(context, session.key.number) };
         if before.is_some_and(|before| advertised_caps(session).is_none_or(|now| now.node == before.node)) {
             return;
         }
@@ -295,15 +295,15 @@ impl Hook<IqResponse> for CapsQuery {
             return Flow::Continue;
         };
         let interests = interests_from_disco_info(&info);
-        match self.advertised_caps.cache_key().filter(|_| self.advertised_caps.is_verified_by(&info)) {
-            Some(key) => {
+        match self.advertised_caps.cache_key() {
+            Some(key) if self.advertised_caps.is_verified_by(&info) => {
                 if let Err(error) =
                     self.caps.store_interests(context, [KEY_PREFIX, &hash_name(&key)].concat(), &interests).await
                 {
                     tracing::debug!(%error, "cannot store capabilities; other routers will ask the client");
                 }
             }
-            None => context.count_event("caps", "unverified", 1),
+            _ => context.count_event("caps", "unverified", 1),
         }
         set_session_caps(
             context,

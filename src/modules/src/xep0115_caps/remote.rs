@@ -104,7 +104,8 @@ impl Interceptor for RemoteCapsTracker {
     async fn take(&self, context: &mut Context<'_>, stanza: &Envelope) -> bool {
         let Some(from) = &stanza.from else { return false };
         let is_available = stanza.kind == StanzaType::Presence(PresenceType::Available);
-        match stanza.to_element().ok().filter(|_| is_available).and_then(|it| AdvertisedCaps::parse(&it)) {
+        let presence = if is_available { stanza.to_element().ok() } else { None };
+        match presence.and_then(|it| AdvertisedCaps::parse(&it)) {
             Some(advertised) if context.presence_is_visible_to(from).await.is_ok_and(|it| it) => {
                 self.handle_available(context, from, advertised).await
             }
@@ -129,7 +130,9 @@ impl Hook<IqResponse> for CapsQuery {
             return Flow::Continue;
         };
         let interests = interests_from_disco_info(&info);
-        if let Some(key) = self.advertised_caps.cache_key().filter(|_| self.advertised_caps.is_verified_by(&info)) {
+        if let Some(key) = self.advertised_caps.cache_key()
+            && self.advertised_caps.is_verified_by(&info)
+        {
             self.tracker.0.add_to_cache([KEY_PREFIX, &hash_name(&key)].concat(), interests.clone());
         }
         self.tracker.record_interests(context, &self.resource, &self.advertised_caps, interests).await;

@@ -84,7 +84,10 @@ impl Conversation {
 
 fn message_number(stanza: &Envelope) -> Option<usize> {
     let is_message = matches!(stanza.kind, StanzaType::Message(_));
-    stanza.to_element().ok().filter(|_| is_message)?.child(ns::CLIENT, "body")?.text().parse().ok()
+    if !is_message {
+        return None;
+    }
+    stanza.to_element().ok()?.child(ns::CLIENT, "body")?.text().parse().ok()
 }
 
 fn read_stanzas(juliet: Actor<'_>, conversation: &mut Conversation, stanzas: usize) -> TestCaseResult {

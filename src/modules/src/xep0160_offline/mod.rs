@@ -118,7 +118,10 @@ impl OfflineMessages {
         let per_sender_quota = self.messages_max / 10;
         let mut counts = cached.map(|it| it.counts).unwrap_or_default();
         let mut has_capacity = false;
-        if let Some(sender) = sender.filter(|_| per_sender_quota > 0 && offline_count - self.messages_max < reserve) {
+        if let Some(sender) = sender
+            && per_sender_quota > 0
+            && offline_count - self.messages_max < reserve
+        {
             let count = match counts.get(&sender) {
                 Some(count) => *count,
                 None => match context.offline_message_count_from(&sender).await {

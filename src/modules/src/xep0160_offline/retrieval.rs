@@ -62,7 +62,10 @@ async fn read(context: &mut Context<'_>, query: &StoredQuery) -> Result<Vec<(Sto
 
 /// Suspends the flush, and returns the requesting session.
 async fn begin<'a>(context: &Context<'a>, request: &IqRequest<'_>) -> Result<&'a Arc<Session>, StanzaError> {
-    let session = context.session.filter(|_| request.scope != Scope::OtherAccount).ok_or(Condition::Forbidden)?;
+    if request.scope == Scope::OtherAccount {
+        return Err(Condition::Forbidden.into());
+    }
+    let session = context.session.ok_or(Condition::Forbidden)?;
     context.set_slot(session, Slot::FETCHES_OFFLINE_MESSAGES, Some(Default::default())).await?;
     context.wait_for_writes().await?;
     Ok(session)
@@ -144,7 +147,10 @@ async fn named_ids(context: &Context<'_>, payload: &Element, removes: bool) -> R
         let text = || {
             StanzaError::new(Condition::BadRequest).with_text(format!("Each item needs a node and action='{action}'."))
         };
-        let node = item.attribute("node").filter(|_| item.attribute("action") == Some(action)).ok_or_else(text)?;
+        if item.attribute("action") != Some(action) {
+            return Err(text());
+        }
+        let node = item.attribute("node").ok_or_else(text)?;
         ids.push(StoredId(node.parse().map_err(|_| Condition::ItemNotFound)?));
     }
     ids.sort();

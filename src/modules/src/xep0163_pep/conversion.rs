@@ -74,8 +74,10 @@ impl Pep {
     pub(crate) async fn open_transaction(&self, context: &mut Context<'_>) -> Result<Transaction<'_>, Refusal> {
         let nodes = Transaction::open(context, &self.profile).await?;
         let mut values = Vec::new();
-        for import in self.conversions.imports.iter().filter(|_| nodes.is_new()) {
-            values.extend(context.read_value(import.storage_key).await?.map(|value| (import, value)));
+        if nodes.is_new() {
+            for import in self.conversions.imports.iter() {
+                values.extend(context.read_value(import.storage_key).await?.map(|value| (import, value)));
+            }
         }
         if values.is_empty() {
             return Ok(nodes);

@@ -83,13 +83,17 @@ impl IqHandler for QueryHandler {
         let Some(session) = context.session else { return Err(Condition::NotAllowed.into()) };
         let payload = request.payload()?;
         let mut query = Query::parse(&payload)?;
-        let form =
-            payload.child(ns::DATA_FORMS, "x").filter(|_| self.is_searchable).and_then(|it| Form::parse(it).ok());
+        let form = if self.is_searchable {
+            payload.child(ns::DATA_FORMS, "x").and_then(|it| Form::parse(it).ok())
+        } else {
+            None
+        };
         let text = form.as_ref().and_then(|form| form.value(FULL_TEXT_FIELD));
         query.unknown_fields.retain(|name| text.is_none() || name != FULL_TEXT_FIELD);
         context.load_former_names().await?;
         let limit = query.page.as_ref().and_then(|page| page.max).unwrap_or(self.page_size_default);
-        if let Some(extension) = self.extension.filter(|_| text.is_none())
+        if let Some(extension) = self.extension
+            && text.is_none()
             && let Some((results, fin)) = extension.run_query(context, &query, limit.min(self.page_size_max)).await?
         {
             results.into_iter().for_each(|result| context.deliver(session.key, result));

@@ -150,7 +150,9 @@ impl AppServer {
             new.target.node = Some(new_node(context, &new, &kept));
         }
         let mut holders = Vec::new();
-        if let Some(key) = token_hash.as_deref().filter(|_| !self.share_tokens).map(stored::token_key) {
+        if let Some(key) = token_hash.as_deref().map(stored::token_key)
+            && !self.share_tokens
+        {
             holders =
                 context.store().data_by_account(&context.host.domain, &key, None, HOLDERS_PER_TAKEOVER_MAX).await?;
         }
@@ -219,7 +221,8 @@ impl Hook<Signal> for AppServer {
     async fn on(&self, context: &mut Context<'_>, signal: &mut Signal) -> Flow {
         if context.account.jid.domain() == self.address.domain() {
             context.signal(TAKEOVER_SIGNAL, "", Default::default(), Jid::parse(&signal.topic).ok().as_slice());
-        } else if let Some(hash) = signal.from.local().filter(|_| signal.from.domain() == self.address.domain())
+        } else if let Some(hash) = signal.from.local()
+            && signal.from.domain() == self.address.domain()
             && let Err(error) = stored::remove(context, |it| it.token_hash().as_deref() == Some(hash)).await
         {
             tracing::warn!(account = %context.account.jid, %error, "cannot remove a device that another account has registered; check the database");

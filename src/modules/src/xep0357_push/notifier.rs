@@ -200,7 +200,7 @@ impl Watcher for Notifier {
         if is_notifiable(context, stanza) {
             // A room sends a separate message to each resource of an occupant, so only the addressed resource is notified.
             let is_for_occupant = is_groupchat(stanza) && !stanza.flags.has(Flags::FEED);
-            let resource = stanza.to.as_ref().and_then(Jid::resource).filter(|_| is_for_occupant);
+            let resource = if is_for_occupant { stanza.to.as_ref().and_then(Jid::resource) } else { None };
             let session = context.sessions().into_iter().find(|it| Some(it.jid.resource()) == resource);
             self.notify(context, stanza, session.as_deref(), false).await;
         }

@@ -26,7 +26,10 @@ impl RoomTitles {
     /// A local room's title, or else its name. `None` for any other conversation.
     pub(super) async fn get(&self, context: &Context<'_>, conversation: Option<&str>) -> Option<String> {
         let room = Jid::from_prepared(conversation?).ok()?.to_bare();
-        let name = room.local().filter(|_| context.domain_kind(room.domain()) == Some(DomainKind::Service))?;
+        if context.domain_kind(room.domain()) != Some(DomainKind::Service) {
+            return None;
+        }
+        let name = room.local()?;
         let load = async || {
             let title = crate::xep0045_muc::load_title(context.store(), &room).await.unwrap_or_else(|error| {
                 tracing::warn!(%room, %error, "cannot load a room's title for a notification; check the database");

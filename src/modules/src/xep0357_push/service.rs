@@ -56,8 +56,8 @@ impl Service for AppServer {
 impl AppServer {
     /// Returns the response's payload, or `None` if the sender's account will respond.
     fn dispatch(&self, context: &Context<'_>, stanza: &Envelope) -> Result<Option<Element>, StanzaError> {
-        let payload =
-            stanza.payload_element().ok().flatten().filter(|_| stanza.to.as_ref().is_some_and(Jid::is_domain));
+        let is_to_service = stanza.to.as_ref().is_some_and(Jid::is_domain);
+        let payload = if is_to_service { stanza.payload_element().ok().flatten() } else { None };
         let (StanzaType::Iq(kind), Some(from), Some(payload)) = (stanza.kind, &stanza.from, payload) else {
             return Err(Condition::ServiceUnavailable.into());
         };

@@ -106,13 +106,13 @@ impl Summary {
         let is_encrypted = has_child_in(&message, &ENCRYPTION_NAMESPACES);
         let is_recent = stanza.stored_id() == 0
             || context.now().0.saturating_sub(StoredId(stanza.stored_id()).arrival_time().0) < CALL_AGE_MS_MAX;
-        let call = message.child(ns::JINGLE_MESSAGE, "propose").filter(|_| is_recent && !is_groupchat(stanza));
+        let call = if is_recent && !is_groupchat(stanza) { message.child(ns::JINGLE_MESSAGE, "propose") } else { None };
         let body = message.child(ns::CLIENT, "body").map(Element::text).filter(|it| !is_encrypted && !it.is_empty());
         let (retraction_keys, retracted_key) = retraction_keys(&message, &from, is_from_occupant);
         let content = Content {
             kind: if call.is_some() { Kind::Call } else { Kind::Message },
             sender: Some(from.to_string()),
-            sender_name: from.resource().filter(|_| is_from_occupant).map(str::to_owned),
+            sender_name: if is_from_occupant { from.resource().map(str::to_owned) } else { None },
             conversation: Some(if is_private { from.as_str() } else { from.bare_str() }.to_owned()),
             body: body.map(|it| it.chars().take(BODY_CHARS_MAX).collect()),
             id: call.unwrap_or(&message).attribute("id").filter(|id| id.len() <= ID_BYTES_MAX).map(str::to_owned),

@@ -18,8 +18,8 @@ const PUBLISH_TIMEOUT: Duration = Duration::from_secs(15);
 const BODY_CHARS_MAX: usize = 200;
 
 fn summary_form(config: &Config, content: &Content) -> Form {
-    let sender = content.sender.as_ref().filter(|_| config.include_sender);
-    let body = content.body.as_ref().filter(|_| config.include_body);
+    let sender = if config.include_sender { content.sender.as_ref() } else { None };
+    let body = if config.include_body { content.body.as_ref() } else { None };
     let body = body.map_or_else(|| config.body_placeholder.clone(), |it| it.chars().take(BODY_CHARS_MAX).collect());
     let fields = [
         ("message-count", "1"),

@@ -164,7 +164,7 @@ impl PersonalData for UploadedFiles {
             return Ok(());
         }
         let deleted = call.delete_files(&folder(erasure.account.domain(), &home)).await;
-        erasure.deleted_file_count = erasure.deleted_file_count + deleted;
+        erasure.deleted_file_count += deleted;
         erasure.remaining_file_count = erasure.remaining_file_count.saturating_sub(deleted);
         // The entity waits for the sweep, and its name is a hash of the account's.
         if deleted > 0 && erasure.remaining_file_count == 0 && call.database().account_exists(&home).await? {

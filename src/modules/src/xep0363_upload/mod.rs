@@ -107,7 +107,10 @@ impl Module for Upload {
     fn register(self: Arc<Self>, hooks: &mut Hooks) {
         hooks.add_rename_rewriter(None, owners::transfer_files);
         let service = service_address(None, SUBDOMAIN, &hooks.host().domain);
-        let Some(service) = service.filter(|_| !self.config.url.is_empty()) else { return };
+        if self.config.url.is_empty() {
+            return;
+        }
+        let Some(service) = service else { return };
         hooks.server.item(DiscoItem { jid: service.clone().into(), node: None, name: Some("File upload".into()) });
         if let Some(plain_url) = self.config.plain_url.clone() {
             let service = service.clone();

@@ -50,7 +50,10 @@ async fn counted_records(context: &Context<'_>, account: &BareJid) -> Result<Vec
 impl Service for Upload {
     fn locate(&self, stanza: &Envelope) -> Option<String> {
         let is_request = stanza.payload.as_ref()?.is(ns::HTTP_UPLOAD, "request");
-        Some(hash_name(stanza.from.as_ref().filter(|_| is_request)?.bare_str()))
+        if !is_request {
+            return None;
+        }
+        Some(hash_name(stanza.from.as_ref()?.bare_str()))
     }
 
     fn is_stateless(&self, stanza: &Envelope) -> bool {
@@ -62,7 +65,8 @@ impl Service for Upload {
             return;
         }
         let is_query = stanza.kind == StanzaType::Iq(IqType::Get) && stanza.to.as_ref().is_some_and(Jid::is_domain);
-        let outcome = match (payload_of(&stanza).filter(|_| is_query), &stanza.from) {
+        let query = if is_query { payload_of(&stanza) } else { None };
+        let outcome = match (query, &stanza.from) {
             (Some(request), Some(from)) if request.is(ns::HTTP_UPLOAD, "request") => {
                 self.grant_slot(context, from, &request).await.map(|Slot { put, get, .. }| {
                     let urls = [("put", put), ("get", get)]

@@ -35,7 +35,9 @@ fn row(requests::Invitation { id, expires, terms, .. }: requests::Invitation) ->
 /// Without a search, an order or a limit, the page has all invitations.
 pub(super) async fn page(call: &CommandContext, service: &BareJid, listing: &Listing) -> Result<Page<Invitation>> {
     let order = listing.sorted_field::<Invitation>()?.and_then(|field| ORDERS.iter().position(|it| *it == field));
-    if let Some(order) = order.filter(|_| !has_search(listing)) {
+    if let Some(order) = order
+        && !has_search(listing)
+    {
         return catalog_page(call, service, listing, order).await;
     }
     let all = call.request(service, List {}).await?.invitations.into_iter().map(row);

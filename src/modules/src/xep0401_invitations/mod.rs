@@ -204,7 +204,10 @@ impl Invitations {
             Some((INVITE_NODE, "Invite a contact")),
             creates_accounts.then_some((CREATE_ACCOUNT_NODE, "Invite someone to register")),
         ];
-        commands.into_iter().flatten().filter(|_| context.session.is_some()).collect()
+        if context.session.is_none() {
+            return Vec::new();
+        }
+        commands.into_iter().flatten().collect()
     }
 }
 
@@ -269,7 +272,7 @@ impl IqHandler for Invitations {
 #[async_trait]
 impl DiscoNodes for Invitations {
     async fn node(&self, context: &mut Context<'_>, request: &IqRequest<'_>, query: &Element) -> IqAnswer {
-        let node = query.attribute("node").filter(|_| request.scope == Scope::Server);
+        let node = if request.scope == Scope::Server { query.attribute("node") } else { None };
         let commands = self.available_commands(context);
         if node == Some(ns::COMMANDS) && query.namespace() == ns::DISCO_ITEMS {
             let item = |(node, name): (&str, &str)| Item {

@@ -60,7 +60,7 @@ vesta_engine::encoded! {
 impl Terms {
     /// The user who becomes the recipient's contact.
     pub(super) fn contact(&self) -> Option<&BareJid> {
-        self.creator.as_ref().filter(|_| self.adds_contact)
+        if self.adds_contact { self.creator.as_ref() } else { None }
     }
 }
 

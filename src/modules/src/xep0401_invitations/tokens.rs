@@ -38,7 +38,7 @@ pub fn token_store_address(host: &str) -> Option<BareJid> {
 
 /// The `xmpp:` URI of a stored invitation.
 pub(super) fn invitation_uri(terms: &Terms, host: &str, token: &str) -> String {
-    let creator = terms.creator.as_ref().filter(|_| !terms.links_to_registration);
+    let creator = if terms.links_to_registration { None } else { terms.creator.as_ref() };
     let (address, action, suffix) = match (creator, &terms.username) {
         (Some(creator), _) => (creator.to_string(), "roster", if terms.allows_account { ";ibr=y" } else { "" }),
         (None, Some(name)) => (format!("{name}@{host}"), "register", ""),
@@ -208,7 +208,7 @@ impl Service for Invitations {
     }
 
     async fn administer(&self, context: &mut Context<'_>, request: &Arc<Envelope>) -> IqAnswer {
-        let request = payload_of(request).filter(|_| is_service_itself(&context.account.jid));
+        let request = if is_service_itself(&context.account.jid) { payload_of(request) } else { None };
         let request = request.ok_or(Condition::BadRequest)?;
         if request.namespace() == DeleteUnusableInvitations::NAME {
             return typed::answer_json::<DeleteUnusableInvitations, _>(self, context, &request).await;

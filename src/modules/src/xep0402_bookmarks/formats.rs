@@ -15,7 +15,10 @@ pub(super) fn legacy_storage_element(legacy: &[Item]) -> Option<&Element> {
 }
 
 pub(super) fn room_jid(conference: &Element) -> Option<BareJid> {
-    BareJid::parse(conference.attribute("jid").filter(|_| conference.is(LEGACY_NODE, "conference"))?).ok()
+    if !conference.is(LEGACY_NODE, "conference") {
+        return None;
+    }
+    BareJid::parse(conference.attribute("jid")?).ok()
 }
 
 /// Copies the fields that both bookmark formats share into a `<conference/>` in `namespace`.

@@ -235,7 +235,8 @@ fn item_change(id: &str, payload: Option<Element>) -> Element {
 
 fn only_child(parent: &Element) -> Option<&Element> {
     let mut children = parent.children();
-    children.next().filter(|_| children.next().is_none())
+    let first = children.next();
+    if children.next().is_none() { first } else { None }
 }
 
 fn replace_children(parent: &Element, children: impl IntoIterator<Item = Element>) -> Element {

@@ -171,7 +171,8 @@ impl Chats {
     ) -> Result<Option<u64>, StoreError> {
         let found = context.store().inbox_chats(&context.account.jid, selection, end, limit).await?;
         found.iter().for_each(|chat| self.add_stored(&chat.key, &chat.value));
-        Ok(found.last().filter(|_| found.len() as u64 == limit).map(|chat| chat.last_id))
+        let is_full_page = found.len() as u64 == limit;
+        Ok(if is_full_page { found.last().map(|chat| chat.last_id) } else { None })
     }
 
     /// Loads the conversation that a new one [displaces](vesta_engine::Store::inbox_displaced_chat), and returns its peer. With `None`,

@@ -165,7 +165,7 @@ impl Respond<ListRequest, Error> for Lister {
         let has_more = page.first_index + page.entries.len() < page.matching;
         Ok(InboxPage {
             items: page.entries.iter().map(item).collect(),
-            next: page.entries.last().filter(|_| has_more).map(|entry| entry.cursor.to_string()),
+            next: if has_more { page.entries.last().map(|entry| entry.cursor.to_string()) } else { None },
             total: page.matching,
             unread_conversations: page.unread_conversations,
             unread_messages: page.unread_messages,

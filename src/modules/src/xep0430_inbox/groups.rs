@@ -100,7 +100,7 @@ impl Group {
             return Ok(None);
         }
         let subscription =
-            subscription.as_deref().and_then(Subscription::parse).filter(|_| is_in_force(context, &room));
+            if is_in_force(context, &room) { subscription.as_deref().and_then(Subscription::parse) } else { None };
         let mut group = Self::new(room, subscription, reader.as_ref(), marker.as_ref());
         group.load_timeline(context).await?;
         Ok(Some(group))

@@ -149,7 +149,8 @@ impl Progress {
         let store = context.store();
         let members = read_member_page(store, &self.group, &successor(&self.last), BATCH_SIZE).await?;
         let has_sender = store.account_exists(&self.sender).await?;
-        let Some((last, _)) = members.last_key_value().filter(|_| has_sender) else {
+        let last_member = if has_sender { members.last_key_value() } else { None };
+        let Some((last, _)) = last_member else {
             let has_group = store.account_exists(&self.group).await?;
             context.remove_entity().await?;
             if !has_group {

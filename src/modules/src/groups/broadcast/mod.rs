@@ -115,7 +115,8 @@ impl Broadcast {
             }
             StanzaType::Iq(kind @ (IqType::Get | IqType::Set)) => {
                 let identities = vec![Identity::new("component", "generic").with_name("Broadcast")];
-                let answer = match stanza.payload.as_ref().filter(|_| kind == IqType::Get).map(|it| &*it.namespace) {
+                let payload = if kind == IqType::Get { stanza.payload.as_ref() } else { None };
+                let answer = match payload.map(|it| &*it.namespace) {
                     Some(ns::DISCO_INFO) => {
                         Info { identities, features: vec![ns::DISCO_INFO.into()], ..Info::default() }.to_element()
                     }

@@ -53,7 +53,7 @@ async fn indexed_page(
 ) -> Result<Page<Member>> {
     let start = listing.paging.cursor.as_deref().map(|cursor| {
         let parts = if listing.has_default_order() { Some((cursor, "")) } else { cursor.split_once('/') };
-        let start = parts.filter(|_| !cursor.contains('\0')).map(|(account, key)| (key, account));
+        let start = if cursor.contains('\0') { None } else { parts.map(|(account, key)| (key, account)) };
         start.ok_or_else(|| invalid!("cursor-invalid", "invalid cursor").at("cursor"))
     });
     // PostgreSQL's text cannot hold a NUL.

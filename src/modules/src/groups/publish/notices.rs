@@ -35,7 +35,7 @@ impl Notice {
         let part = |number| {
             let [contacts, exceptions] =
                 lists.each_ref().map(|it| it.chunks(ADDRESSES_MAX).nth(number).unwrap_or_default().join(" "));
-            let domain = viewers.domain.as_deref().filter(|_| number == 0).unwrap_or_default();
+            let domain = if number == 0 { viewers.domain.as_deref().unwrap_or_default() } else { "" };
             format!("{domain}\n{contacts}\n{exceptions}")
         };
         (0..).map(part).take_while(|part| !part.trim().is_empty()).map(Bytes::from).collect()

@@ -123,7 +123,9 @@ impl Groups {
             Request::Delegate(is_delegated) => set_mark(context, DELEGATED_KEY, is_delegated.then(String::new)).await?,
             Request::IncludeAll(count) => {
                 require_upgraded_routers(context)?;
-                if let Some(count) = count.filter(|_| header.sharing != Sharing::Nobody) {
+                if let Some(count) = count
+                    && header.sharing != Sharing::Nobody
+                {
                     self.check_size(context, &header.sharing, count).await?;
                 }
                 set_mark(context, ALL_ACCOUNTS_KEY, count.map(|_| String::new())).await?;

@@ -119,7 +119,10 @@ pub(crate) async fn withdraw_after_block(context: &Context<'_>, blocked: &BTreeS
         return Ok(());
     }
     for (room, subscription) in subscriptions_of(context.store(), account).await? {
-        let Some(id) = subscription.added_by.filter(|_| context.routes.is_local(room.domain())) else { continue };
+        if !context.routes.is_local(room.domain()) {
+            continue;
+        }
+        let Some(id) = subscription.added_by else { continue };
         if blocked.iter().any(|it| it.starts_with(room.as_str()))
             || name_of(context, &id).await?.is_some_and(|it| !context.may_receive(&message_from(it.into())))
         {
@@ -138,7 +141,8 @@ pub(crate) async fn review(context: &Context<'_>, room: &mut Room, account: &Bar
     let occupant = occupant.or_else(|| room.participant(&name).map(|it| it.address.clone()));
     // Blocking the whole room only silences it.
     let blocks_room = !context.would_receive(account, &message_from(room.jid.clone().into())).await?;
-    for sender in [Some(name.into()), occupant.filter(|_| !blocks_room).map(Jid::from)].into_iter().flatten() {
+    let occupant = if blocks_room { None } else { occupant };
+    for sender in [Some(name.into()), occupant.map(Jid::from)].into_iter().flatten() {
         if room.subscribers.get(account).is_some() && !context.would_receive(account, &message_from(sender)).await? {
             room.end_subscription(account, &mut effects);
             effects.ended_subscriptions.clear();

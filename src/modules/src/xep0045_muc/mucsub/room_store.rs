@@ -49,7 +49,10 @@ impl SubscribedRoom {
 
     /// The part of a room that ended subscriptions cover, from the first of them.
     pub(super) fn from_periods(context: &Context<'_>, jid: &BareJid, periods: &[Period]) -> Option<Self> {
-        let first = periods.first().filter(|_| is_in_force(context, jid))?;
+        if !is_in_force(context, jid) {
+            return None;
+        }
+        let first = periods.first()?;
         let unexpired = StoredId::first_at_or_after(retention_cutoff(first.retention_days.unwrap_or(0), context.now()));
         let ended_id = periods.last().map(Period::last_id);
         Some(Self { jid: jid.clone(), since: first.since.max(unexpired), nodes: first.nodes, ended_id })

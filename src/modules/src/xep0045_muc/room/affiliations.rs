@@ -284,7 +284,7 @@ impl Room {
                 if to == Affiliation::None {
                     self.check_not_only_by_group(&user)?;
                 }
-                let nick = item.nick.clone().filter(|_| item.jid.is_some() && to != Affiliation::None);
+                let nick = if item.jid.is_some() && to != Affiliation::None { item.nick.clone() } else { None };
                 if let Some(nick) = nick.as_deref().filter(|nick| !nick.is_empty()) {
                     self.check_nick_available(nick, &user)?;
                 }
@@ -357,7 +357,7 @@ impl Room {
             .membership_events
             .extend((from != to).then(|| (MessageEventKind::Affiliation, person.clone(), to.name())));
         let versions = self.affiliations_version.record_change(person, from, to);
-        Some(versions).filter(|_| from != to)
+        (from != to).then_some(versions)
     }
 
     /// XEP-0045 §9.3, §10.3 to §10.7: announces an absent user's new affiliation to the occupants who may see it.

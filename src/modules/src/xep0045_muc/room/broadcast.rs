@@ -202,7 +202,7 @@ impl Room {
         let item = Item {
             affiliation: Some(self.affiliation(&occupant.jid.clone().into())),
             role: Some(if update.is_unavailable && update.new_nick.is_none() { Role::None } else { occupant.role }),
-            jid: jid.filter(|_| with_real_jid),
+            jid: if with_real_jid { jid } else { None },
             nick: update.new_nick.clone(),
             actor: update.actor.clone(),
             reason: update.reason.clone(),
@@ -213,7 +213,7 @@ impl Room {
             statuses.push(Status::OwnPresence);
             statuses.sort();
         }
-        let own_versions = update.self_affiliation_versions.as_ref().filter(|_| is_own);
+        let own_versions = if is_own { update.self_affiliation_versions.as_ref() } else { None };
         let versions = own_versions.or(update.affiliation_versions.as_ref()).cloned();
         let user = User { items: vec![item], statuses, destroy: update.destroy.clone(), versions, ..User::default() };
         let kind = if update.is_unavailable { PresenceType::Unavailable } else { PresenceType::Available };
@@ -221,7 +221,9 @@ impl Room {
         let mut content = Vec::with_capacity(update.content.len() + 384);
         user.to_element().write(&mut content, ns::CLIENT);
         occupant_id(&occupant.id).write(&mut content, ns::CLIENT);
-        if let Some(hats) = self.hats_of(&occupant.jid).filter(|_| !update.is_unavailable) {
+        if let Some(hats) = self.hats_of(&occupant.jid)
+            && !update.is_unavailable
+        {
             hats.write(&mut content, ns::CLIENT);
         }
         content.extend_from_slice(&update.content);

@@ -119,7 +119,9 @@ impl Room {
         self.subscribers.needs_review = true;
         let before = self.groups.resolved.replace(groups.clone());
         self.compute_affiliations_version();
-        if let Some(before) = before.filter(|_| !self.occupants.is_empty() || !self.subscribers.is_empty()) {
+        if let Some(before) = before
+            && (!self.occupants.is_empty() || !self.subscribers.is_empty())
+        {
             let old = BTreeSet::from_iter(before.iter().map(identity));
             let new = BTreeSet::from_iter(groups.iter().map(identity));
             let changed =

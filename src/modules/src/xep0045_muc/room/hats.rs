@@ -56,7 +56,10 @@ impl Room {
             name: Some((*name).to_owned()),
         };
         let is_owner = self.check_owner(requester).is_ok();
-        COMMANDS.iter().filter(|_| is_owner).map(item).collect()
+        if !is_owner {
+            return Vec::new();
+        }
+        COMMANDS.iter().map(item).collect()
     }
 
     /// Executes a command, or returns the form for its input.

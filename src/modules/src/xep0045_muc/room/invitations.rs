@@ -84,7 +84,8 @@ impl Room {
     pub(crate) fn invite_for_service(&self, Invite { users, reason, with_password }: Invite) -> (Effects, Banned) {
         let (banned, invited) = users.into_iter().partition(|user| self.affiliation(user) == Affiliation::Outcast);
         let invitation = Invitation { reason, ..Invitation::default() };
-        let message = self.invitation_message(&self.jid, &invitation, self.config.password().filter(|_| with_password));
+        let password = if with_password { self.config.password() } else { None };
+        let message = self.invitation_message(&self.jid, &invitation, password);
         let mut effects = Effects::default();
         let banned = Banned { users: banned };
         invited.iter().for_each(|user| effects.send_to(user, message.clone()));

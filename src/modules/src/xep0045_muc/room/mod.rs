@@ -376,7 +376,9 @@ impl Room {
     /// Adds a message that was sent at `at` to the history.
     pub(super) fn add_to_history(&mut self, message: Arc<Envelope>, at: Timestamp, author: Option<AccountId>) {
         self.newest_archive_id = self.newest_archive_id.max(message.stored_id());
-        if let Some(author) = author.as_ref().filter(|_| message.stored_id() == 0) {
+        if let Some(author) = author.as_ref()
+            && message.stored_id() == 0
+        {
             self.add_unarchived_author(author);
         }
         self.history.push(message, at, author);

@@ -190,7 +190,7 @@ impl Room {
 
     /// The occupant JID for a nick. A nick of only whitespace is invalid (§17.1).
     pub(super) fn occupant_jid(&self, nick: &str) -> Result<FullJid, StanzaError> {
-        let address = self.jid.with_resource(nick).ok().filter(|_| !nick.trim().is_empty());
+        let address = if nick.trim().is_empty() { None } else { self.jid.with_resource(nick).ok() };
         address.ok_or_else(|| Condition::JidMalformed.into())
     }
 

@@ -253,7 +253,8 @@ mod tests {
     fn rate_limit_allows_one_minute_burst_then_steady_rate() {
         let limits = Limits { messages_per_minute: 6, ..Limits::default() };
         let mut limiter = limiter(limits);
-        let accepted = (0..10).filter(|_| is_message_allowed(&mut limiter, "hag66@example.com", 1_000)).count();
+        let accepted =
+            (0..10).map(|_| usize::from(is_message_allowed(&mut limiter, "hag66@example.com", 1_000))).sum::<usize>();
         assert_eq!(accepted, 6);
         assert!(!is_message_allowed(&mut limiter, "hag66@example.com", 10_999));
         assert!(is_message_allowed(&mut limiter, "hag66@example.com", 11_000), "a sixth of a minute later");

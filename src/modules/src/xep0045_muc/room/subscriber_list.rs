@@ -107,7 +107,10 @@ impl Room {
 
     /// A subscriber as an occupant without sessions.
     pub(super) fn subscriber(&self, user: &Jid) -> Option<Occupant> {
-        let subscription = self.subscribers.get(user).filter(|_| self.subscribers.settings.enabled)?;
+        if !self.subscribers.settings.enabled {
+            return None;
+        }
+        let subscription = self.subscribers.get(user)?;
         Some(Occupant {
             address: self.jid.with_resource(&subscription.nick).ok()?,
             jid: user.to_bare(),

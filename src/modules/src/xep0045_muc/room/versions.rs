@@ -99,7 +99,7 @@ impl Room {
             return Some(Envelope { to: None, ..refusal });
         }
         let changed = known.since.as_deref().and_then(|since| self.affiliations_version.changes_since(since));
-        let since = known.since.clone().filter(|_| changed.is_some());
+        let since = if changed.is_some() { known.since.clone() } else { None };
         let all =
             || self.listed_affiliations().into_iter().map(|(person, it)| (person, [Affiliation::None, it])).collect();
         let item = |(person, affiliation): (BareJid, Affiliation)| Item {

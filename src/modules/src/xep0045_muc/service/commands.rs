@@ -90,7 +90,10 @@ pub(super) fn on_room_response(context: &mut Context<'_>, stanza: &Arc<Envelope>
     // Accept only responses from a room itself, because occupants can send arbitrary stanzas.
     let is_room = |from: &Jid| from.domain() == context.account.jid.domain() && from.resource().is_none();
     let is_from_room = stanza.from.as_ref().is_some_and(is_room);
-    let Some(requester) = stanza.id.as_deref().and_then(Requester::from_iq_id).filter(|_| is_from_room) else { return };
+    if !is_from_room {
+        return;
+    }
+    let Some(requester) = stanza.id.as_deref().and_then(Requester::from_iq_id) else { return };
     let done = Command { node: requester.node, ..Command::default() }.answer(Status::Completed, None);
     let reply = match stanza.kind {
         StanzaType::Iq(IqType::Result) => Envelope::iq(IqType::Result, "", Some(&done.to_element())),

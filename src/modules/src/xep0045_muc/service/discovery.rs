@@ -307,7 +307,8 @@ pub(super) fn room_disco_items(room: &Room, requester: &Jid, payload: &Element) 
     reject_unknown_node(payload)?;
     let may_list_occupants =
         room.participant(requester).is_some() || room.affiliation(requester) >= Affiliation::Member;
-    let occupants = room.visible_occupants().filter(|_| may_list_occupants).map(|it| Item::new(it.address.clone()));
+    let listed = if may_list_occupants { Vec::from_iter(room.visible_occupants()) } else { Vec::new() };
+    let occupants = listed.into_iter().map(|it| Item::new(it.address.clone()));
     Ok(Items { node: None, items: occupants.collect() }.to_element())
 }
 

@@ -41,8 +41,8 @@ pub(super) async fn broadcast_message(
     // First, so that a failure reaches the sender, and a retransmission repeats it.
     if let Some(mut retraction) = room.parse_retraction(&accepted.message) {
         // An earlier release has given a name's former owners the same id.
-        if let Some(sender) =
-            stanza.sender_bare_jid().filter(|_| accepted.author.as_ref().is_some_and(|it| it.as_str().contains('@')))
+        if let Some(sender) = stanza.sender_bare_jid()
+            && accepted.author.as_ref().is_some_and(|it| it.as_str().contains('@'))
             && let Some(owner) = context.store().name_owner(&sender).await?
         {
             retraction.since = owner.since;
@@ -56,9 +56,9 @@ pub(super) async fn broadcast_message(
     let subscribers = room.message_notification(&message);
     let message = if is_stored && room.config.is_archived {
         // A router of an earlier release would show the author to clients.
-        match author.as_ref().filter(|_| context.supports_account_ids()) {
-            Some(author) => audit::add_author(&mut archive_copy, author),
-            None => drop(
+        match author.as_ref() {
+            Some(author) if context.supports_account_ids() => audit::add_author(&mut archive_copy, author),
+            _ => drop(
                 archive_copy
                     .remove_children(|namespace, _| namespace == audit::NAMESPACE)
                     .map_err(|_| Condition::BadRequest)?,
@@ -78,7 +78,9 @@ pub(super) async fn broadcast_message(
         delivery::notify(context, stanza, Vec::from_iter(subscribers));
         Some(message)
     };
-    if let Some(message) = message.as_ref().filter(|_| is_stored) {
+    if let Some(message) = message.as_ref()
+        && is_stored
+    {
         room.add_to_history(message.clone(), now, author);
     }
 

@@ -25,9 +25,11 @@ pub(super) fn not_an_occupant() -> StanzaError {
 
 /// Resolves one of the room's occupant JIDs to the real JID. Any other address is returned unchanged.
 pub(super) fn real_address(context: &Context<'_>, room: &Room, target: Jid) -> Option<Jid> {
-    match target.resource().filter(|_| target.bare_str() == context.account.jid.as_str()) {
-        Some(nick) => room.participant_by_nick(nick).map(|occupant| occupant.jid.clone().into()),
-        None => Some(target),
+    match target.resource() {
+        Some(nick) if target.bare_str() == context.account.jid.as_str() => {
+            room.participant_by_nick(nick).map(|occupant| occupant.jid.clone().into())
+        }
+        _ => Some(target),
     }
 }
 
@@ -48,7 +50,7 @@ pub(super) async fn is_blocked(
     stanza: &Envelope,
 ) -> Result<bool, StoreError> {
     let is_checked = matches!(stanza.kind, StanzaType::Message(_) | StanzaType::Iq(IqType::Set));
-    let recipient = room.participant_by_nick(nick).filter(|_| is_checked).map(|it| it.jid.clone());
+    let recipient = if is_checked { room.participant_by_nick(nick).map(|it| it.jid.clone()) } else { None };
     let Some(recipient) = recipient else { return Ok(false) };
     Ok(!context.would_receive(&recipient, stanza).await?)
 }

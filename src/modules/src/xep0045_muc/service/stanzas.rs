@@ -92,7 +92,11 @@ impl MucService {
             (StanzaType::Iq(_), Some(nick)) => relay::relay_iq(&room, from, nick, stanza),
             (StanzaType::Iq(_), None) => Ok(Effects::default()),
         };
-        if let Some(nick) = nick.filter(|_| handled.is_ok() && !is_presence && !stanza.kind.is_error()) {
+        if let Some(nick) = nick
+            && handled.is_ok()
+            && !is_presence
+            && !stanza.kind.is_error()
+        {
             // An error would tell the sender who is behind the nickname.
             match Box::pin(relay::is_blocked(context, &room, &nick, stanza)).await {
                 Ok(false) => {}
@@ -243,12 +247,12 @@ async fn handle_groupchat(
     mut room: Room,
     stanza: &Arc<Envelope>,
 ) -> Outcome {
-    let handled = match stanza.from.as_ref().filter(|_| is_submitted(context.routes, stanza)) {
-        Some(from) => match context.account_id(&from.to_bare()).await {
+    let handled = match stanza.from.as_ref() {
+        Some(from) if is_submitted(context.routes, stanza) => match context.account_id(&from.to_bare()).await {
             Ok(id) => room.handle_post(stanza, id, context.now()),
             Err(error) => Err(error.into()),
         },
-        None => room.handle_groupchat(stanza, context.now()),
+        _ => room.handle_groupchat(stanza, context.now()),
     };
     match handled {
         Ok((accepted, effects)) => broadcast_message(service, context, room, stanza, accepted, effects).await.map(drop),

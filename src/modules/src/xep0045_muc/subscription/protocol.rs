@@ -119,7 +119,7 @@ pub(crate) fn is_subscribe_request(stanza: &Envelope) -> bool {
 pub(crate) fn subscriber_address(room: &BareJid, nick: Option<&str>) -> Result<FullJid, StanzaError> {
     let nick =
         nick.ok_or_else(|| StanzaError::new(Condition::BadRequest).with_text("The attribute nick is missing."))?;
-    let address = room.with_resource(nick).ok().filter(|_| !nick.trim().is_empty());
+    let address = if nick.trim().is_empty() { None } else { room.with_resource(nick).ok() };
     address.ok_or_else(|| StanzaError::new(Condition::JidMalformed).with_text("The nickname is empty or invalid."))
 }
 

@@ -107,6 +107,6 @@ impl Rule {
     /// The address, if the rule belongs in the block list. Spark blocks a contact by denying just these two kinds.
     pub(super) fn blocked_address(&self) -> Option<&str> {
         let blocks = !self.allows && self.covers(Traffic::Message) && self.covers(Traffic::PresenceOut);
-        self.address().filter(|_| blocks).map(Jid::as_str)
+        if blocks { self.address().map(Jid::as_str) } else { None }
     }
 }

@@ -56,7 +56,10 @@ impl Cursor {
                 return Ok(false);
             }
         }
-        let Some(mut room) = current.filter(|_| !page.is_empty()) else { return Ok(true) };
+        if page.is_empty() {
+            return Ok(true);
+        }
+        let Some(mut room) = current else { return Ok(true) };
         self.bound_backlog(context, &mut room, page.len(), before, backlog_max).await?;
         Ok(self.deliver(context, session, &room, &page).await? && page.len() < PAGE_MESSAGES as usize)
     }
@@ -159,7 +162,7 @@ impl Cursor {
                 return Ok(());
             }
             before = page.first().map(|it| it.id);
-            remaining = remaining - limit;
+            remaining -= limit;
         }
         self.id = before.unwrap_or(self.id);
         context.count_event(MODULE_NAME, "catch_up_truncated", 1);

@@ -51,7 +51,9 @@ impl Progress {
     /// The id up to which the client has a room's messages, or was not to get them.
     pub(super) fn confirmed_id(&self, marks: &FeedMarks, room: &BareJid) -> Option<StoredId> {
         let confirmed = marks.newest_confirmed(room);
-        confirmed.max(self.cursors.get(room).map(|it| it.id).filter(|_| confirmed == marks.newest_queued(room)))
+        let is_all_confirmed = confirmed == marks.newest_queued(room);
+        let cursor = if is_all_confirmed { self.cursors.get(room).map(|it| it.id) } else { None };
+        confirmed.max(cursor)
     }
 
     /// Starts a session that has just become available at the account's positions.
@@ -84,7 +86,10 @@ impl Progress {
             self.scan = Scan::Done;
         }
         for _ in 0..PAGES_PER_STEP {
-            let Some(room) = self.pending_rooms.first().filter(|_| context.has_capacity(session.key)).cloned() else {
+            if !context.has_capacity(session.key) {
+                break;
+            }
+            let Some(room) = self.pending_rooms.first().cloned() else {
                 break;
             };
             self.deliver_page(context, session, &room, None).await?;

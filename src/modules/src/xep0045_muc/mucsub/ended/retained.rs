@@ -95,10 +95,13 @@ pub(crate) fn unknown_author() -> AccountId {
 /// The account id and the occupant id for a message's mark. `None` for a message from the room itself.
 fn author(stored: &StoredMessage) -> Option<(AccountId, String)> {
     let contains = |text: &str| memchr::memmem::find(&stored.stanza, text.as_bytes()).is_some();
-    let message = Element::parse(&stored.stanza).ok().filter(|_| contains(ns::OCCUPANT_ID))?;
-    Some(match audit::author(&message).filter(|_| !contains(ns::MODERATION)) {
-        Some(id) => (id, retraction::author(&message).1.to_owned()),
-        None => (unknown_author(), String::new()),
+    if !contains(ns::OCCUPANT_ID) {
+        return None;
+    }
+    let message = Element::parse(&stored.stanza).ok()?;
+    Some(match audit::author(&message) {
+        Some(id) if !contains(ns::MODERATION) => (id, retraction::author(&message).1.to_owned()),
+        _ => (unknown_author(), String::new()),
     })
 }
 

@@ -62,7 +62,7 @@ impl Room {
         if let Some(existing) = existing {
             let since =
                 if existing.nodes.contains(Node::Messages) { existing.since } else { StoredId(self.newest_archive_id) };
-            let added_by = existing.added_by.clone().filter(|_| !request.is_own());
+            let added_by = if request.is_own() { None } else { existing.added_by.clone() };
             return Ok(Subscription { nick, nodes, since, added_by, ..existing.clone() });
         }
         // An occupant who has lost voice does not get it back by subscribing.
