@@ -63,8 +63,8 @@ impl EditedText {
                 .take_while(|(one, other)| one == other)
                 .count();
             let starts = (before + prefix, after + prefix);
-            before = before + old.len();
-            after = after + new.len();
+            before += old.len();
+            after += new.len();
             changes.extend((old != new).then(|| [starts.0..before - suffix, starts.1..after - suffix]));
         }
         Self { text, changes }

@@ -76,8 +76,10 @@ impl Extensions {
 
     /// The plug-in that answers a request to a virtual host, or to its sender's own account.
     fn plugin_for_iq(&self, stanza: &Envelope) -> Option<&Client> {
-        let payload =
-            stanza.payload.as_ref().filter(|_| matches!(stanza.kind, StanzaType::Iq(IqType::Get | IqType::Set)))?;
+        if !matches!(stanza.kind, StanzaType::Iq(IqType::Get | IqType::Set)) {
+            return None;
+        }
+        let payload = stanza.payload.as_ref()?;
         let plugin = self.plugins.iter().find(|it| it.config.namespaces.iter().any(|it| **it == *payload.namespace))?;
         let is_own = |to: &str| {
             stanza.from.as_ref().is_some_and(|from| from.bare_str() == to && self.is_local_host(from.domain()))

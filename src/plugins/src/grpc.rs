@@ -297,7 +297,7 @@ impl Client {
                 let event = queue.next().await;
                 let data = event.data.into_iter().map(|(name, value)| (name.into(), value)).collect();
                 slot.send(proto::Event { r#type: event.kind.name().into(), time: event.timestamp_ms, data });
-                sent = sent + 1;
+                sent += 1;
                 is_last_event_unread = true;
             }
             // Wait for `receive`, which returns the reason why the stream ended.

@@ -117,7 +117,10 @@ impl CompiledRule {
                 let mut bytes_left = Some(limit);
                 let masked = rewrite_texts(&stanza, |_, original| {
                     let ranges = match_ranges(pattern, original);
-                    let Some(left) = bytes_left.filter(|_| !ranges.is_empty()) else { return TextChange::Keep };
+                    if ranges.is_empty() {
+                        return TextChange::Keep;
+                    }
+                    let Some(left) = bytes_left else { return TextChange::Keep };
                     let edited = EditedText::from_replacements(original, &ranges, text.unwrap_or("***"), left);
                     bytes_left = edited.as_ref().map(|it| left - it.text.len());
                     edited.map_or(TextChange::Keep, TextChange::Replace)

@@ -124,7 +124,7 @@ fn normalize_char(character: char) -> Option<char> {
             let mut count = 0;
             decompose_compatible(character, |part| {
                 plain = part;
-                count = count + 1;
+                count += 1;
             });
             Some(if count == 1 && plain.is_ascii() { plain } else { character })
         }
