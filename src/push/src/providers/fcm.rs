@@ -155,7 +155,7 @@ fn add_delivery_options(push: &Push, message: &mut Value) {
     let seconds = push.seconds_left();
     let is_urgent = push.is_urgent();
     // FCM throttles collapsible messages, which would delay wake-ups.
-    let collapse_id = push.collapse_id.as_ref().filter(|_| push.kind() != Kind::Background);
+    let collapse_id = if push.kind() != Kind::Background { push.collapse_id.as_ref() } else { None };
     let options = json!({
         "android": { "priority": if is_urgent { "HIGH" } else { "NORMAL" }, "ttl": format!("{seconds}s"), "collapse_key": collapse_id },
         "apns": {
