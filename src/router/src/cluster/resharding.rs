@@ -190,7 +190,9 @@ pub(super) async fn follow_configuration(router: Arc<Router>) {
             continue;
         }
         let error = apply_configuration(&router, meta).await.err();
-        if let Some(reason) = error.as_ref().filter(|_| error != last_error) {
+        if let Some(reason) = error.as_ref()
+            && error != last_error
+        {
             tracing::info!(shards, %reason, "waiting to apply cluster.shards");
         }
         last_error = error;

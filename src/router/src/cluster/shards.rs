@@ -79,7 +79,9 @@ pub async fn run(router: Arc<Router>, host: RaftHost) {
             host.close_group(placement.group).await;
             let is_retired = placement.group.0 <= state.layout().last_retired_group;
             let recovers_here = !is_retired && wanted.get(&shard).is_some_and(|it| it.voters == [own_node]);
-            if let Some(replica) = replica.filter(|_| recovers_here) {
+            if let Some(replica) = replica
+                && recovers_here
+            {
                 surviving.extend(quorum_recovery::state_from_replica(&replica).map(|surviving| (shard, surviving)));
             }
         }
@@ -133,7 +135,9 @@ fn placements_on(state: &MetaState, node: NodeId) -> BTreeMap<ShardId, &Placemen
 /// Reads from disk the state that this router still has of a shard that it must recover. This is needed if an earlier process exited during
 /// quorum recovery, or if recovery was started again.
 fn load_surviving_state(host: &RaftHost, own_node: NodeId, placement: &Placement) -> Option<ShardState> {
-    let mut newest_first = placement.earlier_groups.iter().rev().filter(|_| placement.voters == [own_node]);
+    let is_sole_voter = placement.voters == [own_node];
+    let earlier_groups = if is_sole_voter { &placement.earlier_groups[..] } else { &[] };
+    let mut newest_first = earlier_groups.iter().rev();
     newest_first.find_map(|earlier_group| quorum_recovery::state_from_disk(host, *earlier_group))
 }
 

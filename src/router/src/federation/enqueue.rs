@@ -86,7 +86,9 @@ impl QueueTask {
             return self.refuse(routed, &component_absent_error());
         }
         let route = route_of(&routed.stanza);
-        if let Some(route) = route.as_ref().filter(|_| self.is_from_replayed_room(&routed.stanza)) {
+        if let Some(route) = route.as_ref()
+            && self.is_from_replayed_room(&routed.stanza)
+        {
             if is_stored_room_message(&routed.stanza) {
                 return Box::pin(self.enqueue_room_message(route, routed)).await;
             }
@@ -206,7 +208,9 @@ impl QueueTask {
         // A retransmitted frame may produce different stanzas than the original, so the id includes the recipient.
         let to = stanza.to.as_ref().map_or("", Jid::as_str).as_bytes();
         let from = stanza.from.as_ref().map_or("", Jid::bare_str).as_bytes();
-        if let Some(ingress) = ingress.filter(|_| !stanza.is_ephemeral()) {
+        if let Some(ingress) = ingress
+            && !stanza.is_ephemeral()
+        {
             return Some(digest128(&[&self.leader.dedup_key_of(ingress).0.to_be_bytes(), to]));
         }
         if is_stored_room_message(stanza) {

@@ -195,7 +195,7 @@ impl Journal {
             let before = self.last_id;
             let now = clock::now();
             self.last_id = StoredId::next(before, now);
-            self.message_count = self.message_count + 1;
+            self.message_count += 1;
             self.set_stored(id, true);
             self.usage.add(&routed_stanza.stanza);
             let mut content = format!("{id:032x}").into_bytes();
@@ -237,7 +237,10 @@ impl Journal {
     /// Reads the next stored messages into the in-memory send window, as far as they fit. Returns whether there were any.
     pub(super) async fn fill_window(&mut self, window: &mut SendWindow) -> Result<bool, StoreError> {
         self.load().await?;
-        let Some(after) = self.unread_after.filter(|_| window.has_capacity()) else { return Ok(false) };
+        if !window.has_capacity() {
+            return Ok(false);
+        }
+        let Some(after) = self.unread_after else { return Ok(false) };
         let page = self.read_page(after).await?;
         for entry in &page {
             if !window.has_capacity() {

@@ -169,7 +169,7 @@ impl PeerQueues {
     fn try_take_permits(&self, queue_jid: &BareJid, event: &Event) -> Option<[Permit<String>; 2]> {
         let counts_against_quota = queue_jid.local().is_some() && !matches!(event, Event::Dial | Event::Wake);
         let sender = if let Event::Stanza(routed) = event { routed.stanza.from.as_ref() } else { None };
-        let sender = sender.filter(|_| counts_against_quota).map(|sender| sender.bare_str().to_owned());
+        let sender = if counts_against_quota { sender.map(|sender| sender.bare_str().to_owned()) } else { None };
         let last_labels = queue_jid.domain().rmatch_indices('.').nth(1).map_or(0, |(dot, _)| dot + 1);
         let parent = counts_against_quota.then(|| queue_jid.domain()[last_labels..].to_owned());
         Some([self.queue_permits_by_sender.try_take(sender, 1)?, self.queue_permits_by_domain.try_take(parent, 1)?])

@@ -139,7 +139,9 @@ impl QueueTask {
             let Some(limit) = self.window.space_for_burst(send_window) else { break };
             let Some((source, range)) = self.backlogs.next_source() else { break };
             let mut page = None;
-            if let Some(range) = range.filter(|_| outcome.is_ok()) {
+            if let Some(range) = range
+                && outcome.is_ok()
+            {
                 // After a failure, the held stanzas still go out.
                 match self.leader.clone().read_page(&source, range).await {
                     Ok(read) => page = Some(read),

@@ -14,8 +14,8 @@ pub(super) struct QueueSize {
 
 impl QueueSize {
     fn add(&mut self, stanza: &Envelope) {
-        self.stanza_count = self.stanza_count + 1;
-        self.bytes = self.bytes + stanza.estimated_size() as u64;
+        self.stanza_count += 1;
+        self.bytes += stanza.estimated_size() as u64;
     }
 
     fn remove(&mut self, stanza: &Envelope) {

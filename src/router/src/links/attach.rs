@@ -370,7 +370,7 @@ fn handle_inbound(
         }
         return;
     };
-    let frame_to_keep = Some(&event).filter(|_| !router.config.is_single_node());
+    let frame_to_keep = if router.config.is_single_node() { None } else { Some(&event) };
     let arrival = leader.delivery.register_frame(session.number, epoch, sequence, frame_to_keep);
     let is_end = matches!(event, InboundEvent::Ended(_));
     if is_end {

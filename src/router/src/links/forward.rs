@@ -315,8 +315,9 @@ impl Forwarder {
     fn expire_queued_forwards(&mut self, shard: ShardId, now: Instant) {
         // A router that is merely busy gets its stanzas late. Its backlog also outlasts a short loss of the leader.
         let last_reply_at = self.router.leader(shard).node.and_then(|node| self.peers.get(&node)?.last_reply_at);
-        self.last_progress_at
-            .extend(last_reply_at.filter(|_| self.waiting_for_link.contains(&shard)).map(|at| (shard, at)));
+        if self.waiting_for_link.contains(&shard) {
+            self.last_progress_at.extend(last_reply_at.map(|at| (shard, at)));
+        }
         if self.last_progress_at.get(&shard).is_some_and(|&at| now < at + queued::STANZA_TIMEOUT) {
             return;
         }

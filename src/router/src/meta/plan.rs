@@ -278,7 +278,10 @@ impl<'a> Planner<'a> {
     fn rebalance(&mut self) {
         for _ in 0..SWAPS_PER_PLAN_MAX {
             let least_load = self.candidates(&[]).map(|node| self.replica_counts[&node]).min();
-            let Some(least_load) = least_load.filter(|_| !self.is_blocked) else { return };
+            if self.is_blocked {
+                return;
+            }
+            let Some(least_load) = least_load else { return };
             let planned: BTreeSet<_> = self.steps.iter().map(Step::shard).collect();
             let idle = self.shards().filter(|(shard, replicas)| {
                 self.may_improve(replicas, least_load)

@@ -240,7 +240,10 @@ impl MetaState {
     }
 
     fn reset_shards(&mut self, generation: u64, nodes: &[NodeId]) -> MetaOutcome {
-        let Some(first) = nodes.first().filter(|_| generation > self.newest_generation()) else {
+        if generation <= self.newest_generation() {
+            return MetaOutcome::Refused;
+        }
+        let Some(first) = nodes.first() else {
             return MetaOutcome::Refused;
         };
         for shard in 0..self.shard_count() {

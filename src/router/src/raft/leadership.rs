@@ -64,7 +64,8 @@ impl LeadershipObserver {
         let applied = metrics.last_applied.is_some_and(|last| last.committed_leader_id().term == term);
         let remaining = remaining_lease(&metrics, self.lease);
         let is_leader = elected && applied && remaining.is_some() && !self.transfer_term.is_in_progress(term);
-        (Leadership { term: Term(term), leader, is_leader }, remaining.filter(|_| is_leader))
+        let remaining = if is_leader { remaining } else { None };
+        (Leadership { term: Term(term), leader, is_leader }, remaining)
     }
 
     /// Publishes leadership changes until the group stops. Calls `on_failure` if the group stops because of an error.

@@ -369,12 +369,18 @@ impl Drop for PendingFrame {
             FrameOrigin::Router { replies, frame_number, shard } => replies.refuse(*frame_number, *shard),
             // The manager may have stopped waiting.
             FrameOrigin::Peer { done_sender: sender, .. } => {
-                let _ = sender.take().filter(|_| done).map(|sender| sender.send(()));
+                if let Some(sender) = sender.take()
+                    && done
+                {
+                    let _ = sender.send(());
+                }
             }
             FrameOrigin::Lane(ticket) if done => ticket.mark_done(),
             FrameOrigin::Lane(ticket) => ticket.refuse(),
             FrameOrigin::Session { leader, ingress } => {
-                if let Some(leader) = leader.upgrade().filter(|_| done) {
+                if let Some(leader) = leader.upgrade()
+                    && done
+                {
                     leader.on_frame_done(*ingress, self.response.take());
                 }
             }

@@ -63,7 +63,7 @@ impl<T> Lane<T> {
 
     /// The next item to send to `to`. `None` if the queue is empty, or if the items in flight must be answered first.
     pub fn peek_next_for(&self, to: Destination) -> Option<&T> {
-        self.peek().filter(|_| self.in_flight_allows_sending_to(to))
+        if self.in_flight_allows_sending_to(to) { self.peek() } else { None }
     }
 
     pub fn has_queued(&self) -> bool {
@@ -131,7 +131,8 @@ impl<T> Lane<T> {
 
     pub fn in_flight_to(&mut self, node: NodeId) -> impl Iterator<Item = &mut T> {
         let is_destination = self.destination.node == Some(node);
-        self.in_flight.values_mut().filter(move |_| is_destination)
+        let in_flight = is_destination.then(|| self.in_flight.values_mut());
+        in_flight.into_iter().flatten()
     }
 
     /// Stops an item at this router's own leader from blocking the queue, because it now waits only for the stanzas that it has caused.

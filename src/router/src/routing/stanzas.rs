@@ -226,7 +226,7 @@ impl RouterCore {
                 return true;
             }
             // A stanza without an ingress id is not from the frame's client, but from another sender such as a room.
-            let frame = guard.session_ingress_id().filter(|_| ingress.is_some());
+            let frame = if ingress.is_some() { guard.session_ingress_id() } else { None };
             let Some(IngressId { session, epoch, .. }) = frame else { return false };
             guard.defer_response(SessionKey { number: session.number, epoch: epoch.0 }, &Arc::new(answer))
         };

@@ -141,7 +141,11 @@ impl TestCluster {
             modules: modules.unwrap_or_else(|| vec![module.clone()]),
             module,
             router_names: Mutex::default(),
-            join_addresses: names.iter().filter(|_| names.len() > 1).map(|name| (*name).to_owned()).collect(),
+            join_addresses: if names.len() > 1 {
+                names.iter().map(|name| (*name).to_owned()).collect()
+            } else {
+                Vec::new()
+            },
             shard_count: SHARD_COUNT,
             disks: have_disks.then(|| {
                 ROUTER_NAMES

@@ -96,7 +96,10 @@ async fn partition_with_unacked_message(manager_dies: bool) -> Vec<String> {
     tokio::join!(second.next_stanza_ids(it.recipient_session, 1), it.wait_all_accepted());
 
     it.cluster.network.partition(RECIPIENT_LEADER);
-    let mut second = Some(second).filter(|_| !manager_dies);
+    let mut second = Some(second);
+    if manager_dies {
+        second = None;
+    }
     it.manager.wait_for_new_leader(it.recipient_session.shard, RECIPIENT_LEADER).await;
     if let Some(second) = &mut second {
         second.wait_for_new_leader(it.recipient_session.shard, RECIPIENT_LEADER).await;

@@ -18,7 +18,10 @@ impl ShardDelivery {
         frame: Option<&InboundEvent>,
     ) -> Option<FrameArrival> {
         self.update_mailbox_in_epoch(number, epoch, |it| {
-            let inbox = it.inbox.as_mut().filter(|_| it.resumption_fence.is_none() && it.hibernation.is_none())?;
+            if it.resumption_fence.is_some() || it.hibernation.is_some() {
+                return None;
+            }
+            let inbox = it.inbox.as_mut()?;
             Some(match frame {
                 Some(frame) => inbox.register_and_keep(sequence, frame),
                 None => inbox.register(sequence),
@@ -36,7 +39,10 @@ impl ShardDelivery {
     pub fn await_commit(&self, key: SessionKey, sequence: Sequence) -> bool {
         let outcome = self.update_mailbox_in_epoch(key.number, Epoch(key.epoch), |mailbox| {
             mailbox.link.as_ref().filter(|it| it.protocol_version >= levels::DEFERRED_COMMITS)?;
-            mailbox.inbox.as_mut().filter(|_| mailbox.resumption_fence.is_none()).map(|it| it.await_commit(sequence))
+            if mailbox.resumption_fence.is_some() {
+                return None;
+            }
+            mailbox.inbox.as_mut().map(|it| it.await_commit(sequence))
         });
         outcome.flatten().is_some()
     }

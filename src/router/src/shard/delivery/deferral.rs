@@ -102,7 +102,9 @@ impl Mailbox {
         let backlog = self.backlogs.as_ref().and_then(|backlogs| backlogs.get(from.bare_str()));
         let has_range = backlog.is_some_and(Backlog::has_range);
         let is_behind = self.is_behind(window);
-        if let Some(entry) = entry.filter(|_| is_stored_room_message(stanza)) {
+        if let Some(entry) = entry
+            && is_stored_room_message(stanza)
+        {
             let id = StoredId(entry.stored_id);
             let previous = direct_previous_id(stanza);
             let position = backlog.and_then(Backlog::newest_id).or_else(|| self.position_in(entry));

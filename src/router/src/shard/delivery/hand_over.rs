@@ -29,7 +29,10 @@ pub struct MailboxSnapshot {
 impl Mailbox {
     /// Puts a hibernating session's held stanzas into its outbox, so that its snapshot has them. The next leader finds the positions itself.
     fn prepare_snapshot(&mut self) {
-        let Some(backlogs) = self.backlogs.as_mut().filter(|_| self.hibernation.is_some()) else { return };
+        if self.hibernation.is_none() {
+            return;
+        }
+        let Some(backlogs) = self.backlogs.as_mut() else { return };
         for backlog in backlogs.take_all().into_values() {
             // A held message behind a range would hide that range from the high-water mark.
             self.enqueue_all(backlog.stanzas().filter(|it| !backlog.has_range() || it.stored_id() == 0));

@@ -184,7 +184,10 @@ impl Mailbox {
 
     /// Marks the session as lagging if it has unsent stanzas, so that the link's writer drains the outbox.
     pub(super) fn start_draining(&mut self, id: SessionId) {
-        if let Some(link) = self.link.as_ref().filter(|_| !self.is_lagging && self.outbox.has_unsent()) {
+        if let Some(link) = self.link.as_ref()
+            && !self.is_lagging
+            && self.outbox.has_unsent()
+        {
             self.is_lagging = true;
             link.mark_lagging(id);
         }

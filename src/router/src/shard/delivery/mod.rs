@@ -245,10 +245,15 @@ impl ShardDelivery {
         released
             .extend(mailbox.outbox.resynchronise(progress.outbound_received_up_to, progress.outbound_delivered_up_to));
         mailbox.is_lagging = link.is_some() && mailbox.outbox.has_unsent() && !mailbox.is_overflowing;
-        if let Some(link) = link.as_ref().filter(|_| mailbox.is_lagging && !is_queued) {
+        if let Some(link) = link.as_ref()
+            && mailbox.is_lagging
+            && !is_queued
+        {
             link.mark_lagging(self.id(key.number));
         }
-        if let Some(backlogs) = mailbox.backlogs.as_mut().filter(|_| link.is_some()) {
+        if let Some(backlogs) = mailbox.backlogs.as_mut()
+            && link.is_some()
+        {
             if mailbox.hibernation.is_some() {
                 backlogs.require_replication();
             }

@@ -423,7 +423,10 @@ impl Outbox {
 
     /// Like [`Outbox::restore`], but the stanzas may overlap with those that are here.
     pub fn restore_missing(&mut self, last: Sequence, mut stanzas: Vec<Arc<Envelope>>) {
-        let Some(first) = self.first_sequence.filter(|_| self.is_incomplete()) else { return };
+        if !self.is_incomplete() {
+            return;
+        }
+        let Some(first) = self.first_sequence else { return };
         let Some(overlap) = last.0.saturating_add(1).checked_sub(first) else { return };
         stanzas.truncate(stanzas.len().saturating_sub(overlap as usize));
         stanzas.drain(..stanzas.len().saturating_sub((first - 1 - self.delivered_up_to) as usize));
@@ -433,7 +436,10 @@ impl Outbox {
     /// The sequence numbers of the last stanza sent and the last one confirmed. `None` if they are unknown, or if unacked stanzas are
     /// missing.
     pub fn last_sent_and_confirmed(&self) -> Option<(Sequence, Sequence)> {
-        let first = self.first_sequence.filter(|_| !self.is_incomplete())?;
+        if self.is_incomplete() {
+            return None;
+        }
+        let first = self.first_sequence?;
         Some((Sequence(first - 1 + self.sent_count as u64), Sequence(first - 1)))
     }
 

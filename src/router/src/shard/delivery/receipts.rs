@@ -61,6 +61,6 @@ impl ShardDelivery {
 
     /// A session's link to its manager, if every stanza in its outbox has been sent.
     fn link_if_all_sent(&self, key: SessionKey) -> Option<Arc<ManagerHandle>> {
-        self.read_mailbox(key, |mailbox| mailbox.link.clone().filter(|_| !mailbox.outbox.has_unsent()))
+        self.read_mailbox(key, |mailbox| if mailbox.outbox.has_unsent() { None } else { mailbox.link.clone() })
     }
 }

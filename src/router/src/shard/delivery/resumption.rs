@@ -123,7 +123,9 @@ impl ShardDelivery {
         mailbox.is_unresponsive = false;
         if let Some(marks) = &mut mailbox.high_water_marks {
             mailbox.outbox.omitted_room_messages(delivered).for_each(|it| marks.rewind_before(it));
-            if let Some(backlogs) = mailbox.backlogs.as_mut().filter(|_| mailbox.hibernation.is_some()) {
+            if let Some(backlogs) = mailbox.backlogs.as_mut()
+                && mailbox.hibernation.is_some()
+            {
                 backlogs.start_at(marks);
             }
         }

@@ -185,8 +185,8 @@ impl ShardDelivery {
         };
         if let Some(existing_guard) = mailbox.outbox.guard_of(message) {
             existing_guard.join(outgoing.guard);
-        } else if let Some(link) =
-            mailbox.link.as_ref().filter(|_| !searched_links.iter().any(|link| mailbox.uses_link(link)))
+        } else if let Some(link) = mailbox.link.as_ref()
+            && !searched_links.iter().any(|searched| mailbox.uses_link(searched))
         {
             link.join_guard_to_message(self.shard, message, outgoing.guard);
             searched_links.push(link.clone());
@@ -287,7 +287,8 @@ fn assign_target<'a>(
     if let Some(broadcast_entry) = broadcast_entry {
         mailbox.advance_high_water_mark(stanza, broadcast_entry);
     }
-    let Some(link) = mailbox.link.as_ref().filter(|_| !mailbox.is_lagging) else {
+    let link = if mailbox.is_lagging { None } else { mailbox.link.as_ref() };
+    let Some(link) = link else {
         if !mailbox.is_detached || MessageId::from_account_message(stanza).is_some() {
             mailbox.outbox.set_last_guard(guard.clone());
         }

@@ -217,7 +217,10 @@ impl Failover {
             .state
             .read(|state| state.record(key).and_then(ReplicatedSession::resumption_if_detached_or_lost).cloned());
         // The session may have begun to hibernate since its manager announced it.
-        let Some(lost) = lost.filter(|_| !self.delivery.is_hibernating(key)) else { return };
+        if self.delivery.is_hibernating(key) {
+            return;
+        }
+        let Some(lost) = lost else { return };
         let resumption = Resumption { detached_at: None, checkpoint: Vec::new(), ..lost };
         match self.state.propose(Command::MakeResumable { key, resumption }).await {
             Ok(_) => {

@@ -68,15 +68,15 @@ impl Failover {
         let router = &self.router;
         loop {
             let leader = router.leader(hand_over.shard);
-            let answer =
-                match leader.node.filter(|_| leader.term > hand_over.term).and_then(|node| router.router_info(node)) {
-                    Some(next) if next.node == router.node_id() => router.accept_hand_over(hand_over.clone()),
-                    Some(next) => {
-                        let call = router.dialers.cluster.hand_over_sessions(&next.address, hand_over.clone());
-                        call.await.map_err(|error| error.to_string())?
-                    }
-                    None => Err(AdministrationError::NoLeader),
-                };
+            let newer_leader = if leader.term > hand_over.term { leader.node } else { None };
+            let answer = match newer_leader.and_then(|node| router.router_info(node)) {
+                Some(next) if next.node == router.node_id() => router.accept_hand_over(hand_over.clone()),
+                Some(next) => {
+                    let call = router.dialers.cluster.hand_over_sessions(&next.address, hand_over.clone());
+                    call.await.map_err(|error| error.to_string())?
+                }
+                None => Err(AdministrationError::NoLeader),
+            };
             match answer {
                 Ok(_) => return Ok(()),
                 Err(AdministrationError::NoLeader) => tokio::time::sleep(RETRY_DELAY).await,
@@ -166,7 +166,10 @@ impl Failover {
     /// Restores a session from the previous leader's copy, unless its manager has already supplied the state.
     pub(super) fn restore_handed_over_session(&self, key: SessionKey) {
         let session = self.handed_over_sessions.0.lock().remove(&key.number);
-        let Some(session) = session.filter(|_| !self.delivery.is_up_to_date(key)) else { return };
+        if self.delivery.is_up_to_date(key) {
+            return;
+        }
+        let Some(session) = session else { return };
         let Some(snapshot) = decode_snapshot(session) else {
             return tracing::error!(shard = %self.state.shard, session = key.number, "cannot decode a session from the shard's previous leader; report this bug");
         };

@@ -149,8 +149,8 @@ impl Failover {
         }
         let this = self.clone();
         self.spawn(async move {
-            while let Some(mut keys) =
-                this.take_unreplicated_sessions().filter(|_| !this.state.leadership_ended.is_cancelled())
+            while let Some(mut keys) = this.take_unreplicated_sessions()
+                && !this.state.leadership_ended.is_cancelled()
             {
                 this.replicate_and_release_senders(&keys).await;
                 keys.retain(|key| this.delivery.is_hibernating(*key) && this.delivery.has_waiting_sender(*key));

@@ -280,7 +280,8 @@ impl Failover {
             return resume.refuse(self, account, RefusalReason::Superseded);
         }
         // Another stream has resumed the session meanwhile, or a frame was still in progress.
-        let Some(settled) = self.delivery.sequences_if_drained(key).filter(|_| newest == key) else {
+        let settled = if newest == key { self.delivery.sequences_if_drained(key) } else { None };
+        let Some(settled) = settled else {
             return self.resume_when_drained(account.clone(), resume);
         };
         let counters = Counters::new(resumption.inbound_sequence_base, resumption.outbound_sequence_base);
@@ -333,9 +334,11 @@ impl Failover {
         let Some(jid) = self.state.session(key).map(|session| session.jid.clone()) else { return };
         let now = clock::monotonic_now();
         let remaining = self.expiry_deadline(key, resumption, now).saturating_duration_since(now);
-        let age = match resumption.detached_at.filter(|_| self.delivery.is_hibernating(key)) {
-            Some(since) => Duration::from_millis(clock::now().0.saturating_sub(since.0)),
-            None => Duration::from_secs(resumption.timeout_seconds.into()).saturating_sub(remaining),
+        let age = match resumption.detached_at {
+            Some(since) if self.delivery.is_hibernating(key) => {
+                Duration::from_millis(clock::now().0.saturating_sub(since.0))
+            }
+            _ => Duration::from_secs(resumption.timeout_seconds.into()).saturating_sub(remaining),
         };
         self.router.metrics.detached_duration.observe(age);
         self.clear_detached(&jid.to_bare(), key);

@@ -65,7 +65,10 @@ impl Drain {
 
     /// An archived message needs no key, because it keeps its id.
     fn message_key(&self, stanza: &Envelope) -> Option<(Jid, DedupKey)> {
-        let key = stanza.unstored_dedup_key().filter(|_| self.hides_sessions())?;
+        if !self.hides_sessions() {
+            return None;
+        }
+        let key = stanza.unstored_dedup_key()?;
         Some((stanza.to.as_ref().or(stanza.from.as_ref())?.clone(), key))
     }
 

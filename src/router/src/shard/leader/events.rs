@@ -207,7 +207,9 @@ impl FrameOwner for ShardLeader {
             // A deduplication key lets the shard replicate the answer. If the error for an acked message were lost, the message would
             // vanish without notice (P1).
             let is_kept = must_wait || matches!(answer.kind, StanzaType::Message(_));
-            if let Some(dedup_key) = self.router.dedup_key(ingress).filter(|_| is_kept) {
+            if let Some(dedup_key) = self.router.dedup_key(ingress)
+                && is_kept
+            {
                 Arc::make_mut(&mut answer).set_dedup_key(dedup_key);
             }
             if must_wait {

@@ -84,7 +84,10 @@ impl ShardLeader {
 
     /// Lists this shard's recipients of a [broadcast to a domain](Flags::TO_DOMAIN). Other lists stay as they are.
     fn resolve_recipients(&self, stanza: &Envelope, recipients: &Arc<[Jid]>) -> Arc<[Jid]> {
-        let Some((domain, except)) = recipients.split_first().filter(|_| stanza.flags.has(Flags::TO_DOMAIN)) else {
+        if !stanza.flags.has(Flags::TO_DOMAIN) {
+            return recipients.clone();
+        }
+        let Some((domain, except)) = recipients.split_first() else {
             return recipients.clone();
         };
         let except: HashSet<_> = except.iter().map(Jid::as_str).collect();

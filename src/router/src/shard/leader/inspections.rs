@@ -116,7 +116,9 @@ impl ShardLeader {
                 }
                 outcome
             });
-            if let Some(outcome) = waited.await.filter(|_| !leader.state.leadership_ended.is_cancelled()) {
+            if let Some(outcome) = waited.await
+                && !leader.state.leadership_ended.is_cancelled()
+            {
                 proceed(&leader, &sender, outcome);
             }
             leader.inspections.release(&sender, &to, &token);

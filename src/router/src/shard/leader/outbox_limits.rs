@@ -57,7 +57,10 @@ impl ShardLeader {
             return Ok(());
         }
         let sessions = self.slow_recipients(account, stanza);
-        let Some(sender) = stanza.from.as_ref().filter(|_| !sessions.is_empty()) else { return Ok(()) };
+        if sessions.is_empty() {
+            return Ok(());
+        }
+        let Some(sender) = stanza.from.as_ref() else { return Ok(()) };
         let engine = self.router.engine();
         let party = engine.routes().sender_quota_key(sender);
         // A response cannot be bounced, so it is dropped only as part of a flood.

@@ -59,8 +59,8 @@ async fn process_control_event(leader: &Arc<ShardLeader>, account: &mut Account,
         AccountEvent::AdmitLogin { manager, request, verified_login } => {
             let ports = ShardPorts::new(leader);
             let login_result = engine.admit(account, *verified_login, &ports).await;
-            let generation =
-                engine.login_credential_generation(account).filter(|_| matches!(login_result, Verdict::Granted(_)));
+            let is_granted = matches!(login_result, Verdict::Granted(_));
+            let generation = if is_granted { engine.login_credential_generation(account) } else { None };
             match ports.finish() {
                 true => leader.router.send_login_verdict(&manager, request, login_result, generation),
                 false => leader.router.redirect_to_leader(leader.shard, &manager, request),
@@ -290,7 +290,10 @@ async fn process_inbound(leader: &Arc<ShardLeader>, account: &mut Account, route
         return leader.forward_to_next_leader(AccountEvent::Inbound(RoutedStanza { stanza, ingress, guard }));
     }
     // The engine deduplicates the stanzas that it has stored or queued. A command that repeats a bounced message must see it bounce again.
-    if let Some((dedup_key, sequence)) = dedup_id.filter(|_| !is_stored && !guard.has_captured_bounce()) {
+    if let Some((dedup_key, sequence)) = dedup_id
+        && !is_stored
+        && !guard.has_captured_bounce()
+    {
         leader.failover.dedup_window.dedup_table.record_latest_number(dedup_key, sequence);
     }
     guard.mark_done();

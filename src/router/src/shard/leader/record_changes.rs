@@ -84,7 +84,10 @@ impl ShardLeader {
 
     /// The stanza's sender, if that is an entity whose stanzas must go through [`ShardLeader::send_after_commit`].
     pub(super) fn sender_awaiting_commit(&self, stanza: &Envelope) -> Option<BareJid> {
-        let sender = stanza.from.as_ref().filter(|_| !self.router.config.is_single_node())?;
+        if self.router.config.is_single_node() {
+            return None;
+        }
+        let sender = stanza.from.as_ref()?;
         self.pipelines.0.lock().get_key_value(sender.bare_str()).map(|(entity, _)| entity.clone())
     }
 

@@ -36,7 +36,8 @@ impl ShardLeader {
         let frame = frame.filter(|it| !self.router.config.is_single_node() && self.delivery.await_commit(key, *it));
         let delay = frame.map_or(Duration::ZERO, |_| COMMIT_DELAY);
         let committed = self.state.propose_within(delay, Command::Change { key, change: change.clone() }).await;
-        let Some(sequence) = frame.filter(|_| !self.state.leadership_ended.is_cancelled()) else {
+        let frame = if self.state.leadership_ended.is_cancelled() { None } else { frame };
+        let Some(sequence) = frame else {
             committed.await?;
             // The account's earlier changes are committed too, but their tasks may not have run yet.
             if let Some(session) = self.state.session(key) {
@@ -73,9 +74,10 @@ impl ShardLeader {
     /// Whether a stanza for a session must wait for the commit, because it ends a directed presence that a new leader would repeat. That
     /// would undo a kick from a room.
     pub(super) fn ends_uncommitted_presence(&self, to: &Jid, stanza: &Envelope) -> bool {
-        let Some(from) =
-            stanza.from.as_ref().filter(|_| stanza.kind == StanzaType::Presence(PresenceType::Unavailable))
-        else {
+        if stanza.kind != StanzaType::Presence(PresenceType::Unavailable) {
+            return false;
+        }
+        let Some(from) = stanza.from.as_ref() else {
             return false;
         };
         self.state.read(|state| {

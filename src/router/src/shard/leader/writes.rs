@@ -136,7 +136,9 @@ pub async fn process_completed_write(leader: &Arc<ShardLeader>, account: &mut Ac
         return guard.mark_done();
     }
     // The stanza needs a newer leader. Retry it here if it was routed within this process, because no sender would retransmit it.
-    if let Some(stanza) = stanza.filter(|_| !guard.will_be_retransmitted()) {
+    if let Some(stanza) = stanza
+        && !guard.will_be_retransmitted()
+    {
         leader.retry(&account.jid, AccountEvent::Inbound(RoutedStanza { stanza, ingress, guard }));
     }
 }

@@ -267,7 +267,10 @@ impl ShardState {
         if record.manager == manager && record.stream == stream {
             return Outcome::Resumed { session: record.session.key };
         }
-        let Some(resumption) = record.resumption.as_mut().filter(|_| record.session.key == key) else {
+        if record.session.key != key {
+            return Outcome::Unknown;
+        }
+        let Some(resumption) = record.resumption.as_mut() else {
             return Outcome::Unknown;
         };
         resumption.detached_at = None;

@@ -40,9 +40,11 @@ impl FakeManager {
                 };
                 let live_targets: Vec<_> = targets.into_iter().filter(|target| !is_stream_closing(target)).collect();
                 let mut is_accepted = is_current && !live_targets.is_empty();
-                for target in live_targets.iter().filter(|_| is_current) {
-                    let id = SessionId { shard, number: target.session_number };
-                    is_accepted &= self.handle_delivery((router, term), id, target.sequence, &stanza);
+                if is_current {
+                    for target in live_targets.iter() {
+                        let id = SessionId { shard, number: target.session_number };
+                        is_accepted &= self.handle_delivery((router, term), id, target.sequence, &stanza);
+                    }
                 }
                 let refused_receipts = if is_accepted { Vec::new() } else { vec![receipt] };
                 let receipt_frame = ToRouter::Taken { last_receipt: receipt, refused_receipts };
@@ -146,7 +148,8 @@ impl FakeManager {
             AnnounceOutcome::Continues { term, .. } if term < known => {}
             AnnounceOutcome::Continues { last_accepted, needs_restore, .. } => {
                 session.announced_term = None;
-                let restored = session.unacked_queue.clone().filter(|_| needs_restore).unwrap_or_default();
+                let restored =
+                    if needs_restore { session.unacked_queue.clone().unwrap_or_default() } else { Default::default() };
                 let last_sequence = Sequence(session.last_received_sequence);
                 let is_detached = session.is_detached;
                 session.accept_up_to(last_accepted);

@@ -165,7 +165,10 @@ impl ChatUser {
         if let Some(state) = self.join_states.get_mut(&room) {
             state.apply(stanza, user == Some(self.account_number));
         }
-        let Some(user) = user.filter(|_| !stanza.kind.is_error()) else { return };
+        if stanza.kind.is_error() {
+            return;
+        }
+        let Some(user) = user else { return };
         match stanza.kind {
             // A visitor's delayed messages include the history from before its join.
             StanzaType::Message(_) if stanza.flags.has(Flags::DELAY) && self.join_states.contains_key(&room) => {}

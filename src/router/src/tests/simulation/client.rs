@@ -152,7 +152,9 @@ impl Client {
 
     /// Acks the stanzas received so far.
     pub(super) fn send_ack(&mut self) {
-        if let Some(&Resumption { handled, .. }) = self.resumption.as_ref().filter(|_| self.is_ready()) {
+        if let Some(&Resumption { handled, .. }) = self.resumption.as_ref()
+            && self.is_ready()
+        {
             self.send_command(&Command::Answer { handled });
         }
     }

@@ -46,7 +46,10 @@ pub(super) fn room_jid(number: u32) -> Option<BareJid> {
 
 /// The number of the room that `from` belongs to, if any.
 pub(super) fn room_number_of(from: &Jid) -> Option<u32> {
-    let room = from.local().filter(|_| from.domain() == DOMAIN)?;
+    if from.domain() != DOMAIN {
+        return None;
+    }
+    let room = from.local()?;
     Some(FIRST_ROOM_NUMBER + room.strip_prefix("room-")?.parse::<u32>().ok()?)
 }
 

@@ -26,7 +26,7 @@ fn is_groupchat(stanza: &Envelope) -> bool {
 fn with_placeholders(mut stanzas: Vec<Arc<Envelope>>, is_kept: impl Fn(&Envelope) -> bool) -> Vec<Arc<Envelope>> {
     let mut joined_later = BTreeSet::new();
     for stanza in stanzas.iter_mut().rev().filter(|it| !is_placeholder(it)) {
-        let entry = BroadcastEntry::from_envelope(stanza).filter(|_| !stanza.flags.has(Flags::FEED));
+        let entry = if stanza.flags.has(Flags::FEED) { None } else { BroadcastEntry::from_envelope(stanza) };
         if stanza.flags.has(Flags::SESSION_COPY) {
             joined_later.extend(entry.map(|entry| entry.sender_hash));
         }

@@ -95,7 +95,9 @@ struct Stream {
 
 impl Stream {
     fn send_ack(&mut self) {
-        if let Some(count) = self.handled_count.filter(|_| !self.has_sent_end_tag) {
+        if let Some(count) = self.handled_count
+            && !self.has_sent_end_tag
+        {
             self.pipe.write(format!("<a xmlns='{}' h='{count}'/>", ns::STREAM_MANAGEMENT).as_bytes());
         }
     }

@@ -99,10 +99,12 @@ impl Run {
         for party in self.recipients.iter().chain([&self.sender]).filter(is_local) {
             self.harness.create_account(&party.jid.to_bare()).await;
         }
-        for party in self.recipients.iter().filter(|_| self.row.source == Source::Presence) {
-            self.add_contact(self.sender.jid.to_bare(), party.jid.to_bare()).await;
-            if is_local(&party) {
-                self.add_contact(party.jid.to_bare(), self.sender.jid.to_bare()).await;
+        if self.row.source == Source::Presence {
+            for party in self.recipients.iter() {
+                self.add_contact(self.sender.jid.to_bare(), party.jid.to_bare()).await;
+                if is_local(&party) {
+                    self.add_contact(party.jid.to_bare(), self.sender.jid.to_bare()).await;
+                }
             }
         }
     }
