@@ -60,7 +60,9 @@ impl Release {
         let mut files = Vec::new();
         for entry in tar::Archive::new(flate2::read::GzDecoder::new(archive)).entries()? {
             let mut entry = entry?;
-            if let Some(path) = install_path(&entry.path()?).filter(|_| entry.header().entry_type().is_file()) {
+            if let Some(path) = install_path(&entry.path()?)
+                && entry.header().entry_type().is_file()
+            {
                 let mut content = Vec::new();
                 entry.read_to_end(&mut content)?;
                 files.push((directory.join(path), content));
@@ -77,7 +79,11 @@ impl Release {
 /// Where an entry of the archive is installed. Source maps, type declarations and unminified bundles are left out.
 fn install_path(entry: &Path) -> Option<PathBuf> {
     let path = entry.strip_prefix("package").ok()?;
-    let name = path.to_str().filter(|_| path.components().all(|part| matches!(part, Component::Normal(_))))?;
+    let is_relative = path.components().all(|part| matches!(part, Component::Normal(_)));
+    if !is_relative {
+        return None;
+    }
+    let name = path.to_str()?;
     let is_unused = [".map", ".ts", "/converse.js", "/converse.css"].iter().any(|end| name.ends_with(end));
     (matches!(name, "LICENSE" | "COPYRIGHT") || (name.starts_with("dist/") && !is_unused)).then(|| path.into())
 }

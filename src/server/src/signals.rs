@@ -45,8 +45,10 @@ pub fn restart_unless_stopping() {
 pub fn restart_if_requested() -> std::io::Result<()> {
     use std::os::unix::process::CommandExt;
     let mut arguments = std::env::args_os();
-    match arguments.next().filter(|_| RESTART_REQUESTED.load(Ordering::Relaxed)) {
-        Some(program) => Err(std::process::Command::new(program).args(arguments).exec()),
-        None => Ok(()),
+    match arguments.next() {
+        Some(program) if RESTART_REQUESTED.load(Ordering::Relaxed) => {
+            Err(std::process::Command::new(program).args(arguments).exec())
+        }
+        _ => Ok(()),
     }
 }

@@ -44,7 +44,10 @@ fn read_logo(path: &Path) -> Result<Logo, ConfigError> {
 
 /// The URL of the pages, with a final slash. It never depends on a request, whose `Host` header the sender chooses.
 pub(super) fn url(settings: &Settings, roles: Roles, domain: &str) -> Option<String> {
-    let listener = super::web::browser_url(settings, roles, domain).filter(|_| settings.account_pages.enabled)?;
+    if !settings.account_pages.enabled {
+        return None;
+    }
+    let listener = super::web::browser_url(settings, roles, domain)?;
     Some(format!("{}/account/", listener.trim_end_matches('/')))
 }
 

@@ -115,7 +115,9 @@ pub fn client_cas(settings: &Settings) -> Result<BTreeMap<String, ClientCa>, Con
     let mut cas = BTreeMap::new();
     for host in &settings.hosts {
         let config = Authentication::for_host(settings, host)?;
-        if let Some(path) = config.client_ca_file.as_ref().filter(|_| config.has(Provider::Certificate)) {
+        if let Some(path) = config.client_ca_file.as_ref()
+            && config.has(Provider::Certificate)
+        {
             cas.insert(
                 host.domain.clone(),
                 ClientCa::load(path)

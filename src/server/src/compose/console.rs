@@ -32,13 +32,13 @@ impl Listeners {
         expiry: &CertificateExpiry,
     ) -> Result<Self, ComposeError> {
         let settings = live.get();
-        let https = match settings.console.https.filter(|_| settings.console.enabled) {
-            Some(address) => {
+        let https = match settings.console.https {
+            Some(address) if settings.console.enabled => {
                 let certificates =
                     Certificates::load(live, data, (roles == Roles::All).then_some(manager_certificates), expiry)?;
                 Some((super::node::bind("console.https", address).await?, certificates))
             }
-            None => None,
+            _ => None,
         };
         let http = listen(&settings, roles).await?;
         let url = match (&settings.console.public_url, &https) {

@@ -139,7 +139,9 @@ impl Certificates {
             let mut last_error = None;
             loop {
                 let error = refresh(&watched, updater.as_mut()).await.err().map(|error| error.to_string());
-                if let Some(error) = error.as_ref().filter(|_| error != last_error) {
+                if error != last_error
+                    && let Some(error) = &error
+                {
                     tracing::warn!(error, "cannot update the console's certificates; retrying");
                 }
                 last_error = error;

@@ -355,7 +355,11 @@ impl Node {
         let reporter = Reporter {
             started_at: vesta_admin::types::now(),
             control: handle.control(),
-            rebalancer: handle.rebalancer(self.settings.rebalancing.manager_config().filter(|_| roles != Roles::All)),
+            rebalancer: handle.rebalancer(if roles != Roles::All {
+                self.settings.rebalancing.manager_config()
+            } else {
+                None
+            }),
             health: self.health.clone(),
             metrics,
             certificate_expiries: Box::new(handle.certificate_expiries()),

@@ -90,7 +90,9 @@ impl Reporter {
             for (name, failed_at) in directives.iter().flat_map(|it| &it.acme_retries) {
                 self.control.retry_acme(name, failed_at.map(|milliseconds| (milliseconds / 1000) as i64));
             }
-            if let Some(order) = directives.iter().find_map(|it| it.order).filter(|_| !is_stopping) {
+            if let Some(order) = directives.iter().find_map(|it| it.order)
+                && !is_stopping
+            {
                 tracing::info!(?order, "received an administrator's order");
                 is_stopping = true;
                 crate::signals::stop_self(order == Order::Restart);

@@ -92,8 +92,11 @@ pub(super) fn chat_page_url(settings: &Settings, roles: Roles, domain: &str) -> 
     // Without a public URL, the console's user is on the server's machine.
     let is_local = roles == Roles::All && settings.console.public_url.is_none();
     let http = listen_addresses(settings, roles).0;
-    let local = http.first().filter(|_| is_local).map(|http| format!("http://localhost:{}", http.port()));
-    let listener = browser_url(settings, roles, domain).or(local).filter(|_| settings.web.chat)?;
+    let local = if is_local { http.first().map(|http| format!("http://localhost:{}", http.port())) } else { None };
+    if !settings.web.chat {
+        return None;
+    }
+    let listener = browser_url(settings, roles, domain).or(local)?;
     Some(format!("{}/chat/", listener.trim_end_matches('/')))
 }
 
@@ -107,7 +110,7 @@ fn public_url(settings: &Settings) -> Option<Url> {
 
 /// The default of `modules.upload.url`. `None` if clients of this domain could not reach it, or if files cannot be stored.
 pub fn upload_url(settings: &Settings, roles: Roles, domain: &str) -> Option<String> {
-    listener_url(settings, roles, domain).filter(|_| has_upload_storage(settings, roles))
+    if has_upload_storage(settings, roles) { listener_url(settings, roles, domain) } else { None }
 }
 
 /// The listener's URL for links that people open. On `localhost` it is the plain one, because browsers reject a self-signed certificate.
@@ -134,11 +137,11 @@ fn listener_url(settings: &Settings, roles: Roles, domain: &str) -> Option<Strin
 /// The upload URL for sessions on the plain HTTP listener. Set only for `vesta serve` on `localhost` without a public URL.
 pub fn plain_http_upload_url(settings: &Settings, roles: Roles, domain: &str) -> Option<String> {
     let is_local = roles == Roles::All && is_localhost(domain) && settings.web.public_url.is_none();
-    listen_addresses(settings, roles)
-        .0
-        .first()
-        .filter(|_| is_local)
-        .map(|http| format!("http://localhost:{}/", http.port()))
+    if is_local {
+        listen_addresses(settings, roles).0.first().map(|http| format!("http://localhost:{}/", http.port()))
+    } else {
+        None
+    }
 }
 
 /// The DNS name in `web.public_url`, if it is not a virtual host's domain.
@@ -163,12 +166,13 @@ pub fn acme_config(settings: &Settings) -> Option<AcmeConfig> {
         let components =
             super::peers::components_of(settings, &host.domain).into_iter().map(|it| it.address.to_string());
         let others = crate::config::peers::service_domains(&modules, &host.domain).into_iter().chain(components);
-        std::iter::once(host.domain.clone()).chain(others.filter(|_| settings.federation.is_enabled()))
+        let others = settings.federation.is_enabled().then_some(others);
+        std::iter::once(host.domain.clone()).chain(others.into_iter().flatten())
     });
     // Without an HTTPS listener, a reverse proxy terminates TLS for `web.public_url` and holds that certificate.
     let needs_web_certificate = web.certificate.is_none() && web.https.as_ref().is_some_and(|https| !https.is_empty());
     acme.enabled.then(|| AcmeConfig {
-        domain_names: hosts.chain(public_url_domain(settings).filter(|_| needs_web_certificate)).collect(),
+        domain_names: hosts.chain(if needs_web_certificate { public_url_domain(settings) } else { None }).collect(),
         directory_url: acme.directory.clone(),
         email: acme.email.clone(),
         ca_file: acme.ca.clone(),

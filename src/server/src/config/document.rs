@@ -113,9 +113,9 @@ fn write_table(out: &mut String, table: &SchemaNode, defaults: &Value, path: &st
         let path = if path.is_empty() { name.clone() } else { format!("{path}.{name}") };
         out.push('\n');
         write_comment(out, field.description());
-        match field.items().filter(|_| is_table_array(&field)) {
-            Some(item) => write_table_array(out, &item, &defaults[name], &path),
-            None => {
+        match field.items() {
+            Some(item) if is_table_array(&field) => write_table_array(out, &item, &defaults[name], &path),
+            _ => {
                 let _ = writeln!(out, "[{path}]");
                 write_table(out, &field, &defaults[name], &path);
             }

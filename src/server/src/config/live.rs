@@ -50,7 +50,7 @@ impl LiveSettings {
     /// The log level from the configuration file, if it sets one, and otherwise the level chosen at run time.
     pub fn log_level(&self) -> String {
         let settings = self.get();
-        let chosen = self.1.lock().clone().filter(|_| !settings.explicit.sets("telemetry.log"));
+        let chosen = if settings.explicit.sets("telemetry.log") { None } else { self.1.lock().clone() };
         chosen.unwrap_or_else(|| settings.telemetry.log.clone())
     }
 

@@ -196,11 +196,13 @@ pub(super) fn validate(settings: &mut Settings) -> Result<(), ConfigError> {
         return invalid(key, reason.into());
     }
     let mut used_domains = BTreeSet::new();
-    for host in hosts.iter().filter(|_| !components.external.is_empty()) {
-        let modules = super::load::host_modules_config(modules, host)?;
-        used_domains.insert(host.domain.clone());
-        used_domains.extend(service_domains(&modules, &host.domain));
-        used_domains.extend(modules.upload.enabled.then(|| format!("upload.{}", host.domain)));
+    if !components.external.is_empty() {
+        for host in hosts.iter() {
+            let modules = super::load::host_modules_config(modules, host)?;
+            used_domains.insert(host.domain.clone());
+            used_domains.extend(service_domains(&modules, &host.domain));
+            used_domains.extend(modules.upload.enabled.then(|| format!("upload.{}", host.domain)));
+        }
     }
     for component in &mut components.external {
         let domain = normalize_domain("components.external.domain", &component.domain)?;
@@ -226,7 +228,8 @@ pub(super) fn validate(settings: &mut Settings) -> Result<(), ConfigError> {
 
 /// The domains of a virtual host's MUC and pubsub services, which other servers can address.
 pub fn service_domains(modules: &vesta_modules::Config, host: &str) -> Vec<String> {
-    let rooms = modules.muc.subdomains().into_iter().filter(|_| modules.muc.enabled);
+    let rooms = if modules.muc.enabled { modules.muc.subdomains() } else { Vec::new() };
+    let rooms = rooms.into_iter();
     let pubsub = modules.pubsub.enabled.then(|| modules.pubsub.subdomain.clone());
     rooms.chain(pubsub).map(|subdomain| format!("{subdomain}.{host}")).collect()
 }

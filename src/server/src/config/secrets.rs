@@ -142,7 +142,8 @@ pub fn otlp_headers(settings: &Settings) -> Result<Headers, ConfigError> {
 pub fn load_module_secrets(modules: &mut vesta_modules::Config) -> Result<(), ConfigError> {
     const KEY: &str = "modules.external_services.secret_file";
     let turn = &mut modules.external_services;
-    let file = Some(Path::new(&turn.secret_file)).filter(|_| turn.needs_secret() && !turn.secret_file.is_empty());
+    let uses_file = turn.needs_secret() && !turn.secret_file.is_empty();
+    let file = uses_file.then(|| Path::new(&turn.secret_file));
     if let Some(secret) = read_secret_file(KEY, file)? {
         turn.secret = secret;
     }

@@ -66,7 +66,8 @@ impl ExportSettings {
             settings.otlp.as_ref().map(|text| parse_http_url(text).ok_or_else(|| invalid(text))).transpose()?;
         let is_disabled = variables.get("OTEL_SDK_DISABLED", "true or false", parse_boolean) == Some(true);
         let [traces, metrics, logs] = ["traces", "metrics", "logs"].map(|signal| {
-            variables.destination(signal, configured.as_ref(), settings.protocol).filter(|_| !is_disabled)
+            let destination = variables.destination(signal, configured.as_ref(), settings.protocol);
+            if is_disabled { None } else { destination }
         });
         let ratio = variables.sampling_ratio(settings.trace_ratio);
         variables.get(
@@ -82,7 +83,7 @@ impl ExportSettings {
         variables.warnings.sort();
         variables.warnings.dedup();
         Ok(Self {
-            traces: traces.filter(|_| ratio.is_some()),
+            traces: if ratio.is_some() { traces } else { None },
             metrics,
             logs,
             tracer: TracerConfig {

@@ -254,7 +254,7 @@ mod tests {
     #[test]
     fn export_queue_is_bounded_and_drops_are_counted() {
         let signal = SignalExportState::new("traces", "http://sink", QUEUE_LIMIT, &ExportMetrics::default());
-        let admitted = (0..QUEUE_LIMIT + 3).filter(|_| signal.try_reserve()).count();
+        let admitted = (0..QUEUE_LIMIT + 3).map(|_| usize::from(signal.try_reserve())).sum::<usize>();
         assert_eq!((admitted, signal.dropped_items.get()), (QUEUE_LIMIT, 3));
         signal.finish_batch(512, &Ok(()));
         assert!(signal.try_reserve(), "the queue has space again");

@@ -11,7 +11,7 @@ use crate::config::Settings;
 /// Serves until it fails. Listens only if `administration.http` is set explicitly, because a server on this machine may be using the
 /// default port.
 pub(super) async fn serve(settings: &Settings, registry: Arc<Registry>) -> Result<(), Failure> {
-    let address = settings.administration.http.filter(|_| settings.explicit.sets("administration.http"));
+    let address = if settings.explicit.sets("administration.http") { settings.administration.http } else { None };
     let Some(address) = address else { return std::future::pending().await };
     let failed = |reason| Failure::Io { what: format!("administration.http: cannot serve on {address}"), reason };
     let listener = TcpListener::bind(address).await.map_err(failed)?;

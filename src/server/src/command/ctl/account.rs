@@ -139,7 +139,10 @@ pub(super) async fn run_session_action(server: &AdministrationClient, action: &S
                 ]
             });
             output::print_table(&["session", "manager", "shard", "priority"], lines);
-            if let Some(domain) = domain.as_ref().filter(|_| rows.is_empty() && std::io::stderr().is_terminal()) {
+            if let Some(domain) = domain.as_ref()
+                && rows.is_empty()
+                && std::io::stderr().is_terminal()
+            {
                 output::print_error_line(format_args!(
                     "(the domain {domain} has no sessions; for a user's, use --account)"
                 ));

@@ -142,7 +142,8 @@ impl CommandInvocation {
         }
         read_files(command, &mut input)?;
         let wants_all = !input.contains_key("limit");
-        let limit = command.input("limit").filter(|_| wants_all).map(|field| (field.name.clone(), Value::from(1000)));
+        let limit =
+            if wants_all { command.input("limit").map(|field| (field.name.clone(), Value::from(1000))) } else { None };
         // Audited reads get large pages, because each page is an audit entry. For other lists, an older server may not know `limit`.
         if command.effect == vesta_admin::registry::Effect::AuditedRead {
             input.extend(limit.clone());
@@ -178,7 +179,9 @@ pub(super) async fn call(
     is_json: bool,
 ) -> Result<Value, Failure> {
     let answer = send_command(server, name, input, false).await?;
-    if let Some(error) = answer.as_ref().err().filter(|_| is_json) {
+    if let Some(error) = answer.as_ref().err()
+        && is_json
+    {
         output::print_json(&json!({ "error": { "kind": error.kind, "detail": error.to_string() } }));
     }
     Ok(answer?)

@@ -220,10 +220,9 @@ fn is_omissible(argument: &Arg) -> bool {
 
 /// Says in the help of each domain argument that it can be omitted.
 pub(crate) fn add_help(command: Command) -> Command {
-    let explain = |argument: Arg| match argument.get_help().filter(|_| is_omissible(&argument)).map(ToString::to_string)
-    {
-        Some(help) => argument.help(format!("{help} [default: the only domain]")),
-        None => argument,
+    let explain = |argument: Arg| match argument.get_help().map(ToString::to_string) {
+        Some(help) if is_omissible(&argument) => argument.help(format!("{help} [default: the only domain]")),
+        _ => argument,
     };
     command.mut_args(explain).mut_subcommands(add_help)
 }

@@ -157,10 +157,10 @@ impl ExportArguments {
         } else {
             let content = |out: &mut dyn Write| {
                 hosts.keys().try_for_each(|domain| exporter.write_host(out, domain, &|| bar.advance(1)))?;
-                hosts
-                    .iter()
-                    .filter(|_| self.reader.is_none())
-                    .try_for_each(|(domain, host)| exporter.write_services(out, domain, host))
+                if self.reader.is_some() {
+                    return Ok(());
+                }
+                hosts.iter().try_for_each(|(domain, host)| exporter.write_services(out, domain, host))
             };
             write_new_file(&self.output, |out| Exporter::write_document(out, content))?;
         }

@@ -190,7 +190,11 @@ impl RollbackWatch {
             generation: self.witness.generation.max(self.node.router.newest_generation()).max(rollback_generation),
             rollback_generation,
             rollback_count: position.rollback.map_or(0, |it| it.count),
-            bootstrap_marker: position.bootstrap_marker.clone().filter(|_| !self.node.router.config.is_single_node()),
+            bootstrap_marker: if self.node.router.config.is_single_node() {
+                None
+            } else {
+                position.bootstrap_marker.clone()
+            },
         };
         let bytes = serde_json::to_vec(&self.witness).map_err(std::io::Error::from)?;
         self.node.raft.write_identity(WITNESS_KEY, bytes.into()).await?;

@@ -33,10 +33,10 @@ pub(crate) fn details(
     );
     let detail = |key: &Key| {
         let per_domain = is_per_host(&key.name);
-        let by_scope = stored.get(key.name.as_str()).filter(|_| key.is_runtime);
+        let by_scope = if key.is_runtime { stored.get(key.name.as_str()) } else { None };
         let stored_for = |scope: &str| Some(key.show_stored(by_scope?.get(scope)?));
         let is_in_scope = per_domain || domain.is_none();
-        let own = stored_for(domain.unwrap_or_default()).filter(|_| is_in_scope);
+        let own = if is_in_scope { stored_for(domain.unwrap_or_default()) } else { None };
         let inherited = domain.and_then(|_| stored_for(""));
         let in_file = host_tables.iter().filter(|(_, table)| per_domain && contains_path(table, &key.name));
         let mut overriding = Vec::from_iter(in_file.map(|(host, _)| *host));

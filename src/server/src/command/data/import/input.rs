@@ -103,7 +103,7 @@ fn find_security_xml(received: &Received, option: Option<PathBuf>) -> Result<Opt
 
 fn find_openfire_database(received: &Received) -> Result<PathBuf, Failure> {
     if let Some(directory) = received.directory_with(&["/openfire.script"])? {
-        let home = directory.parent().filter(|_| directory.ends_with("embedded-db")).map(Path::to_path_buf);
+        let home = if directory.ends_with("embedded-db") { directory.parent().map(Path::to_path_buf) } else { None };
         return Ok(home.unwrap_or(directory));
     }
     if let Ok(file) = received.only_file() {
