@@ -44,7 +44,10 @@ impl Reader {
     where
         F: Future<Output = Result<Vec<Row>, DatabaseFault>>,
     {
-        let replica = self.replica.as_ref().filter(|_| self.ready_database().is_ok())?;
+        if self.ready_database().is_err() {
+            return None;
+        }
+        let replica = self.replica.as_ref()?;
         if replica.is_usable() {
             let attempt = Box::pin(attempt(&replica.database));
             match attempt.await {

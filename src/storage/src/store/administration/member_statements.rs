@@ -44,7 +44,8 @@ impl Statements {
 
     fn assemble(source: Source, is_by_name: bool, is_descending: bool, is_postgres: bool) -> Self {
         let (from, direction) = if is_descending { ("<=", "DESC") } else { (">=", "ASC") };
-        let name_key = Order::Name.key(is_postgres).1.filter(|_| source == Source::Words).unwrap_or("name_key");
+        let indexed_key = if source == Source::Words { Order::Name.key(is_postgres).1 } else { None };
+        let name_key = indexed_key.unwrap_or("name_key");
         let key = if is_by_name { name_key } else { "''" };
         let has_words = ["$2", "$3", "$4"].map(|it| format!("search_text LIKE {it} ESCAPE '!'")).join(" AND ");
         let columns = format!(

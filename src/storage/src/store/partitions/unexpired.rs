@@ -44,9 +44,9 @@ impl SqlStore {
         query: &StoredQuery,
     ) -> Result<Vec<StoredMessage>, StoreError> {
         // A session may need a just delivered offline message again, by its id. The ids that clients name are checked by a count.
-        match self.split_at_cutoff(account, query).filter(|_| query.ids.is_none()) {
-            Some(split) => Box::pin(self.split_page(reader, account, split)).await,
-            None => MessageQuery::new(reader, account, query).fetch_page().await,
+        match self.split_at_cutoff(account, query) {
+            Some(split) if query.ids.is_none() => Box::pin(self.split_page(reader, account, split)).await,
+            _ => MessageQuery::new(reader, account, query).fetch_page().await,
         }
     }
 

@@ -56,7 +56,10 @@ pub(super) fn map_secrets(
     value: &str,
     mut convert: impl FnMut(&str, &[u8]) -> Result<Vec<u8>, StoreError>,
 ) -> Result<String, StoreError> {
-    let Some(fields) = secret_fields(key).filter(|_| !value.is_empty()) else { return Ok(value.into()) };
+    if value.is_empty() {
+        return Ok(value.into());
+    }
+    let Some(fields) = secret_fields(key) else { return Ok(value.into()) };
     let mut convert_text = |field: &str, text: &str| -> Result<String, StoreError> {
         // The name is part of the stored format.
         let name = if scope.is_empty() { field.to_owned() } else { format!("{field} of {scope}") };

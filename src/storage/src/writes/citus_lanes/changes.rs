@@ -43,7 +43,9 @@ pub(super) fn add_writes<'a>(call: &mut Call<'a>, writes: &[&'a QueuedWrite], lo
             // A renamed or replaced account's new values wait on the coordinator for its next claim.
             let is_postponed = operation.changes_owner() && matches!(action, Change::DataPut { .. });
             let is_on_worker = Home::of(action, options.allows_claims) != Home::Coordinator && !is_postponed;
-            if let Some(location) = locations.get(account).filter(|_| is_on_worker) {
+            if let Some(location) = locations.get(account)
+                && is_on_worker
+            {
                 shards.entry(location.citus_shard).or_default().push(location.owner, account, action, options);
             }
         }

@@ -95,10 +95,10 @@ impl Dispatcher {
     }
 
     fn lane_for(&self, write: &QueuedWrite) -> LaneId {
-        match self.worker_for(write).filter(|_| write.operation.uses_worker()) {
-            Some(worker) => LaneId::Worker(worker),
-            None if write.operation.changes_owner() => LaneId::Accounts,
-            None => LaneId::Coordinator,
+        match self.worker_for(write) {
+            Some(worker) if write.operation.uses_worker() => LaneId::Worker(worker),
+            _ if write.operation.changes_owner() => LaneId::Accounts,
+            _ => LaneId::Coordinator,
         }
     }
 

@@ -53,7 +53,9 @@ pub(super) async fn execute(
     let options = Options { has_search_index, allows_claims, skips_coordinator: false };
     let changes_owners = writes.iter().any(|write| write.operation.changes_owner());
     let mut on_worker = None;
-    if let Some(worker) = worker.filter(|_| !changes_owners) {
+    if let Some(worker) = worker
+        && !changes_owners
+    {
         let call = claiming_call(connection, &worker_writes, &shards, &mut locations, options).await?;
         on_worker = call.run(connection, worker).await?.map(|id| (worker, id));
     }
@@ -63,7 +65,9 @@ pub(super) async fn execute(
     let mut batch = Batch { writes, outcomes, is_retry: false, distributed, holders: &mut HolderCache::default() };
     batch.apply(connection).await?;
     let outcomes = batch.outcomes;
-    if let Some(worker) = worker.filter(|_| changes_owners) {
+    if let Some(worker) = worker
+        && changes_owners
+    {
         let effective = Vec::from_iter(writes.iter().zip(&outcomes).filter(|it| *it.1 == ACCEPTED).map(|it| it.0));
         let mut call = Call::default();
         changes::add_writes(&mut call, &effective, &locations, options);
@@ -147,7 +151,9 @@ async fn claiming_call<'a>(
                 .await?;
         }
     }
-    if let Some(location) = locations.iter().next().filter(|_| !options.allows_claims) {
+    if let Some(location) = locations.iter().next()
+        && !options.allows_claims
+    {
         fences::add_legacy_locks(&mut call, location.owner, shards);
     }
     claims::add_claims(&mut call, locations, options.allows_claims);

@@ -113,7 +113,9 @@ impl Planner {
             _ => consumer,
         };
         let is_scan = text("Node Type") == "Seq Scan" || !text("Index Name").is_empty();
-        if let Some(table) = self.relations.get(table).filter(|_| is_scan) {
+        if let Some(table) = self.relations.get(table)
+            && is_scan
+        {
             let index = self.relations.get(text("Index Name"));
             let condition = text("Index Cond");
             let names = index.into_iter().flat_map(|index| &index.columns);

@@ -68,7 +68,8 @@ impl Planner {
                 ..Access::default()
             });
         }
-        let (method, condition) = step.split_once(" (").filter(|_| !step.contains("AUTOMATIC")).unwrap_or((step, ""));
+        let parts = if step.contains("AUTOMATIC") { None } else { step.split_once(" (") };
+        let (method, condition) = parts.unwrap_or((step, ""));
         let column = |term: &str| {
             let name = term.trim_end_matches(['=', '<', '>', '?', ')']);
             let has = |operator: &str| condition.contains(&format!("{name}{operator}?"));
