@@ -190,7 +190,8 @@ mod tests {
         assert_eq!(recording_tracer(0.0).0.sample(1, START_MICROS), Sampling::No);
         let (tracer, _) = recording_tracer(0.25);
         assert_eq!(tracer.sample(u64::MAX / 3, START_MICROS), Sampling::No);
-        let sampled = |now| (0..10).filter(|_| tracer.sample(u64::MAX / 5, now) == Sampling::Ratio).count();
+        let sampled =
+            |now| (0..10).map(|_| tracer.sample(u64::MAX / 5, now)).filter(|it| *it == Sampling::Ratio).count();
         assert_eq!(
             [sampled(START_MICROS), sampled(START_MICROS + 1), sampled(START_MICROS + MICROS_PER_SECOND)],
             [3, 0, 3]
