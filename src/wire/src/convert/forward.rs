@@ -134,10 +134,10 @@ impl TryFrom<proto::FromOwner> for FromOwner {
         use from_owner::Frame;
         Ok(match frame.frame.ok_or(MalformedMessage("from_owner.frame"))? {
             Frame::Done(from_owner::Done { number, more }) => {
-                let last = number
-                    .checked_add(more.into())
-                    .filter(|_| more < REQUESTS_PER_DONE_FRAME_MAX)
-                    .ok_or(MalformedMessage("done.more"))?;
+                if more >= REQUESTS_PER_DONE_FRAME_MAX {
+                    return Err(MalformedMessage("done.more"));
+                }
+                let last = number.checked_add(more.into()).ok_or(MalformedMessage("done.more"))?;
                 FromOwner::Done { request_numbers: number..=last }
             }
             Frame::NotLeader(refused) => FromOwner::NotLeader {
