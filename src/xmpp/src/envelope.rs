@@ -478,7 +478,9 @@ impl Envelope {
             let bare = || to.split_once('/').map_or(to, |(bare, _)| bare);
             attribute("to", if self.flags.has(Flags::TO_BARE) { bare() } else { to });
         }
-        if let Some(kind) = self.kind.attribute().filter(|_| !self.flags.has(Flags::FEED)) {
+        if let Some(kind) = self.kind.attribute()
+            && !self.flags.has(Flags::FEED)
+        {
             attribute("type", kind);
         }
         if let Some(id) = &self.id {

@@ -58,7 +58,7 @@ impl ServerElement {
         Ok(Some(match element.name() {
             "enabled" => {
                 let resumable = matches!(element.attribute("resume"), Some("true" | "1"));
-                let id = text("id").filter(|_| resumable);
+                let id = if resumable { text("id") } else { None };
                 ServerElement::Enabled { id, max: number("max"), location: text("location") }
             }
             "resumed" => ServerElement::Resumed { handled: handled()? },

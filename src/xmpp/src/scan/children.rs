@@ -70,7 +70,7 @@ fn content_without_children(
                 if let Some(start) = removed_at.take() {
                     content.extend_from_slice(&standalone[kept_from..start]);
                     kept_from = walk.offset();
-                    removed = removed + 1;
+                    removed += 1;
                 }
             }
             Step::End => {

@@ -69,7 +69,7 @@ fn mechanism_names(list: Option<&Element>) -> Vec<String> {
 impl Initiating {
     /// Builds `<authenticate/>` with the saved FAST token, if this connection supports the token's channel binding.
     pub(super) fn build_token_login(&self) -> Option<(Box<Login>, Element)> {
-        let saved = self.options.token.as_ref().filter(|_| self.options.agent.is_some())?;
+        let (Some(_agent), Some(saved)) = (&self.options.agent, &self.options.token) else { return None };
         let binding = saved.mechanism.binding(self.channel_bindings.as_ref()?)?;
         let proof = fast::client_proof(&saved.token.secret, binding);
         let response = [self.config.account.local()?.as_bytes(), b"\0", proof.expose()].concat();
@@ -97,9 +97,8 @@ impl Initiating {
     }
 
     pub(super) fn authenticate(&mut self, features: &Element, random: &mut dyn FnMut(&mut [u8])) -> StepResult {
-        let sasl2 = features
-            .child(ns::SASL2, "authentication")
-            .filter(|_| self.options.agent.is_some() && self.channel_bindings.is_some());
+        let may_use_sasl2 = self.options.agent.is_some() && self.channel_bindings.is_some();
+        let sasl2 = if may_use_sasl2 { features.child(ns::SASL2, "authentication") } else { None };
         let (kind, mechanism, response) =
             self.start_mechanism(features, &mechanism_names(sasl2.or(features.child(ns::SASL, "mechanisms"))), random)?;
         self.mechanism = mechanism;
@@ -119,7 +118,8 @@ impl Initiating {
             login.token_request.map(|it| Element::new(ns::FAST, "request-token").with("mechanism", it.name()));
         let upgrades =
             sasl2.children().filter(|it| it.is(ns::SASL_UPGRADE, "upgrade") && upgrade_hash(&it.text()).is_some());
-        let upgrades = upgrades.filter(|_| matches!(login.kind, LoginKind::Password(_))).cloned();
+        let upgrades =
+            if matches!(login.kind, LoginKind::Password(_)) { upgrades.cloned().collect() } else { Vec::new() };
         let element = self.sasl2_request(mechanism, &response).with_children(request).with_children(upgrades);
         Ok((State::Authenticating(login), vec![send_action(element)]))
     }
@@ -235,7 +235,7 @@ impl Initiating {
         let may_upgrade = matches!(login.kind, LoginKind::Password(_)) || login.upgrade_hash.is_some();
         self.verify_server_proof(login, &decode_sasl_data(element.child(ns::SASL2, "additional-data"))?)?;
         let mut tasks = element.child(ns::SASL2, "tasks").into_iter().flat_map(Element::children);
-        let hash = tasks.find_map(|task| upgrade_hash(&task.text())).filter(|_| may_upgrade);
+        let hash = if may_upgrade { tasks.find_map(|task| upgrade_hash(&task.text())) } else { None };
         let hash = hash.ok_or(Failure::Protocol("the server asks for a SASL2 task that is not supported"))?;
         login.upgrade_hash = Some(hash);
         Ok(send_action(Element::new(ns::SASL2, "next").with("task", upgrade_task_name(hash))))
@@ -286,8 +286,8 @@ impl Initiating {
             // If the server ignored the inline `<resume/>` and bound nothing, resumption can still be tried after its features arrive.
             _ => is_bound.then_some(Failed { condition: None, handled: None }),
         };
-        let actions =
-            refusal.filter(|_| self.resumption.take().is_some()).map(Action::NotResumed).into_iter().collect();
+        let refusal = if refusal.is_some() && self.resumption.take().is_some() { refusal } else { None };
+        let actions = refusal.map(Action::NotResumed).into_iter().collect();
         if !is_bound {
             return Ok((State::AwaitingFeatures(Phase::Authenticated), actions));
         }

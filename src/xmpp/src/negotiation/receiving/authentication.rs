@@ -113,7 +113,8 @@ impl Receiving {
         match response.map_or(Ok(None), sasl_data) {
             Ok(message) => {
                 // In SASL2, an empty element is an empty message.
-                let message = message.or_else(|| response.filter(|_| is_sasl2).map(|_| Vec::new()));
+                let is_empty_response = is_sasl2 && response.is_some();
+                let message = message.or_else(|| is_empty_response.then(Vec::new));
                 self.on_sasl_message(Box::new(Login { host, kind, inline_requests, account: None }), message.as_deref())
             }
             Err(condition) => self.fail_authentication(is_sasl2, condition.into()),
@@ -255,7 +256,9 @@ impl Receiving {
 
     fn request_verification(&mut self, mut login: Box<Login>, mut attempt: Attempt) -> Vec<Output> {
         let is_last_step = !matches!(attempt.credential, Credential::Question(CredentialQuery::Salt { .. }));
-        if let Some(requests) = login.inline_requests.as_ref().filter(|_| is_last_step) {
+        if let Some(requests) = login.inline_requests.as_ref()
+            && is_last_step
+        {
             attempt.agent = requests.user_agent.clone();
             attempt.token_request = requests.token_request;
             if matches!(login.kind, LoginKind::Password(_)) {

@@ -53,7 +53,10 @@ impl Receiving {
 
     /// Tells Kerberos clients which host's ticket to request (XEP-0233).
     fn gssapi_hostname(&self, methods: &[AuthMethod]) -> Option<Element> {
-        let hostname = self.policy().gssapi_hostname.as_ref().filter(|_| methods.contains(&AuthMethod::Gssapi))?;
+        if !methods.contains(&AuthMethod::Gssapi) {
+            return None;
+        }
+        let hostname = self.policy().gssapi_hostname.as_ref()?;
         Some(Element::new(ns::DOMAIN_BASED_NAME, "hostname").with_text(hostname))
     }
 
@@ -68,7 +71,8 @@ impl Receiving {
         let tokens: Vec<_> = self.token_mechanisms().into_iter().map(AuthMethod::Token).collect();
         let fast = (!tokens.is_empty())
             .then(|| Element::new(ns::FAST, "fast").with_children(mechanism_elements(ns::FAST, &tokens)));
-        let upgrades = UPGRADE_HASHES.into_iter().filter(|_| policy.scram);
+        let upgrades = if policy.scram { UPGRADE_HASHES.to_vec() } else { Vec::new() };
+        let upgrades = upgrades.into_iter();
         Element::new(ns::SASL2, "authentication")
             .with_children(mechanism_elements(ns::SASL2, methods))
             .with_children(self.gssapi_hostname(methods))

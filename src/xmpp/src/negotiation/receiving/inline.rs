@@ -188,8 +188,11 @@ impl Receiving {
             .chars()
             .take(BIND_TAG_CHARS_MAX)
             .collect();
-        let tagged =
-            prepare_resource(&format!("{tag}.{suffix}")).ok().filter(|_| !tag.is_empty()).map(|it| it.into_owned());
+        let tagged = if tag.is_empty() {
+            None
+        } else {
+            prepare_resource(&format!("{tag}.{suffix}")).ok().map(|it| it.into_owned())
+        };
         let requests = bind.children().filter(|child| child.namespace() != ns::BIND2).cloned().collect();
         let output =
             Output::Bind { account: inline.grant.account.clone(), resource: tagged.unwrap_or(suffix), requests };

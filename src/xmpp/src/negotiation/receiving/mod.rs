@@ -277,10 +277,11 @@ impl Receiving {
     /// The account that a stream header names in `from`, if the mechanisms offered on that stream depend on the account's verifiers.
     pub fn claimed_account(&self, header: &crate::scan::StreamHeader) -> Option<BareJid> {
         let offers_sasl = matches!(self.state, State::AwaitingHeader { account: None });
-        let from = header
-            .from
-            .as_ref()
-            .filter(|_| offers_sasl && (self.channel_bindings.is_some() || !self.offer.require_tls))?;
+        let is_secure = self.channel_bindings.is_some() || !self.offer.require_tls;
+        if !offers_sasl || !is_secure {
+            return None;
+        }
+        let from = header.from.as_ref()?;
         let account = crate::Jid::parse(from).ok().filter(|jid| jid.local().is_some())?.to_bare();
         let policy = &self.host_offers.as_ref()?.get(account.domain())?.login;
         (policy.scram && policy.partial_verifiers).then_some(account)
