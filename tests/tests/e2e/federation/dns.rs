@@ -59,7 +59,7 @@ async fn serve_dns(socket: UdpSocket, refuses_all: bool) {
         let has_fault = |fault| query.contains("_tcp") && query.contains(fault);
         if refuses_all || has_fault("refused") || has_fault("servfail") {
             // These two bytes hold the response flag and the response code.
-            packet[2] = packet[2] | 0x80;
+            packet[2] |= 0x80;
             packet[3] = if has_fault("servfail") { SERVFAIL } else { REFUSED };
         } else if has_fault("silent") {
             continue;

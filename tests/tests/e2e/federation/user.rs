@@ -40,7 +40,8 @@ impl User {
                     item = player.stream().next() => {
                         let Ok(Item::Stanza(stanza)) = item else { return };
                         let query = stanza.payload_element().ok().flatten().filter(|it| it.is(ns::DISCO_INFO, "query"));
-                        match query.filter(|_| stanza.kind == StanzaType::Iq(IqType::Get)) {
+                        let query = if stanza.kind == StanzaType::Iq(IqType::Get) { query } else { None };
+                    match query {
                             Some(query) => {
                                 let identity = Element::new(ns::DISCO_INFO, "identity").with("category", "client").with("type", "pc");
                                 let feature = Element::new(ns::DISCO_INFO, "feature").with("var", format!("{PEP_NODE}+notify"));
