@@ -275,7 +275,7 @@ async fn fetch_page(stream: &mut Stream, messages_max: u32, position: Position) 
             Item::Stanza(stanza) if stanza.id.as_deref() == Some(QUERY_ID) => {
                 let payload = stanza.payload_element().ok().flatten();
                 let fin = payload.and_then(|payload| Fin::parse(&payload).ok());
-                let fin = fin.filter(|_| stanza.kind == StanzaType::Iq(IqType::Result));
+                let fin = if stanza.kind == StanzaType::Iq(IqType::Result) { fin } else { None };
                 return match fin {
                     Some(fin) => Ok(Page { message_count, fin }),
                     None => Err(Error::unexpected("the end of a page", &item)),

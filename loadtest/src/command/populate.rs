@@ -39,22 +39,24 @@ impl Scenario for PopulateScenario {
         let progress = worker.progress.clone();
         let domain = population.target.domain();
         // Use two rounds, so that all subscription requests are stored before the first is approved.
-        for kind in ["subscribe", "subscribed"].into_iter().filter(|_| !self.rooms_only) {
-            // Reset the counts, so that only the second round's error replies count: ejabberd sometimes refuses the publish request that
-            // creates a node.
-            population.start_measurement();
-            let send_to_contacts = async |number| {
-                let mut phone = Phone::connect(&population, number).await?;
-                let presence = |contact| format!("<presence type='{kind}' to='{}'/>", population.jid(contact));
-                phone.send(self.size.contacts_of(number).map(presence).collect()).await?;
-                let items = stanzas::pep_items(&self.size.rooms_of(number, domain)[0].0);
-                phone.request(items.iter().map(|(node, item)| stanzas::publish_iq(node, item)).collect()).await?;
-                phone.log_out().await
-            };
-            progress.begin_stage("making contacts", numbers.len() as u64);
-            for_each_concurrently(numbers.clone(), self.at_once, &progress, send_to_contacts).await?;
-            population.wait_until_idle().await;
-            worker.wait_at_barrier(Barrier::Connected).await?;
+        if !self.rooms_only {
+            for kind in ["subscribe", "subscribed"].into_iter() {
+                // Reset the counts, so that only the second round's error replies count: ejabberd sometimes refuses the publish request that
+                // creates a node.
+                population.start_measurement();
+                let send_to_contacts = async |number| {
+                    let mut phone = Phone::connect(&population, number).await?;
+                    let presence = |contact| format!("<presence type='{kind}' to='{}'/>", population.jid(contact));
+                    phone.send(self.size.contacts_of(number).map(presence).collect()).await?;
+                    let items = stanzas::pep_items(&self.size.rooms_of(number, domain)[0].0);
+                    phone.request(items.iter().map(|(node, item)| stanzas::publish_iq(node, item)).collect()).await?;
+                    phone.log_out().await
+                };
+                progress.begin_stage("making contacts", numbers.len() as u64);
+                for_each_concurrently(numbers.clone(), self.at_once, &progress, send_to_contacts).await?;
+                population.wait_until_idle().await;
+                worker.wait_at_barrier(Barrier::Connected).await?;
+            }
         }
         let own_rooms = |number| self.size.rooms_of(number, domain).into_iter().filter(|(_, creates)| *creates);
         let creators: Vec<_> = numbers.filter(|number| own_rooms(*number).next().is_some()).collect();

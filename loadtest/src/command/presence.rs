@@ -163,7 +163,7 @@ impl Member {
         self.reader.scan(bytes, |probe| {
             let sender = probe.sequence_number >> ROUND_BITS;
             let round = probe.sequence_number & ((1 << ROUND_BITS) - 1);
-            let order = sequence_trackers.get_mut(sender as usize).filter(|_| sender != position);
+            let order = if sender != position { sequence_trackers.get_mut(sender as usize) } else { None };
             if order.is_some_and(|order| order.record(round)) {
                 sent_us.push(probe.sent_us);
             }
