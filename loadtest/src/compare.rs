@@ -100,9 +100,10 @@ fn series_title(group: &RunGroup, series: &Series) -> String {
 }
 
 fn write_series_comparison(out: &mut String, group: &RunGroup, before: &Series, after: &Series) {
-    let label = match before.label == after.label {
-        true => before.label.to_owned(),
-        false => format!("{} → {}", before.label, after.label),
+    let label = if before.label == after.label {
+        before.label.to_owned()
+    } else {
+        format!("{} → {}", before.label, after.label)
     };
     let count_before = before.runs.len();
     let count_after = after.runs.len();

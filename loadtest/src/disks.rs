@@ -17,7 +17,9 @@ pub fn written_bytes() -> u64 {
 
 /// Bytes written to a disk. Returns `None` for virtual devices: software-joined partitions, RAM disks and loop files.
 fn disk_written_bytes(disk: &Path) -> Option<u64> {
-    disk.join("device").exists().then_some(())?;
+    if !disk.join("device").exists() {
+        return None;
+    }
     Some(sectors_written(&fs::read_to_string(disk.join("stat")).ok()?)? * SECTOR_BYTES)
 }
 

@@ -24,9 +24,10 @@ impl SequenceTracker {
             return true;
         }
         let is_new = self.missing.remove(&number);
-        match is_new {
-            true => self.reordered_count += 1,
-            false => self.duplicate_count += 1,
+        if is_new {
+            self.reordered_count += 1
+        } else {
+            self.duplicate_count += 1
         }
         is_new
     }

@@ -120,12 +120,11 @@ impl ProbeReader {
     /// Scans a chunk and calls `on_probe` for each probe in it.
     pub fn scan(&mut self, chunk: &[u8], mut on_probe: impl FnMut(Probe)) {
         let joined;
-        let bytes = match self.partial_match.is_empty() {
-            true => chunk,
-            false => {
-                joined = [&std::mem::take(&mut self.partial_match)[..], chunk].concat();
-                &joined
-            }
+        let bytes = if self.partial_match.is_empty() {
+            chunk
+        } else {
+            joined = [&std::mem::take(&mut self.partial_match)[..], chunk].concat();
+            &joined
         };
         let mut at = 0;
         while let Some(found_at) = self.finder.find(&bytes[at..]) {

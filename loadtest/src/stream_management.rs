@@ -89,12 +89,11 @@ impl AckCounter {
     /// Scans a chunk. Returns the number of our stanzas that it newly acknowledges, modulo 2³².
     pub fn scan(&mut self, chunk: &[u8]) -> u32 {
         let joined;
-        let bytes = match self.partial_match.is_empty() {
-            true => chunk,
-            false => {
-                joined = [&std::mem::take(&mut self.partial_match)[..], chunk].concat();
-                &joined
-            }
+        let bytes = if self.partial_match.is_empty() {
+            chunk
+        } else {
+            joined = [&std::mem::take(&mut self.partial_match)[..], chunk].concat();
+            &joined
         };
         let before = self.acked_count;
         for at in memchr_iter(b'<', bytes) {

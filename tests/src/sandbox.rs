@@ -60,13 +60,12 @@ async fn assert_namespaces_available() {
 }
 
 fn unshare_command(program: &str) -> Command {
-    let mut command = match is_root() {
-        true => Command::new("unshare"),
-        false => {
-            let mut sudo = Command::new("sudo");
-            sudo.args(["--non-interactive", "--preserve-env", "unshare"]);
-            sudo
-        }
+    let mut command = if is_root() {
+        Command::new("unshare")
+    } else {
+        let mut sudo = Command::new("sudo");
+        sudo.args(["--non-interactive", "--preserve-env", "unshare"]);
+        sudo
     };
     command.args(["--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"]);
     command.args(["sh", "-c", INIT_SCRIPT, "sh", program]).kill_on_drop(true);

@@ -231,8 +231,5 @@ impl OfflineScenario {
 /// Reads the next bytes. The result is never empty: a closed connection is an error.
 async fn read_with_timeout(stream: &mut Stream, expected: &'static str) -> Result<impl Deref<Target = [u8]>, Error> {
     let bytes = timeout(READ_TIMEOUT, stream.read_raw()).await.map_err(|_| Error::TimedOut(expected))??;
-    match bytes.is_empty() {
-        true => Err(vesta_client::Error::Closed.into()),
-        false => Ok(bytes),
-    }
+    if bytes.is_empty() { Err(vesta_client::Error::Closed.into()) } else { Ok(bytes) }
 }

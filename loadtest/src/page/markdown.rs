@@ -67,10 +67,7 @@ fn write_commands(out: &mut fmt::Formatter<'_>, group: &RunGroup) -> fmt::Result
     for command in &commands {
         writeln!(out, "    {command}")?;
     }
-    match commands.is_empty() {
-        true => Ok(()),
-        false => out.write_char('\n'),
-    }
+    if commands.is_empty() { Ok(()) } else { out.write_char('\n') }
 }
 
 /// Text escaped for use within a Markdown line or table cell.

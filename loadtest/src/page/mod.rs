@@ -53,9 +53,10 @@ impl PageCommand {
     /// A file can't be read or written, or there are no runs.
     pub fn run(&self) -> Result<(), Error> {
         let runs = read_runs(&self.runs)?;
-        let text = match self.markdown {
-            true => markdown::Markdown::new(&runs).to_string(),
-            false => document::Document::new(&self.title, &runs).to_string(),
+        let text = if self.markdown {
+            markdown::Markdown::new(&runs).to_string()
+        } else {
+            document::Document::new(&self.title, &runs).to_string()
         };
         match &self.out {
             Some(path) => std::fs::write(path, text).map_err(Error::file(path)),

@@ -79,9 +79,10 @@ pub fn timeline_chart(group: &RunGroup, labels: &[&str]) -> Option<Chart> {
     let peaks = lines.iter().filter_map(|line| max_coordinates(std::slice::from_ref(line)));
     let lowest_peak = peaks.map(|(_, peak)| peak).fold(rate, f64::min);
     // On a linear axis, much lower rates would be flat lines near zero.
-    let y = match lowest_peak * LOG_SCALE_RATIO < rate {
-        true => Scale::logarithmic(lowest_peak, rate, Y_RANGE),
-        false => Scale::from_zero(rate, Y_RANGE),
+    let y = if lowest_peak * LOG_SCALE_RATIO < rate {
+        Scale::logarithmic(lowest_peak, rate, Y_RANGE)
+    } else {
+        Scale::from_zero(rate, Y_RANGE)
     };
     let x = Scale::from_zero(seconds, X_RANGE);
     Some(Chart {

@@ -40,9 +40,10 @@ impl PopulationArguments {
     /// # Errors
     /// `--contacts` is odd, or not less than `--users`.
     pub fn validate(&self) -> Result<(), Error> {
-        match self.contacts.is_multiple_of(2) && self.contacts < self.users {
-            true => Ok(()),
-            false => Err(Error::Usage("--contacts must be even, and less than --users".into())),
+        if self.contacts.is_multiple_of(2) && self.contacts < self.users {
+            Ok(())
+        } else {
+            Err(Error::Usage("--contacts must be even, and less than --users".into()))
         }
     }
 

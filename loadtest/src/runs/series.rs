@@ -47,9 +47,10 @@ impl<'a> RunGroup<'a> {
 
     /// Scenario and parameters in one line.
     pub fn title(&self) -> String {
-        match self.parameters.is_empty() {
-            true => self.scenario.to_owned(),
-            false => format!("{}: {}", self.scenario, self.parameters),
+        if self.parameters.is_empty() {
+            self.scenario.to_owned()
+        } else {
+            format!("{}: {}", self.scenario, self.parameters)
         }
     }
 

@@ -261,9 +261,10 @@ impl Stream {
                     }
                 }
             }
-            event = match is_secured {
-                true => Event::TlsEstablished(self.channel_bindings.clone()),
-                false => Event::Item(self.next().await?),
+            event = if is_secured {
+                Event::TlsEstablished(self.channel_bindings.clone())
+            } else {
+                Event::Item(self.next().await?)
             };
         }
     }

@@ -130,9 +130,10 @@ impl ServerCertVerifier for PinnedVerifier {
         _now: UnixTime,
     ) -> Result<ServerCertVerified, rustls::Error> {
         let fingerprint = digest::digest(&digest::SHA256, end_entity);
-        match self.fingerprints.iter().any(|pinned| pinned == fingerprint.as_ref()) {
-            true => Ok(ServerCertVerified::assertion()),
-            false => Err(CertificateError::ApplicationVerificationFailure.into()),
+        if self.fingerprints.iter().any(|pinned| pinned == fingerprint.as_ref()) {
+            Ok(ServerCertVerified::assertion())
+        } else {
+            Err(CertificateError::ApplicationVerificationFailure.into())
         }
     }
 

@@ -148,13 +148,19 @@ impl std::ops::Deref for CommandContext {
 impl CommandContext {
     /// Fails unless the domain is a virtual host.
     pub fn require_host(&self, domain: &str) -> coded::Result<()> {
-        self.engine().routes().is_host(domain).then_some(()).ok_or_else(|| no_domain(domain))
+        if !self.engine().routes().is_host(domain) {
+            return Err(no_domain(domain));
+        }
+        Ok(())
     }
 
     /// Fails unless the account exists at a virtual host.
     pub async fn require_account(&self, account: &BareJid) -> coded::Result<()> {
         let exists = self.require_host(account.domain()).is_ok() && self.database().account_exists(account).await?;
-        exists.then_some(()).ok_or_else(|| no_account(account))
+        if !exists {
+            return Err(no_account(account));
+        }
+        Ok(())
     }
 
     /// A module's services at a virtual host. `domain` is the host or any of its services. Empty if the module is disabled.

@@ -181,12 +181,11 @@ impl Listing {
         let names = Vec::from_iter(fields.into_iter().flat_map(|fields| fields.keys().map(String::as_str)));
         let is_known = names.contains(&field);
         let names = names.join(", ");
-        match is_known {
-            true => Ok(Some(field)),
-            false => {
-                Err(invalid!("sort-field-unknown", "cannot sort by {field:?}; the fields are {names}", field, names)
-                    .at("sort"))
-            }
+        if is_known {
+            Ok(Some(field))
+        } else {
+            Err(invalid!("sort-field-unknown", "cannot sort by {field:?}; the fields are {names}", field, names)
+                .at("sort"))
         }
     }
 

@@ -78,11 +78,10 @@ impl AccessLists {
             // A room would take an error as a sign that the user has left.
             return Flow::Handled;
         }
-        match stanza.from.iter().chain(&stanza.to).all(|it| self.admits(&context.host.domain, it)) {
-            true => Flow::Continue,
-            false => {
-                Flow::Reject(StanzaError::new(Condition::PolicyViolation).with_text("The server blocks this address."))
-            }
+        if stanza.from.iter().chain(&stanza.to).all(|it| self.admits(&context.host.domain, it)) {
+            Flow::Continue
+        } else {
+            Flow::Reject(StanzaError::new(Condition::PolicyViolation).with_text("The server blocks this address."))
         }
     }
 }

@@ -186,10 +186,7 @@ impl IqHandler for PrivateStorage {
         if private.elements.iter().any(|element| is_reserved(element.namespace())) {
             return Err(Condition::NotAcceptable.into());
         }
-        match request.is_set() {
-            true => self.set(context, private).await,
-            false => self.get(context, private).await,
-        }
+        if request.is_set() { self.set(context, private).await } else { self.get(context, private).await }
     }
 }
 

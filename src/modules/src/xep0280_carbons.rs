@@ -183,9 +183,10 @@ fn send_copies(
     direction: Direction,
     has_original: impl Fn(&Session) -> bool,
 ) {
-    let is_copied = match stanza.kind.is_error() {
-        true => answers_eligible_message(context, stanza, direction),
-        false => is_eligible(stanza, direction),
+    let is_copied = if stanza.kind.is_error() {
+        answers_eligible_message(context, stanza, direction)
+    } else {
+        is_eligible(stanza, direction)
     };
     if !is_copied {
         return;

@@ -77,9 +77,10 @@ impl IqHandler for ClientAccess {
                     .with_children(devices.iter().map(|it| client_element(context, it))),
             ));
         }
-        match context.revoke_device(request.payload()?.attribute("id").ok_or(Condition::BadRequest)?).await? {
-            true => Ok(None),
-            false => Err(Condition::ItemNotFound.into()),
+        if context.revoke_device(request.payload()?.attribute("id").ok_or(Condition::BadRequest)?).await? {
+            Ok(None)
+        } else {
+            Err(Condition::ItemNotFound.into())
         }
     }
 }

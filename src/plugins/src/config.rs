@@ -225,7 +225,10 @@ fn check_names<'a>(kind: &str, names: impl Iterator<Item = &'a String>) -> Resul
         }
     }
     let error = || notice!("extension-limit", "there can be at most {count} {kind}s", count = ENTRIES_PER_LIST_MAX);
-    (seen.len() <= ENTRIES_PER_LIST_MAX).then_some(()).ok_or_else(error)
+    if seen.len() > ENTRIES_PER_LIST_MAX {
+        return Err(error());
+    }
+    Ok(())
 }
 
 fn check_endpoint(url: &str, events: &[String], message_kinds: &[MessageEventKind]) -> Result<url::Url, Notice> {

@@ -152,9 +152,10 @@ impl Extensions {
         let allow_rules =
             self.rules.iter().filter(|it| it.rule.action == Action::Allow && !it.rule.recipients.is_empty());
         let mut selectors = allow_rules.map(|it| &it.selector).chain(self.plugins.iter().map(|it| &it.selector));
-        match may_be_room && selectors.any(|it| it.matches_sender(stanza, &self.hub)) {
-            true => relay_targets(stanza),
-            false => Vec::new(),
+        if may_be_room && selectors.any(|it| it.matches_sender(stanza, &self.hub)) {
+            relay_targets(stanza)
+        } else {
+            Vec::new()
         }
     }
 

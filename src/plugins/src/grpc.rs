@@ -116,11 +116,12 @@ fn apply_decision(stanza: &Arc<Envelope>, decision: proto::Decision) -> Result<D
         Some(Action::Body(_)) if !stanza.flags.has(Flags::BODY) => return Ok(Decision::Pass(stanza.clone())),
         Some(Action::Body(body)) => {
             let mut body = Some(validate_xml_text(body)?);
-            rewrite_texts(stanza, |element, old| match element.is(vesta_xmpp::ns::CLIENT, "body") {
-                true => {
+            rewrite_texts(stanza, |element, old| {
+                if element.is(vesta_xmpp::ns::CLIENT, "body") {
                     body.take().map_or(TextChange::Remove, |new| TextChange::Replace(EditedText::from_diff(old, new)))
+                } else {
+                    TextChange::Keep
                 }
-                false => TextChange::Keep,
             })?
         }
         Some(Action::Texts(proto::Texts { texts: new })) => {

@@ -133,9 +133,10 @@ fn normalize_char(character: char) -> Option<char> {
 
 /// Returns the text with look-alike spaces, hyphens, letters and digits replaced by ASCII, and invisible characters removed.
 pub(crate) fn normalized(text: &str) -> Cow<'_, str> {
-    match text.chars().all(|character| normalize_char(character) == Some(character)) {
-        true => text.into(),
-        false => text.chars().filter_map(normalize_char).collect::<String>().into(),
+    if text.chars().all(|character| normalize_char(character) == Some(character)) {
+        text.into()
+    } else {
+        text.chars().filter_map(normalize_char).collect::<String>().into()
     }
 }
 

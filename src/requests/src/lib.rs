@@ -184,7 +184,9 @@ macro_rules! encoded {
             }
 
             fn decode(element: &$crate::Element) -> Option<Self> {
-                element.is($namespace, $element).then_some(())?;
+                if !element.is($namespace, $element) {
+                    return None;
+                }
                 Some(Self { $($field: $crate::Place::read($place, element)?),* })
             }
         }

@@ -50,9 +50,10 @@ impl Trace {
 
     /// Samples the trace if an operator is tracing this account, given as a bare JID.
     pub fn sample_if_traced(self, account: &str) -> Self {
-        match self.is_some() && tracer().is_some_and(|tracer| tracer.is_traced(account, self.start_micros)) {
-            true => Self { sampling: Sampling::OnDemand, ..self },
-            false => self,
+        if self.is_some() && tracer().is_some_and(|tracer| tracer.is_traced(account, self.start_micros)) {
+            Self { sampling: Sampling::OnDemand, ..self }
+        } else {
+            self
         }
     }
 

@@ -78,11 +78,12 @@ impl Tracer {
     }
 
     pub(crate) fn sample(&self, random: u64, now: u64) -> Sampling {
-        match random <= self.sampling_threshold
+        if random <= self.sampling_threshold
             && self.sampled_rate_limit.try_acquire(now, self.config.rate_limit_per_second)
         {
-            true => Sampling::Ratio,
-            false => Sampling::No,
+            Sampling::Ratio
+        } else {
+            Sampling::No
         }
     }
 

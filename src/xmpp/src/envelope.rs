@@ -375,9 +375,12 @@ impl Envelope {
     /// The deduplication key of a message that is not stored, if it has one. A [copy](Flags::SESSION_COPY) gets a different key from the original.
     pub fn unstored_dedup_key(&self) -> Option<DedupKey> {
         let DedupKey { sender, sequence, origin } = self.postmark;
-        (self.logged == 0 && sequence > 0).then(|| match self.flags.has(Flags::SESSION_COPY) {
-            true => DedupKey { sender: !sender, sequence, origin: origin.wrapping_neg() },
-            false => self.postmark,
+        (self.logged == 0 && sequence > 0).then(|| {
+            if self.flags.has(Flags::SESSION_COPY) {
+                DedupKey { sender: !sender, sequence, origin: origin.wrapping_neg() }
+            } else {
+                self.postmark
+            }
         })
     }
 

@@ -102,9 +102,10 @@ impl Admin {
         }
         // A caller gains no rights by changing its own account, unless it acts through a token, which may have a lesser role.
         let is_own = caller.account.as_ref() == Some(account) && caller.token.is_none();
-        match is_own || self.effective_grants(account).await?.iter().all(|grant| caller.grant.covers(grant)) {
-            true => Ok(()),
-            false => Err(has_more_rights(account)),
+        if is_own || self.effective_grants(account).await?.iter().all(|grant| caller.grant.covers(grant)) {
+            Ok(())
+        } else {
+            Err(has_more_rights(account))
         }
     }
 
@@ -112,9 +113,10 @@ impl Admin {
     pub(crate) fn check_may_take_over(&self, caller: &Caller, account: &BareJid) -> Result<()> {
         let is_notified =
             || self.configuration.plugins().rules.iter().any(|it| account_lists::contains(&it.notify, account));
-        match caller.grant.role < Role::Administrator && caller.account.as_ref() != Some(account) && is_notified() {
-            true => Err(has_more_rights(account)),
-            false => Ok(()),
+        if caller.grant.role < Role::Administrator && caller.account.as_ref() != Some(account) && is_notified() {
+            Err(has_more_rights(account))
+        } else {
+            Ok(())
         }
     }
 }

@@ -55,9 +55,16 @@ async fn update(admin: &Admin, domain: &str, time_limit: Duration) -> Result<boo
 
 /// Like [`update`], but fails if entries remain.
 pub(crate) async fn complete(admin: &Admin, domain: &str, time_limit: Duration) -> Result<()> {
-    update(admin, domain, time_limit).await?.then_some(()).ok_or_else(|| {
-        failure!(Unavailable, "user-index-incomplete", "the users' names are still being indexed; try again shortly")
-    })
+    if !update(admin, domain, time_limit).await? {
+        return Err({
+            failure!(
+                Unavailable,
+                "user-index-incomplete",
+                "the users' names are still being indexed; try again shortly"
+            )
+        });
+    }
+    Ok(())
 }
 
 /// The full names of those accounts that have one. Names are missing if the database fails, so that sessions and occupants can be listed

@@ -47,9 +47,12 @@ pub(crate) fn contains(list: &[String], account: &BareJid) -> bool {
 
 fn replace(list: &[String], old: &BareJid, new: Option<&BareJid>) -> Vec<String> {
     let new = new.filter(|new| !contains(list, new));
-    let replace_item = |item: &String| match is_account(item, old) {
-        true => new.map(|new| item.replacen(address_of(item), new.as_str(), 1)),
-        false => Some(item.clone()),
+    let replace_item = |item: &String| {
+        if is_account(item, old) {
+            new.map(|new| item.replacen(address_of(item), new.as_str(), 1))
+        } else {
+            Some(item.clone())
+        }
     };
     list.iter().filter_map(replace_item).collect()
 }

@@ -98,7 +98,10 @@ impl Admin {
     }
 
     pub(crate) fn require_host(&self, domain: &str) -> Result<()> {
-        self.router.engine().routes().is_host(domain).then_some(()).ok_or_else(|| no_domain(domain))
+        if !self.router.engine().routes().is_host(domain) {
+            return Err(no_domain(domain));
+        }
+        Ok(())
     }
 
     pub(crate) async fn run_account_action(&self, account: &BareJid, action: AccountAction) -> Result<CommandOutcome> {

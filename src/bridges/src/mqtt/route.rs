@@ -179,9 +179,10 @@ impl Route {
                     Some(text) => content.with_text(text),
                     None => content.with("encoding", "base64").with_text(BASE64_STANDARD.encode(payload)),
                 };
-                let request = match payload.is_empty() {
-                    true => request("retract").with("notify", "true").with_child(item),
-                    false => request("publish").with_child(item.with_child(content)),
+                let request = if payload.is_empty() {
+                    request("retract").with("notify", "true").with_child(item)
+                } else {
+                    request("publish").with_child(item.with_child(content))
                 };
                 let iq = Envelope {
                     id: None,

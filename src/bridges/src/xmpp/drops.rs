@@ -55,9 +55,10 @@ impl XmppHandle {
                     RoomEvent::Message(post) => (post.is_text(), post.reactions.is_some()),
                     RoomEvent::Subject(_) | RoomEvent::PrivateMessage { .. } => (false, false),
                 };
-                let sender = match nick.is_empty() || is_reaction {
-                    true => Sender::Nobody,
-                    false => Sender::Occupant { room: room.clone(), nick: nick.clone() },
+                let sender = if nick.is_empty() || is_reaction {
+                    Sender::Nobody
+                } else {
+                    Sender::Occupant { room: room.clone(), nick: nick.clone() }
                 };
                 Some(Origin::xmpp(self.links_of_room(room).next(), sender).incidental(!is_text))
             }

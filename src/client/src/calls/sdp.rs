@@ -298,9 +298,10 @@ pub(super) fn from_jingle(jingle: &Element, is_initiator: bool) -> Result<String
             .chain(transport.children().filter_map(candidate_to_sdp));
         lines.extend(attributes.map(|it| format!("a={}", it.trim_end())));
     }
-    match lines.iter().any(|line| line.contains(char::is_control)) {
-        true => Err(invalid_sdp_error("has a control character")),
-        false => Ok(lines.join("\r\n") + "\r\n"),
+    if lines.iter().any(|line| line.contains(char::is_control)) {
+        Err(invalid_sdp_error("has a control character"))
+    } else {
+        Ok(lines.join("\r\n") + "\r\n")
     }
 }
 

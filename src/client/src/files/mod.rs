@@ -192,9 +192,10 @@ impl Client {
             Some(protocol) => protocol == Protocol::Jingle,
             None => self.info(to.clone(), None).await?.has(jingle::FILE_TRANSFER_NS),
         };
-        let outcome = match is_jingle {
-            true => Box::pin(jingle::send(self, to, file, options)).await,
-            false => Box::pin(stream_initiation::send(self, to, file, options)).await,
+        let outcome = if is_jingle {
+            Box::pin(jingle::send(self, to, file, options)).await
+        } else {
+            Box::pin(stream_initiation::send(self, to, file, options)).await
         };
         match outcome {
             Err(TransferError::Ended(reason)) if reason == "decline" => Err(TransferError::Declined),

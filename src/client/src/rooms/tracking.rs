@@ -240,9 +240,10 @@ impl TrackedRoom {
         messages: impl IntoIterator<Item = RoomMessage> + 'a,
     ) -> impl Iterator<Item = RoomEvent> + 'a {
         messages.into_iter().filter_map(|message| {
-            match message.id.as_ref().is_some_and(|id| self.fetched_archive_ids.contains(id)) {
-                true => None,
-                false => Some(self.track_archive_id(message)),
+            if message.id.as_ref().is_some_and(|id| self.fetched_archive_ids.contains(id)) {
+                None
+            } else {
+                Some(self.track_archive_id(message))
             }
         })
     }

@@ -193,10 +193,7 @@ impl<'a> Session<'a> {
             // The caller has stopped waiting.
             Command::Request(request) if request.reply.is_closed() => Ok(()),
             Command::Request(Request { iq, results_max, reply }) => {
-                match self.connection.pending_requests.add(&iq, results_max, reply) {
-                    true => self.send(iq),
-                    false => Ok(()),
-                }
+                if self.connection.pending_requests.add(&iq, results_max, reply) { self.send(iq) } else { Ok(()) }
             }
         }
     }
@@ -267,10 +264,7 @@ impl<'a> Session<'a> {
             }
             Item::Open(_) => {}
         }
-        match self.connection.management.exceeds_hard_limit() {
-            true => Err(Error::Unacknowledged),
-            false => Ok(()),
-        }
+        if self.connection.management.exceeds_hard_limit() { Err(Error::Unacknowledged) } else { Ok(()) }
     }
 
     /// Handles a keepalive tick. Silence indicates a dead server only while the client is reading (`is_reading`).
@@ -286,9 +280,10 @@ impl<'a> Session<'a> {
             return Err(Error::TimedOut("the server's answer to a ping"));
         }
         self.liveness.is_ping_pending = true;
-        match self.connection.management.is_managed() {
-            true => self.step_stream_management(Input::KeepaliveDue),
-            false => self.send(Envelope::iq(IqType::Get, &random::id(), Some(&Ping.to_element()))),
+        if self.connection.management.is_managed() {
+            self.step_stream_management(Input::KeepaliveDue)
+        } else {
+            self.send(Envelope::iq(IqType::Get, &random::id(), Some(&Ping.to_element())))
         }
     }
 

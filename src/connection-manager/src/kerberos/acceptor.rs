@@ -95,9 +95,10 @@ impl Acceptor {
     /// accept tickets for the keytab's other services, which RFC 4752 §3.2 forbids.
     fn credentials(&self, keytab: &Keytab) -> Result<Vec<Credential>, String> {
         let acquire = |principal| Credential::acquire(principal, &self.keytab_file, &self.replay_cache);
-        match keytab.has_other_services() {
-            true => keytab.xmpp_principals().map(Some).map(acquire).collect(),
-            false => Ok(vec![acquire(None)?]),
+        if keytab.has_other_services() {
+            keytab.xmpp_principals().map(Some).map(acquire).collect()
+        } else {
+            Ok(vec![acquire(None)?])
         }
     }
 

@@ -18,9 +18,10 @@ pub(super) fn account_of(principal: &str, realms: &[&str], domain: &str) -> Resu
     // Active Directory ignores letter case. Any other normalization would give two principals one account.
     // The Turkish İ becomes two characters in lower case.
     let uppercase = escaped.replace('İ', "I\u{307}").to_uppercase();
-    match account.local().is_some_and(|local| local.to_uppercase() == uppercase) {
-        true => Ok(account),
-        false => Err("is not a normalized user name".into()),
+    if account.local().is_some_and(|local| local.to_uppercase() == uppercase) {
+        Ok(account)
+    } else {
+        Err("is not a normalized user name".into())
     }
 }
 

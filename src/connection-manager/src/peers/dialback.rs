@@ -89,11 +89,12 @@ async fn send_request(
 
 /// Authenticates the local domain by dialback on an outgoing stream.
 pub(super) async fn prove_domain(xml: &mut XmlStream, local: &str, remote: &str, key: &str) -> Result<(), CloseCause> {
-    match send_request(xml, "result", (local, remote), None, key).await? {
-        true => Ok(()),
-        false => Err(CloseCause::Lost(
+    if send_request(xml, "result", (local, remote), None, key).await? {
+        Ok(())
+    } else {
+        Err(CloseCause::Lost(
             format!("the peer has refused dialback; check the certificate and the DNS records of {local}").into(),
-        )),
+        ))
     }
 }
 

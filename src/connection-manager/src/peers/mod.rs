@@ -101,9 +101,10 @@ pub(crate) fn accept(shared: &Arc<ManagerState>, socket: TcpStream, address: IpA
     shared.peers.tasks.spawn(async move {
         let mut xml = XmlStream::new(socket);
         let negotiation = async {
-            match is_component {
-                true => component::accept(&context, &mut xml, &admitted, kind == ListenerKind::ComponentTls).await,
-                false => incoming::accept(&context, &mut xml, kind == ListenerKind::DirectTls).await,
+            if is_component {
+                component::accept(&context, &mut xml, &admitted, kind == ListenerKind::ComponentTls).await
+            } else {
+                incoming::accept(&context, &mut xml, kind == ListenerKind::DirectTls).await
             }
         };
         match context.negotiate(negotiation).await {

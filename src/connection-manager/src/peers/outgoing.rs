@@ -107,9 +107,10 @@ pub(super) async fn open_encrypted_stream(
                 Err(_) => resolver().await?.addresses(&route.host).await?,
             };
             let (socket, address) = dns::connect(&route, addresses, allowed).await?;
-            steps.push(match route.is_direct_tls {
-                true => notice!("peer-connected-tls", "connected to {address}, for direct TLS", address),
-                false => notice!("peer-connected-starttls", "connected to {address}, for STARTTLS", address),
+            steps.push(if route.is_direct_tls {
+                notice!("peer-connected-tls", "connected to {address}, for direct TLS", address)
+            } else {
+                notice!("peer-connected-starttls", "connected to {address}, for STARTTLS", address)
             });
             let secured = tokio::time::timeout(
                 time_limit,

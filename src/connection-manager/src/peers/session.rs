@@ -528,11 +528,10 @@ impl Session {
     }
 
     async fn finish(mut self, cause: CloseCause) {
-        match self.negotiated.is_component() {
-            true => tracing::info!(component = %self.negotiated.queue_jid, %cause, "a component has disconnected"),
-            false => {
-                tracing::debug!(queue = %self.negotiated.queue_jid, %cause, "a stream with another server has ended")
-            }
+        if self.negotiated.is_component() {
+            tracing::info!(component = %self.negotiated.queue_jid, %cause, "a component has disconnected")
+        } else {
+            tracing::debug!(queue = %self.negotiated.queue_jid, %cause, "a stream with another server has ended")
         }
         self.pending_poll = None;
         if self.negotiated.is_sending {

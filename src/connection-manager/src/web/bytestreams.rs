@@ -137,9 +137,10 @@ impl Bytestreams {
         let reset_idle_timer = &reset_idle_timer;
         let header = |kind: u8| BytesMut::from(&[&[kind][..], &socket.to_be_bytes()].concat()[..]);
         let exchange = |request: Bytes| async move {
-            let response = match manager == shared.uplink.incarnation() {
-                true => self.handle_request(request).await,
-                false => shared.uplink.relay(manager, request).await.unwrap_or_default(),
+            let response = if manager == shared.uplink.incarnation() {
+                self.handle_request(request).await
+            } else {
+                shared.uplink.relay(manager, request).await.unwrap_or_default()
             };
             reset_idle_timer();
             if response.is_empty() { Err(()) } else { Ok(response.slice(1..)) }

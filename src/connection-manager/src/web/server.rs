@@ -43,9 +43,10 @@ impl WebServer {
     /// Serves a new connection, unless a limit refuses it.
     pub(crate) fn accept(self: &Arc<Self>, stream: TcpStream, peer: IpAddr, scheme: Scheme) {
         let admission = &self.shared.admission;
-        let (admitted, reservation) = match self.is_trusted_proxy(peer) {
-            true => (None, admission.reserve_connection_slot()),
-            false => (admission.admit(peer, TransportLabel::Http, Instant::now()), None),
+        let (admitted, reservation) = if self.is_trusted_proxy(peer) {
+            (None, admission.reserve_connection_slot())
+        } else {
+            (admission.admit(peer, TransportLabel::Http, Instant::now()), None)
         };
         if admitted.is_none() && reservation.is_none() {
             return;

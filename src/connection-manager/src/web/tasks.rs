@@ -23,9 +23,10 @@ impl WebServer {
             let web = self.clone();
             let payload = request.payload();
             self.spawn(async move {
-                let response = match Bytestreams::is_request(&payload) {
-                    true => web.bytestreams.handle_request(payload).await,
-                    false => bosh::answer_relayed_request(&web, &payload).await,
+                let response = if Bytestreams::is_request(&payload) {
+                    web.bytestreams.handle_request(payload).await
+                } else {
+                    bosh::answer_relayed_request(&web, &payload).await
                 };
                 request.respond(response).await;
             });

@@ -51,9 +51,10 @@ impl Context<'_> {
     /// Waits until reads of the store see all earlier writes of the account, including those of messages and of earlier leaders.
     pub async fn wait_for_writes(&self) -> Result<(), StoreError> {
         let messages = &self.account.message_store;
-        match messages.has_pending_writes() || (!messages.is_loaded() && self.store().is_distributed()) {
-            true => self.write(Vec::new()).await,
-            false => self.wait_for_fence().await,
+        if messages.has_pending_writes() || (!messages.is_loaded() && self.store().is_distributed()) {
+            self.write(Vec::new()).await
+        } else {
+            self.wait_for_fence().await
         }
     }
 

@@ -135,6 +135,9 @@ impl AccountAccess {
         // An account at the initial generation accepts any generation, because an imported account brings credentials that another server
         // issued.
         let is_current = |issued| issued == self.generation || self.generation == CredentialGeneration::INITIAL;
-        issued.is_none_or(is_current).then_some(()).ok_or(AccessDenial::Revoked)
+        if !issued.is_none_or(is_current) {
+            return Err(AccessDenial::Revoked);
+        }
+        Ok(())
     }
 }

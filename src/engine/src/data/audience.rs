@@ -36,9 +36,10 @@ impl Audience {
 
     /// Adds or removes a bare JID.
     pub fn set(&mut self, address: &Jid, is_included: bool) {
-        match self.covers(address) == is_included {
-            true => self.exceptions.remove(address),
-            false => self.exceptions.insert(address.clone()),
+        if self.covers(address) == is_included {
+            self.exceptions.remove(address)
+        } else {
+            self.exceptions.insert(address.clone())
         };
     }
 

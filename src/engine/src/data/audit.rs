@@ -27,7 +27,9 @@ pub fn author(message: &Element) -> Option<AccountId> {
 
 /// Takes the author out of a private message from a room, so that only the recipient's stored copy has it.
 pub(crate) fn take_author(message: &mut Arc<Envelope>) -> Option<AccountId> {
-    message.flags.has(Flags::MUC_USER).then_some(())?;
+    if !message.flags.has(Flags::MUC_USER) {
+        return None;
+    }
     let found = author(&message.to_element().ok()?)?;
     Arc::make_mut(message).remove_children(|namespace, _| namespace == NAMESPACE).ok().map(|_| found)
 }

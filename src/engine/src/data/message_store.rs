@@ -106,11 +106,12 @@ impl DedupHash {
         element.retain_children(|child| !is_added(child));
         // If the stanza has extra attributes, serialize the children together. Otherwise each would repeat the stanza's namespace prefix
         // declarations.
-        match message.attributes.is_empty() {
-            true => element.children().for_each(|child| child.write(&mut content, ns::CLIENT)),
-            false => Element::new(ns::CLIENT, "message")
+        if message.attributes.is_empty() {
+            element.children().for_each(|child| child.write(&mut content, ns::CLIENT))
+        } else {
+            Element::new(ns::CLIENT, "message")
                 .with_children(element.children().cloned())
-                .write(&mut content, ns::CLIENT),
+                .write(&mut content, ns::CLIENT)
         }
         let kind = message.kind.attribute().unwrap_or_default();
         Some(Self(digest128(&[b"origin", sender.as_bytes(), recipient.as_bytes(), kind.as_bytes(), &content])))

@@ -121,9 +121,10 @@ impl PasswordRules {
         if text.chars().count() < self.length_min {
             return Err(notice!("password-too-short", "it has fewer than {count} characters", count = self.length_min));
         }
-        match self.denied.contains(&text.to_lowercase()) {
-            true => Err(notice!("password-common", "it is on the list of common passwords")),
-            false => Ok(()),
+        if self.denied.contains(&text.to_lowercase()) {
+            Err(notice!("password-common", "it is on the list of common passwords"))
+        } else {
+            Ok(())
         }
     }
 }

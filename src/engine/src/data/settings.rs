@@ -97,8 +97,9 @@ impl Limits {
     pub fn check_message_size(&self, message: &Envelope) -> Result<(), StanzaError> {
         let limit = self.message_bytes_max();
         let text = || format!("The stanza would be delivered with more than {limit} bytes.");
-        (message.content_size() <= limit)
-            .then_some(())
-            .ok_or_else(|| StanzaError::new(Condition::PolicyViolation).with_text(text()))
+        if message.content_size() > limit {
+            return Err(StanzaError::new(Condition::PolicyViolation).with_text(text()));
+        }
+        Ok(())
     }
 }

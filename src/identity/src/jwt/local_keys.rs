@@ -38,9 +38,12 @@ fn parse_secrets(text: &str) -> Result<Vec<SigningKey>, String> {
         return Err("this is PEM or a JWK, which belongs into key_file".into());
     }
     let lines = text.lines().map(str::trim).filter(|line| !line.is_empty());
-    let key = |line: &str| match line.starts_with('#') {
-        true => Err("a line begins with #; remove comments and old keys, because every line is a key".into()),
-        false => shared_key(line.as_bytes()).map(|key| SigningKey { id: None, key }),
+    let key = |line: &str| {
+        if line.starts_with('#') {
+            Err("a line begins with #; remove comments and old keys, because every line is a key".into())
+        } else {
+            shared_key(line.as_bytes()).map(|key| SigningKey { id: None, key })
+        }
     };
     lines.map(key).collect()
 }

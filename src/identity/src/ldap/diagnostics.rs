@@ -80,7 +80,9 @@ impl Ldap {
         steps.add_info(describe_profile(&user.identity.profile));
         let bound = self.bind(server, &user.dn, &String::from_utf8_lossy(password?.expose())).await;
         steps.record(
-            bound.and_then(|is_valid| is_valid.then_some(()).ok_or("the directory has refused the password".into())),
+            bound.and_then(
+                |is_valid| if is_valid { Ok(()) } else { Err("the directory has refused the password".into()) },
+            ),
             |()| "the password is correct".into(),
         )
     }

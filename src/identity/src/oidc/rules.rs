@@ -33,9 +33,10 @@ pub(super) fn check_audience(audiences: &[String], claims: &Value) -> Result<(),
         return Ok(());
     }
     // All applications of a Keycloak realm get tokens for `account`, so accepting that audience is no remedy.
-    let remedy = match claims["typ"] == "Bearer" || has_value(audience, "account") {
-        true => "in Keycloak, give the client an Audience mapper for Vesta",
-        false => "request a token for Vesta, or add the audience to audiences if it stands for Vesta",
+    let remedy = if claims["typ"] == "Bearer" || has_value(audience, "account") {
+        "in Keycloak, give the client an Audience mapper for Vesta"
+    } else {
+        "request a token for Vesta, or add the audience to audiences if it stands for Vesta"
     };
     Err(refusal_error(format!("the token's audience is not one of {audiences:?}, but {audience}; {remedy}")))
 }

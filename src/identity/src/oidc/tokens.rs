@@ -78,9 +78,10 @@ impl Oidc {
         {
             return Ok(());
         }
-        let remedy = match is_okta_access_token(&jwt.claims) && jwt.claims["aud"] == jwt.claims["iss"] {
-            true => "it is from Okta's org authorization server, so use a custom one, such as /oauth2/default",
-            false => "get a new token, and check that the provider publishes its key",
+        let remedy = if is_okta_access_token(&jwt.claims) && jwt.claims["aud"] == jwt.claims["iss"] {
+            "it is from Okta's org authorization server, so use a custom one, such as /oauth2/default"
+        } else {
+            "get a new token, and check that the provider publishes its key"
         };
         Err(refusal_error(format!("no key of the provider has signed the token; {remedy}")))
     }

@@ -104,9 +104,10 @@ fn read_database_groups(import: &mut Import<'_>) -> Result<Groups> {
     let providers = Providers::of(&import.context, Subject::Group);
     import.for_each_row("ofgroup", "groups", &["groupname"], |_, row| {
         if !providers.includes(Provider::Database) {
-            return Err(match providers.includes(Provider::Ldap) {
-                true => "Openfire ignores the groups in its database, because it uses the directory's".into(),
-                false => Subject::Group.unused_reason().into(),
+            return Err(if providers.includes(Provider::Ldap) {
+                "Openfire ignores the groups in its database, because it uses the directory's".into()
+            } else {
+                Subject::Group.unused_reason().into()
             });
         }
         let group = groups.entry(row.text("groupname").into()).or_default();

@@ -245,9 +245,10 @@ impl Context<'_> {
             && account.local().is_some()
             && !self.importer.was_skipped(account);
         let now = self.importer.options.now;
-        match may_be_new && self.importer.create_account_or_entity("accounts", account, account.as_str(), now)? {
-            true => Ok(()),
-            false => Err("their account is not imported".into()),
+        if may_be_new && self.importer.create_account_or_entity("accounts", account, account.as_str(), now)? {
+            Ok(())
+        } else {
+            Err("their account is not imported".into())
         }
     }
 }

@@ -135,9 +135,10 @@ fn report_changes(jid: &BareJid, row: &Row<'_>, report: &mut Report) {
 
 fn read_subject(jid: &BareJid, row: &Row<'_>, report: &mut Report) -> Option<Envelope> {
     let text = row.clean_text("subject")?;
-    let message = match text.starts_with("<message ") {
-        true => xml::parse_stanza(&text).and_then(without_real_address),
-        false => groupchat_message([("subject", Some(text))]),
+    let message = if text.starts_with("<message ") {
+        xml::parse_stanza(&text).and_then(without_real_address)
+    } else {
+        groupchat_message([("subject", Some(text))])
     };
     message.map_err(|reason| report.record_skipped("room subjects", jid, reason)).ok()
 }

@@ -98,9 +98,8 @@ impl SecurityConfig {
     /// Tries every key and cipher, because an interrupted change of either leaves values of both kinds.
     pub(super) fn decrypt_property(&self, value: &str, iv: Option<&str>) -> Option<String> {
         let iv = iv.and_then(|iv| parse_base64(iv)?.try_into().ok());
-        let decrypt = |key: &PropertyKey| match has_blowfish_shape(value) {
-            true => self.decrypt_blowfish(key, value),
-            false => key.decrypt_aes(value, iv),
+        let decrypt = |key: &PropertyKey| {
+            if has_blowfish_shape(value) { self.decrypt_blowfish(key, value) } else { key.decrypt_aes(value, iv) }
         };
         // CBC is not authenticated, so a wrong key can yield valid padding.
         let is_text = |plain: &String| !plain.chars().any(|it| it.is_control() && !it.is_ascii_whitespace());

@@ -212,9 +212,10 @@ impl Importer {
     fn report_renames(&mut self, survey: &Survey, plan: &Plan) {
         for (old, new) in &plan.new_by_old {
             let has_copy = super::address(&old.name, &old.domain).is_ok_and(|jid| self.is_known(&jid));
-            let reason = match has_copy && !plan.old_by_new.contains_key(old) {
-                true => "renamed by the rename map; the old address exists here too, and keeps its data",
-                false => "renamed by the rename map",
+            let reason = if has_copy && !plan.old_by_new.contains_key(old) {
+                "renamed by the rename map; the old address exists here too, and keeps its data"
+            } else {
+                "renamed by the rename map"
             };
             self.report.record_changed(KIND, format_args!("{old} is now {new}"), reason);
         }

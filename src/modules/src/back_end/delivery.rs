@@ -56,9 +56,10 @@ impl Attempt {
             return Ok(());
         }
         let message = apply_rules(&engine, message).await?;
-        let checked = match routes.is_host(sender.domain()) {
-            true => sender::check(call, &sender, &message).await?,
-            false => Some((message, false)),
+        let checked = if routes.is_host(sender.domain()) {
+            sender::check(call, &sender, &message).await?
+        } else {
+            Some((message, false))
         };
         let Some((message, is_archived)) = checked else { return Ok(()) };
         self.may_have_delivered = true;

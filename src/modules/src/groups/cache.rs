@@ -226,10 +226,7 @@ impl HostGroups {
             return Ok(permit);
         }
         let permit = self.read_gate.acquire().await;
-        match store.is_away() {
-            true => Err(StoreError::Unavailable("the groups cannot be read".into())),
-            false => Ok(permit),
-        }
+        if store.is_away() { Err(StoreError::Unavailable("the groups cannot be read".into())) } else { Ok(permit) }
     }
 
     async fn read_changed_bookmarks(&self, store: &dyn Store) -> Result<(), StoreError> {

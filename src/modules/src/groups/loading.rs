@@ -142,9 +142,10 @@ impl GroupLoader<'_> {
             {
                 let written = &change.added | &change.renamed;
                 let is_loaded = lock(self.index).has_members_of(id);
-                let mut members = match is_loaded {
-                    true => read_members(self.store, address, &written).await?,
-                    false => written.into_iter().map(|it| (it, Some(String::new()))).collect(),
+                let mut members = if is_loaded {
+                    read_members(self.store, address, &written).await?
+                } else {
+                    written.into_iter().map(|it| (it, Some(String::new()))).collect()
                 };
                 members.extend(change.removed.into_iter().map(|it| (it, None)));
                 lock(self.index).edit(id, header, known.is_confirmed || !is_lookup, members);
@@ -162,14 +163,16 @@ impl GroupLoader<'_> {
         header: Option<Arc<Header>>,
     ) -> Result<(), StoreError> {
         let account_count = lock(self.index).account_count();
-        let members = match header.is_some() && account_count > 0 {
-            true => read_member_page(self.store, address, "", account_count + 1).await?,
-            false => Default::default(),
+        let members = if header.is_some() && account_count > 0 {
+            read_member_page(self.store, address, "", account_count + 1).await?
+        } else {
+            Default::default()
         };
         let mut index = lock(self.index);
-        match members.len() > account_count {
-            true => index.forget_all_accounts(),
-            false => index.forget_accounts(members.keys()),
+        if members.len() > account_count {
+            index.forget_all_accounts()
+        } else {
+            index.forget_accounts(members.keys())
         }
         index.put_header(id, header, true);
         Ok(())

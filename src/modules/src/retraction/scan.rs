@@ -30,9 +30,12 @@ impl Scan {
         let batch = store.log_page(owner, &query).await?;
         self.messages_left = self.messages_left.saturating_sub(batch.len());
         self.bytes_left = self.bytes_left.saturating_sub(batch.iter().map(|it| it.stanza.len()).sum());
-        self.rest = (batch.len() >= query.limit as usize).then(|| match query.backwards {
-            true => StoredQuery { before: batch.first().map(|it| it.id), ..query },
-            false => StoredQuery { after: batch.last().map(|it| it.id), ..query },
+        self.rest = (batch.len() >= query.limit as usize).then(|| {
+            if query.backwards {
+                StoredQuery { before: batch.first().map(|it| it.id), ..query }
+            } else {
+                StoredQuery { after: batch.last().map(|it| it.id), ..query }
+            }
         });
         Ok(Some(batch))
     }

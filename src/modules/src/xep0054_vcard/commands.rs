@@ -121,9 +121,10 @@ fn write_field(card: &mut Element, (outer, inner): (&'static str, Option<&'stati
 
 /// Fails if the module is disabled at the domain.
 pub fn check_enabled(call: &CommandContext, domain: &str) -> Result<()> {
-    match call.engine().hooks(domain).is_none_or(|hooks| hooks.has_module("vcard")) {
-        true => Ok(()),
-        false => Err(invalid!("vcard-disabled", "modules.vcard is disabled at {domain}", domain).at("name")),
+    if call.engine().hooks(domain).is_none_or(|hooks| hooks.has_module("vcard")) {
+        Ok(())
+    } else {
+        Err(invalid!("vcard-disabled", "modules.vcard is disabled at {domain}", domain).at("name"))
     }
 }
 

@@ -94,11 +94,12 @@ impl Transaction<'_> {
         } else {
             limit / 16
         };
-        match bytes + self.node_bytes() > limit.saturating_add(reserve) {
-            true => Err(quota_exceeded(format!(
+        if bytes + self.node_bytes() > limit.saturating_add(reserve) {
+            Err(quota_exceeded(format!(
                 "The items, with their ids and nodes, would exceed the quota of {limit} bytes."
-            ))),
-            false => Ok(()),
+            )))
+        } else {
+            Ok(())
         }
     }
 

@@ -72,10 +72,13 @@ impl Service for Pubsub {
             }
             StanzaType::Presence(_) => return,
             _ if !stanza.kind.may_be_answered() => return,
-            _ if is_service_itself(&context.account.jid) => match self.name_instant_node(context, &stanza) {
-                true => return,
-                false => self.handle_service_request(context, from, &stanza).await,
-            },
+            _ if is_service_itself(&context.account.jid) => {
+                if self.name_instant_node(context, &stanza) {
+                    return;
+                } else {
+                    self.handle_service_request(context, from, &stanza).await
+                }
+            }
             _ => self.handle_node_request(context, from, &stanza, &mut notifications).await,
         };
         if matches!((stanza.kind, &outcome), (StanzaType::Iq(_), _) | (StanzaType::Message(_), Err(_))) {
@@ -273,9 +276,10 @@ impl Pubsub {
         let paging = CatalogPaging::parse(query, if sees_all { ALL_NODES } else { PUBLIC_NODES })?;
         let memberships = &if sees_all { Vec::new() } else { load_memberships(context, service, from).await? };
         let read = |query| async move {
-            match sees_all {
-                true => NODES.read(context.store(), service, &query, &|_| true).await,
-                false => read_discoverable(context, &query, memberships.iter().cloned().collect()).await,
+            if sees_all {
+                NODES.read(context.store(), service, &query, &|_| true).await
+            } else {
+                read_discoverable(context, &query, memberships.iter().cloned().collect()).await
             }
         };
         let size = context.store().catalog_size(service.domain(), NODES_KEY).await?;

@@ -102,9 +102,10 @@ impl Transaction<'_> {
         if is_new {
             self.announce_subscription(name, &jid, "subscribed", Vec::new())?;
         }
-        match is_pending {
-            true => self.request_approval(name, &jid)?,
-            false => self.send_last_item(context, name, &jid).await?,
+        if is_pending {
+            self.request_approval(name, &jid)?
+        } else {
+            self.send_last_item(context, name, &jid).await?
         }
         Ok(wrap_in_pubsub(result))
     }

@@ -277,9 +277,10 @@ impl<'p> Transaction<'p> {
     }
 
     pub(super) fn affiliation(&self, node: &Node, jid: &Jid) -> Affiliation {
-        match self.owns_all_nodes(jid) {
-            true => Affiliation::Owner,
-            false => node.members.get(jid.bare_str()).map_or(Affiliation::None, |member| member.affiliation),
+        if self.owns_all_nodes(jid) {
+            Affiliation::Owner
+        } else {
+            node.members.get(jid.bare_str()).map_or(Affiliation::None, |member| member.affiliation)
         }
     }
 

@@ -54,8 +54,9 @@ async fn remove_node(call: CommandContext, OneNode { account, node }: OneNode) -
     }
     call.request(&account, AsOwner(Set(Delete { node: node.clone() }))).await?;
     // The delete request returns no result, so list the nodes again to check that the node is gone.
-    match node_names(&call, &account).await?.contains(&node) {
-        true => Err(failure!(Unavailable, "pep-node-not-removed", "the node could not be removed; try again")),
-        false => done!("pep-node-removed", "Removed the node {node:?}.", node),
+    if node_names(&call, &account).await?.contains(&node) {
+        Err(failure!(Unavailable, "pep-node-not-removed", "the node could not be removed; try again"))
+    } else {
+        done!("pep-node-removed", "Removed the node {node:?}.", node)
     }
 }

@@ -135,10 +135,7 @@ async fn search_unretracted(
             return Ok(found);
         }
         query.limit = retracted.len() as u32;
-        match query.backwards {
-            true => query.before = ids.into_iter().min(),
-            false => query.after = ids.into_iter().max(),
-        }
+        if query.backwards { query.before = ids.into_iter().min() } else { query.after = ids.into_iter().max() }
     }
 }
 

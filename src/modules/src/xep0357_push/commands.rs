@@ -174,7 +174,10 @@ struct DeviceRemover;
 impl Respond<RemoveDevice, Error> for DeviceRemover {
     async fn respond(&self, context: &mut Context<'_>, RemoveDevice(device): RemoveDevice) -> Result<()> {
         let count = stored::remove(context, |it| device.matches(it)).await?;
-        (count > 0).then_some(()).ok_or_else(|| device.not_found())
+        if count == 0 {
+            return Err(device.not_found());
+        }
+        Ok(())
     }
 }
 

@@ -77,11 +77,10 @@ async fn is_muted(context: &mut Context<'_>, registration: &Registration, summar
 fn message_key(stanza: &Envelope, Content { sender, id, body, .. }: &Content) -> Option<MessageKey> {
     let stored_id = stanza.stored_id();
     let hasher = BuildHasherDefault::<DefaultHasher>::new();
-    match is_groupchat(stanza) {
-        true => {
-            (stored_id > 0 || id.is_some()).then(|| MessageKey::Room(hasher.hash_one((stored_id, sender, id, body))))
-        }
-        false => (stored_id > 0).then_some(MessageKey::Stored(stored_id)),
+    if is_groupchat(stanza) {
+        (stored_id > 0 || id.is_some()).then(|| MessageKey::Room(hasher.hash_one((stored_id, sender, id, body))))
+    } else {
+        (stored_id > 0).then_some(MessageKey::Stored(stored_id))
     }
 }
 
@@ -133,10 +132,11 @@ impl Notifier {
                 continue;
             }
             history.missed_messages += u64::from(summary.is_alert);
-            let content = match is_native {
-                true => native_content(context, &summary).await,
+            let content = if is_native {
+                native_content(context, &summary).await
+            } else {
                 // Without a conversation, one deferred notification stands for all.
-                false => Content { conversation: None, retraction_keys: Default::default(), ..summary.content.clone() },
+                Content { conversation: None, retraction_keys: Default::default(), ..summary.content.clone() }
             };
             self.send_or_defer(context, registration, history, content).await;
         }

@@ -94,10 +94,8 @@ pub(super) struct Summary {
 
 impl Summary {
     pub(super) fn new(context: &Context<'_>, stanza: &Envelope) -> Option<Self> {
-        let inner = match stanza.flags.has(Flags::FEED) {
-            true => mucsub::unwrap(stanza).map(|(_, message)| message),
-            false => None,
-        };
+        let inner =
+            if stanza.flags.has(Flags::FEED) { mucsub::unwrap(stanza).map(|(_, message)| message) } else { None };
         let inner_from = inner.as_ref().and_then(|it| Jid::parse(it.attribute("from")?).ok());
         let from = inner_from.or_else(|| stanza.from.clone())?;
         let message = inner.or_else(|| stanza.to_element().ok())?;

@@ -112,9 +112,10 @@ async fn load_reports(context: &mut Context<'_>) -> Result<Vec<Report>, StoreErr
 
 async fn save_reports(context: &Context<'_>, reports: Vec<Report>) -> Result<(), StoreError> {
     let key = REPORTS_KEY.into();
-    let change = match reports.is_empty() {
-        true => Change::DataRemove { key },
-        false => Change::DataPut { key, value: ReportList { last: None, reports }.encode().to_bytes("") },
+    let change = if reports.is_empty() {
+        Change::DataRemove { key }
+    } else {
+        Change::DataPut { key, value: ReportList { last: None, reports }.encode().to_bytes("") }
     };
     context.write(vec![change]).await
 }

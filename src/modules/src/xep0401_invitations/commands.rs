@@ -116,9 +116,10 @@ async fn with_user_name(call: &CommandContext, domain: &Jid, name: &str) -> Resu
     let name = name.strip_suffix(&format!("@{}", domain.domain())).unwrap_or(name);
     let address = Jid::from_parts(Some(name), domain.domain(), None)
         .map_err(|_| invalid!("invitation-name-invalid", "the invited user name is not valid").at("user_name"))?;
-    match call.database().account_exists(&address.to_bare()).await? {
-        true => Err(failure!(Conflict, "invitation-name-taken", "the invited user name is taken").at("user_name")),
-        false => Ok(address),
+    if call.database().account_exists(&address.to_bare()).await? {
+        Err(failure!(Conflict, "invitation-name-taken", "the invited user name is taken").at("user_name"))
+    } else {
+        Ok(address)
     }
 }
 

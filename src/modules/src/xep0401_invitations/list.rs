@@ -41,9 +41,10 @@ pub(super) async fn page(call: &CommandContext, service: &BareJid, listing: &Lis
         return catalog_page(call, service, listing, order).await;
     }
     let all = call.request(service, List {}).await?.invitations.into_iter().map(row);
-    match has_search(listing) {
-        true => listing.searched_page(all, |it| format!("{} {} {} {}", it.id, it.user_name, it.creator, it.expires)),
-        false => listing.searched_short_list(all.collect(), |it| &it.id),
+    if has_search(listing) {
+        listing.searched_page(all, |it| format!("{} {} {} {}", it.id, it.user_name, it.creator, it.expires))
+    } else {
+        listing.searched_short_list(all.collect(), |it| &it.id)
     }
 }
 

@@ -119,9 +119,10 @@ impl<'p> MergedView<'p> {
 
     /// The part of a client's legacy list that is stored.
     pub(super) async fn own_part(&self, context: &Context<'_>, submitted: &Element) -> Result<Element, Refusal> {
-        Ok(match self.shared.may_be_in(submitted) {
-            true => self.shared.remove_from(submitted, &self.own_list(context).await?.1),
-            false => submitted.clone(),
+        Ok(if self.shared.may_be_in(submitted) {
+            self.shared.remove_from(submitted, &self.own_list(context).await?.1)
+        } else {
+            submitted.clone()
         })
     }
 

@@ -127,9 +127,10 @@ fn to_entry(bookmark: &Bookmark, nickname: Option<&str>) -> Element {
 }
 
 fn target(entry: &Element) -> Option<String> {
-    match entry.is(LEGACY_NODE, "url") {
-        true => entry.attribute("url").map(str::to_owned),
-        false => room_jid(entry).map(|room| room.to_string()),
+    if entry.is(LEGACY_NODE, "url") {
+        entry.attribute("url").map(str::to_owned)
+    } else {
+        room_jid(entry).map(|room| room.to_string())
     }
 }
 

@@ -170,9 +170,10 @@ impl Search<'_> {
                 let Some(summary) = summarize(message) else { continue };
                 let weight = u64::from(summary.kind == Kind::Instant);
                 if self.archive_id == Some(message.id) || summary.id_hashes.contains(&self.id_hash) {
-                    let count = match backwards {
-                        true => self.end.count.saturating_sub(passed),
-                        false => self.end.count.min(self.read.count + passed + weight),
+                    let count = if backwards {
+                        self.end.count.saturating_sub(passed)
+                    } else {
+                        self.end.count.min(self.read.count + passed + weight)
                     };
                     return Ok(Some(Position { id: message.id, count }));
                 }

@@ -260,8 +260,9 @@ impl Respond<Forget, Error> for Lister {
 
 /// Removes a private conversation with a room's occupant from an account's inbox, also while the module is disabled.
 pub async fn forget_conversation(call: &CommandContext, account: &BareJid, occupant: vesta_xmpp::Jid) -> Result<()> {
-    match call.engine().hooks(account.domain()).is_some_and(|hooks| hooks.has_module(NAME)) {
-        true => call.send_json(account, Forget(Address(occupant))).await,
-        false => Ok(call.database().delete_uncached_value(account, &super::cache::key(&occupant, false)).await?),
+    if call.engine().hooks(account.domain()).is_some_and(|hooks| hooks.has_module(NAME)) {
+        call.send_json(account, Forget(Address(occupant))).await
+    } else {
+        Ok(call.database().delete_uncached_value(account, &super::cache::key(&occupant, false)).await?)
     }
 }

@@ -156,9 +156,10 @@ pub(super) async fn load_all(context: &Context<'_>, selection: Selection) -> Res
 async fn load_positions(context: &Context<'_>) -> Result<(Vec<Group>, Vec<Change>), StoreError> {
     let store = context.store();
     let account = &context.account.jid;
-    let mut subscriptions = match context.hooks.has_module("mucsub") {
-        true => BTreeMap::from_iter(subscriptions_of(store, account).await?),
-        false => BTreeMap::new(),
+    let mut subscriptions = if context.hooks.has_module("mucsub") {
+        BTreeMap::from_iter(subscriptions_of(store, account).await?)
+    } else {
+        BTreeMap::new()
     };
     subscriptions.retain(|room, _| is_in_force(context, room));
     let readers = BTreeMap::from_iter(store.values_granted_to(account, READER_KEY_PREFIX, POSITIONS_MAX).await?);

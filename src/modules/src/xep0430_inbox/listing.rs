@@ -199,9 +199,10 @@ async fn loaded_entries(context: &mut Context<'_>, chats: Chats, cutoff: StoredI
     let mut expired = Vec::new();
     for (peer, chat) in chats.visible(context) {
         let unread = chat.timeline.unread(chat.read, cutoff);
-        match chat.timeline.is_expired(cutoff) {
-            true => expired.push(peer.clone()),
-            false => entries.push(Entry::new(Conversation::Chat(peer.clone()), &chat.timeline, unread, cutoff)),
+        if chat.timeline.is_expired(cutoff) {
+            expired.push(peer.clone())
+        } else {
+            entries.push(Entry::new(Conversation::Chat(peer.clone()), &chat.timeline, unread, cutoff))
         }
     }
     chats.cache(context);

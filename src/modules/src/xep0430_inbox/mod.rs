@@ -141,9 +141,10 @@ impl Indexer for Inbox {
         context: &mut Context<'_>,
         message: &ArchivedMessage<'_>,
     ) -> Result<Vec<Change>, StoreError> {
-        Ok(Vec::from_iter(match context.routes.is_host(context.account.jid.domain()) {
-            true => chats::remove(context, message).await?,
-            false => room::remove(context, message).await?,
+        Ok(Vec::from_iter(if context.routes.is_host(context.account.jid.domain()) {
+            chats::remove(context, message).await?
+        } else {
+            room::remove(context, message).await?
         }))
     }
 

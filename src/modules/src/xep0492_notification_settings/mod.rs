@@ -89,7 +89,10 @@ fn check_item(item: &Element) -> Result<(), &'static str> {
     let notify = notify.ok_or("The payload must be <notify xmlns='urn:xmpp:notification-settings:1'/>.")?;
     let mut settings = notify.children().filter(|it| it.namespace() == notify.namespace());
     let is_valid = settings.all(|it| ["always", "on-mention", "never", "advanced"].contains(&it.name()));
-    is_valid.then_some(()).ok_or("A setting must be <always/>, <on-mention/> or <never/>.")
+    if !is_valid {
+        return Err("A setting must be <always/>, <on-mention/> or <never/>.");
+    }
+    Ok(())
 }
 
 /// Whether the item with this node and id is a setting for the conversation with `contact`.

@@ -63,9 +63,10 @@ pub(super) fn is_visible(payload: &Value) -> bool {
 
 fn check_apple_id(key: &str, id: &str) -> Result<(), String> {
     let is_valid = id.len() == 10 && id.bytes().all(|byte| byte.is_ascii_alphanumeric());
-    is_valid
-        .then_some(())
-        .ok_or_else(|| format!("{key}: set the 10 letters and digits from the Apple developer account"))
+    if !is_valid {
+        return Err(format!("{key}: set the 10 letters and digits from the Apple developer account"));
+    }
+    Ok(())
 }
 
 /// Apple does not promise a length. Tokens have 32 bytes on devices, and more in the simulator.

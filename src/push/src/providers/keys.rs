@@ -103,9 +103,12 @@ impl SigningKey {
 
 /// Also accepts indented lines, and spaces or `\n` for line breaks, as is common in environment variables.
 fn parse_pem(text: &str) -> Option<PrivateKeyDer<'static>> {
-    let to_line = |part: &str| match part.starts_with("BEGIN ") || part.starts_with("END ") {
-        true => format!("-----{part}-----"),
-        false => part.split_whitespace().collect(),
+    let to_line = |part: &str| {
+        if part.starts_with("BEGIN ") || part.starts_with("END ") {
+            format!("-----{part}-----")
+        } else {
+            part.split_whitespace().collect()
+        }
     };
     let text = Vec::from_iter(text.replace("\\n", "\n").split("-----").map(to_line)).join("\n");
     PrivateKeyDer::from_pem_slice(text.as_bytes()).ok()

@@ -416,10 +416,11 @@ impl Router {
             // An existing member presents no token. Its disk id identifies it.
             let has_matching_disk = |entry: &RouterEntry| entry.info.node == node && entry.disk_id == request.disk_id;
             if !meta.read(|machine| machine.0.router_entries().any(has_matching_disk)) {
-                return match meta.is_leader_now() {
-                    true => Admission::Refused(format!("node {node} is registered with a different data directory")),
+                return if meta.is_leader_now() {
+                    Admission::Refused(format!("node {node} is registered with a different data directory"))
+                } else {
                     // The leader of `meta` may have newer membership data than this replica, so let it decide.
-                    false => Admission::Redirect(self.meta_leader_address()),
+                    Admission::Redirect(self.meta_leader_address())
                 };
             }
         } else {

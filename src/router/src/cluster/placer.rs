@@ -438,9 +438,10 @@ async fn request_shard_change(router: &Arc<Router>, holders: &[RouterInfo], chan
     let mut holders: Vec<_> = holders.iter().collect();
     holders.sort_by_key(|holder| Some(holder.node) != known);
     for holder in holders {
-        let outcome = match holder.node == router.node_id() {
-            true => Ok(shards::change_shard(router, change.clone()).await),
-            false => router.dialers.cluster.change_shard(&holder.address, change.clone()).await,
+        let outcome = if holder.node == router.node_id() {
+            Ok(shards::change_shard(router, change.clone()).await)
+        } else {
+            router.dialers.cluster.change_shard(&holder.address, change.clone()).await
         };
         match outcome {
             Ok(Ok(_)) => return Ok(()),

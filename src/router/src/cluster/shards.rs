@@ -272,13 +272,10 @@ pub(crate) fn set_leader_active(router: &RouterCore, leader: &Arc<ShardLeader>, 
         if leader.state.fence.generation < layout {
             return tracing::debug!(shard = %leader.shard, "stopping a shard that resharding has replaced");
         }
-        match leader.may_be_deposed() {
-            true => {
-                tracing::warn!(shard = %leader.shard, term = leader.state.fence.term, "no quorum responds; suspending the shard's leadership. Check the other routers")
-            }
-            false => {
-                tracing::info!(shard = %leader.shard, term = leader.state.fence.term, "suspending the shard's leadership for a transfer")
-            }
+        if leader.may_be_deposed() {
+            tracing::warn!(shard = %leader.shard, term = leader.state.fence.term, "no quorum responds; suspending the shard's leadership. Check the other routers")
+        } else {
+            tracing::info!(shard = %leader.shard, term = leader.state.fence.term, "suspending the shard's leadership for a transfer")
         }
     }
 }

@@ -289,16 +289,16 @@ impl Journal {
     /// Removes the placeholder account of an empty queue.
     pub(super) async fn remove_placeholder_account(&mut self) -> Result<(), StoreError> {
         self.is_account_created = false;
-        match self.leader.peer_queues().router.store.account_exists(&self.placeholder_account).await? {
-            true => self
-                .leader
+        if self.leader.peer_queues().router.store.account_exists(&self.placeholder_account).await? {
+            self.leader
                 .peer_queues()
                 .router
                 .store
                 .remove_account(self.leader.peer_queues().fence, &self.placeholder_account)
                 .await
-                .map(drop),
-            false => Ok(()),
+                .map(drop)
+        } else {
+            Ok(())
         }
     }
 }

@@ -113,9 +113,10 @@ impl Drop for AttachedLink<'_> {
         });
         leaders.iter().for_each(|leader| leader.state.group.hasten());
         for lost in in_flight {
-            match leaders.iter().any(|leader| leader.delivery.was_sent_in_this_term(&lost)) {
-                true => lost.guard.mark_done(),
-                false => self.router.requeue_unconfirmed(lost.shard, lost.stanza, lost.guard),
+            if leaders.iter().any(|leader| leader.delivery.was_sent_in_this_term(&lost)) {
+                lost.guard.mark_done()
+            } else {
+                self.router.requeue_unconfirmed(lost.shard, lost.stanza, lost.guard)
             }
         }
         // A pool's links end together.
@@ -280,16 +281,13 @@ fn handle_frame(router: &Arc<Router>, handle: &Arc<ManagerHandle>, frame: ToRout
         }
         ToRouter::Taken { last_receipt, refused_receipts } => {
             for refused_receipts in handle.handle_receipt(last_receipt, &refused_receipts) {
-                match router
+                if router
                     .shard_leader_in_any_phase(refused_receipts.shard)
                     .is_some_and(|leader| leader.delivery.on_delivery_refused(&refused_receipts))
                 {
-                    true => refused_receipts.guard.mark_done(),
-                    false => router.requeue_unconfirmed(
-                        refused_receipts.shard,
-                        refused_receipts.stanza,
-                        refused_receipts.guard,
-                    ),
+                    refused_receipts.guard.mark_done()
+                } else {
+                    router.requeue_unconfirmed(refused_receipts.shard, refused_receipts.stanza, refused_receipts.guard)
                 }
             }
         }

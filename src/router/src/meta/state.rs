@@ -222,11 +222,12 @@ impl MetaState {
     fn recover_shard(&mut self, shard: ShardId, generation: u64, recovering_node: NodeId) -> MetaOutcome {
         let group = GroupId(self.last_group_id + 1);
         let outcome = self.update_placement(shard, |placement| {
-            let mut earlier_groups = match placement.voters == [recovering_node] {
+            let mut earlier_groups = if placement.voters == [recovering_node] {
                 // Keep the earlier groups, because the recovering router may not have initialized the group of its previous
                 // recovery yet.
-                true => std::mem::take(&mut placement.earlier_groups),
-                false => Vec::new(),
+                std::mem::take(&mut placement.earlier_groups)
+            } else {
+                Vec::new()
             };
             earlier_groups
                 .extend(placement.replica_nodes().any(|holder| holder == recovering_node).then_some(placement.group));

@@ -141,10 +141,7 @@ impl ManagerHandle {
         self.receipt_received.notify_waiters();
         // Complete the guards outside the lock, because completing a frame may deliver its response over this link.
         for (number, stanza) in acked {
-            match refused.contains(&number) {
-                true => refused_stanzas.push(stanza),
-                false => stanza.guard.mark_done(),
-            }
+            if refused.contains(&number) { refused_stanzas.push(stanza) } else { stanza.guard.mark_done() }
         }
         refused_stanzas
     }

@@ -37,9 +37,10 @@ impl RouterCore {
 
     /// Routes a stanza that needs no ack, or drops it if the forwarding queues are congested.
     pub fn route_best_effort(self: &Arc<Self>, stanza: Arc<Envelope>) {
-        match self.lanes.is_congested() {
-            true => _ = self.metrics.stanzas_dropped.inc(),
-            false => self.route(RoutedStanza::untracked(stanza)),
+        if self.lanes.is_congested() {
+            _ = self.metrics.stanzas_dropped.inc()
+        } else {
+            self.route(RoutedStanza::untracked(stanza))
         }
     }
 
@@ -92,9 +93,10 @@ impl RouterCore {
             if self.engine().routes().is_local(to.domain()) {
                 let shard = shard_of(to.bare_str(), self.shard_count());
                 // A single recipient, as for a node's last published item or a room's occupant list, needs no grouping by shard.
-                match is_single {
-                    true => return self.send_to_shards(stanza, [(shard, [to.clone()].into())], term, guard),
-                    false => by_shard.entry(shard).or_default().push(to.clone()),
+                if is_single {
+                    return self.send_to_shards(stanza, [(shard, [to.clone()].into())], term, guard);
+                } else {
+                    by_shard.entry(shard).or_default().push(to.clone())
                 }
             } else {
                 // Other servers and components take no broadcasts, so each of their recipients gets a separate stanza.
@@ -230,9 +232,10 @@ impl RouterCore {
             let Some(IngressId { session, epoch, .. }) = frame else { return false };
             guard.defer_response(SessionKey { number: session.number, epoch: epoch.0 }, &Arc::new(answer))
         };
-        match stanza.error(error).is_some_and(is_deferred) {
-            true => _ = self.metrics.stanzas_bounced.inc(),
-            false => self.bounce(&stanza, error),
+        if stanza.error(error).is_some_and(is_deferred) {
+            _ = self.metrics.stanzas_bounced.inc()
+        } else {
+            self.bounce(&stanza, error)
         }
         guard.mark_done();
     }

@@ -245,18 +245,20 @@ async fn partitioned_router_causes_no_elections() {
     };
     for is_one_way in [true, false] {
         let cluster = TestCluster::three_routers().await;
-        match is_one_way {
-            true => cluster.network.drop_outgoing(ROUTER_NAMES[0]),
-            false => cluster.network.partition(ROUTER_NAMES[0]),
+        if is_one_way {
+            cluster.network.drop_outgoing(ROUTER_NAMES[0])
+        } else {
+            cluster.network.partition(ROUTER_NAMES[0])
         }
         // Wait until the other routers lead all shards and have balanced them.
         tokio::time::sleep(Duration::from_secs(30)).await;
         let terms_while_partitioned = terms(&cluster);
         tokio::time::sleep(Duration::from_secs(60)).await;
         assert_eq!(terms(&cluster), terms_while_partitioned, "mute: {is_one_way}");
-        match is_one_way {
-            true => cluster.network.restore_outgoing(ROUTER_NAMES[0]),
-            false => cluster.network.heal(ROUTER_NAMES[0]),
+        if is_one_way {
+            cluster.network.restore_outgoing(ROUTER_NAMES[0])
+        } else {
+            cluster.network.heal(ROUTER_NAMES[0])
         }
         await_with_timeout("placement has converged", cluster.wait_until_converged()).await;
         let after = terms(&cluster);

@@ -228,9 +228,10 @@ impl RouterDialer {
     /// Checks whether a response can get back. The request may have taken effect even if it cannot.
     fn check_reply_path(&self, from: &RouterInfo) -> Result<(), LinkError> {
         self.reachable_node(&from.address)?;
-        match self.network.drops_outgoing(&from.address) {
-            true => Err(LinkError::Unreachable { address: from.address.to_string(), reason: "mute".into() }),
-            false => Ok(()),
+        if self.network.drops_outgoing(&from.address) {
+            Err(LinkError::Unreachable { address: from.address.to_string(), reason: "mute".into() })
+        } else {
+            Ok(())
         }
     }
 

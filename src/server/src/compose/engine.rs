@@ -105,9 +105,10 @@ impl EngineBuilder {
         let engine = vesta_engine::engine::Settings {
             roster_items_max: settings.limits.roster_items,
             scram_iterations: settings.authentication.scram_iterations,
-            logins: match self.has_identity_providers {
-                false => Default::default(),
-                true => super::authentication::policies(settings, &plugins)?,
+            logins: if self.has_identity_providers {
+                super::authentication::policies(settings, &plugins)?
+            } else {
+                Default::default()
             },
             inspector: plugins.inspector(),
             observer: plugins.observer(),

@@ -74,8 +74,11 @@ pub async fn add_file_store_check(health: &Health, manager: ManagerControl) {
     if tokio::time::timeout(FILE_STORE_WAIT, checked.cancelled()).await.is_err() {
         tracing::warn!("the file store has not answered yet, so uploads may fail; run `vesta check files`");
     }
-    health.set_optional("files", move || match checked.is_cancelled() {
-        true => manager.file_store_problem(),
-        false => Some("the file store has not answered yet".into()),
+    health.set_optional("files", move || {
+        if checked.is_cancelled() {
+            manager.file_store_problem()
+        } else {
+            Some("the file store has not answered yet".into())
+        }
     });
 }

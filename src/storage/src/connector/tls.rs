@@ -79,9 +79,10 @@ impl TlsSettings {
 
 /// Reads at least one item. `source` is a path, or the PEM text itself.
 fn read_pem<T: PemObject>(parameter: &str, source: &str) -> Result<Vec<T>, String> {
-    let pem = match source.contains("-----BEGIN") {
-        true => source.trim().as_bytes().to_vec(),
-        false => std::fs::read(source).map_err(|error| format!("cannot read {parameter} {source}: {error}"))?,
+    let pem = if source.contains("-----BEGIN") {
+        source.trim().as_bytes().to_vec()
+    } else {
+        std::fs::read(source).map_err(|error| format!("cannot read {parameter} {source}: {error}"))?
     };
     let items = T::pem_slice_iter(&pem).collect::<Result<Vec<_>, _>>().ok().filter(|items| !items.is_empty());
     items.ok_or_else(|| format!("{parameter} has no usable content; it must be an unencrypted PEM file"))

@@ -84,9 +84,10 @@ async fn forward(mut client: UnixStream, target: Arc<Target>) -> io::Result<()> 
     let length = client.read_u32().await?;
     let mut startup = length.to_be_bytes().to_vec();
     (&mut client).take(length.saturating_sub(4).into()).read_to_end(&mut startup).await?;
-    let password = match target.requires_channel_binding {
-        true => Some(channel_binding::request_password(&mut client).await?),
-        false => None,
+    let password = if target.requires_channel_binding {
+        Some(channel_binding::request_password(&mut client).await?)
+    } else {
+        None
     };
     let connecting = async {
         let mut server = connect(target, &startup).await?;

@@ -25,9 +25,10 @@ async fn backfill(store: &SqlStore) {
 
 /// A distributed store has no totals, so the inbox adds up the values.
 async fn totals(store: &SqlStore, account: &vesta_xmpp::BareJid) -> Result<Option<Totals>, vesta_engine::StoreError> {
-    match store.is_distributed() {
-        true => Ok(Some(vesta_engine::inbox_index::totals(&store.data_with_prefix(account, KEY_PREFIX).await?))),
-        false => store.inbox_totals(account).await,
+    if store.is_distributed() {
+        Ok(Some(vesta_engine::inbox_index::totals(&store.data_with_prefix(account, KEY_PREFIX).await?)))
+    } else {
+        store.inbox_totals(account).await
     }
 }
 

@@ -257,9 +257,10 @@ async fn join_in_order<T>(futures: impl Iterator<Item = impl Future<Output = T>>
                 *outcome = Some(value);
             }
         }
-        match pending.iter().all(|(_, outcome)| outcome.is_some()) {
-            true => std::task::Poll::Ready(()),
-            false => std::task::Poll::Pending,
+        if pending.iter().all(|(_, outcome)| outcome.is_some()) {
+            std::task::Poll::Ready(())
+        } else {
+            std::task::Poll::Pending
         }
     })
     .await;

@@ -103,9 +103,10 @@ impl Scope {
         if prefix == "xmlns" || (!prefix.is_empty() && (text == ns::XMLNS || (prefix == "xml") != (text == ns::XML))) {
             return Err(malformed_error("a reserved prefix or namespace is declared"));
         }
-        let namespace = match text.len() < INTERNED_NAMESPACE_BYTES_MIN {
-            true => text.into(),
-            false => self.interned_namespaces.entry(text.into()).or_insert_with(|| text.into()).clone(),
+        let namespace = if text.len() < INTERNED_NAMESPACE_BYTES_MIN {
+            text.into()
+        } else {
+            self.interned_namespaces.entry(text.into()).or_insert_with(|| text.into()).clone()
         };
         self.bindings.push(Binding { prefix: prefix.into(), namespace, depth });
         Ok(())

@@ -125,9 +125,10 @@ fn parse_groups(item: &Element) -> Result<Vec<String>, PayloadError> {
     let groups: Vec<String> =
         item.children().filter(|child| child.is(ns::ROSTER, "group")).map(|child| child.text()).collect();
     // A hash set keeps the check linear, because an item may have thousands of groups.
-    match groups.iter().collect::<HashSet<_>>().len() == groups.len() {
-        true => Ok(groups),
-        false => Err(PayloadError::Repeated("group")),
+    if groups.iter().collect::<HashSet<_>>().len() == groups.len() {
+        Ok(groups)
+    } else {
+        Err(PayloadError::Repeated("group"))
     }
 }
 

@@ -49,10 +49,8 @@ impl Request {
     pub fn parse(element: &Element) -> Result<Self, PayloadError> {
         expect_element(element, ns::RSM, "set")?;
         let after = child_text(element, "after").map(Position::After);
-        let before = child_text(element, "before").map(|id| match id.is_empty() {
-            true => Position::Last,
-            false => Position::Before(id),
-        });
+        let before =
+            child_text(element, "before").map(|id| if id.is_empty() { Position::Last } else { Position::Before(id) });
         let index = child_number(element, "index")?.map(Position::Index);
         let mut positions = [after, before, index].into_iter().flatten();
         let position = positions.next().unwrap_or_default();

@@ -24,10 +24,13 @@ pub(crate) fn stub_answer(question: &CredentialQuery) -> CredentialAnswer {
                 _ => denied,
             }
         }
-        CredentialQuery::Password { password: given, .. } => match known && given.matches(password.expose()) {
-            true => CredentialAnswer::Accepted { server_signature: Vec::new() },
-            false => denied,
-        },
+        CredentialQuery::Password { password: given, .. } => {
+            if known && given.matches(password.expose()) {
+                CredentialAnswer::Accepted { server_signature: Vec::new() }
+            } else {
+                denied
+            }
+        }
     }
 }
 

@@ -164,16 +164,18 @@ async fn check_database_failure(is_crash: bool) {
     juliet.send(format!("<message to='{ROOM}' type='groupchat'><body>once</body></message>"));
     let copied_once = [("remote", "copy"), ("sent", "1")];
     wait_for_row(&single.endpoints, "links", &copied_once).await;
-    match is_crash {
-        true => server.crash().await,
-        false => _ = postgres::execute_sql(&database, "ALTER SCHEMA public RENAME TO hidden").await,
+    if is_crash {
+        server.crash().await
+    } else {
+        _ = postgres::execute_sql(&database, "ALTER SCHEMA public RENAME TO hidden").await
     }
     broker.publish("seq 1 50 |", "-t alarms/door -l").await;
     broker.publish("", "-t talk -m hello").await;
     tokio::time::sleep(Duration::from_secs(25)).await;
-    match is_crash {
-        true => server.restart().await,
-        false => _ = postgres::execute_sql(&database, "ALTER SCHEMA hidden RENAME TO public").await,
+    if is_crash {
+        server.restart().await
+    } else {
+        _ = postgres::execute_sql(&database, "ALTER SCHEMA hidden RENAME TO public").await
     }
     for (topic, count) in [("alarms", "50"), ("talk", "1")] {
         wait_for_row(&single.endpoints, "links", &[("remote", topic), ("received", count)]).await;

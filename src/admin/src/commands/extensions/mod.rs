@@ -120,9 +120,10 @@ async fn update<L: ExtensionList>(call: &Call, form: impl Serialize) -> Result<N
     let (name, fields) = form_to_entry(&form)?;
     let mut entry = require_entry::<L>(call, &name).await?;
     for (name, value) in fields {
-        match value == "" && entry.get(&name) != Some(&value) {
-            true => entry.remove(&name),
-            false => entry.insert(name, value),
+        if value == "" && entry.get(&name) != Some(&value) {
+            entry.remove(&name)
+        } else {
+            entry.insert(name, value)
         };
     }
     save_entry::<L>(call, &name, entry).await?;
@@ -145,9 +146,10 @@ async fn set_enabled<L: ExtensionList, const ENABLED: bool>(call: Call, Named { 
     let mut entry = require_entry::<L>(&call, &name).await?;
     entry.insert("enabled".into(), ENABLED.into());
     save_entry::<L>(&call, &name, entry).await?;
-    match ENABLED {
-        true => done!("extension-enabled", "Enabled the {kind} {name}.", name, kind = L::KIND),
-        false => done!("extension-disabled", "Disabled the {kind} {name}.", name, kind = L::KIND),
+    if ENABLED {
+        done!("extension-enabled", "Enabled the {kind} {name}.", name, kind = L::KIND)
+    } else {
+        done!("extension-disabled", "Disabled the {kind} {name}.", name, kind = L::KIND)
     }
 }
 

@@ -111,9 +111,10 @@ async fn show_sync_status(call: Call, OneDomain { domain }: OneDomain) -> Result
 }
 
 fn require_directory(call: &Call, domain: &Domain) -> Result<()> {
-    match call.hosts_with_provider(ldap::PROVIDER_NAME).contains(&domain.to_string()) {
-        true => Ok(()),
-        false => Err(failure!(Conflict, "ldap-disabled", "\"ldap\" is not among the providers of {domain}", domain)),
+    if call.hosts_with_provider(ldap::PROVIDER_NAME).contains(&domain.to_string()) {
+        Ok(())
+    } else {
+        Err(failure!(Conflict, "ldap-disabled", "\"ldap\" is not among the providers of {domain}", domain))
     }
 }
 

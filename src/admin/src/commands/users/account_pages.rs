@@ -83,9 +83,12 @@ async fn show_account_page(call: Call, OneDomain { domain }: OneDomain) -> Resul
     let policy = call.configuration.account_policy(domain);
     Ok(AccountPage {
         sso_redirect_uri: policy.url.clone().map(|url| url + CALLBACK_PAGE),
-        url: policy.url.map(|url| match domain == call.config.default_domain {
-            true => url,
-            false => crate::support::pages::url(&url, [("domain", domain)]),
+        url: policy.url.map(|url| {
+            if domain == call.config.default_domain {
+                url
+            } else {
+                crate::support::pages::url(&url, [("domain", domain)])
+            }
         }),
         password_change: policy.allows_password_change,
         reset_by_email: call.offers_email_reset(domain),

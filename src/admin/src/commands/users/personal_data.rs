@@ -121,16 +121,17 @@ fn describe_erasure(account: &BareJid, report: &Report) -> Notice {
     let Erasure { deleted_file_count: files, deleted_message_count: messages, .. } = report.erasure;
     let entries = report.roster_entry_count;
     let counts = format!("{files} files, {entries} roster entries, and {messages} messages elsewhere");
-    let mut text = match report.account_existed {
-        true => notice!("account-erased", "Erased {account}: {counts}.", account, files, entries, messages),
-        false => notice!(
+    let mut text = if report.account_existed {
+        notice!("account-erased", "Erased {account}: {counts}.", account, files, entries, messages)
+    } else {
+        notice!(
             "account-remains-erased",
             "There is no account {account}. Erased what was left: {counts}.",
             account,
             files,
             entries,
             messages
-        ),
+        )
     };
     if let count @ 1.. = report.erasure.remaining_file_count {
         let next =

@@ -91,7 +91,9 @@ fn apply_form(visit: &Visit, managed: &[&str], profile: &mut Profile) -> PageRes
 }
 
 pub(super) async fn save(visit: &Visit, user: &User) -> PageResult {
-    user.policy.has_profiles.then_some(()).ok_or(PageError::NOT_ALLOWED)?;
+    if !user.policy.has_profiles {
+        return Err(PageError::NOT_ALLOWED);
+    }
     let call = visit.admin.unrestricted_module_call();
     let mut profile = Profile::load_from_database(&call, &user.account).await?;
     let changed = apply_form(visit, &managed_fields(visit, user)?, &mut profile)?;
@@ -117,7 +119,9 @@ pub(super) async fn upload_avatar(visit: &Visit, user: &User) -> PageResult {
 }
 
 pub(super) async fn set_avatar(visit: &Visit, user: &User, avatar: Option<Photo>) -> PageResult {
-    user.policy.has_profiles.then_some(()).ok_or(PageError::NOT_ALLOWED)?;
+    if !user.policy.has_profiles {
+        return Err(PageError::NOT_ALLOWED);
+    }
     if managed_fields(visit, user)?.contains(&"avatar") {
         return Err(PageError::NOT_ALLOWED);
     }

@@ -34,9 +34,10 @@ impl Limit {
     /// Returns the counter's name.
     async fn charge(self, admin: &Admin, party: String) -> Result<String> {
         let counter = format!("account-{} {party}", self.name);
-        match admin.increment_counter(&counter, self.seconds).await? > self.count {
-            true => Err(failure!(Throttled, "attempts-exceeded", "too many attempts")),
-            false => Ok(counter),
+        if admin.increment_counter(&counter, self.seconds).await? > self.count {
+            Err(failure!(Throttled, "attempts-exceeded", "too many attempts"))
+        } else {
+            Ok(counter)
         }
     }
 

@@ -105,9 +105,10 @@ fn xml_response(text: String) -> Response {
 }
 
 fn entity_response(entity: &'static Entity, value: &Value, is_json: bool) -> Response {
-    match is_json {
-        true => Json(format::to_json(&Type::Object(entity), value)).into_response(),
-        false => xml_response(format::xml_text(&format::to_xml(entity.0, &Type::Object(entity), value))),
+    if is_json {
+        Json(format::to_json(&Type::Object(entity), value)).into_response()
+    } else {
+        xml_response(format::xml_text(&format::to_xml(entity.0, &Type::Object(entity), value)))
     }
 }
 

@@ -15,17 +15,16 @@ use crate::error::{ErrorKind, Result};
 
 pub(super) async fn handle(call: PublicCall) -> Response {
     let error = |name: &str| Element::new("", "error").with_text(name);
-    let answer = match call.admin.config.openfire_userservice {
-        false => error("UserServiceDisabled"),
-        true => {
-            Box::pin(run(call)).await.unwrap_or_else(|failure| match (failure.error.kind, failure.exception("users")) {
-                (ErrorKind::Forbidden | ErrorKind::Throttled, _) => error("RequestNotAuthorised"),
-                (ErrorKind::Unavailable, _) => error(&failure.error.to_string()),
-                (_, "PasswordIsNull") => error("IllegalArgumentException"),
-                (_, rosters::ITEM_NOT_FOUND) => success(),
-                (_, exception) => error(exception),
-            })
-        }
+    let answer = if call.admin.config.openfire_userservice {
+        Box::pin(run(call)).await.unwrap_or_else(|failure| match (failure.error.kind, failure.exception("users")) {
+            (ErrorKind::Forbidden | ErrorKind::Throttled, _) => error("RequestNotAuthorised"),
+            (ErrorKind::Unavailable, _) => error(&failure.error.to_string()),
+            (_, "PasswordIsNull") => error("IllegalArgumentException"),
+            (_, rosters::ITEM_NOT_FOUND) => success(),
+            (_, exception) => error(exception),
+        })
+    } else {
+        error("UserServiceDisabled")
     };
     ([(header::CONTENT_TYPE, "text/xml")], xml_text(&answer) + "\n").into_response()
 }

@@ -218,9 +218,10 @@ impl Execution<'_> {
             let count = text_of(&counts[if kind == "disabled" { "locked" } else { "users" }]);
             return Ok(form_field(&format!("{kind}usersnum"), &format!("Number of {kind} users"), TextSingle, [count]));
         }
-        let (command, input, column) = match is_about_accounts {
-            true => ("user.list", json!({ "domain": self.domain, "locked": kind == "disabled" }), "account"),
-            false => ("session.list", sessions, "session"),
+        let (command, input, column) = if is_about_accounts {
+            ("user.list", json!({ "domain": self.domain, "locked": kind == "disabled" }), "account")
+        } else {
+            ("session.list", sessions, "session")
         };
         let rows = self.run_list_command(command, input).await?;
         let accounts: BTreeSet<_> =

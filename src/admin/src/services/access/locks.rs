@@ -61,11 +61,10 @@ impl Admin {
 
     /// Fails if a higher role has locked the account. Removals and renames check this too, because they free the locked name.
     pub(crate) async fn check_may_unlock(&self, caller: &Caller, account: &BareJid) -> Result<()> {
-        match self.has_higher_lock(caller, account).await? {
-            true => {
-                Err(failure!(Forbidden, "account-locked-by-higher-role", "a higher role has locked {account}", account))
-            }
-            false => Ok(()),
+        if self.has_higher_lock(caller, account).await? {
+            Err(failure!(Forbidden, "account-locked-by-higher-role", "a higher role has locked {account}", account))
+        } else {
+            Ok(())
         }
     }
 

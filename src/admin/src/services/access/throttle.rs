@@ -51,11 +51,12 @@ impl Admin {
         if self.limits.is_exempt(client) {
             return Ok(());
         }
-        match self.increment_counter(&format!("sso {}", network_of(client)), THROTTLE_WINDOW_SECONDS).await?
+        if self.increment_counter(&format!("sso {}", network_of(client)), THROTTLE_WINDOW_SECONDS).await?
             > SSO_REQUESTS_PER_ADDRESS_MAX
         {
-            true => Err(failure!(Throttled, "sso-throttled", "too many logins; try again in five minutes")),
-            false => Ok(()),
+            Err(failure!(Throttled, "sso-throttled", "too many logins; try again in five minutes"))
+        } else {
+            Ok(())
         }
     }
 

@@ -79,9 +79,10 @@ impl Admin {
         let (account, token) = self.find_user_token(SESSION_KIND, secret).await?;
         let began_at = token.expires_at.saturating_sub(SESSION_LIFETIME_MS);
         let is_sso = token.name == SSO_NAME;
-        let is_current = match is_sso {
-            true => self.has_provider(&account, oidc::PROVIDER_NAME),
-            false => token.name == self.password_fingerprint(&account).await?,
+        let is_current = if is_sso {
+            self.has_provider(&account, oidc::PROVIDER_NAME)
+        } else {
+            token.name == self.password_fingerprint(&account).await?
         };
         if !is_current || token.last_used_at.max(began_at) + SESSION_IDLE_TIMEOUT_MS < now() {
             return Err(expired_error());

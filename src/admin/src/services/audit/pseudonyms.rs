@@ -86,9 +86,10 @@ async fn pseudonymize_batch(
         let mut is_complete = true;
         for (id, old) in entries {
             let Some(new) = erasure.rewrite(&old) else { continue };
-            match scope.permits_rewrite(&old, &new) {
-                true => is_complete &= admin.store.replace_audit_entry(id, &old, &new).await?,
-                false => skipped += 1,
+            if scope.permits_rewrite(&old, &new) {
+                is_complete &= admin.store.replace_audit_entry(id, &old, &new).await?
+            } else {
+                skipped += 1
             }
         }
         if is_complete {

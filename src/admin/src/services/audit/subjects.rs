@@ -119,9 +119,10 @@ type AddressMatch = (BareJid, Range<usize>);
 /// Finds the account in an audit entry's actor, which is `ACCOUNT`, `token "NAME" of ACCOUNT`, or a name without an account. `NAME` can be
 /// any text.
 fn find_in_actor(actor: &str) -> Option<AddressMatch> {
-    let start = match actor.starts_with("token \"") {
-        true => actor.rfind('"').filter(|quote| actor[*quote..].starts_with("\" of "))? + "\" of ".len(),
-        false => 0,
+    let start = if actor.starts_with("token \"") {
+        actor.rfind('"').filter(|quote| actor[*quote..].starts_with("\" of "))? + "\" of ".len()
+    } else {
+        0
     };
     parse_address(actor, start..actor.len(), None)
 }

@@ -177,5 +177,8 @@ fn check_takeover(planned: &PlannedGroup<'_>, members: &BTreeSet<Jid>, sharing: 
         "Delete it, or give it to the directory: remove its members, and name it in shared_groups or unshared_groups";
     let refusal =
         || failure!(Conflict, "directory-group-taken", "a local group has this name, and is left alone. {remedy}");
-    is_harmless.then_some(()).ok_or_else(refusal)
+    if !is_harmless {
+        return Err(refusal());
+    }
+    Ok(())
 }

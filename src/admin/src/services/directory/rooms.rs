@@ -57,12 +57,10 @@ impl RoomWriter<'_> {
             return planned.map_or(Ok(()), |_| Err(missing));
         };
         let planned = planned.unwrap_or(&unplanned);
-        let references = match host.as_str() == self.host {
-            true => {
-                self.update_references(&room, planned, &existing, state.references.entry(address.into()).or_default())
-                    .await
-            }
-            false => Ok(()),
+        let references = if host.as_str() == self.host {
+            self.update_references(&room, planned, &existing, state.references.entry(address.into()).or_default()).await
+        } else {
+            Ok(())
         };
         let members: Members<'_> = planned
             .groups

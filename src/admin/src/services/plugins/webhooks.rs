@@ -155,9 +155,10 @@ impl QueueWriter<'_> {
         }
         let mut admitted = Vec::new();
         for (party, delivery) in deliveries {
-            match level.try_add(party, self.queue) {
-                true => admitted.push(delivery),
-                false => metrics::count_delivery(webhook, "dropped"),
+            if level.try_add(party, self.queue) {
+                admitted.push(delivery)
+            } else {
+                metrics::count_delivery(webhook, "dropped")
             }
         }
         for batch in admitted.chunks(BATCH_SIZE) {

@@ -90,10 +90,7 @@ impl Codec {
             (OpCode::Data(_), fragments) => {
                 let mut message = fragments.unwrap_or_default();
                 message.extend_from_slice(payload);
-                match header.is_final {
-                    true => self.decode_message(&message)?,
-                    false => self.fragments = Some(message),
-                }
+                if header.is_final { self.decode_message(&message)? } else { self.fragments = Some(message) }
             }
             (OpCode::Control(Control::Close), _) => {
                 self.close_code = Some(CloseCode::Normal);

@@ -72,7 +72,7 @@ pub(crate) async fn check_bind(
         return Ok(());
     }
     let is_known = context.devices().await.map_err(store_unavailable_error)?.iter().any(|known| known.id == device);
-    Ok(is_known.then_some(()).ok_or(AccessDenial::Revoked)?)
+    if is_known { Ok(()) } else { Err(AccessDenial::Revoked.into()) }
 }
 
 fn store_unavailable_error(error: StoreError) -> StanzaError {

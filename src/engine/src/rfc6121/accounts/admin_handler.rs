@@ -70,7 +70,9 @@ impl IqHandler for AdminRequestHandler {
             }
             Request::ListDevices {} => return list_devices(context).await,
             Request::RevokeDevice { id } => {
-                context.revoke_device(&id).await?.then_some(()).ok_or(Condition::ItemNotFound)?
+                if !context.revoke_device(&id).await? {
+                    return Err(Condition::ItemNotFound.into());
+                }
             }
             Request::Revoke { cause } => {
                 revocation::revoke_derived_credentials(context, cause.unwrap_or(RevocationCause::Lock)).await?;

@@ -169,9 +169,10 @@ impl Context<'_> {
         for session in self.sessions().iter().filter(|session| SessionLogin::from_session(session).device == id) {
             let error =
                 StreamError::new(StreamCondition::NotAuthorized).with_text("This device's access has been revoked.");
-            match self.session.is_some_and(|own| own.key == session.key) {
-                true => self.close_error = Some(error),
-                false => self.ports.close(&self.account.jid, session.key, error).await,
+            if self.session.is_some_and(|own| own.key == session.key) {
+                self.close_error = Some(error)
+            } else {
+                self.ports.close(&self.account.jid, session.key, error).await
             }
         }
         Ok(true)
@@ -333,9 +334,10 @@ pub(super) async fn log_in_with_token(
     device.tokens = Vec::from_iter((!proof.invalidate).then_some(used_token));
     device.last_seen = now;
     grant.token = rotation.map(|mechanism| issue_token(context, &key, device, mechanism, expires, access.generation));
-    match must_save {
-        true => save_devices(context, devices).await?,
-        false => context.account.cache(Devices(devices)),
+    if must_save {
+        save_devices(context, devices).await?
+    } else {
+        context.account.cache(Devices(devices))
     }
     context.cache_accepted_login(access.generation);
     Ok(Verdict::Granted(grant))

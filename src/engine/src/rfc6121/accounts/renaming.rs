@@ -130,9 +130,10 @@ async fn update_in_store(context: &Context<'_>, holder: &BareJid, rename: &Renam
     let roster = ports.store().roster(holder).await?;
     let version = saving::next_version(ports, roster.version);
     for item in roster.items.iter().flat_map(|item| replacement_items(item, rename)) {
-        changes.push(match item.is_blank() {
-            true => Change::RosterRemove { version, contact: item.contact },
-            false => Change::RosterPut { version, item },
+        changes.push(if item.is_blank() {
+            Change::RosterRemove { version, contact: item.contact }
+        } else {
+            Change::RosterPut { version, item }
         });
     }
     ports.yield_if_fenced(ports.store().write(ports.fence(), holder, changes).await)
@@ -142,9 +143,10 @@ async fn update_in_store(context: &Context<'_>, holder: &BareJid, rename: &Renam
 async fn value_changes(context: &Context<'_>, holder: &BareJid, rename: &Rename) -> Result<Vec<Change>, StoreError> {
     let hooks = context.deployment.owning_host_hooks(holder.domain()).unwrap_or(context.hooks);
     let before =
-        StoredValues::from_iter(match hooks.domains_renaming_only_grants.iter().any(|it| it == holder.domain()) {
-            true => context.store().data_granted_to(holder, &rename.old).await?,
-            false => context.store().all_data(holder).await?,
+        StoredValues::from_iter(if hooks.domains_renaming_only_grants.iter().any(|it| it == holder.domain()) {
+            context.store().data_granted_to(holder, &rename.old).await?
+        } else {
+            context.store().all_data(holder).await?
         });
     let mut after = before.clone();
     for (key, value) in before.iter().filter(|(key, _)| is_granted_to(key, &rename.old)) {

@@ -57,9 +57,12 @@ pub(crate) async fn verify_login(deployment: &Deployment, attempt: Attempt, port
         directory_lookup: Default::default(),
         is_internal: false,
     });
-    let accept_if_enabled = |provider| match policy.has(provider) {
-        true => Outcome::Accepted(Some(Identity::new(provider, account.clone()))),
-        false => Outcome::Rejected,
+    let accept_if_enabled = |provider| {
+        if policy.has(provider) {
+            Outcome::Accepted(Some(Identity::new(provider, account.clone())))
+        } else {
+            Outcome::Rejected
+        }
     };
     let outcome = match verified.attempt.credential.clone() {
         Credential::Question(CredentialQuery::Password { password, .. }) => {
@@ -120,9 +123,10 @@ async fn check_password(
 ) -> Outcome {
     let account = &verified.attempt.account;
     let has_other_providers = policy.password_providers().next().is_some();
-    let (internal, generation) = match policy.has(INTERNAL_PROVIDER) {
-        true => internal::check_password(deployment, account, password, ports).await,
-        false => (Outcome::Unknown, None),
+    let (internal, generation) = if policy.has(INTERNAL_PROVIDER) {
+        internal::check_password(deployment, account, password, ports).await
+    } else {
+        (Outcome::Unknown, None)
     };
     let access = if has_other_providers { ports.store().access(account).await } else { Ok(None) };
     let Ok(access) = access.inspect_err(internal::log_lookup_failure) else { return Outcome::Unavailable };

@@ -273,9 +273,10 @@ fn with_bare_addresses(stanza: &Envelope, from: BareJid, to: BareJid) -> Envelop
 
 fn to_bytes(stanza: &Envelope) -> Bytes {
     let mut out = Vec::new();
-    match stanza.content_size() <= REQUEST_BYTES_MAX {
-        true => stanza.write_standalone(&mut out),
-        false => without_content(stanza).write_standalone(&mut out),
+    if stanza.content_size() <= REQUEST_BYTES_MAX {
+        stanza.write_standalone(&mut out)
+    } else {
+        without_content(stanza).write_standalone(&mut out)
     }
     out.into()
 }

@@ -20,9 +20,10 @@ impl Context<'_> {
     /// Sends a stanza to the subscribers of the current service entity, after all stanzas that the entity has sent so far.
     pub fn publish(&mut self, cause: &Arc<Envelope>, inner: &Envelope, publication: Publication<'_>) {
         let Some(feed) = publication.into_broadcast(&self.account.jid, inner, None) else { return };
-        match self.account.message_store.has_pending_writes() {
-            true => enqueue(self, None, AfterWriteStep::FeedQueued { feed, triggering_stanza: cause.clone() }),
-            false => send(self, &feed),
+        if self.account.message_store.has_pending_writes() {
+            enqueue(self, None, AfterWriteStep::FeedQueued { feed, triggering_stanza: cause.clone() })
+        } else {
+            send(self, &feed)
         }
     }
 

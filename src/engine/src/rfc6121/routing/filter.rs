@@ -20,9 +20,10 @@ pub(crate) async fn passes_filters(context: &mut Context<'_>, direction: Directi
         Box::pin(refresh_groups(context)).await;
     }
     let Some(rules) = &context.account.filter_rules else { return true };
-    let decision = match direction == Direction::Inbound && rules.differs_by_session() {
-        true => evaluate_for_recipients(context, rules, stanza),
-        false => rules.evaluate(context.account, direction, stanza),
+    let decision = if direction == Direction::Inbound && rules.differs_by_session() {
+        evaluate_for_recipients(context, rules, stanza)
+    } else {
+        rules.evaluate(context.account, direction, stanza)
     };
     match decision {
         FilterDecision::Pass => return true,

@@ -284,9 +284,10 @@ pub(crate) async fn deliver_after_write(
 
 /// Delivers an unstored message that was queued behind its sender's earlier ones, or stores it offline.
 pub(crate) async fn deliver_queued(context: &mut Context<'_>, stanza: Arc<Envelope>) {
-    let action = match offline::must_wait_for_offline_flush(context, &stanza).await {
-        true => DeliveryAction::StoreOffline,
-        false => deliver_to_recipients(context, &stanza).await,
+    let action = if offline::must_wait_for_offline_flush(context, &stanza).await {
+        DeliveryAction::StoreOffline
+    } else {
+        deliver_to_recipients(context, &stanza).await
     };
     match action {
         DeliveryAction::ToResource | DeliveryAction::ToAllEligibleResources => {

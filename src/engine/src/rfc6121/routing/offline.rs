@@ -202,9 +202,10 @@ async fn load_state_if_available(context: &mut Context<'_>) -> Result<(), StoreE
 
 /// Fails at once during a database outage, because a query would block the account's queue.
 fn ensure_store_available(context: &Context<'_>) -> Result<(), StoreError> {
-    match context.ports.store().is_away() {
-        true => Err(StoreError::Unavailable("the most recent query failed".into())),
-        false => Ok(()),
+    if context.ports.store().is_away() {
+        Err(StoreError::Unavailable("the most recent query failed".into()))
+    } else {
+        Ok(())
     }
 }
 
@@ -391,9 +392,10 @@ async fn copy_detached_sessions_messages(context: &mut Context<'_>, session: &Se
     for stanzas in stanzas.chunks(PAGE_SIZE as usize) {
         let ids = stanzas.iter().map(|stanza| StoredId(stanza.stored_id())).filter(|id| *id > StoredId(0)).collect();
         // If the store cannot be read, the copies in memory are sent.
-        let stored = match context.ports.store().is_away() {
-            true => Vec::new(),
-            false => load_archived(context, ids).await.unwrap_or_default(),
+        let stored = if context.ports.store().is_away() {
+            Vec::new()
+        } else {
+            load_archived(context, ids).await.unwrap_or_default()
         };
         for stanza in stanzas {
             match stored.iter().find(|message| message.id == StoredId(stanza.stored_id())) {

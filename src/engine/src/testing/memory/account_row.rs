@@ -85,9 +85,8 @@ impl AccountRow {
                 View::Archived => entry.archived,
                 View::Waiting => entry.waiting,
             };
-            let matches_peer = query.peer.as_ref().is_none_or(|peer| match peer.is_full() {
-                true => entry.peer == *peer,
-                false => entry.peer.bare_str() == peer.as_str(),
+            let matches_peer = query.peer.as_ref().is_none_or(|peer| {
+                if peer.is_full() { entry.peer == *peer } else { entry.peer.bare_str() == peer.as_str() }
             });
             let in_range =
                 query.after.is_none_or(|after| entry.id > after) && query.before.is_none_or(|before| entry.id < before);

@@ -47,9 +47,10 @@ pub(super) fn advice_for_file(path: &Path, head: &[u8], is_gzip: bool) -> Option
     let restore = |format, command: &str, route| format!("this is {format}; restore it with `{command}`, then {route}");
     Some(match head {
         _ if starts(b"PGDMP") || starts(b"toc.dat\0") => {
-            let command = match is_gzip {
-                true => format!("gzip -dc {file} | pg_restore -f {output}"),
-                false => format!("pg_restore -f {output} {file}"),
+            let command = if is_gzip {
+                format!("gzip -dc {file} | pg_restore -f {output}")
+            } else {
+                format!("pg_restore -f {output} {file}")
             };
             convert("an archive in pg_dump's custom or tar format", &command)
         }

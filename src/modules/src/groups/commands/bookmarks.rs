@@ -195,9 +195,10 @@ impl EditableFields {
 }
 
 fn saved(is_new: bool, domain: Domain, bookmark: &Bookmark) -> Result<Saved<Details>> {
-    let mut notice = match is_new {
-        true => notice!("bookmark-created", "Created the bookmark {name:?}.", name = bookmark.name),
-        false => notice!("bookmark-saved", "Saved the bookmark {name:?}.", name = bookmark.name),
+    let mut notice = if is_new {
+        notice!("bookmark-created", "Created the bookmark {name:?}.", name = bookmark.name)
+    } else {
+        notice!("bookmark-saved", "Saved the bookmark {name:?}.", name = bookmark.name)
     };
     if !bookmark.is_for_everybody && bookmark.groups.is_empty() && bookmark.accounts.is_empty() {
         notice = notice

@@ -30,9 +30,10 @@ pub(super) async fn page(
     let size = database.group_size(group).await?;
     let window = Window::of(listing);
     // A list that is sorted in memory has numbers as cursors. Later pages keep the first one's method, even if the size has changed.
-    let uses_index = match listing.paging.cursor.is_some() && !listing.has_default_order() {
-        true => listing.paging.position().is_err(),
-        false => window.is_whole_list() && size > EXACT_TOTAL_MAX,
+    let uses_index = if listing.paging.cursor.is_some() && !listing.has_default_order() {
+        listing.paging.position().is_err()
+    } else {
+        window.is_whole_list() && size > EXACT_TOTAL_MAX
     };
     if uses_index {
         return indexed_page(database, host, group, size, listing).await;
@@ -63,9 +64,8 @@ async fn indexed_page(
     let start = start.transpose()?;
     let limit = listing.paging.fetch_limit();
     let query = MemberQuery { group, host, group_size, search, is_by_name, is_descending, start, limit };
-    let cursor = |it: &FoundMember| match listing.has_default_order() {
-        true => it.account.clone(),
-        false => format!("{}/{}", it.account, it.sort_key),
+    let cursor = |it: &FoundMember| {
+        if listing.has_default_order() { it.account.clone() } else { format!("{}/{}", it.account, it.sort_key) }
     };
     let Page { items, next, .. } = listing.paging.build_page(database.find_members(query).await?, cursor);
     let total = match start {

@@ -15,9 +15,10 @@ pub(super) struct Window<'a> {
 
 impl<'a> Window<'a> {
     pub(super) fn of(listing: &'a Listing) -> Self {
-        match listing.has_default_order() && listing.matches_search("") {
-            true => Self { listing, start: listing.paging.start_key(), length: listing.paging.fetch_limit() as usize },
-            false => Self { listing, start: "", length: usize::MAX },
+        if listing.has_default_order() && listing.matches_search("") {
+            Self { listing, start: listing.paging.start_key(), length: listing.paging.fetch_limit() as usize }
+        } else {
+            Self { listing, start: "", length: usize::MAX }
         }
     }
 

@@ -29,9 +29,10 @@ impl PendingBookmarks {
             if let Some(after) = list.by_name.get(&before.name) {
                 let current = recipients(context, &groups, after).await?;
                 let is_edited = !after.looks_like(before);
-                match after.target == before.target {
-                    true => to = to.combine(&current, |had, has| had != has || (has && is_edited)),
-                    false => signal(context, &[after.target.as_str()], current).await?,
+                if after.target == before.target {
+                    to = to.combine(&current, |had, has| had != has || (has && is_edited))
+                } else {
+                    signal(context, &[after.target.as_str()], current).await?
                 }
             }
             signal(context, &[before.target.as_str()], to).await?;

@@ -93,9 +93,10 @@ impl PendingChange {
             }
         }
         context.count_event("groups", "published", 1);
-        match event.is_deleted {
-            true => Ok(context.remove_entity().await?),
-            false => Ok(context.write(vec![Change::DataRemove { key: PENDING_CHANGE_KEY.into() }]).await?),
+        if event.is_deleted {
+            Ok(context.remove_entity().await?)
+        } else {
+            Ok(context.write(vec![Change::DataRemove { key: PENDING_CHANGE_KEY.into() }]).await?)
         }
     }
 }

@@ -176,8 +176,9 @@ async fn remove(call: CommandContext, OneMember { room, member }: OneMember) -> 
     }
     send_to_room(&call, &room, Unsubscribe { account: member.0.clone() }).await?;
     let groups = super::groups::describe_groups_of(&call, &room, &member).await?;
-    match groups.is_empty() {
-        true => done!("room-member-removed", "{member} is not a member of {room}.", member, room),
-        false => done!("affiliation-kept", "The user keeps the affiliation of a group: {groups}.", groups),
+    if groups.is_empty() {
+        done!("room-member-removed", "{member} is not a member of {room}.", member, room)
+    } else {
+        done!("affiliation-kept", "The user keeps the affiliation of a group: {groups}.", groups)
     }
 }

@@ -125,7 +125,10 @@ pub(crate) fn no_room(room: impl std::fmt::Display) -> Error {
 pub fn check_room(call: &CommandContext, room: &BareJid) -> Result<()> {
     main_service(call, room.domain())?;
     let is_served = services(call, room.domain())?.contains(&room.to_domain());
-    is_served.then_some(()).ok_or_else(|| no_room(room))
+    if !is_served {
+        return Err(no_room(room));
+    }
+    Ok(())
 }
 
 async fn send_to_room<R: ShardRequest>(call: &CommandContext, room: &BareJid, request: R) -> Result<R::Response> {

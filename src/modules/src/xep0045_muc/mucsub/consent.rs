@@ -53,9 +53,13 @@ pub(super) async fn check(
         && context.store().access(account).await?.is_some()
         && (needs_no_contact || context.contacts_of(account).await?.contains(requester))
         && context.would_receive(account, &message_from(Jid::clone(requester))).await?;
-    is_allowed.then_some(()).ok_or_else(|| {
-        StanzaError::new(Condition::Forbidden).with_text("You cannot subscribe this user. Send an invitation instead.")
-    })
+    if !is_allowed {
+        return Err({
+            StanzaError::new(Condition::Forbidden)
+                .with_text("You cannot subscribe this user. Send an invitation instead.")
+        });
+    }
+    Ok(())
 }
 
 /// The operator's rules see the request as an invitation from the moderator.

@@ -94,9 +94,12 @@ fn check_rules_allow_join(context: &Context<'_>, account: &BareJid) -> Result<()
     let join = Envelope::new(StanzaType::Presence(PresenceType::Available))
         .with_from(account.clone())
         .with_to(context.account.jid.clone());
-    context.allows_implied_stanza(join, &[]).then_some(()).ok_or_else(|| {
-        StanzaError::new(Condition::PolicyViolation).with_text("A server rule keeps the user out of this room.")
-    })
+    if !context.allows_implied_stanza(join, &[]) {
+        return Err({
+            StanzaError::new(Condition::PolicyViolation).with_text("A server rule keeps the user out of this room.")
+        });
+    }
+    Ok(())
 }
 
 /// Answers a request to the service: the requester's own subscriptions to its rooms.

@@ -157,9 +157,10 @@ impl Room {
                 Change::Role { nick, new_role: to } => self.set_role(&nick, to, update, &mut effects),
                 Change::Affiliation { user, new_affiliation: to, nick } => {
                     let is_new = self.affiliation(&user.clone().into()) < Affiliation::Member;
-                    let (personal, nick) = match self.repeats_group_affiliation(requester, &user, to) {
-                        true => (Affiliation::None, nick.or_else(|| self.reserved_nick(&user).map(str::to_owned))),
-                        false => (to, nick),
+                    let (personal, nick) = if self.repeats_group_affiliation(requester, &user, to) {
+                        (Affiliation::None, nick.or_else(|| self.reserved_nick(&user).map(str::to_owned)))
+                    } else {
+                        (to, nick)
                     };
                     self.set_affiliation(&user, personal, nick, &update, &mut effects);
                     if invites && is_new && to == Affiliation::Member {
@@ -206,9 +207,10 @@ impl Room {
         let update = &PresenceUpdate { affiliation_versions, ..update.clone() };
         self.apply_affiliation_to_subscribers(person, update, effects);
         let affected: Vec<_> = self.occupants().filter(|it| self.affiliation_applies_to(it, person)).cloned().collect();
-        match affected.is_empty() {
-            true => self.announce_non_occupant_affiliation(person, to, update, effects),
-            false => self.apply_affiliation(&affected, (was_administrator, to), update, effects),
+        if affected.is_empty() {
+            self.announce_non_occupant_affiliation(person, to, update, effects)
+        } else {
+            self.apply_affiliation(&affected, (was_administrator, to), update, effects)
         }
     }
 

@@ -70,9 +70,10 @@ impl Room {
             config.allows_subscription = self.config.allows_subscription;
         }
         let items = self.affiliation_changes(form)?;
-        let mut effects = match items.is_empty() {
-            true => Effects::default(),
-            false => self.apply_changes(requester, &admin::Query { items }, true)?,
+        let mut effects = if items.is_empty() {
+            Effects::default()
+        } else {
+            self.apply_changes(requester, &admin::Query { items }, true)?
         };
         let before = std::mem::replace(&mut self.config, config);
         let old_days = before.retention_days;

@@ -71,9 +71,10 @@ impl LeakyBucket {
 
     fn take_many(&mut self, count: u64, per_minute: u32, now: Timestamp) -> Result<(), StanzaError> {
         let cost = count * MICROS_PER_MINUTE.checked_div(per_minute.into()).unwrap_or(0);
-        match self.try_add(cost, MICROS_PER_MINUTE, now) {
-            true => Ok(()),
-            false => Err(rate_limit_error(format!("Rate limit exceeded ({per_minute} per minute). Try again later."))),
+        if self.try_add(cost, MICROS_PER_MINUTE, now) {
+            Ok(())
+        } else {
+            Err(rate_limit_error(format!("Rate limit exceeded ({per_minute} per minute). Try again later.")))
         }
     }
 
@@ -187,9 +188,10 @@ impl RateLimiter {
         }
         let cost_us = (bytes as u64 / 4096 * COST_MICROS_PER_4_KIB).min(LARGE_MESSAGES_BURST_MICROS);
         let is_admitted = self.large_messages.try_add(cost_us, LARGE_MESSAGES_BURST_MICROS, now);
-        is_admitted
-            .then_some(())
-            .ok_or_else(|| rate_limit_error("Too many large messages in this room. Try again later.".into()))
+        if !is_admitted {
+            return Err(rate_limit_error("Too many large messages in this room. Try again later.".into()));
+        }
+        Ok(())
     }
 
     /// Enforces slow mode (XEP-0500 §5): an account's messages with human-readable content must be `seconds` apart.

@@ -181,16 +181,18 @@ impl Room {
         if let Some(creator) = &self.creator {
             effects.store_changes.push(Change::DataPut { key: creator_key(creator), value: listing.to_bytes() });
         }
-        effects.store_changes.push(match self.config.is_public && !self.is_locked {
-            true => Change::DataPut { key: DIRECTORY_KEY.into(), value: listing.to_bytes() },
-            false => Change::DataRemove { key: DIRECTORY_KEY.into() },
+        effects.store_changes.push(if self.config.is_public && !self.is_locked {
+            Change::DataPut { key: DIRECTORY_KEY.into(), value: listing.to_bytes() }
+        } else {
+            Change::DataRemove { key: DIRECTORY_KEY.into() }
         });
         effects
             .store_changes
             .push(retention_record(&self.config).unwrap_or(Change::DataRemove { key: RETENTION_DAYS_KEY.into() }));
-        effects.store_changes.push(match self.persists_when_empty() {
-            true => Change::DataRemove { key: REMOVE_WHEN_EMPTY_KEY.into() },
-            false => Change::DataPut { key: REMOVE_WHEN_EMPTY_KEY.into(), value: Bytes::from_static(b"true") },
+        effects.store_changes.push(if self.persists_when_empty() {
+            Change::DataRemove { key: REMOVE_WHEN_EMPTY_KEY.into() }
+        } else {
+            Change::DataPut { key: REMOVE_WHEN_EMPTY_KEY.into(), value: Bytes::from_static(b"true") }
         });
     }
 

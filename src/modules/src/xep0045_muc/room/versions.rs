@@ -111,9 +111,8 @@ impl Room {
         // were in no readable list are omitted (T35).
         let may_read =
             |affiliation| affiliation != Affiliation::None && self.check_list_access(session, affiliation).is_ok();
-        let visible_change = |(person, [old, new]): (BareJid, [Affiliation; 2])| match may_read(new) {
-            true => Some((person, new)),
-            false => may_read(old).then_some((person, Affiliation::None)),
+        let visible_change = |(person, [old, new]): (BareJid, [Affiliation; 2])| {
+            if may_read(new) { Some((person, new)) } else { may_read(old).then_some((person, Affiliation::None)) }
         };
         let visible = changed.unwrap_or_else(all).into_iter().filter_map(visible_change);
         let user = User {

@@ -176,9 +176,10 @@ pub(super) async fn apply_effects(
     let is_closed = request.from.as_ref().is_none_or(|it| it.as_str() == room.jid.domain())
         && request.payload.as_ref().is_some_and(|it| it.is(ns::MUC_OWNER, "query"));
     let archive = if is_closed { TemporaryRooms::Delete } else { service.temporary_rooms };
-    match ends {
-        true => Box::pin(ended::remove_room(context, room.subscribers.settings.offline_messages_max, archive)).await?,
-        false => cache_room(context, room),
+    if ends {
+        Box::pin(ended::remove_room(context, room.subscribers.settings.offline_messages_max, archive)).await?
+    } else {
+        cache_room(context, room)
     }
     Ok(())
 }

@@ -56,9 +56,10 @@ impl Service for MucService {
 
     async fn inbound(&self, context: &mut Context<'_>, stanza: Arc<Envelope>) {
         let Some(from) = stanza.from.clone() else { return };
-        let outcome = match is_service_itself(&context.account.jid) {
-            true => discovery::handle_service_stanza(context, &stanza, self.is_administrator(context, &from)).await,
-            false => self.handle_room_stanza(context, &from, &stanza).await,
+        let outcome = if is_service_itself(&context.account.jid) {
+            discovery::handle_service_stanza(context, &stanza, self.is_administrator(context, &from)).await
+        } else {
+            self.handle_room_stanza(context, &from, &stanza).await
         };
         if let Err(error) = outcome {
             send_answer(context, &stanza, stanza.error(&error));

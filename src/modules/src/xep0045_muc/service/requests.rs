@@ -190,10 +190,7 @@ fn set_vcard(room: &mut Room, from: &Jid, card: &Element) -> Result<Effects, Sta
         return Err(StanzaError::new(Condition::PolicyViolation).with_text(text));
     }
     let key = VCARD_KEY.to_owned();
-    let change = match card.nodes().is_empty() {
-        true => Change::DataRemove { key },
-        false => Change::DataPut { key, value },
-    };
+    let change = if card.nodes().is_empty() { Change::DataRemove { key } } else { Change::DataPut { key, value } };
     let mut effects = Effects { store_changes: vec![change], ..Effects::default() };
     room.announce_vcard(card, &mut effects);
     Ok(effects)

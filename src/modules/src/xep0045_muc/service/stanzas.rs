@@ -124,9 +124,10 @@ impl MucService {
 /// The error for a room that does not exist. To a self-ping, `item-not-found` would mean "still joined" (XEP-0410 §3.2).
 fn missing_room_error(stanza: &Envelope) -> StanzaError {
     let is_ping = stanza.payload.as_ref().is_some_and(|payload| payload.is(ns::PING, "ping"));
-    match is_ping && stanza.to.as_ref().is_some_and(Jid::is_full) {
-        true => relay::not_an_occupant(),
-        false => Condition::ItemNotFound.into(),
+    if is_ping && stanza.to.as_ref().is_some_and(Jid::is_full) {
+        relay::not_an_occupant()
+    } else {
+        Condition::ItemNotFound.into()
     }
 }
 
@@ -234,9 +235,10 @@ fn remove_if_unreachable(room: &mut Room, from: &Jid, stanza: &Envelope) -> Effe
         ];
         conditions.contains(&error.condition)
     };
-    match error.is_some_and(is_unreachable) {
-        true => room.leave(from, bytes::Bytes::new(), &[Status::Unreachable]),
-        false => Effects::default(),
+    if error.is_some_and(is_unreachable) {
+        room.leave(from, bytes::Bytes::new(), &[Status::Unreachable])
+    } else {
+        Effects::default()
     }
 }
 

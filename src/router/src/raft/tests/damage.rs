@@ -90,9 +90,10 @@ fn copy_all(from: &Path, to: &Path) {
 fn files(directory: &Path) -> Vec<PathBuf> {
     let mut found = Vec::new();
     for file in fs::read_dir(directory).unwrap().map(Result::unwrap) {
-        match file.file_type().unwrap().is_dir() {
-            true => found.extend(files(&file.path()).into_iter().map(|below| Path::new(&file.file_name()).join(below))),
-            false => found.push(file.file_name().into()),
+        if file.file_type().unwrap().is_dir() {
+            found.extend(files(&file.path()).into_iter().map(|below| Path::new(&file.file_name()).join(below)))
+        } else {
+            found.push(file.file_name().into())
         }
     }
     found

@@ -50,9 +50,10 @@ impl ShardDelivery {
         let to_map = |marks: &HighWaterMarks| marks.0.iter().map(|it| (it.sender_hash, it.stored_id)).collect();
         self.read_mailbox(key, |mailbox| {
             mailbox.inbox.as_ref()?;
-            let confirmed = match mailbox.outbox.is_incomplete() {
-                true => HighWaterMarks::default(),
-                false => mailbox.high_water_marks_up_to(Sequence(0)),
+            let confirmed = if mailbox.outbox.is_incomplete() {
+                HighWaterMarks::default()
+            } else {
+                mailbox.high_water_marks_up_to(Sequence(0))
             };
             let queued = mailbox.high_water_marks.as_deref().map(to_map).unwrap_or_default();
             Some(FeedMarks { queued, confirmed: to_map(&confirmed) })

@@ -146,10 +146,11 @@ impl Mailbox {
                     self.high_water_marks.as_ref().is_none_or(|high_water_marks| high_water_marks.covers(entry))
                 }
                 None => {
-                    let was_announced = match stanza.flags.has(Flags::MAYBE_DELIVERED) {
-                        true => self.messages_received_at_announcement.contains(stanza.stored_id()),
+                    let was_announced = if stanza.flags.has(Flags::MAYBE_DELIVERED) {
+                        self.messages_received_at_announcement.contains(stanza.stored_id())
+                    } else {
                         // Require this exact id, because an offline message may be older than many that the session has received.
-                        false => self.messages_received_at_announcement.contains_explicitly(stanza.stored_id()),
+                        self.messages_received_at_announcement.contains_explicitly(stanza.stored_id())
                     };
                     let is_known = was_announced || self.outbox.has_seen_stored_message(stanza.stored_id());
                     is_known

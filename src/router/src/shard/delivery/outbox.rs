@@ -253,10 +253,7 @@ impl Outbox {
     pub fn set_sent_guard(&mut self, sequence: Sequence, stanza: &Arc<Envelope>, guard: &AckGuard) {
         let at = self.first_sequence.and_then(|first| usize::try_from(sequence.0.checked_sub(first)?).ok());
         if let Some(sent) = at.and_then(|at| self.stanzas.get_mut(at)).filter(|it| Arc::ptr_eq(&it.stanza, stanza)) {
-            match sent.guard.is_awaited() {
-                true => sent.guard.join(guard),
-                false => sent.guard = guard.clone(),
-            }
+            if sent.guard.is_awaited() { sent.guard.join(guard) } else { sent.guard = guard.clone() }
         }
     }
 

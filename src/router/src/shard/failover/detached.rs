@@ -74,11 +74,10 @@ impl Failover {
             let keys = |records: &mut dyn Iterator<Item = &ReplicatedSession>| {
                 records.filter(needs_action).map(|record| record.session.key).take(SESSIONS_PER_SWEEP).collect()
             };
-            match self.have_only_hibernating_sessions(&lost) && !is_full_scan {
-                true => keys(
-                    &mut self.overdue_sessions(now).into_iter().filter_map(|number| state.record_by_number(number)),
-                ),
-                false => keys(&mut state.all_records()),
+            if self.have_only_hibernating_sessions(&lost) && !is_full_scan {
+                keys(&mut self.overdue_sessions(now).into_iter().filter_map(|number| state.record_by_number(number)))
+            } else {
+                keys(&mut state.all_records())
             }
         })
     }
@@ -111,9 +110,10 @@ impl Failover {
             let keys = |records: &mut dyn Iterator<Item = &ReplicatedSession>| {
                 records.filter(is_only_on_leader).map(|record| record.session.key).collect()
             };
-            match self.have_only_hibernating_sessions(&lost) && !is_full_scan {
-                true => keys(&mut known.iter().filter_map(|key| state.record(*key))),
-                false => keys(&mut state.all_records()),
+            if self.have_only_hibernating_sessions(&lost) && !is_full_scan {
+                keys(&mut known.iter().filter_map(|key| state.record(*key)))
+            } else {
+                keys(&mut state.all_records())
             }
         });
         if !abandoned.is_empty() {

@@ -100,9 +100,10 @@ impl ShardLeader {
                 leader.state.leadership_ended.run_until_cancelled(leader.end_all_sessions()).await;
             });
         }
-        match self.is_drained() {
-            true => DrainReply { is_drained: true, records: self.state.read(|state| record_chunks(state, offset)) },
-            false => DrainReply::default(),
+        if self.is_drained() {
+            DrainReply { is_drained: true, records: self.state.read(|state| record_chunks(state, offset)) }
+        } else {
+            DrainReply::default()
         }
     }
 

@@ -44,9 +44,10 @@ impl ShardLeader {
                     notified.push(session.jid.to_bare());
                 }
             } else if session.accepts_messages() {
-                match self.may_deliver_directly(&session, stanza) {
-                    true => direct.push(session.key),
-                    false => queued.push(session),
+                if self.may_deliver_directly(&session, stanza) {
+                    direct.push(session.key)
+                } else {
+                    queued.push(session)
                 }
             }
         }

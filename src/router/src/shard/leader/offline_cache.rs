@@ -47,9 +47,10 @@ impl OfflineAccountCache {
             CACHE_METRICS.evictions.inc();
             return;
         }
-        match account.should_stay_cached() && account.has_unsized_values() {
-            true => self.keep_values_of_unknown_size(account.jid.clone()),
-            false => account.drop_unsized_values(),
+        if account.should_stay_cached() && account.has_unsized_values() {
+            self.keep_values_of_unknown_size(account.jid.clone())
+        } else {
+            account.drop_unsized_values()
         }
         self.total_bytes += bytes;
         self.accounts.insert(account.jid.clone(), (account, bytes));

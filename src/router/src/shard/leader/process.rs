@@ -61,9 +61,10 @@ async fn process_control_event(leader: &Arc<ShardLeader>, account: &mut Account,
             let login_result = engine.admit(account, *verified_login, &ports).await;
             let is_granted = matches!(login_result, Verdict::Granted(_));
             let generation = if is_granted { engine.login_credential_generation(account) } else { None };
-            match ports.finish() {
-                true => leader.router.send_login_verdict(&manager, request, login_result, generation),
-                false => leader.router.redirect_to_leader(leader.shard, &manager, request),
+            if ports.finish() {
+                leader.router.send_login_verdict(&manager, request, login_result, generation)
+            } else {
+                leader.router.redirect_to_leader(leader.shard, &manager, request)
             }
         }
         AccountEvent::Bind { manager, request, resource, stream, details, trace } => {
@@ -510,15 +511,12 @@ async fn reroute_undelivered(
         // Flag the stanza as a possible duplicate, because a partitioned earlier leader may forward it too.
         let returned = Undelivered { stanza: with_duplicate_flag(stanza.clone()), is_only: other_holders == 0 };
         leader.router.engine().handle_undelivered(account, returned, &ports).await;
-        match ports.finish() {
-            true => {
-                leader.drain.record_stored(&stanza);
-                guard.mark_done();
-            }
-            false => {
-                let undelivered = vec![UnconfirmedStanza { stanza, guard, other_recipient_count: other_holders }];
-                leader.forward_to_next_leader(AccountEvent::SessionDeparted { session: session.clone(), undelivered });
-            }
+        if ports.finish() {
+            leader.drain.record_stored(&stanza);
+            guard.mark_done();
+        } else {
+            let undelivered = vec![UnconfirmedStanza { stanza, guard, other_recipient_count: other_holders }];
+            leader.forward_to_next_leader(AccountEvent::SessionDeparted { session: session.clone(), undelivered });
         }
     }
 }

@@ -167,10 +167,7 @@ impl AccountQueues {
                 inner.queues_by_account.remove(jid);
             } else if !slot.is_in_use() {
                 // An account that is in use is checked again after its last pending event.
-                match keep() {
-                    true => slot.is_cache_miss = false,
-                    false => inner.move_to_offline_cache(jid),
-                }
+                if keep() { slot.is_cache_miss = false } else { inner.move_to_offline_cache(jid) }
             }
         }
         None

@@ -35,9 +35,10 @@ pub(super) async fn start_step(
     leader.spawn(async move {
         let completed = ended.run_until_cancelled(tokio::time::timeout(STEP_TIMEOUT, completion)).await;
         // An ended leadership may have forwarded the message to the next leader, whose bounce would not reach the slot.
-        let outcome = match matches!(completed, Some(Ok(Ok(())))) && !ended.is_cancelled() {
-            true => Ok(slot.bounce().map(submission::refusal)),
-            false => Err(OutcomeUnknown.into()),
+        let outcome = if matches!(completed, Some(Ok(Ok(())))) && !ended.is_cancelled() {
+            Ok(slot.bounce().map(submission::refusal))
+        } else {
+            Err(OutcomeUnknown.into())
         };
         // The command's router may have died.
         let _ = reply.send(outcome.map_err(|error| crate::routing::to_administration_error(error, None)));

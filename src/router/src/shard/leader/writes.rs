@@ -104,9 +104,10 @@ impl ShardLeader {
                 leader.forward_to_next_leader(AccountEvent::WriteCompleted(write));
             }
         };
-        match is_deferrable {
-            true => self.router.store.submit_deferrable(self.state.fence, account, changes, Box::new(done)),
-            false => self.router.store.submit(self.state.fence, account, changes, Box::new(done)),
+        if is_deferrable {
+            self.router.store.submit_deferrable(self.state.fence, account, changes, Box::new(done))
+        } else {
+            self.router.store.submit(self.state.fence, account, changes, Box::new(done))
         }
     }
 }

@@ -212,9 +212,10 @@ async fn inject(cluster: &TestCluster, fault: Fault, router: &'static str, rng: 
             cluster.store.pause_writes();
             for _ in 0..rng.next_below(200) {
                 sleep(Duration::from_millis(1)).await;
-                match rng.chance_one_in(2) {
-                    true => drop(cluster.store.commit_next()),
-                    false => drop(cluster.store.complete_next_write()),
+                if rng.chance_one_in(2) {
+                    drop(cluster.store.commit_next())
+                } else {
+                    drop(cluster.store.complete_next_write())
                 }
             }
             cluster.store.resume_writes();

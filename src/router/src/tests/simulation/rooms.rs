@@ -172,9 +172,12 @@ fn visitor_violations(users: &[ChatUser]) -> Vec<RuleViolation> {
                 found_violations.push(RuleViolation::new("Answered", details));
                 continue;
             }
-            let is_occupant = |it: &&ChatUser| match VISITOR_INDEXES.contains(&(it.account_number as usize)) {
-                true => it.join_states.get(room) == Some(&JoinState::Joined),
-                false => *room < room_number(ROOM_COUNT),
+            let is_occupant = |it: &&ChatUser| {
+                if VISITOR_INDEXES.contains(&(it.account_number as usize)) {
+                    it.join_states.get(room) == Some(&JoinState::Joined)
+                } else {
+                    *room < room_number(ROOM_COUNT)
+                }
             };
             let observers = users.iter().filter(|it| !was_disconnected(it)).filter(is_occupant);
             let with_wrong_view = observers.filter(|it| {

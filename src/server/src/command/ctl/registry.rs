@@ -164,9 +164,10 @@ impl CommandInvocation {
             print_result(command, &result)
         }
         let has_failed = |step: &Value| command.name.ends_with(".test") && step["outcome"] == "failed";
-        match result["items"].as_array().is_some_and(|steps| steps.iter().any(has_failed)) {
-            true => Err(Failure::Unreachable("the test has failed".into())),
-            false => Ok(()),
+        if result["items"].as_array().is_some_and(|steps| steps.iter().any(has_failed)) {
+            Err(Failure::Unreachable("the test has failed".into()))
+        } else {
+            Ok(())
         }
     }
 }

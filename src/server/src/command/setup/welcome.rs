@@ -11,16 +11,18 @@ use crate::program::program;
 pub(crate) const DEBUG_BUILD_NOTICE: &str = "This build is unoptimised. For production, use --release or a package.";
 
 pub(crate) async fn print(settings: &Settings, data: &Path, node: &Node, is_first_start: bool) {
-    let ctl = match data == Path::new(DEFAULT_DATA_DIRECTORY) {
-        true => format!("{} ctl", program()),
-        false => format!("{} ctl --data {}", program(), data.display()),
+    let ctl = if data == Path::new(DEFAULT_DATA_DIRECTORY) {
+        format!("{} ctl", program())
+    } else {
+        format!("{} ctl --data {}", program(), data.display())
     };
     let mut text = headline(settings, node);
     text.extend(cfg!(debug_assertions).then(|| format!("{DEBUG_BUILD_NOTICE}\n")));
     text.extend(is_first_start.then(|| first_steps(settings, data, &ctl)));
-    text.extend(match is_stdout_logged() {
-        true => node.console_hint_without_link(&ctl).await,
-        false => node.console_hint().await,
+    text.extend(if is_stdout_logged() {
+        node.console_hint_without_link(&ctl).await
+    } else {
+        node.console_hint().await
     });
     text.extend(chat_page_hint(settings, data, node));
     let file_store_problem = node.manager().and_then(|manager| manager.control().file_store_problem());
@@ -55,9 +57,10 @@ fn chat_page_hint(settings: &Settings, data: &Path, node: &Node) -> Option<Strin
         addresses.https.first().map(|address| format!("https://{}:{}", settings.hosts[0].domain, address.port()));
     let local = http.or(https)?;
     let url = settings.web.public_url.as_deref().unwrap_or(&local).trim_end_matches('/');
-    Some(match vesta_connection_manager::web::is_chat_installed(&chat.directory) {
-        true => format!("Chat in your browser at {url}/chat/\n"),
-        false => format!("Chat in your browser at {url}/chat/ after you have run:\n    {}\n", chat.install_command),
+    Some(if vesta_connection_manager::web::is_chat_installed(&chat.directory) {
+        format!("Chat in your browser at {url}/chat/\n")
+    } else {
+        format!("Chat in your browser at {url}/chat/ after you have run:\n    {}\n", chat.install_command)
     })
 }
 
@@ -65,12 +68,13 @@ fn first_steps(settings: &Settings, data: &Path, ctl: &str) -> String {
     let domain = &settings.hosts[0].domain;
     let suffix = if settings.hosts.len() == 1 { String::new() } else { format!("@{domain}") };
     let ca = vesta_connection_manager::local_ca_file(&data.join(crate::compose::CERTIFICATES_DIRECTORY), domain);
-    let certificate = match ca.exists() {
-        true => format!(
+    let certificate = if ca.exists() {
+        format!(
             " and a certificate for {domain}.\nClients can trust its CA, which is valid only for {domain}:\n    {}",
             ca.display()
-        ),
-        false => ".".to_owned(),
+        )
+    } else {
+        ".".to_owned()
     };
     format!(
         "\nMade the data directory {} with a database{certificate}\n\n\

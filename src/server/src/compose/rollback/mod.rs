@@ -147,10 +147,7 @@ impl RollbackWatch {
                 Err(error) => return Err(error),
             }
         }
-        match self.node.store.is_being_restored().await? {
-            true => Ok(None),
-            false => read().await.map(Some),
-        }
+        if self.node.store.is_being_restored().await? { Ok(None) } else { read().await.map(Some) }
     }
 
     fn suspend(&self, reason: &'static str) {

@@ -107,9 +107,10 @@ impl SqlStore {
 
     /// Locks or unlocks an account.
     pub async fn set_locked(&self, account: &BareJid, is_locked: bool) -> Result<(), StoreError> {
-        let sql = match is_locked {
-            true => "INSERT INTO account_locks (account) VALUES ($1) ON CONFLICT DO NOTHING",
-            false => "DELETE FROM account_locks WHERE account = $1",
+        let sql = if is_locked {
+            "INSERT INTO account_locks (account) VALUES ($1) ON CONFLICT DO NOTHING"
+        } else {
+            "DELETE FROM account_locks WHERE account = $1"
         };
         self.reader.fetch_rows(sql, &[Value::Jid(account)]).await.map(drop)
     }

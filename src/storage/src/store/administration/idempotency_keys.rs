@@ -47,9 +47,10 @@ pub(super) async fn end_attempt(
     request: &KeyedRequest,
     has_succeeded: bool,
 ) -> Result<(), StoreError> {
-    let sql = match has_succeeded {
-        true => "UPDATE idempotency_keys SET successes = successes + 1 WHERE key_digest = $1 AND message_id = $2",
-        false => "UPDATE idempotency_keys SET attempts = attempts - 1 WHERE key_digest = $1 AND message_id = $2",
+    let sql = if has_succeeded {
+        "UPDATE idempotency_keys SET successes = successes + 1 WHERE key_digest = $1 AND message_id = $2"
+    } else {
+        "UPDATE idempotency_keys SET attempts = attempts - 1 WHERE key_digest = $1 AND message_id = $2"
     };
     store.query(sql, &[request.key_digest.as_str().into(), request.message_id.as_str().into()]).await.map(drop)
 }

@@ -32,9 +32,10 @@ impl SqlStore {
         key: &str,
         account: &BareJid,
     ) -> Result<Vec<BareJid>, StoreError> {
-        match INDEXED_KEYS.contains(&key) {
-            true => self.owners_listed_under(indexed_name(account), key).await,
-            false => self.owners_of_value_containing(key, account.as_str()).await,
+        if INDEXED_KEYS.contains(&key) {
+            self.owners_listed_under(indexed_name(account), key).await
+        } else {
+            self.owners_of_value_containing(key, account.as_str()).await
         }
     }
 

@@ -92,10 +92,8 @@ impl ClientServerPair {
 
     /// Runs until one side has an outcome. A dozen rounds are more than any negotiation needs.
     fn run(&mut self) -> Result<String, Failure> {
-        let mut client_output = match self.direct_tls {
-            true => self.establish_tls(),
-            false => self.client.handle_event(Event::Connected),
-        };
+        let mut client_output =
+            if self.direct_tls { self.establish_tls() } else { self.client.handle_event(Event::Connected) };
         for _ in 0..12 {
             let answer = (self.tamper)(self.server.feed_xml(&client_output));
             self.transcript += &client_output;

@@ -189,9 +189,10 @@ impl Hook<SessionAvailable> for CatchUp {
         }
         let mut state = take_state(context);
         self.check_inherited(&mut state, &event.session);
-        let outcome = match event.starts_accepting_messages() {
-            true => self.start(context, &mut state, &event.session).await,
-            false => Ok(()),
+        let outcome = if event.starts_accepting_messages() {
+            self.start(context, &mut state, &event.session).await
+        } else {
+            Ok(())
         };
         self.finish(context, state, outcome)
     }
