@@ -37,7 +37,8 @@ impl Admin {
         self.send_iq(to, is_set, payload).await
     }
 
-    /// Sends an IQ with all rights to an account, a service, or a service entity such as a room. An empty result is an empty element.
+    /// Sends an IQ with all rights to an account, a service, or a service entity such as a room. An empty result is an
+    /// empty element.
     pub async fn send_iq(&self, to: &BareJid, is_set: bool, payload: Element) -> Result<Element> {
         Ok(self.exchange(to, is_set, payload).await?)
     }

@@ -1,14 +1,15 @@
 //! Administration: one registry of commands, and the front ends that call it. Each layer imports only those below it.
 //!
-//! | layer | contents |
-//! |---|---|
-//! | `startup`, `compat` | [`Admin::start`]; deprecated names |
-//! | `front_ends` | the console, the [`account`] pages, REST, Openfire's API, [`xep0133`], [`grpc`], and the [`listener`] |
-//! | `commands` | the commands that belong to no module, one folder per subject |
-//! | `services` | [`access`], the audit log, settings, the directory, [`domains`], erasure, queries to all routers, and other tasks |
-//! | `command_registry` | the definition, authorization, validation and dispatch of commands |
-//! | `state` | [`Admin`], the applied [`settings`], and the reports of [`nodes`] |
-//! | `support`, [`types`], `error` | templates, translations, [`mail`], and each node's [`health`] and [`http`] endpoints |
+//! - `startup`, `compat`: [`Admin::start`]; deprecated names
+//! - `front_ends`: the console, the [`account`] pages, REST, Openfire's API, [`xep0133`], [`grpc`], and the
+//!   [`listener`]
+//! - `commands`: the commands that belong to no module, one folder per subject
+//! - `services`: [`access`], the audit log, settings, the directory, [`domains`], erasure, queries to all routers, and
+//!   other tasks
+//! - `command_registry`: the definition, authorization, validation and dispatch of commands
+//! - `state`: [`Admin`], the applied [`settings`], and the reports of [`nodes`]
+//! - `support`, [`types`], `error`: templates, translations, [`mail`], and each node's [`health`] and [`http`]
+//!   endpoints
 
 #[macro_use]
 extern crate vesta_management;

@@ -35,7 +35,8 @@ impl Command {
 }
 
 impl Admin {
-    /// Checks the caller's role and domain, and fills in an omitted domain. Returns the virtual host that the call acts on.
+    /// Checks the caller's role and domain, and fills in an omitted domain. Returns the virtual host that the call acts
+    /// on.
     pub(super) async fn authorize(&self, caller: &Caller, command: &Command, input: &mut Input) -> Result<String> {
         let own_domain = caller.grant.domain.as_ref();
         command.check_permitted_for(caller)?;
@@ -100,7 +101,8 @@ impl Admin {
         if caller.grant == Grant::UNRESTRICTED {
             return Ok(());
         }
-        // A caller gains no rights by changing its own account, unless it acts through a token, which may have a lesser role.
+        // A caller gains no rights by changing its own account, unless it acts through a token, which may have a lesser
+        // role.
         let is_own = caller.account.as_ref() == Some(account) && caller.token.is_none();
         if is_own || self.effective_grants(account).await?.iter().all(|grant| caller.grant.covers(grant)) {
             Ok(())
@@ -109,7 +111,8 @@ impl Admin {
         }
     }
 
-    /// Fails if a rule sends other users' messages to the account, unless the caller is an administrator. A back end cannot obtain a login.
+    /// Fails if a rule sends other users' messages to the account, unless the caller is an administrator. A back end
+    /// cannot obtain a login.
     pub(crate) fn check_may_take_over(&self, caller: &Caller, account: &BareJid) -> Result<()> {
         let is_notified =
             || self.configuration.plugins().rules.iter().any(|it| account_lists::contains(&it.notify, account));

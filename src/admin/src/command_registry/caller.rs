@@ -59,8 +59,8 @@ pub struct Caller {
     pub(crate) grant: Grant,
     /// The front end that the command came through, such as `console` or `ctl`.
     pub(crate) front_end: &'static str,
-    /// The account's credential generation (a counter that rises when its logins are revoked) when this caller was authenticated. Sessions
-    /// and tokens that the caller creates record this value.
+    /// The account's credential generation (a counter that rises when its logins are revoked) when this caller was
+    /// authenticated. Sessions and tokens that the caller creates record this value.
     pub(crate) credential_generation: Option<CredentialGeneration>,
     /// The API token that the caller has presented.
     pub(crate) token: Option<ParentToken>,
@@ -72,7 +72,8 @@ pub struct Caller {
 }
 
 impl Caller {
-    /// The caller for `vesta ctl`, which is authenticated by the administration socket or an administrator's certificate.
+    /// The caller for `vesta ctl`, which is authenticated by the administration socket or an administrator's
+    /// certificate.
     pub fn ctl() -> Self {
         Self::unrestricted("vesta ctl", "ctl")
     }
@@ -92,7 +93,8 @@ impl Caller {
         }
     }
 
-    /// The role by which the caller's decisions rank. A back end ranks as a user manager, although its grant is an administrator's.
+    /// The role by which the caller's decisions rank. A back end ranks as a user manager, although its grant is an
+    /// administrator's.
     pub(crate) fn rank(&self) -> Role {
         if self.is_back_end { Role::UserManager } else { self.grant.role }
     }

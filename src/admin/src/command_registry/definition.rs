@@ -58,14 +58,16 @@ pub struct Command {
     pub outputs: Vec<Field>,
     /// Whether the output is a list.
     pub is_list: bool,
-    /// Builds a ZIP archive from the output. REST and the console send the archive instead of JSON, and `vesta ctl` omits the command.
+    /// Builds a ZIP archive from the output. REST and the console send the archive instead of JSON, and `vesta ctl`
+    /// omits the command.
     pub download: Option<fn(Arc<Admin>, Value) -> axum::response::Response>,
     pub(crate) output_schema: Value,
     /// False for the command of an extension.
     pub(crate) is_builtin: bool,
     /// Whether a user manager may run the command on an account that a rule notifies.
     pub(crate) allows_notified_account: bool,
-    /// The read-only fields of the object that the command writes. An input may include them, so that a GET's result can be written back.
+    /// The read-only fields of the object that the command writes. An input may include them, so that a GET's result
+    /// can be written back.
     pub(super) read_only_fields: Vec<String>,
     pub(crate) handler: CodedHandler<Call>,
 }
@@ -75,8 +77,8 @@ pub struct Command {
 pub struct Registry(pub(crate) Vec<Command>);
 
 impl Registry {
-    /// Registers a command. `route` is a method and a path: a GET reads, a DELETE is destructive, and other methods change data. `text` is
-    /// the title, optionally followed by a full stop and the details.
+    /// Registers a command. `route` is a method and a path: a GET reads, a DELETE is destructive, and other methods
+    /// change data. `text` is the title, optionally followed by a full stop and the details.
     pub(crate) fn define<I, O, F>(
         &mut self,
         name: &'static str,
@@ -132,7 +134,8 @@ impl Registry {
         })
     }
 
-    /// Fills in `read_only_fields` for each command that writes an object: a PUT or PATCH of the path that GET reads, or a POST to its parent.
+    /// Fills in `read_only_fields` for each command that writes an object: a PUT or PATCH of the path that GET reads,
+    /// or a POST to its parent.
     pub(crate) fn find_read_only_fields(&mut self) {
         let readers = self.0.iter().filter(|it| it.method == "GET" && !it.is_list && it.path.ends_with('}'));
         let objects = Vec::from_iter(readers.map(|it| (it.path, it.outputs.clone())));
@@ -188,8 +191,8 @@ impl Command {
         is_listed && caller.grant.role >= self.role && (caller.grant.domain.is_none() || has_scope)
     }
 
-    /// Builds an input from the text values of a form or query string. An empty value of an optional field counts as missing, unless the
-    /// field is text that [`Field::is_kept_if_missing`].
+    /// Builds an input from the text values of a form or query string. An empty value of an optional field counts as
+    /// missing, unless the field is text that [`Field::is_kept_if_missing`].
     pub fn input_from_text<K: AsRef<str>, V: AsRef<str>>(&self, pairs: impl IntoIterator<Item = (K, V)>) -> Input {
         let mut input = Input::new();
         for (name, text) in pairs {

@@ -90,8 +90,8 @@ impl Field {
         self.schema["x-json"] == true
     }
 
-    /// Whether `vesta ctl` prints the field without `--json`. Scripts count rows and columns, so a field that is added to a released output
-    /// has `"x-column": false` in its schema.
+    /// Whether `vesta ctl` prints the field without `--json`. Scripts count rows and columns, so a field that is added
+    /// to a released output has `"x-column": false` in its schema.
     pub fn is_column(&self) -> bool {
         self.schema["x-column"] != false
     }
@@ -106,7 +106,8 @@ impl Field {
         self.schema["x-header"].as_str()
     }
 
-    /// Whether omitting the field keeps its current value, so that omission differs from an empty text, an empty list or `false`.
+    /// Whether omitting the field keeps its current value, so that omission differs from an empty text, an empty list
+    /// or `false`.
     pub fn is_kept_if_missing(&self) -> bool {
         self.schema["x-kept-if-missing"] == true && !self.is_required
     }
@@ -147,7 +148,8 @@ impl Field {
         text[..1].to_uppercase() + &text[1..]
     }
 
-    /// Parses `text` as this field's type and adds it to `input`. Text that does not parse stays a string, which `validate_input` refuses later.
+    /// Parses `text` as this field's type and adds it to `input`. Text that does not parse stays a string, which
+    /// `validate_input` refuses later.
     pub(super) fn parse_into(&self, text: &str, input: &mut Input) {
         let value = match (self.kind, text.trim()) {
             (Kind::List, _) => {

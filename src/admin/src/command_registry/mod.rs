@@ -1,7 +1,8 @@
-//! The registry of commands. Every front end calls [`crate::Admin::run`], which authorizes the caller and writes the audit log (threat T49).
+//! The registry of commands. Every front end calls [`crate::Admin::run`], which authorizes the caller and writes the
+//! audit log (threat T49).
 //!
-//! A command belongs to the virtual host that its input names in one of [`SCOPE_FIELDS`]. A command without such a field concerns the
-//! whole deployment, and a role that is limited to one domain may not run it.
+//! A command belongs to the virtual host that its input names in one of [`SCOPE_FIELDS`]. A command without such a
+//! field concerns the whole deployment, and a role that is limited to one domain may not run it.
 
 mod authorization;
 pub(crate) mod back_end;

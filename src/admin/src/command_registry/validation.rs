@@ -65,7 +65,8 @@ pub(super) fn validate_input(fields: &[Field], input: &Input) -> Result<()> {
     Ok(())
 }
 
-/// Adds the field to a handler's error about a missing object or a malformed value. Serde's error gets a specific code too, and keeps its English.
+/// Adds the field to a handler's error about a missing object or a malformed value. Serde's error gets a specific code
+/// too, and keeps its English.
 pub(super) fn locate_error(fields: &[Field], input: &Input, error: Error) -> Error {
     let given = input.iter().filter_map(|(name, value)| Some((fields.iter().find(|it| it.name == *name)?, value)));
     let mut values = given.flat_map(|(field, value)| {

@@ -31,7 +31,8 @@ pub(crate) fn load() -> &'static Catalog {
     })
 }
 
-/// Adds the declarations of a binary's own modules. Only the first call counts, and it must precede any use of the registry.
+/// Adds the declarations of a binary's own modules. Only the first call counts, and it must precede any use of the
+/// registry.
 pub fn extend_modules(declare: fn(&mut Declarations)) {
     EXTENSION_MODULES.get_or_init(|| declare);
 }
@@ -41,7 +42,8 @@ pub fn module_declarations() -> &'static Declarations {
     &load().modules
 }
 
-/// Adds the commands of a binary's own extensions. Only the first call counts, and it must precede any use of the registry.
+/// Adds the commands of a binary's own extensions. Only the first call counts, and it must precede any use of the
+/// registry.
 pub fn extend(register: fn(&mut Registry)) {
     EXTENSION_COMMANDS.get_or_init(|| register);
 }
@@ -125,8 +127,8 @@ mod tests {
         }
     }
 
-    /// If one of the `SCOPE_FIELDS` were optional in a command without a `domain` field, a caller whose role is limited to one domain could
-    /// bypass the domain check by omitting that field.
+    /// If one of the `SCOPE_FIELDS` were optional in a command without a `domain` field, a caller whose role is limited
+    /// to one domain could bypass the domain check by omitting that field.
     #[test]
     fn scope_fields_are_required_in_commands_without_a_domain_field() {
         for command in commands().iter().filter(|command| command.input("domain").is_none()) {

@@ -18,8 +18,8 @@ pub(super) fn domain_or_empty(domain: &Option<Domain>) -> &str {
     domain.as_ref().map_or("", |domain| domain.as_str())
 }
 
-/// Returns the stored account, or fails if there is none. The host check excludes service entities, such as rooms, which are stored in the
-/// same table as accounts.
+/// Returns the stored account, or fails if there is none. The host check excludes service entities, such as rooms,
+/// which are stored in the same table as accounts.
 pub(super) async fn require_account(call: &Call, account: &Account) -> Result<StoredUser> {
     let stored = call.store.user(account).await?;
     let is_hosted = call.require_host(account.domain()).is_ok();
@@ -34,7 +34,8 @@ pub(super) fn attribute_to(field: &str, subject: &str) -> impl Fn(Error) -> Erro
     move |error| if error.code().starts_with(subject) { error.at(field) } else { error }
 }
 
-/// Refuses a caller whose role is limited to one domain. Identity settings decide where secrets are sent and who gets a role (threat T47).
+/// Refuses a caller whose role is limited to one domain. Identity settings decide where secrets are sent and who gets a
+/// role (threat T47).
 pub(super) fn require_all_domains(call: &Call) -> Result<()> {
     let refusal = notice!(
         "identity-needs-all-domains",

@@ -1,5 +1,5 @@
-//! The commands that belong to no module, one folder per subject. A new command needs one line in its file's `register`, and a place in
-//! the console's templates. `catalog` lists the files.
+//! The commands that belong to no module, one folder per subject. A new command needs one line in its file's
+//! `register`, and a place in the console's templates. `catalog` lists the files.
 
 mod access;
 mod archive;

@@ -1,7 +1,8 @@
-//! The gRPC front end for `vesta ctl`. It serves the registry's commands, and adds audit entries to the service's older methods.
+//! The gRPC front end for `vesta ctl`. It serves the registry's commands, and adds audit entries to the service's older
+//! methods.
 //!
-//! The subcommands for accounts, sessions and the cluster use those methods, because every release serves them. Their entries have
-//! the names of the registry's commands, and are written before they act.
+//! The subcommands for accounts, sessions and the cluster use those methods, because every release serves them. Their
+//! entries have the names of the registry's commands, and are written before they act.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -52,7 +53,8 @@ pub struct Service(pub Arc<Admin>);
 const AUDIT_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl Service {
-    /// Writes the audit entry and then runs `action`. Both run in a task, so that a caller's disconnect cannot cancel them halfway.
+    /// Writes the audit entry and then runs `action`. Both run in a task, so that a caller's disconnect cannot cancel
+    /// them halfway.
     async fn run_audited(
         &self,
         command: &'static str,

@@ -9,7 +9,8 @@ pub(crate) fn link_url(pages_url: &str, secret: &str) -> String {
     format!("{pages_url}reset?token={secret}")
 }
 
-/// An account with rights gets no email, because a lesser administrator may have entered its address before it had them.
+/// An account with rights gets no email, because a lesser administrator may have entered its address before it had
+/// them.
 pub(crate) fn is_eligible(admin: &Admin, account: &BareJid, access: &AccountAccess) -> bool {
     admin.offers_email_reset(account.domain())
         && admin.manages_password(account, access)

@@ -1,4 +1,5 @@
-//! Adds the data of earlier releases to new index tables, a batch at a time, on one router. It waits until all routers maintain those tables.
+//! Adds the data of earlier releases to new index tables, a batch at a time, on one router. It waits until all routers
+//! maintain those tables.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,8 +16,8 @@ use crate::state::Admin;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 
-/// Indexes one batch after a position, which is empty at first. Returns the next position, or `None` at the end. A batch can be repeated,
-/// and runs beside other writes.
+/// Indexes one batch after a position, which is empty at first. Returns the next position, or `None` at the end. A
+/// batch can be repeated, and runs beside other writes.
 type Step = for<'a> fn(&'a Arc<Admin>, &'a str) -> BoxFuture<'a, Result<Option<String>>>;
 
 /// The backfills, in the order in which they run.

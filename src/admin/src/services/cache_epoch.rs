@@ -1,5 +1,5 @@
-//! Drops this router's stale caches when the cache epoch, a counter in the database, has been raised by an import, an account's erasure or
-//! an administrator.
+//! Drops this router's stale caches when the cache epoch, a counter in the database, has been raised by an import, an
+//! account's erasure or an administrator.
 
 use std::sync::Arc;
 use std::time::Duration;

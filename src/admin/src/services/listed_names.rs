@@ -1,7 +1,8 @@
 //! Keeps what settings and filter rules grant to an account from passing to the next owner of its name.
 //!
-//! Run-time settings follow a rename and drop a removed account. The server cannot edit the configuration file, so a name that the file
-//! lists is *retired* when its account goes: only an administrator can give it to a new one. `lists` knows the keys and their formats.
+//! Run-time settings follow a rename and drop a removed account. The server cannot edit the configuration file, so a
+//! name that the file lists is *retired* when its account goes: only an administrator can give it to a new one. `lists`
+//! knows the keys and their formats.
 
 use std::sync::{Arc, OnceLock, Weak};
 
@@ -23,7 +24,8 @@ const RETIRED_KEY: &str = "retired-name";
 /// Keeps this router's concurrent removals from overwriting each other's changes to one list.
 static REWRITE_LOCK: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
 
-/// The module through which the engine reports released names. One instance serves all hosts, and is kept when the engine is replaced.
+/// The module through which the engine reports released names. One instance serves all hosts, and is kept when the
+/// engine is replaced.
 #[derive(Default)]
 pub struct ListedNames(OnceLock<Weak<Admin>>);
 

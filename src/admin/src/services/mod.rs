@@ -1,14 +1,15 @@
 //! The logic that commands and front ends share, and the background tasks.
 //!
-//! | module | subject |
-//! |---|---|
-//! | `access`, `logins`, `account_pages` | roles, tokens and logins; the login history; who can reset a password |
-//! | `audit`, `statistics` | the audit log; the daily roll-ups |
-//! | `settings`, `secrets`, `domains` | run-time settings; the encryption of stored secrets; certificates and DNS records |
-//! | `erasure`, `rename`, `listed_names` | erase and rename accounts; update the settings and rules that name them |
-//! | `directory`, `user_index`, `backfills` | the LDAP synchronization; the index of users' names; indexes over older data |
-//! | `peers`, `cache_epoch` | queries to all routers; drops the router's caches after an import |
-//! | `module_port`, `jobs`, `plugins`, `bridges` | the interfaces and tasks for modules, plug-ins, webhooks, rules and bridges |
+//! - `access`, `logins`, `account_pages`: roles, tokens and logins; the login history; who can reset a password
+//! - `audit`, `statistics`: the audit log; the daily roll-ups
+//! - `settings`, `secrets`, `domains`: run-time settings; the encryption of stored secrets; certificates and DNS
+//!   records
+//! - `erasure`, `rename`, `listed_names`: erase and rename accounts; update the settings and rules that name them
+//! - `directory`, `user_index`, `backfills`: the LDAP synchronization; the index of users' names; indexes over older
+//!   data
+//! - `peers`, `cache_epoch`: queries to all routers; drops the router's caches after an import
+//! - `module_port`, `jobs`, `plugins`, `bridges`: the interfaces and tasks for modules, plug-ins, webhooks, rules and
+//!   bridges
 
 pub mod access;
 pub(crate) mod account_pages;

@@ -31,7 +31,8 @@ impl Call {
 }
 
 impl Admin {
-    /// Returns a context for calling modules' functions, in which the caller is the server itself, with unrestricted rights.
+    /// Returns a context for calling modules' functions, in which the caller is the server itself, with unrestricted
+    /// rights.
     pub(crate) fn unrestricted_module_call(self: &Arc<Self>) -> vesta_management::CommandContext {
         Call { admin: self.clone(), caller: Caller::unrestricted("the server", "server") }.to_module_call()
     }
@@ -159,8 +160,8 @@ impl Server for ModulePort {
         self.admin.run_account_action(account, AccountAction::Remove).await.map(drop).map_err(Into::into)
     }
 
-    /// Deletes the uploaded files in `folder`, and returns their number. The connection managers' periodic cleanup deletes any that this
-    /// router cannot.
+    /// Deletes the uploaded files in `folder`, and returns their number. The connection managers' periodic cleanup
+    /// deletes any that this router cannot.
     async fn delete_files(&self, folder: &[String]) -> usize {
         let (Ok(files), false) = (&self.admin.files, folder.is_empty()) else { return 0 };
         let folder = Path::from_iter(folder.iter().map(String::as_str));

@@ -1,8 +1,10 @@
 //! Runs the steps of a rename.
 //!
-//! One transaction moves the account and records the rename as pending. Every later step is idempotent, so any router can complete it:
+//! One transaction moves the account and records the rename as pending. Every later step is idempotent, so any router
+//! can complete it:
 //!
-//! 1. Rosters, grants, bans, blocks and conversations get the new address. Until then the account cannot log in, so it escapes no ban.
+//! 1. Rosters, grants, bans, blocks and conversations get the new address. Until then the account cannot log in, so it
+//!    escapes no ban.
 //! 2. The modules do the work that needs a scan, such as the account's messages in rooms.
 //! 3. The old name is removed like an account, which frees it.
 
@@ -102,7 +104,8 @@ async fn update_relayed_messages(admin: &Admin, call: &CommandContext, rename: &
     Ok(())
 }
 
-/// Updates each account and service entity that has the old address. The search repeats, because a holder may be renamed meanwhile.
+/// Updates each account and service entity that has the old address. The search repeats, because a holder may be
+/// renamed meanwhile.
 async fn update_holders(admin: &Admin, call: &CommandContext, rename: &Rename) -> Result<()> {
     let engine = call.engine();
     let mut keys = BTreeSet::new();
@@ -128,7 +131,8 @@ pub(crate) async fn finish_removal(admin: &Admin, name: &BareJid) -> Result<()> 
     admin.request(name, admin_requests::FinishRemoval {}).await
 }
 
-/// Completes the renames of this router's accounts that have been pending for a whole interval. Runs until the router stops.
+/// Completes the renames of this router's accounts that have been pending for a whole interval. Runs until the router
+/// stops.
 pub(crate) async fn complete_interrupted(admin: Arc<Admin>) {
     let mut previous: Vec<PendingRename> = Vec::new();
     loop {

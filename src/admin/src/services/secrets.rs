@@ -1,4 +1,5 @@
-//! Decides when the stored secrets may be encrypted, and logs a lost key. [`vesta_storage::secrets`] does the encryption.
+//! Decides when the stored secrets may be encrypted, and logs a lost key. [`vesta_storage::secrets`] does the
+//! encryption.
 
 use std::sync::Arc;
 use std::time::Duration;

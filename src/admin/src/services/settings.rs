@@ -69,7 +69,8 @@ impl Admin {
         Ok(())
     }
 
-    /// Writes or deletes a row of the run-time settings, if the result is a valid configuration, and applies the change at this router.
+    /// Writes or deletes a row of the run-time settings, if the result is a valid configuration, and applies the change
+    /// at this router.
     pub(crate) async fn put_entry(&self, scope: &str, key: &str, value: Option<&str>) -> Result<()> {
         self.put_entries(scope, &[(key, value)]).await
     }

@@ -1,5 +1,5 @@
-//! Records daily usage statistics per domain. Each router adds its own counts. The totals that need a query are computed by whichever
-//! router gets the lease. The same periodic job deletes expired rows.
+//! Records daily usage statistics per domain. Each router adds its own counts. The totals that need a query are
+//! computed by whichever router gets the lease. The same periodic job deletes expired rows.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -62,7 +62,8 @@ pub(crate) async fn run(admin: Arc<Admin>) {
     tokio::join!(flush_loop, roll_up_loop, storage_loop);
 }
 
-/// Whether this router does a job's work: it has got the lease, or it leads the default domain's shard and the job was requested.
+/// Whether this router does a job's work: it has got the lease, or it leads the default domain's shard and the job was
+/// requested.
 async fn has_turn(admin: &Admin, trigger: Trigger, lease: &str, seconds: u64) -> Result<bool> {
     Ok(match trigger {
         Trigger::Timer => admin.increment_counter(lease, seconds).await? == 1,
@@ -93,7 +94,8 @@ async fn measure_storage_daily(admin: &Admin, trigger: Trigger) -> Result<()> {
     Ok(())
 }
 
-/// Returns the client software's name: the node URL of its entity capabilities, or else its resource up to the first dot.
+/// Returns the client software's name: the node URL of its entity capabilities, or else its resource up to the first
+/// dot.
 pub(crate) fn client_name(session: &Session) -> String {
     let presence = session.available.as_ref().and_then(|available| available.stanza.to_element().ok());
     let node = presence.as_ref().and_then(|it| it.child("http://jabber.org/protocol/caps", "c")?.attribute("node"));
@@ -154,8 +156,8 @@ pub(crate) async fn measure_storage(admin: &Admin, hosts: &[String]) -> Result<(
     Ok(())
 }
 
-/// Sums the size of the stored messages, key-value data (such as vCards) and pubsub items of a virtual host and its services, a few
-/// accounts at a time.
+/// Sums the size of the stored messages, key-value data (such as vCards) and pubsub items of a virtual host and its
+/// services, a few accounts at a time.
 async fn measure_host(admin: &Admin, host: &str, sample: Option<&ArchiveSample>) -> Result<()> {
     let services: BTreeSet<_> =
         admin.router.engine().routes().domains(vesta_engine::DomainKind::Service).map(str::to_owned).collect();

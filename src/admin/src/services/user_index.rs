@@ -1,6 +1,8 @@
-//! Keeps the index of users' names up to date. A search updates it before reading it, and a background task keeps that backlog short.
+//! Keeps the index of users' names up to date. A search updates it before reading it, and a background task keeps that
+//! backlog short.
 //!
-//! SQL triggers mark an account's row as stale when its vCard is written, which covers imports and routers of earlier releases.
+//! SQL triggers mark an account's row as stale when its vCard is written, which covers imports and routers of earlier
+//! releases.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -67,8 +69,8 @@ pub(crate) async fn complete(admin: &Admin, domain: &str, time_limit: Duration) 
     Ok(())
 }
 
-/// The full names of those accounts that have one. Names are missing if the database fails, so that sessions and occupants can be listed
-/// during an outage.
+/// The full names of those accounts that have one. Names are missing if the database fails, so that sessions and
+/// occupants can be listed during an outage.
 pub(crate) async fn names(admin: &Admin, accounts: BTreeSet<&str>) -> BTreeMap<String, String> {
     let mut names = BTreeMap::new();
     let deadline = Some(Instant::now() + VCARD_READING_TIME);

@@ -93,7 +93,8 @@ pub struct HostPolicy {
     pub has_profiles: bool,
 }
 
-/// A visitor's request for a reset email. The entered text may be a chat address, an email address or both, and may not exist.
+/// A visitor's request for a reset email. The entered text may be a chat address, an email address or both, and may not
+/// exist.
 pub(crate) struct ResetRequest {
     pub(crate) account: Option<BareJid>,
     pub(crate) email: Option<lettre::Address>,

@@ -108,15 +108,15 @@ impl Admin {
         Ok(self.backend.run_account_command(AccountCommand { account: account.clone(), action }).await?)
     }
 
-    /// Revokes everything that was granted to a removed account, such as room affiliations and roster items, now instead of in the next
-    /// pass over pending removals.
+    /// Revokes everything that was granted to a removed account, such as room affiliations and roster items, now
+    /// instead of in the next pass over pending removals.
     pub(crate) async fn finish_account_removal(&self, account: &BareJid) -> Result<()> {
         self.store.mark_removal_pending(account).await?;
         self.request(account, admin_requests::FinishRemoval {}).await
     }
 
-    /// Sends an IQ with all rights to an account, a service, or a service entity such as a room. A result without a payload is returned as
-    /// an empty element.
+    /// Sends an IQ with all rights to an account, a service, or a service entity such as a room. A result without a
+    /// payload is returned as an empty element.
     pub(crate) async fn exchange(&self, to: &BareJid, is_set: bool, payload: Element) -> Result<Element> {
         match self.run_account_action(to, AccountAction::SendIq { is_set, payload }).await {
             Ok(CommandOutcome::Answered(answer)) => Ok(answer),

@@ -3,7 +3,8 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// The key of the settings row with an uploaded chain and its private key, in PEM. The row's `scope` is the virtual host.
+/// The key of the settings row with an uploaded chain and its private key, in PEM. The row's `scope` is the virtual
+/// host.
 pub const UPLOAD_KEY: &str = "certificate";
 
 /// Where a certificate comes from, in order of precedence.

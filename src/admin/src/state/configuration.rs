@@ -27,7 +27,8 @@ pub trait Configuration: Send + Sync {
         Ok(Vec::new())
     }
 
-    /// Converts a value from its form in [`SettingDetail`] to the stored text. Fails with the reason if it has the wrong type.
+    /// Converts a value from its form in [`SettingDetail`] to the stored text. Fails with the reason if it has the
+    /// wrong type.
     fn stored_form(&self, _key: &str, text: &str) -> Result<String, String> {
         Ok(text.into())
     }
@@ -37,8 +38,9 @@ pub trait Configuration: Send + Sync {
         Ok(())
     }
 
-    /// Fails with the reason if two hosts, services or components claim one domain under the settings `after`, and did not under `before`
-    /// (threat T63). Settings from an earlier release may already have such a collision, and must still load.
+    /// Fails with the reason if two hosts, services or components claim one domain under the settings `after`, and did
+    /// not under `before` (threat T63). Settings from an earlier release may already have such a collision, and must
+    /// still load.
     fn check_addresses(&self, _before: &[Entry], _after: &[Entry]) -> Result<(), String> {
         Ok(())
     }

@@ -1,4 +1,5 @@
-//! The parts of the configuration that the DNS check, certificate uploads and the set-up checklist need, and the last DNS outcomes.
+//! The parts of the configuration that the DNS check, certificate uploads and the set-up checklist need, and the last
+//! DNS outcomes.
 
 use std::collections::HashMap;
 use std::net::SocketAddr;

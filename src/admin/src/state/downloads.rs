@@ -24,7 +24,8 @@ type PartRequests = mpsc::Sender<oneshot::Sender<PageResponse>>;
 pub(crate) struct Downloads(Arc<Mutex<HashMap<String, PartRequests>>>);
 
 impl Downloads {
-    /// Registers a response, and returns the task that serves its body. The response's extensions live as long as that task.
+    /// Registers a response, and returns the task that serves its body. The response's extensions live as long as that
+    /// task.
     pub(crate) fn begin(&self, key: String, response: Response) -> impl Future<Output = ()> + use<> {
         let (sender, mut requests) = mpsc::channel(1);
         let downloads = self.clone();

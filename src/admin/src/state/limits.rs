@@ -7,8 +7,8 @@ use ipnet::IpNet;
 use vesta_common::client_address::is_in_ranges;
 use vesta_common::rate::Rate;
 
-/// Caps the configured per-address limit at a quarter of this listener's 256 connections. The configured limit is sized for XMPP
-/// listeners with a million connections.
+/// Caps the configured per-address limit at a quarter of this listener's 256 connections. The configured limit is sized
+/// for XMPP listeners with a million connections.
 pub(crate) const CONNECTIONS_PER_ADDRESS_MAX: u32 = 64;
 
 /// The limits that the console shares with the client listeners.

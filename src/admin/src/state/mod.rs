@@ -1,4 +1,5 @@
-//! The state that a router's administration shares, and the types that it consists of. Higher layers add their methods to [`Admin`].
+//! The state that a router's administration shares, and the types that it consists of. Higher layers add their methods
+//! to [`Admin`].
 
 pub(crate) mod account_lists;
 pub(crate) mod account_pages;

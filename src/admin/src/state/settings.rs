@@ -1,5 +1,5 @@
-//! Hosts, settings and bans that change at run time. They are rows in the database, which every router polls and passes on to the
-//! connection managers.
+//! Hosts, settings and bans that change at run time. They are rows in the database, which every router polls and passes
+//! on to the connection managers.
 
 use std::sync::Arc;
 
@@ -11,18 +11,19 @@ pub use vesta_storage::secrets::is_secret_setting;
 
 /// The key of a settings row that adds a virtual host. The row's `scope` is the host's domain.
 pub const HOST_KEY: &str = "host";
-/// The key of a settings row that bans an IP address. The row's `scope` is the address, and its value is the end of the ban, in
-/// milliseconds since 1970.
+/// The key of a settings row that bans an IP address. The row's `scope` is the address, and its value is the end of the
+/// ban, in milliseconds since 1970.
 pub const BAN_KEY: &str = "ban";
 /// The key of the settings row with the uploaded logo, in Base64.
 pub(crate) const LOGO_KEY: &str = "logo";
 /// Precedes the key of a domain's property, which is stored for scripts and has no effect.
 pub const PROPERTY_KEY_PREFIX: &str = "property:";
 
-/// The identity providers' keys for which [`is_secret_setting`] holds. Such values are never shown, logged or sent to connection managers.
+/// The identity providers' keys for which [`is_secret_setting`] holds. Such values are never shown, logged or sent to
+/// connection managers.
 pub const SECRET_KEYS: [&str; 3] = vesta_storage::secrets::SECRET_SETTINGS;
-/// The names of the lists in `[plugins]`. Each is also the key of the settings rows that hold one list entry as JSON. Such a row's `scope`
-/// is `KEY/NAME`.
+/// The names of the lists in `[plugins]`. Each is also the key of the settings rows that hold one list entry as JSON.
+/// Such a row's `scope` is `KEY/NAME`.
 pub const PLUGIN_LIST_KEYS: [&str; 3] = ["grpc", "webhooks", "rules"];
 
 /// One row of the run-time settings table.
@@ -48,8 +49,8 @@ impl Entry {
         Ok(store.settings().await?.into_iter().map(entry).collect())
     }
 
-    /// Returns the settings row as it is sent to connection managers, or `None` if it is not sent. Managers get no secrets but the
-    /// keys of uploaded certificates, and of the plug-ins' settings they need only the namespaces.
+    /// Returns the settings row as it is sent to connection managers, or `None` if it is not sent. Managers get no
+    /// secrets but the keys of uploaded certificates, and of the plug-ins' settings they need only the namespaces.
     pub(crate) fn redacted_for_managers(&self) -> Option<Self> {
         match self.key.as_str() {
             "grpc" => {

@@ -1,6 +1,7 @@
 //! Readiness: a list of named checks. All but the optional ones must pass.
 //!
-//! Liveness has no checks and means only that the process responds, because a restart fixes neither a lost quorum nor a database outage.
+//! Liveness has no checks and means only that the process responds, because a restart fixes neither a lost quorum nor a
+//! database outage.
 
 use std::fmt::Write;
 use std::sync::Arc;

@@ -1,4 +1,5 @@
-//! Gets the access token for an SMTP login with XOAUTH2 (RFC 6749 §4.4 and §6). Emails are rare, so each gets a new one.
+//! Gets the access token for an SMTP login with XOAUTH2 (RFC 6749 §4.4 and §6). Emails are rare, so each gets a new
+//! one.
 
 use std::path::PathBuf;
 use std::time::Duration;

@@ -6,7 +6,8 @@ use vesta_xmpp::BareJid;
 
 /// The prefix of an erased account's pseudonym. It cannot collide with an account, because a localpart has no colon.
 pub(crate) const PSEUDONYM_PREFIX: &str = "erased:";
-/// The longest localpart to search for. RFC 7622 §3.3 allows 1023 bytes, and a full-width spelling takes three times as many.
+/// The longest localpart to search for. RFC 7622 §3.3 allows 1023 bytes, and a full-width spelling takes three times as
+/// many.
 const LOCALPART_BYTES_MAX: usize = 3 * 1023;
 /// Punctuation that may precede an address, and is also valid within a localpart.
 const LEADING_PUNCTUATION: [char; 8] = [',', ';', '=', '(', '[', '{', '\\', '`'];

@@ -1,4 +1,5 @@
-//! Code that needs no router: templates and translations, the SMTP client, and the health checks that every node serves.
+//! Code that needs no router: templates and translations, the SMTP client, and the health checks that every node
+//! serves.
 
 pub(crate) mod crypto;
 pub mod health;

@@ -63,8 +63,8 @@ impl SmtpSession {
     }
 }
 
-/// Logs in with XOAUTH2. Gmail refuses a token with a challenge that holds the reason, and gives its error after an empty response.
-/// lettre's own login takes that challenge for a fault of the client.
+/// Logs in with XOAUTH2. Gmail refuses a token with a challenge that holds the reason, and gives its error after an
+/// empty response. lettre's own login takes that challenge for a fault of the client.
 async fn log_in_with_token(connection: &mut AsyncSmtpConnection, credentials: Credentials) -> Result<(), SendError> {
     if !connection.server_info().supports_auth_mechanism(Mechanism::Xoauth2) {
         return Err(SendError { is_permanent: true, cause: "it does not offer XOAUTH2; check smtp.oauth".into() });

@@ -86,7 +86,8 @@ const TRANSLATED_WORDS: [(&str, &str); 7] = [
     ("shared secret", "audit-actor.shared-secret"),
 ];
 
-/// The text as typed, in lower case, capitalised and in upper case, because a database may ignore the case of ASCII letters only.
+/// The text as typed, in lower case, capitalised and in upper case, because a database may ignore the case of ASCII
+/// letters only.
 fn spellings(text: &str) -> Vec<String> {
     let lower = text.to_lowercase();
     let capitalised = lower.chars().take(1).flat_map(char::to_uppercase).chain(lower.chars().skip(1)).collect();

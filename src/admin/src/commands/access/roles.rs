@@ -265,7 +265,8 @@ struct NewToken {
     role: TokenRole,
     /// Limit it to this domain.
     domain: Option<Domain>,
-    /// How long it is valid, such as 12h. Default: 90d. A token that another token creates ends with that one at the latest.
+    /// How long it is valid, such as 12h. Default: 90d. A token that another token creates ends with that one at the
+    /// latest.
     lifetime: Option<Period>,
     /// Further rights of a back-end token: read, upload or delete.
     #[serde(default)]

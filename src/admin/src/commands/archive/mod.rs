@@ -1,4 +1,5 @@
-//! Commands that read users' content: message archives and live stanza traces. Every access is recorded in the audit log.
+//! Commands that read users' content: message archives and live stanza traces. Every access is recorded in the audit
+//! log.
 
 mod conversations;
 mod scan;
@@ -69,7 +70,8 @@ struct Selection {
     room: Option<Room>,
     /// The other participant of the account's conversation.
     with: Option<Address>,
-    /// Only this user's messages in rooms, whatever their nickname. With `account`, their private messages to it through rooms.
+    /// Only this user's messages in rooms, whatever their nickname. With `account`, their private messages to it
+    /// through rooms.
     sender: Option<Address>,
     #[serde(flatten)]
     range: TimeRange,
@@ -175,7 +177,8 @@ async fn name_senders(call: &Call, mut messages: Vec<Message>) -> Result<Vec<Mes
     Ok(messages)
 }
 
-/// Parses the cursor, `ID ARCHIVE`, which names the page's first message. Returns the exclusive upper bound just above that message.
+/// Parses the cursor, `ID ARCHIVE`, which names the page's first message. Returns the exclusive upper bound just above
+/// that message.
 fn upper_bound_from_cursor(paging: &Paging, end: StoredId) -> Result<(StoredId, String)> {
     let Some(cursor) = &paging.cursor else { return Ok((end, String::new())) };
     let parsed =
@@ -222,7 +225,8 @@ fn no_index_error() -> Error {
     )
 }
 
-/// The messages of these archives that match a query, newest first. The archives follow each other in time, newest first.
+/// The messages of these archives that match a query, newest first. The archives follow each other in time, newest
+/// first.
 async fn read_messages(
     call: &Call,
     mut archives: Vec<BareJid>,

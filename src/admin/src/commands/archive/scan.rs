@@ -49,7 +49,8 @@ impl<'a, F: FnMut(Message) -> Option<StoredId>> Scan<'a, F> {
         Self { call, query, text: text.trim(), found, needed_from: None, sender_ids: None, occupants: BTreeMap::new() }
     }
 
-    /// Searches one archive or a whole domain. If it stops early, it returns an id from which on all messages were searched.
+    /// Searches one archive or a whole domain. If it stops early, it returns an id from which on all messages were
+    /// searched.
     pub(super) async fn run(mut self, selection: &Selection, owner: Option<BareJid>) -> Result<Option<StoredId>> {
         let mut domains = rooms::services(&self.call.to_module_call(), selection.domain.as_str())?;
         match &selection.sender {
@@ -68,7 +69,8 @@ impl<'a, F: FnMut(Message) -> Option<StoredId>> Scan<'a, F> {
         }
     }
 
-    /// The rooms in which the selected sender has written, for [`Scan::merge`]. `None` without a sender, or while the index is incomplete.
+    /// The rooms in which the selected sender has written, for [`Scan::merge`]. `None` without a sender, or while the
+    /// index is incomplete.
     async fn rooms_of_sender(
         &mut self,
         selection: &Selection,
@@ -134,7 +136,8 @@ impl<'a, F: FnMut(Message) -> Option<StoredId>> Scan<'a, F> {
         self.merge(unread).await
     }
 
-    /// `unread` has each archive with the id below which it is unread. The next batch comes from the archive with the highest id.
+    /// `unread` has each archive with the id below which it is unread. The next batch comes from the archive with the
+    /// highest id.
     async fn merge(mut self, mut unread: BinaryHeap<(StoredId, String)>) -> Result<Option<StoredId>> {
         let words = if self.uses_index() { String::new() } else { fold(self.text) };
         for _ in 0..BATCHES_MAX.max(2 * unread.len() as u64) {
@@ -163,8 +166,8 @@ impl<'a, F: FnMut(Message) -> Option<StoredId>> Scan<'a, F> {
         Ok(unread.pop().map(|(before, _)| before))
     }
 
-    /// Searches the newest messages of all archives while that takes fewer queries than reading each archive, and lowers the query's
-    /// upper bound accordingly. Returns whether it has searched all messages.
+    /// Searches the newest messages of all archives while that takes fewer queries than reading each archive, and
+    /// lowers the query's upper bound accordingly. Returns whether it has searched all messages.
     async fn search_while_dense(&mut self, domains: &[&str]) -> Result<bool> {
         let words = fold(self.text);
         for _ in 0..INDEX_BATCHES_MAX {

@@ -199,7 +199,8 @@ struct Manager {
     version: String,
     #[serde(flatten)]
     load: Load,
-    /// `balanced`, `waiting`, `moving`, `no_movable_sessions`, `ineffective` or `not_resuming`. Null if rebalancing is off.
+    /// `balanced`, `waiting`, `moving`, `no_movable_sessions`, `ineffective` or `not_resuming`. Null if rebalancing is
+    /// off.
     #[schemars(extend("x-column" = false))]
     rebalancing: Option<String>,
 }

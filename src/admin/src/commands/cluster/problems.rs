@@ -1,5 +1,5 @@
-//! The command that lists what needs an administrator's attention. It runs other commands as the caller, and skips those that the
-//! caller's role does not allow.
+//! The command that lists what needs an administrator's attention. It runs other commands as the caller, and skips
+//! those that the caller's role does not allow.
 
 use std::time::Duration;
 
@@ -67,7 +67,8 @@ struct Problem {
     kind: Kind,
     /// `critical` or `warning`.
     severity: &'static str,
-    /// The affected node, shard, domain, plug-in or webhook, the failed check, or the time of a rollback or of the last backup.
+    /// The affected node, shard, domain, plug-in or webhook, the failed check, or the time of a rollback or of the last
+    /// backup.
     subject: String,
     /// The cause, if it is known.
     detail: Notice,

@@ -191,8 +191,8 @@ async fn retry_acme(call: Call, OneDomain { domain }: OneDomain) -> Result<Done>
     done!("acme-delayed", "The CA's rate limit delays the order for {domain} until {date}T{time}Z.", domain, date, time)
 }
 
-/// Refuses a domain's own administrator if other domains depend on its certificate. The first host's certificate is the default for
-/// unknown names, and the web listener and the console may have their names within a host's domain.
+/// Refuses a domain's own administrator if other domains depend on its certificate. The first host's certificate is the
+/// default for unknown names, and the web listener and the console may have their names within a host's domain.
 fn check_may_change(call: &Call, host: &str) -> Result<()> {
     let console_name = url::Url::parse(&call.config.console_url).ok().and_then(|url| url.domain().map(str::to_owned));
     let mut shared_names = call.deployment(host)?.web_name.into_iter().chain(console_name);
@@ -210,8 +210,8 @@ fn check_may_change(call: &Call, host: &str) -> Result<()> {
     Ok(())
 }
 
-/// Returns whether all connection managers have confirmed the current settings in time. That takes two reports. A manager of an earlier
-/// release ignores uploads, and reports no details.
+/// Returns whether all connection managers have confirmed the current settings in time. That takes two reports. A
+/// manager of an earlier release ignores uploads, and reports no details.
 async fn wait_for_managers(call: &Call) -> bool {
     let is_confirmed = || {
         let (hash, _) = call.settings.get().unwrap_or_default();

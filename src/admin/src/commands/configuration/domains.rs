@@ -78,12 +78,13 @@ async fn add_host(call: Call, OneHost { name }: OneHost) -> Result<Saved<Host>> 
     Ok(Saved::new(notice!("domain-added", "Added {name}.", name), host))
 }
 
-/// Fails if writing or deleting these settings rows would give a virtual host the stored data of another host (threat T63). Data whose owner
-/// is unknown, because its host or service was removed, can be claimed by an administrator of all domains.
+/// Fails if writing or deleting these settings rows would give a virtual host the stored data of another host (threat
+/// T63). Data whose owner is unknown, because its host or service was removed, can be claimed by an administrator of
+/// all domains.
 pub(crate) async fn check_data_ownership(call: &Call, scope: &str, changes: &[(&str, Option<&str>)]) -> Result<()> {
     let entries = call.load_setting_entries().await?;
-    // If the stored settings are invalid, it is unknown which host owns each domain's data. Allow the change, so that the settings can be
-    // corrected.
+    // If the stored settings are invalid, it is unknown which host owns each domain's data. Allow the change, so that
+    // the settings can be corrected.
     let Ok(before) = call.configuration.data_owners(&entries) else { return Ok(()) };
     let entries = with_changes(&entries, scope, changes);
     for (domain, host) in call.configuration.data_owners(&entries).map_err(|cause| ErrorKind::Invalid.because(cause))? {
@@ -140,7 +141,8 @@ pub(crate) async fn describe_settings(call: &Call, domain: &Option<Domain>) -> R
     domain.iter().try_for_each(|domain| call.require_host(domain.as_str()))?;
     let domain = domain.as_ref().map(|domain| domain.as_str());
     let described = call.settings_with(&call.load_setting_entries().await?, domain);
-    // If the stored settings are invalid, list the keys as if nothing were stored, so that the invalid settings can still be reset.
+    // If the stored settings are invalid, list the keys as if nothing were stored, so that the invalid settings can
+    // still be reset.
     described.or_else(|_| call.settings_with(&[], domain))
 }
 
@@ -191,8 +193,8 @@ pub(crate) fn check_setting_change(call: &Call, setting: &Setting, value: Option
     if key.starts_with("authentication.") {
         require_all_domains(call)?;
     }
-    // An account that is listed in an `.administrators` or `.notify` setting is shielded from its own domain's administrators, so another
-    // domain's administrator must not add it there.
+    // An account that is listed in an `.administrators` or `.notify` setting is shielded from its own domain's
+    // administrators, so another domain's administrator must not add it there.
     let lists_accounts = key.ends_with(".administrators") || key.ends_with(".notify");
     let entries = if lists_accounts { value.unwrap_or_default() } else { "" };
     let mut accounts =

@@ -1,4 +1,5 @@
-//! Commands for a domain's properties: values that scripts store, and that have no effect. They are rows of the run-time settings.
+//! Commands for a domain's properties: values that scripts store, and that have no effect. They are rows of the
+//! run-time settings.
 
 use std::collections::BTreeMap;
 

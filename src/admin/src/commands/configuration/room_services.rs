@@ -184,7 +184,8 @@ pub(crate) async fn remove_if_empty(call: &Call, domain: &str, service: &BareJid
         return Ok(false);
     }
     if server.database().account_exists(service).await? {
-        // Only a running service can delete its defaults. Saving the list unchanged fails first if the configuration file sets it.
+        // Only a running service can delete its defaults. Saving the list unchanged fails first if the configuration
+        // file sets it.
         let value = list_setting(call, domain, ADDITIONAL_SERVICES_SETTING).await?.join(",");
         run(call, "setting.set", json!({ "domain": domain, "key": ADDITIONAL_SERVICES_SETTING, "value": value }))
             .await?;

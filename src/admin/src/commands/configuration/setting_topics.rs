@@ -43,7 +43,8 @@ struct Selection {
 struct Description {
     #[serde(flatten)]
     page: Page<SettingDetail>,
-    /// Why this router cannot apply the stored settings. The items then show the stored values, which may not be in effect.
+    /// Why this router cannot apply the stored settings. The items then show the stored values, which may not be in
+    /// effect.
     conflict: Option<Notice>,
 }
 

@@ -14,7 +14,8 @@ use crate::services::peers::local::{Peer, PeerReport};
 use crate::services::peers::requests::Request;
 use crate::types::{Domain, Page, Paging, matches};
 
-/// The interval at which `federation.test` polls for the outcome of its connection attempt, and the maximum number of polls.
+/// The interval at which `federation.test` polls for the outcome of its connection attempt, and the maximum number of
+/// polls.
 const PEER_TEST_POLL_SCHEDULE: (Duration, u32) = (Duration::from_millis(200), 125);
 
 pub(crate) fn register(registry: &mut Registry) {

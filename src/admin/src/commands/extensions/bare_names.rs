@@ -40,7 +40,8 @@ async fn account_named(call: &Call, field: &str, name: &str) -> Result<Option<Ba
     match (call.store.user(&account).await?.is_some(), allows_domains && name.contains('.')) {
         (true, false) => Ok(Some(account)),
         (false, true) => Ok(None),
-        // Do not prefer the user: whoever registered a domain as their name would then capture the rules for that domain.
+        // Do not prefer the user: whoever registered a domain as their name would then capture the rules for that
+        // domain.
         (true, true) => {
             let remedy = format!("write {account} for the user, or *@{name} for the domain");
             Err(invalid!("bare-name-ambiguous", "{field}: {remedy}", account, name).at(field))

@@ -1,4 +1,5 @@
-//! Commands that manage plug-ins, webhooks and rules. Each is one row of the run-time settings, which reach all nodes within seconds.
+//! Commands that manage plug-ins, webhooks and rules. Each is one row of the run-time settings, which reach all nodes
+//! within seconds.
 
 mod bare_names;
 pub(super) mod bridges;
@@ -96,7 +97,8 @@ async fn save_entry<L: ExtensionList>(call: &Call, name: &str, mut entry: Input)
     call.put_entry(&entry_scope::<L>(name), L::SETTINGS_KEY, Some(&Value::from(entry).to_string())).await
 }
 
-/// Converts the form of a plug-in, webhook or rule to its `name` field and the JSON object to store, omitting null fields.
+/// Converts the form of a plug-in, webhook or rule to its `name` field and the JSON object to store, omitting null
+/// fields.
 fn form_to_entry(form: &impl Serialize) -> Result<(String, Input)> {
     let Ok(Value::Object(mut entry)) = serde_json::to_value(form) else {
         return Err(invalid!("input-invalid", "{rest}", rest = "the input is not an object"));
@@ -115,7 +117,8 @@ async fn add<L: ExtensionList>(call: &Call, form: impl Serialize) -> Result<Noti
     Ok(notice!("extension-added", "Added the {kind} {name}.", name, kind = L::KIND))
 }
 
-/// Updates the fields that `form` sets. An empty string removes a field, unless the field's value is already the empty string.
+/// Updates the fields that `form` sets. An empty string removes a field, unless the field's value is already the empty
+/// string.
 async fn update<L: ExtensionList>(call: &Call, form: impl Serialize) -> Result<Notice> {
     let (name, fields) = form_to_entry(&form)?;
     let mut entry = require_entry::<L>(call, &name).await?;

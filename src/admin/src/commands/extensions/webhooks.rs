@@ -61,7 +61,8 @@ pub(super) fn register(registry: &mut Registry) {
     registry.define("webhook.retry", "POST /webhooks/{name}/retries", Administrator, text, retry_deliveries);
 }
 
-/// `webhook.add` returns this in place of a secret that the caller supplied. An update that sends it back keeps the secret.
+/// `webhook.add` returns this in place of a secret that the caller supplied. An update that sends it back keeps the
+/// secret.
 const SECRET_PLACEHOLDER: &str = "(as given)";
 
 struct WebhookList;
@@ -81,8 +82,8 @@ struct Form<U = String> {
     name: String,
     /// Where events are posted.
     url: U,
-    /// By default account.created, login, message.offline, room.created and report. Further ones are message.direct, message.room,
-    /// message.read, room.affiliation, room.subscription, user.offline and user.resumed.
+    /// By default account.created, login, message.offline, room.created and report. Further ones are message.direct,
+    /// message.room, message.read, room.affiliation, room.subscription, user.offline and user.resumed.
     events: Option<Vec<String>>,
     /// Whether events include the text of messages and reports.
     include_body: Option<bool>,

@@ -1,4 +1,5 @@
-//! The code that the commands `ldap`, `oidc` and `jwt` share. A form's fields are the keys of `[authentication.PROVIDER]`.
+//! The code that the commands `ldap`, `oidc` and `jwt` share. A form's fields are the keys of
+//! `[authentication.PROVIDER]`.
 
 use schemars::JsonSchema;
 use serde::de::DeserializeOwned;

@@ -287,8 +287,8 @@ fn providers_of(call: &Call, domain: &str) -> Vec<&'static str> {
 struct NewProvider {
     /// The account, as user@domain.
     account: Account,
-    /// The account's new authentication provider. Its user with the same name takes over the account's data and granted role.
-    /// A role that came from the previous provider's groups is revoked.
+    /// The account's new authentication provider. Its user with the same name takes over the account's data and granted
+    /// role. A role that came from the previous provider's groups is revoked.
     provider: Provider,
     /// The new password, for the provider internal.
     password: Option<Password>,
@@ -342,7 +342,8 @@ async fn set_locked(call: &Call, account: &Account, locked: bool) -> Result<()> 
         lock_until(call, account, None).await?;
     } else if call.store.is_locked(account).await? {
         call.check_may_unlock(&call.caller, account).await?;
-        // An earlier release or an import may have locked the account without ending its sessions and tokens, so end them now.
+        // An earlier release or an import may have locked the account without ending its sessions and tokens, so end
+        // them now.
         call.revoke_logins(account, RevocationCause::Lock).await?;
         call.delete_lock(account).await?;
     }

@@ -34,7 +34,8 @@ struct Import {
     /// Only reports what would happen.
     #[serde(default)]
     dry_run: bool,
-    /// Gives existing accounts the file's password, name and email address, and locks those that the file marks as disabled.
+    /// Gives existing accounts the file's password, name and email address, and locks those that the file marks as
+    /// disabled.
     #[serde(default)]
     overwrite: bool,
 }
@@ -107,7 +108,8 @@ async fn import_user(call: &Call, input: &Import, user: &User) -> Result<bool> {
 }
 
 async fn create_account(call: &Call, user: &User) -> Result<()> {
-    // `user.add` needs a password, so a user without one gets one that nobody knows. The suffix has every character class.
+    // `user.add` needs a password, so a user without one gets one that nobody knows. The suffix has every character
+    // class.
     let password = match &user.password {
         Some(password) => password.clone(),
         None => format!("{}aA1!", random_secret()?),

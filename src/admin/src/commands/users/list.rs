@@ -94,7 +94,8 @@ async fn list(call: Call, ListUsers { domain: host, locked, online, listing }: L
     Ok(Page { items: describe_users(&call, items).await?, next, total: Some(total) })
 }
 
-/// Earlier releases page a sorted list by offset. Such cursors stay valid, and are issued while one of their routers may get the next request.
+/// Earlier releases page a sorted list by offset. Such cursors stay valid, and are issued while one of their routers
+/// may get the next request.
 async fn read_page(
     call: &Call,
     query: UserQuery<'_>,

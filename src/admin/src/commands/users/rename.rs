@@ -88,7 +88,8 @@ async fn check_names(call: &Call, Rename { old, new }: &Rename) -> Result<()> {
     Ok(())
 }
 
-/// Refuses a rename that would take the account out of a filter rule, or out of the configuration file's blocked addresses.
+/// Refuses a rename that would take the account out of a filter rule, or out of the configuration file's blocked
+/// addresses.
 fn check_rules(call: &Call, Rename { old, new }: &Rename) -> Result<()> {
     let loses_account = |list: &[String]| account_lists::contains(list, old) && !account_lists::contains(list, new);
     let refusal = |rule: &str| {

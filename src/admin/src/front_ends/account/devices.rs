@@ -1,4 +1,5 @@
-//! The page on which users see and revoke their devices. A client without SASL2 is no device, and appears only as a connection.
+//! The page on which users see and revoke their devices. A client without SASL2 is no device, and appears only as a
+//! connection.
 
 use serde_json::{Value, json};
 

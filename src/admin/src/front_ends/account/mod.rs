@@ -1,5 +1,5 @@
-//! The account pages, on which users manage their own accounts, accept invitations and reset passwords. Connection managers forward the
-//! requests below `/account/` to any router. The templates are in `web/templates/account`.
+//! The account pages, on which users manage their own accounts, accept invitations and reset passwords. Connection
+//! managers forward the requests below `/account/` to any router. The templates are in `web/templates/account`.
 //!
 //! | file | subject |
 //! |---|---|
@@ -16,8 +16,8 @@
 //!
 //! All pages are in one folder and all links are relative, so they work under a proxy's path prefix.
 //!
-//! The same origin also serves uploads and the chat page. So the pages' content security policy uses nonces, and a session counts only
-//! for navigations.
+//! The same origin also serves uploads and the chat page. So the pages' content security policy uses nonces, and a
+//! session counts only for navigations.
 
 mod assets;
 mod content;

@@ -13,7 +13,8 @@ use super::visit::{Visit, redirect_with_notice};
 use crate::command_registry::is_storable_text;
 
 const FIELD_CHARACTERS_MAX: usize = 256;
-/// In base64, an avatar of this size fits the default limits of a vCard and a stanza. The page's script scales larger photos.
+/// In base64, an avatar of this size fits the default limits of a vCard and a stanza. The page's script scales larger
+/// photos.
 const AVATAR_BYTES_MAX: usize = 90 * 1024;
 
 fn is_enabled(visit: &Visit, user: &User, key: &str) -> PageResult<bool> {

@@ -1,5 +1,5 @@
-//! Sends reset links by email. All work that depends on the account happens here, behind a queue, so that neither the visitor's response
-//! nor its timing reveals whether the account exists (threat T14).
+//! Sends reset links by email. All work that depends on the account happens here, behind a queue, so that neither the
+//! visitor's response nor its timing reveals whether the account exists (threat T14).
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

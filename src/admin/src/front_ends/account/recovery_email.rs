@@ -69,7 +69,8 @@ async fn send_confirmation(visit: &Visit, user: &User, address: &Address) -> Pag
     })
 }
 
-/// The notice to the previous address lets an owner learn that someone else has the password. A dead mailbox does not prevent the change.
+/// The notice to the previous address lets an owner learn that someone else has the password. A dead mailbox does not
+/// prevent the change.
 async fn replace_and_notify(visit: &Visit, account: &BareJid, email: Option<String>) -> PageResult<()> {
     let admin = &visit.admin;
     let previous = admin.store.recovery_email(account).await?.filter(|it| Some(&it.email) != email.as_ref());

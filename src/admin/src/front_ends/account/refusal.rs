@@ -2,8 +2,8 @@
 
 use crate::support::pages::{self, Language};
 
-/// Explains an HTTP status in the language that an `Accept-Language` value prefers. The page loads no files, because the manager would
-/// refuse those too.
+/// Explains an HTTP status in the language that an `Accept-Language` value prefers. The page loads no files, because
+/// the manager would refuse those too.
 pub fn refusal_page(status: u16, accepted_languages: &str) -> Option<String> {
     let (title, text) = match status {
         400 => ("invalid", "incomplete"),

@@ -22,7 +22,8 @@ pub(super) fn show_request_form(visit: &Visit) -> PageResult {
     visit.render("forgot", json!({ "has_email": any_host_offers_email(visit) }))
 }
 
-/// Reads nothing about the account. A full queue is not reported either, because only existing accounts' requests take long.
+/// Reads nothing about the account. A full queue is not reported either, because only existing accounts' requests take
+/// long.
 pub(super) async fn request_email(visit: &Visit) -> PageResult {
     let admin = &visit.admin;
     let account = visit.named_account().filter(|account| admin.require_host(account.domain()).is_ok());

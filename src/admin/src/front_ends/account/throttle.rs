@@ -1,4 +1,5 @@
-//! The rate limits of the account pages. The counters are in the database, so all routers share them. Passwords have the console's throttle.
+//! The rate limits of the account pages. The counters are in the database, so all routers share them. Passwords have
+//! the console's throttle.
 
 use vesta_xmpp::BareJid;
 
@@ -51,8 +52,8 @@ impl Limit {
         self.charge(admin, digest(format!("{user}@{}", address.domain()).to_lowercase())).await.map(drop)
     }
 
-    /// Charges the visitor's address before `action` runs, so that parallel requests cannot exceed the limit. Refunds the charge unless
-    /// `counts` accepts the outcome.
+    /// Charges the visitor's address before `action` runs, so that parallel requests cannot exceed the limit. Refunds
+    /// the charge unless `counts` accepts the outcome.
     pub(super) async fn guard<T>(
         self,
         visit: &Visit,

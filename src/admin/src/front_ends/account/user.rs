@@ -31,7 +31,8 @@ pub(super) struct User {
     csrf_token: String,
 }
 
-/// The caller for a user's own actions. A visitor chooses neither the command nor its account, so the role restricts nothing.
+/// The caller for a user's own actions. A visitor chooses neither the command nor its account, so the role restricts
+/// nothing.
 pub(super) fn own_caller(account: &BareJid, front_end: &'static str) -> Caller {
     let grant = Grant { role: Role::Administrator, domain: Some(account.domain().into()) };
     Caller::for_account(account, grant, None, front_end)

@@ -62,7 +62,8 @@ impl Visit {
         Ok(visit)
     }
 
-    /// The domain in the query, or else the most specific one that contains the requested host name, or else the default one.
+    /// The domain in the query, or else the most specific one that contains the requested host name, or else the
+    /// default one.
     fn choose_domain(&self) -> String {
         let requested = format!(".{}", vesta_xmpp::jid::prepare_domain(self.host_name()).unwrap_or_default());
         let is_named = |host: &str| host == self.query("domain");
@@ -145,7 +146,8 @@ impl Visit {
         origin.starts_with("http:") && (is_loopback || self.public_origin() == Some(origin))
     }
 
-    /// A `Set-Cookie` value. Without a `Path`, a browser sends it only to the folder of these pages, and not with uploads or the chat page.
+    /// A `Set-Cookie` value. Without a `Path`, a browser sends it only to the folder of these pages, and not with
+    /// uploads or the chat page.
     pub(super) fn new_cookie(&self, name: &str, value: &str, attributes: &str) -> String {
         format!("{name}={value}; HttpOnly; {attributes}{}", if self.allows_plain_http() { "" } else { "; Secure" })
     }

@@ -1,5 +1,5 @@
-//! Draws a time series for `parts/chart.html`. The axes' labels are HTML, so that they follow the viewer's language and zone. The style
-//! sheet sets the colours.
+//! Draws a time series for `parts/chart.html`. The axes' labels are HTML, so that they follow the viewer's language and
+//! zone. The style sheet sets the colours.
 
 use minijinja::Value;
 use plotters::prelude::*;
@@ -12,8 +12,8 @@ const SIZE_PIXELS: (u32, u32) = (1200, 340);
 /// The line breaks where samples are missing for more than this part of a time range.
 const GAP_MIN: f64 = 0.025;
 
-/// The template function `chart`. `rows` are ordered newest first, and have a `time` or a `day`. The x axis covers the last `seconds`
-/// up to the newest row, or else all rows.
+/// The template function `chart`. `rows` are ordered newest first, and have a `time` or a `day`. The x axis covers the
+/// last `seconds` up to the newest row, or else all rows.
 pub(super) fn chart(rows: Vec<Value>, field: &str, seconds: Option<u32>) -> Result<Value, minijinja::Error> {
     let samples = Vec::from_iter(rows.into_iter().rev().filter_map(|row| sample(&row, field)));
     let [first, end] = [samples.first(), samples.last()].map(|it| it.map_or(0, |(time, _)| *time));

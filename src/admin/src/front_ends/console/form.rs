@@ -1,4 +1,5 @@
-//! Serves a command's form, and runs the command when it is submitted. A command without `forms/NAME.html` gets a generated form.
+//! Serves a command's form, and runs the command when it is submitted. A command without `forms/NAME.html` gets a
+//! generated form.
 
 use axum::extract::Path;
 use axum::http::StatusCode;
@@ -150,7 +151,8 @@ async fn run_for_each(
     Ok(finish(request, request.back_path(), &notice))
 }
 
-/// Redirects. The script gets status 204 instead, because `fetch` would follow a redirection itself and use up the notice.
+/// Redirects. The script gets status 204 instead, because `fetch` would follow a redirection itself and use up the
+/// notice.
 fn finish(request: &ConsoleRequest, path: &str, notice: &str) -> Response {
     let mut response = redirect_with_notice(path, notice);
     if request.parameter("_script").is_some() {

@@ -150,7 +150,8 @@ impl<'a> List<'a> {
         self.command.effect == Effect::Read
     }
 
-    /// Reads from the start of the list, and returns the number and cursor of the requested page, or else of the last one.
+    /// Reads from the start of the list, and returns the number and cursor of the requested page, or else of the last
+    /// one.
     async fn seek(&self) -> Result<(usize, Option<String>)> {
         let mut page = 1;
         let mut cursor = None::<String>;

@@ -1,4 +1,5 @@
-//! Handles console logins: the session cookie, request authentication (threats T44 to T46), and the set-up of the first administrator.
+//! Handles console logins: the session cookie, request authentication (threats T44 to T46), and the set-up of the first
+//! administrator.
 
 use std::sync::Arc;
 
@@ -137,8 +138,8 @@ pub(super) fn login_error_page(error: &Error, view: LoginView) -> Response {
     render(error.kind.http_status(), &LoginView { error: view.language.render(&error.notice), ..view })
 }
 
-/// Returns the session cookie's attributes. The cookie is `Secure` unless the browser uses loopback or a configured `http://` URL. The
-/// HTTPS listener makes every cookie `Secure`.
+/// Returns the session cookie's attributes. The cookie is `Secure` unless the browser uses loopback or a configured
+/// `http://` URL. The HTTPS listener makes every cookie `Secure`.
 pub(super) fn cookie_attributes(admin: &Admin, headers: &HeaderMap) -> Result<&'static str> {
     let origin = header_text(headers, header::ORIGIN);
     let host = header_text(headers, header::HOST);

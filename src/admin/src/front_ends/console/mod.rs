@@ -1,4 +1,5 @@
-//! The web console. Its pages and forms are templates in `web/templates`, which get their data from the registry's commands.
+//! The web console. Its pages and forms are templates in `web/templates`, which get their data from the registry's
+//! commands.
 //!
 //! | file | subject |
 //! |---|---|
@@ -15,8 +16,9 @@
 //!
 //! Every page works without scripts. They add dialogs, pickers, local times and live updates.
 //!
-//! The console uses no JavaScript library, because the binary must build with Cargo alone and serve no outside assets. So charts
-//! are SVG from `plotters`. Templates have no compile-time checks; instead a test follows every link as several roles.
+//! The console uses no JavaScript library, because the binary must build with Cargo alone and serve no outside assets.
+//! So charts are SVG from `plotters`. Templates have no compile-time checks; instead a test follows every link as
+//! several roles.
 
 mod assets;
 mod chart;
@@ -40,8 +42,8 @@ use self::request::ConsoleRequest;
 use crate::services::access::sso::CALLBACK_PATH;
 use crate::state::Admin;
 
-/// Returns the console's routes. Except for assets and login, every handler extracts a [`ConsoleRequest`], which requires a login
-/// (threat T44).
+/// Returns the console's routes. Except for assets and login, every handler extracts a [`ConsoleRequest`], which
+/// requires a login (threat T44).
 pub(crate) fn routes() -> Router<Arc<Admin>> {
     page::routes()
         .nest("/assets", assets::routes())

@@ -67,7 +67,8 @@ pub(super) async fn begin_login(
     outcome.await.unwrap_or_else(|error| login_error_page(&error, LoginView::new(&admin, &headers)))
 }
 
-/// A page that forwards the browser to `next`. An HTTP redirect would still count as cross-site, and arrive without the session cookie.
+/// A page that forwards the browser to `next`. An HTTP redirect would still count as cross-site, and arrive without the
+/// session cookie.
 fn redirect_page(next: &str, headers: &HeaderMap) -> Result<Html<String>> {
     render("onward.html", Language::of_request(headers), vec![("next", local_path_or_root(next).into())]).map(Html)
 }
@@ -85,7 +86,8 @@ async fn caller_for_user(admin: &Admin, domain: &str, user: &User) -> Result<(Ca
             failure!(Forbidden, "sso-role-unknown", "the role of {account} is unknown: {cause}", account, cause)
         }
     };
-    // Unknown groups end a role too. They stay unknown at every later login, so a removal from the group would never take effect.
+    // Unknown groups end a role too. They stay unknown at every later login, so a removal from the group would never
+    // take effect.
     if let Err(cause) = &user.role {
         tracing::warn!(%account, cause, "the user's groups are unknown, so they give no role in the console");
     }
@@ -99,8 +101,8 @@ async fn caller_for_user(admin: &Admin, domain: &str, user: &User) -> Result<(Ca
     let mut generation = admin.provision_account(&user.identity, lookup.as_ref()).await?;
     let role = group_grant.as_ref().map(Grant::to_stored);
     if role != stored_role {
-        // Only console sessions use a role from single sign-on, so no session has to end when the account gets such a role for the first
-        // time.
+        // Only console sessions use a role from single sign-on, so no session has to end when the account gets such a
+        // role for the first time.
         if stored_role.is_some() {
             admin.revoke_logins(account, RevocationCause::Role).await?;
             generation = admin.validate_credential_generation(account, None).await?.ok_or_else(no_role)?;

@@ -44,7 +44,8 @@ impl SubmittedField {
         Vec::from_iter(self.text.lines().map(str::trim).filter(|line| !line.is_empty()).map(complete)).join("\n")
     }
 
-    /// The addresses that must have an account. A full address is exempt, so that one can name an account before it is created.
+    /// The addresses that must have an account. A full address is exempt, so that one can name an account before it is
+    /// created.
     fn required_accounts(&self) -> Vec<String> {
         if !self.must_exist {
             return Vec::new();
@@ -117,7 +118,8 @@ impl Submission {
         self.is_edit && !self.fields.values().any(SubmittedField::is_changed)
     }
 
-    /// Omits the untouched fields that the command keeps, so that the form does not undo somebody else's change to them.
+    /// Omits the untouched fields that the command keeps, so that the form does not undo somebody else's change to
+    /// them.
     pub(super) fn input_for(&self, command: &Command) -> Result<Input> {
         if let Some(name) = &self.field_with_bad_key {
             return Err(invalid!("row-name-invalid", "{name} must have a name without \"=\" in each row").at(name));
@@ -151,8 +153,8 @@ impl Submission {
         fields.flat_map(|(name, field)| field.required_accounts().into_iter().map(|it| (it, name.as_str()))).collect()
     }
 
-    /// The visible field that an error is about. Where the form's fields are not the command's, that is the setting in the argument `key`,
-    /// or the changed field that holds an argument's value.
+    /// The visible field that an error is about. Where the form's fields are not the command's, that is the setting in
+    /// the argument `key`, or the changed field that holds an argument's value.
     pub(super) fn field_of_error(&self, error: &Notice) -> Option<&str> {
         let visible = || self.fields.iter().filter(|(_, field)| field.was.is_some());
         let named = |wanted: &str| visible().find(|(name, _)| *name == wanted);

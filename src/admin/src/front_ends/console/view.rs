@@ -1,5 +1,5 @@
-//! Renders a template for a request. A template gets its data by running read-only commands as the caller, so a page cannot show more
-//! than the API would.
+//! Renders a template for a request. A template gets its data by running read-only commands as the caller, so a page
+//! cannot show more than the API would.
 
 use std::sync::Arc;
 use std::time::Duration;

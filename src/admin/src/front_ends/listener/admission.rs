@@ -11,7 +11,8 @@ use vesta_common::per_address::{PerAddressLimiter, Refusal};
 
 use crate::state::limits::{CONNECTIONS_PER_ADDRESS_MAX, Limits};
 
-/// The longest delay for a connection over the rate limit. A script that connects for each request is slowed down instead of failing.
+/// The longest delay for a connection over the rate limit. A script that connects for each request is slowed down
+/// instead of failing.
 const RATE_LIMIT_DELAY_MAX: Duration = Duration::from_millis(500);
 
 /// Counts each address's connections to one listener.
@@ -32,8 +33,8 @@ impl Admission {
         Self { per_address: Arc::new(Mutex::new(PerAddressLimiter::new(limits.connection_rate))), limits }
     }
 
-    /// Admits a connection, after any delay that the rate limit requires. Returns a guard that counts against the address's connection
-    /// limit, or `None` if the address is exempt.
+    /// Admits a connection, after any delay that the rate limit requires. Returns a guard that counts against the
+    /// address's connection limit, or `None` if the address is exempt.
     pub(super) async fn admit_connection(
         &self,
         client: IpAddr,
@@ -55,8 +56,8 @@ impl Admission {
         Ok(Some(slot))
     }
 
-    /// Admits a request that a proxy has forwarded. The request occupies a proxy connection, so it counts against the client's connection
-    /// limit.
+    /// Admits a request that a proxy has forwarded. The request occupies a proxy connection, so it counts against the
+    /// client's connection limit.
     pub(super) fn admit_forwarded_request(&self, client: IpAddr) -> Result<Option<ConnectionSlot>, Refusal> {
         if self.limits.is_exempt(client) {
             return Ok(None);

@@ -12,7 +12,8 @@ use crate::types::now;
 const BAN_REPORT_LAG_MS: u64 = 10_000;
 
 impl Admin {
-    /// Checks the stored bans, and then the connection managers' reports, which cover automatic bans and bans that are only in Redis.
+    /// Checks the stored bans, and then the connection managers' reports, which cover automatic bans and bans that are
+    /// only in Redis.
     pub(crate) fn is_banned(&self, client: IpAddr) -> bool {
         if self.limits.is_exempt(client) {
             return false;

@@ -19,7 +19,8 @@ use super::dispatch::Dispatcher;
 
 const HEADER_TIMEOUT_MAX: Duration = Duration::from_secs(15);
 
-/// Serves a connection until it closes. Fails if a limit refuses it, the peer violates a protocol, or a timeout expires.
+/// Serves a connection until it closes. Fails if a limit refuses it, the peer violates a protocol, or a timeout
+/// expires.
 pub(super) async fn serve(
     mut socket: TcpStream,
     mut peer: IpAddr,

@@ -1,4 +1,5 @@
-//! Handles one request: finds the client's address, applies bans and limits, runs the route, and adds the security headers.
+//! Handles one request: finds the client's address, applies bans and limits, runs the route, and adds the security
+//! headers.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -86,8 +87,8 @@ impl Dispatcher {
     }
 }
 
-/// Whether the path is a ban route, which an operator can use from a banned address. These routes accept only API tokens, which are too
-/// long to guess.
+/// Whether the path is a ban route, which an operator can use from a banned address. These routes accept only API
+/// tokens, which are too long to guess.
 fn is_ban_route(path: &str) -> bool {
     path.strip_prefix("/api/v1/bans").is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
 }
@@ -96,12 +97,12 @@ fn refusal_response(error: Error) -> Response {
     ([(header::CONNECTION, "close")], error).into_response()
 }
 
-/// Keeps the request counted against its client's connection limit until the response body is sent, which takes hours for server-sent
-/// events.
+/// Keeps the request counted against its client's connection limit until the response body is sent, which takes hours
+/// for server-sent events.
 fn hold_slot_until_sent(slot: Option<ConnectionSlot>, body: Body) -> Body {
     let Some(slot) = slot else { return body };
-    // The closure owns the connection-limit guard, which thus lives as long as the body. Unlike `map_frame`, `map_err` keeps the body's
-    // length.
+    // The closure owns the connection-limit guard, which thus lives as long as the body. Unlike `map_frame`, `map_err`
+    // keeps the body's length.
     Body::new(body.map_err(move |error| {
         let _owned = &slot;
         error

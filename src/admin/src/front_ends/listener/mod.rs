@@ -24,7 +24,8 @@ use self::dispatch::Dispatcher;
 use crate::state::Admin;
 pub use crate::state::limits::Limits;
 
-/// The maximum number of open connections per listener. Further connections wait in the kernel's backlog (guarantee P7).
+/// The maximum number of open connections per listener. Further connections wait in the kernel's backlog (guarantee
+/// P7).
 const CONNECTIONS_MAX: usize = 256;
 
 /// Serves plain HTTP until the future is dropped.

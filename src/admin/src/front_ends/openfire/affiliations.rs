@@ -1,4 +1,5 @@
-//! The affiliations of users and groups with a room. A request computes the new state first, and then applies the differences.
+//! The affiliations of users and groups with a room. A request computes the new state first, and then applies the
+//! differences.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -91,7 +92,8 @@ impl Affiliations {
         Ok(())
     }
 
-    /// Resolves a JID or a user name. A ban of a name like `spam.example` that no account has covers both the domain and that user.
+    /// Resolves a JID or a user name. A ban of a name like `spam.example` that no account has covers both the domain
+    /// and that user.
     async fn resolve_addresses(&self, call: &Call, name: &str, affiliation: &str) -> Result<Vec<Holder>> {
         let account = call.account_jid(name);
         let domain = BareJid::parse(name.trim()).ok().filter(|it| it.local().is_none()).map(|it| it.to_string());
@@ -137,7 +139,8 @@ impl Affiliations {
         Ok(holders)
     }
 
-    /// These affiliations with the lists of a room entity. One with neither of its two lists stays, and so do owners without a successor.
+    /// These affiliations with the lists of a room entity. One with neither of its two lists stays, and so do owners
+    /// without a successor.
     pub(super) async fn with_fields(&self, call: &Call, room: &Value) -> Outcome<Self> {
         let mut new = self.clone();
         let mut given = BTreeMap::new();

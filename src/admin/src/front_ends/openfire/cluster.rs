@@ -1,4 +1,5 @@
-//! The routes for clustering, and the probes. A cluster node is a router, and the senior member is the leader of the meta group.
+//! The routes for clustering, and the probes. A cluster node is a router, and the senior member is the leader of the
+//! meta group.
 
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};

@@ -1,4 +1,5 @@
-//! Reads and writes entities as XML and JSON. Handlers see only JSON values of the declared types, with dates as in commands.
+//! Reads and writes entities as XML and JSON. Handlers see only JSON values of the declared types, with dates as in
+//! commands.
 
 use serde_json::{Map, Value, json};
 use vesta_xmpp::Element;
@@ -52,7 +53,8 @@ pub(super) fn xml_text(element: &Element) -> String {
     String::from_utf8_lossy(&element.to_bytes("")).into_owned()
 }
 
-/// Parses an XML or JSON body. The first character decides the format, because scripts often send the wrong `Content-Type`.
+/// Parses an XML or JSON body. The first character decides the format, because scripts often send the wrong
+/// `Content-Type`.
 pub(super) fn parse_body(entity: &'static Entity, text: &str) -> Result<Value> {
     let value = match text.trim_start_matches('\u{feff}').trim() {
         "" => Value::Null,
@@ -91,7 +93,8 @@ fn from_xml(element: &Element) -> Value {
     if fields.is_empty() { element.text().into() } else { fields.into() }
 }
 
-/// Converts a value to its declared type. It may come from XML, or from either of the plug-in's two generations of JSON.
+/// Converts a value to its declared type. It may come from XML, or from either of the plug-in's two generations of
+/// JSON.
 fn decode(name: &str, kind: &Type, value: &Value) -> Result<Value> {
     let is_blank = value.as_str().is_some_and(|text| text.trim().is_empty()) || *value == json!({});
     match (kind, value) {

@@ -88,7 +88,8 @@ impl Group {
         Ok(new)
     }
 
-    /// Applies the differences. Sharing ends first and begins last, so that no roster shows a member who should stay unseen.
+    /// Applies the differences. Sharing ends first and begins last, so that no roster shows a member who should stay
+    /// unseen.
     async fn change_to(&self, new: &Self, call: &Call, name: &str) -> Result<()> {
         let sharing = json!({ "domain": call.domain, "name": name, "hidden": !new.is_shared });
         if self.notes != new.notes {
@@ -115,8 +116,8 @@ pub(super) async fn exists(call: &Call, name: &str) -> Result<bool> {
     Ok(none_if_not_found(call.run("group.get", input(call, name)).await)?.is_some())
 }
 
-/// Whether a name that may be a user's or a group's means the group. An account wins, or a user manager could capture its rights by
-/// creating a group.
+/// Whether a name that may be a user's or a group's means the group. An account wins, or a user manager could capture
+/// its rights by creating a group.
 pub(super) async fn is_meant_by(call: &Call, name: &str) -> Result<bool> {
     if name.contains('@') || !exists(call, name).await? {
         return Ok(false);

@@ -1,4 +1,5 @@
-//! Translates the routes of Openfire's REST API plug-in to commands. They act on the caller's domain, or else on the default domain.
+//! Translates the routes of Openfire's REST API plug-in to commands. They act on the caller's domain, or else on the
+//! default domain.
 //!
 //! | file | subject |
 //! |---|---|

@@ -1,4 +1,5 @@
-//! The routes for system properties. One with a counterpart reads and changes that run-time setting. The others are only stored.
+//! The routes for system properties. One with a counterpart reads and changes that run-time setting. The others are
+//! only stored.
 
 use std::collections::BTreeMap;
 
@@ -153,7 +154,8 @@ async fn write_setting(call: &Call, domain: Option<&str>, key: &str, value: Opti
     Ok(())
 }
 
-/// Checks that a setting can change, and returns the command's input. `None` if the configuration file has this value already.
+/// Checks that a setting can change, and returns the command's input. `None` if the configuration file has this value
+/// already.
 async fn setting_change(call: &Call, domain: Option<&str>, key: &str, value: Option<&str>) -> Outcome<Option<Value>> {
     let rows = call.list("setting.list", json!({ "domain": domain, "search": key })).await?;
     let Some(current) = rows.into_iter().find(|row| row["key"] == key) else {

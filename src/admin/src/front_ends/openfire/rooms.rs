@@ -197,7 +197,8 @@ pub(super) async fn update(call: &Call) -> Outcome<()> {
     input["persistent"] = fields["persistent"].as_bool().filter(|is_persistent| *is_persistent).into();
     let mut previous = json!({ "room": room });
     let saved = call.run("room.get", previous.clone()).await?;
-    // These come last. A room that closes before its new members are listed would remove them, and a password cannot be read to restore it.
+    // These come last. A room that closes before its new members are listed would remove them, and a password cannot be
+    // read to restore it.
     let mut access = json!({ "room": room });
     for name in ["members_only", "password_protected", "password"] {
         access[name] = input[name].take();

@@ -96,7 +96,8 @@ pub(super) async fn update(call: &Call) -> Outcome<()> {
     save(call, "user.update", &new, properties).await
 }
 
-/// Fails if the body has a password that the account cannot get. A request with several steps checks this before the first.
+/// Fails if the body has a password that the account cannot get. A request with several steps checks this before the
+/// first.
 pub(super) async fn check_password(call: &Call, account: &str) -> Result<()> {
     let Ok(password) = required(&call.body, "password") else { return Ok(()) };
     let user = call.run("user.show", json!({ "account": account })).await?;
@@ -110,7 +111,8 @@ pub(super) async fn check_password(call: &Call, account: &str) -> Result<()> {
     }
 }
 
-/// Saves the body's name and email address first, because they may be refused, and a rename ends sessions and tokens permanently.
+/// Saves the body's name and email address first, because they may be refused, and a rename ends sessions and tokens
+/// permanently.
 async fn rename(call: &Call, old: &str, new: &str) -> Outcome<()> {
     let user = call.run("user.show", json!({ "account": old })).await?;
     let recovery = call.run("user.recovery-email", json!({ "account": old })).await?;

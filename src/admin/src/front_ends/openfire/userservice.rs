@@ -1,4 +1,5 @@
-//! `/userservice`, the interface of the plug-in's predecessor. All input is in parameters, and every answer has the status 200.
+//! `/userservice`, the interface of the plug-in's predecessor. All input is in parameters, and every answer has the
+//! status 200.
 
 use axum::http::header;
 use axum::response::{IntoResponse, Response};

@@ -1,4 +1,5 @@
-//! The routes for a user's vCard. Openfire stores an account's name and email address apart from it, so these routes never erase them.
+//! The routes for a user's vCard. Openfire stores an account's name and email address apart from it, so these routes
+//! never erase them.
 
 use serde_json::json;
 use vesta_xmpp::{Element, ns};

@@ -63,8 +63,8 @@ async fn handle_command_request(
     {
         let differs =
             |other: &Value| !other.is_null() && text_of(other).to_lowercase() != text_of(&value).to_lowercase();
-        // Only `.update` commands refuse a body field that differs from the same parameter in the URL path. Routes from earlier releases
-        // ignore the body's value.
+        // Only `.update` commands refuse a body field that differs from the same parameter in the URL path. Routes from
+        // earlier releases ignore the body's value.
         if command.name.ends_with(".update") && input.get(&name).is_some_and(differs) {
             return Err(invalid!("path-differs", "{name} differs from the path, and cannot be changed", name).at(&name));
         }

@@ -128,7 +128,8 @@ impl Execution<'_> {
         Ok(settings.iter().find(|it| it["key"] == key).map(|it| text_of(&it["value"])).unwrap_or_default())
     }
 
-    /// Returns the administrators whose role is limited to this domain. Roles for all domains are changed in the console.
+    /// Returns the administrators whose role is limited to this domain. Roles for all domains are changed in the
+    /// console.
     async fn administrators(&self) -> Result<Vec<String>> {
         let roles = self.run_list_command("role.list", json!({ "domain": self.domain })).await?;
         Ok(roles.iter().filter(|it| it["role"] == "administrator").map(|it| text_of(&it["account"])).collect())

@@ -22,8 +22,8 @@ use crate::state::Admin;
 
 const NAMESPACE: &str = "http://jabber.org/protocol/admin";
 const FRONT_END_NAME: &str = "xmpp";
-/// The maximum number of concurrent commands per router, and per sender (guarantee P7). The limit applies before the sender's role is
-/// checked. Further requests are answered as unknown commands.
+/// The maximum number of concurrent commands per router, and per sender (guarantee P7). The limit applies before the
+/// sender's role is checked. Further requests are answered as unknown commands.
 const CONCURRENCY_BUDGET: Budget = Budget { capacity: 64, per_party_max: 8 };
 
 /// The XEP-0133 module. One instance serves all hosts, and is kept when the engine is replaced.

@@ -1,7 +1,7 @@
 //! Creates the administrator that the configuration names, once per database.
 //!
-//! A marker in the database records the progress. `STARTED` lets a router finish an interrupted attempt. After `DONE`, the configuration
-//! has no effect, so a changed password, a revoked role and a deletion all last.
+//! A marker in the database records the progress. `STARTED` lets a router finish an interrupted attempt. After `DONE`,
+//! the configuration has no effect, so a changed password, a revoked role and a deletion all last.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -71,8 +71,8 @@ impl FirstAdministrator {
         Ok(password)
     }
 
-    /// Tries until a router has created the administrator, so a corrected password file needs no restart. Cancels `decided` on success and
-    /// at the first refusal.
+    /// Tries until a router has created the administrator, so a corrected password file needs no restart. Cancels
+    /// `decided` on success and at the first refusal.
     pub async fn run(self, admin: Arc<Admin>, decided: CancellationToken) {
         while let Err(error) = self.attempt(&admin).await {
             if error.kind == ErrorKind::Unavailable {

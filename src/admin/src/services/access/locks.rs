@@ -1,4 +1,5 @@
-//! Records which role has locked an account, so that a lesser role cannot undo the lock, and ends the locks that expire.
+//! Records which role has locked an account, so that a lesser role cannot undo the lock, and ends the locks that
+//! expire.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -51,7 +52,8 @@ impl Admin {
             .map(Time))
     }
 
-    /// Whether a role above the caller's has locked the account. A lock from an import or an earlier release has no role.
+    /// Whether a role above the caller's has locked the account. A lock from an import or an earlier release has no
+    /// role.
     async fn has_higher_lock(&self, caller: &Caller, account: &BareJid) -> Result<bool> {
         let Some(name) = self.store.data(account, LOCK_ROLE_KEY).await? else { return Ok(false) };
         let is_higher =
@@ -59,7 +61,8 @@ impl Admin {
         Ok(is_higher && self.store.is_locked(account).await?)
     }
 
-    /// Fails if a higher role has locked the account. Removals and renames check this too, because they free the locked name.
+    /// Fails if a higher role has locked the account. Removals and renames check this too, because they free the locked
+    /// name.
     pub(crate) async fn check_may_unlock(&self, caller: &Caller, account: &BareJid) -> Result<()> {
         if self.has_higher_lock(caller, account).await? {
             Err(failure!(Forbidden, "account-locked-by-higher-role", "a higher role has locked {account}", account))

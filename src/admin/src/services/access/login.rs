@@ -26,7 +26,8 @@ pub(crate) fn parse_login_name(name: &str, default_domain: &str) -> std::result:
 }
 
 impl Admin {
-    /// Logs an administrator in. The error is the same for a missing account, a wrong password and an account without a role.
+    /// Logs an administrator in. The error is the same for a missing account, a wrong password and an account without a
+    /// role.
     pub(crate) async fn log_in(
         &self,
         name: &str,
@@ -98,8 +99,8 @@ impl Admin {
         self.record_login_success(attempt).await
     }
 
-    /// Checks a password with the host's authentication providers, as an XMPP login does. On success, returns the account's credential
-    /// generation, which rises whenever its logins are revoked.
+    /// Checks a password with the host's authentication providers, as an XMPP login does. On success, returns the
+    /// account's credential generation, which rises whenever its logins are revoked.
     async fn verify_with_providers(&self, account: &BareJid, password: Secret) -> Result<Option<CredentialGeneration>> {
         let engine = self.router.engine().clone();
         let (internal, generation) = self.verify_stored_password(account, password.clone()).await?;
@@ -122,7 +123,8 @@ impl Admin {
         }
     }
 
-    /// Creates, updates or takes over the local account of an identity provider's user, and returns its credential generation.
+    /// Creates, updates or takes over the local account of an identity provider's user, and returns its credential
+    /// generation.
     pub(crate) async fn provision_account(
         &self,
         identity: &Identity,
@@ -133,8 +135,8 @@ impl Admin {
             return Err(failure!(Forbidden, "login-account-locked", "{account} is locked", account));
         }
         if let Some(DirectoryLookup { outcome: Outcome::Accepted(Some(listed)), .. }) = lookup {
-            // A conflict means that the LDAP directory does not own the account. Ignore it, because the provider that authenticated this
-            // login may still be allowed to open the account.
+            // A conflict means that the LDAP directory does not own the account. Ignore it, because the provider that
+            // authenticated this login may still be allowed to open the account.
             match self.request(account, Provision(listed, None)).await {
                 Err(error) if error.kind != ErrorKind::Conflict => return Err(error),
                 _ => {}
@@ -153,8 +155,8 @@ impl Admin {
             .ok_or_else(|| failure!(Forbidden, "login-account-disabled", "{account} is disabled", account))
     }
 
-    /// Returns any SCRAM verifier of the account; an imported account may have only one. It reads the verifiers of all hash functions, so
-    /// that timing does not reveal whether the account exists.
+    /// Returns any SCRAM verifier of the account; an imported account may have only one. It reads the verifiers of all
+    /// hash functions, so that timing does not reveal whether the account exists.
     async fn find_scram_verifier(&self, account: &BareJid) -> Result<Option<(Hash, (Verifier, CredentialGeneration))>> {
         let mut found = None;
         for hash in [Hash::Sha1, Hash::Sha512, Hash::Sha256] {
@@ -163,7 +165,8 @@ impl Admin {
         Ok(found)
     }
 
-    /// Checks a password against the stored SCRAM verifiers. Also returns the credential generation that they belong to.
+    /// Checks a password against the stored SCRAM verifiers. Also returns the credential generation that they belong
+    /// to.
     pub(super) async fn verify_stored_password(
         &self,
         account: &BareJid,
@@ -191,7 +194,8 @@ impl Admin {
         Ok((outcome, generation))
     }
 
-    /// The password fingerprint that routers of release 0.1.1 expect in a console session's name, during a rolling upgrade.
+    /// The password fingerprint that routers of release 0.1.1 expect in a console session's name, during a rolling
+    /// upgrade.
     pub(super) async fn password_fingerprint(&self, account: &BareJid) -> Result<String> {
         Ok(self
             .find_scram_verifier(account)

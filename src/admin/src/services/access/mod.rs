@@ -24,14 +24,14 @@ use crate::error::Result;
 use crate::state::Admin;
 
 impl Admin {
-    /// The domain to which roles from `host`'s identity providers are limited. `None` for the default domain, whose roles apply to all
-    /// domains.
+    /// The domain to which roles from `host`'s identity providers are limited. `None` for the default domain, whose
+    /// roles apply to all domains.
     pub(crate) fn role_scope<'a>(&self, host: &'a str) -> Option<&'a str> {
         Some(host).filter(|host| *host != self.config.default_domain)
     }
 
-    /// Returns the account's current credential generation (a counter that rises when its logins are revoked), or `None` if a credential
-    /// from generation `issued` is not valid now.
+    /// Returns the account's current credential generation (a counter that rises when its logins are revoked), or
+    /// `None` if a credential from generation `issued` is not valid now.
     pub(crate) async fn validate_credential_generation(
         &self,
         account: &BareJid,
@@ -41,7 +41,8 @@ impl Admin {
         Ok(access.filter(|access| access.check_credential(issued).is_ok()).map(|access| access.generation))
     }
 
-    /// The sender of a stanza as a caller, if it has a role and no second factor. `administration.admins` may name users of other servers.
+    /// The sender of a stanza as a caller, if it has a role and no second factor. `administration.admins` may name
+    /// users of other servers.
     pub(crate) async fn caller_for_account(&self, account: &BareJid, via: &'static str) -> Result<Option<Caller>> {
         let Some(grant) = self.grant_of(account).await? else { return Ok(None) };
         if self.second_factor(account).await?.is_some() {
@@ -52,7 +53,8 @@ impl Admin {
         Ok(is_allowed.then(|| Caller::for_account(account, grant, generation, via)))
     }
 
-    /// Increments an account's credential generation, and has its shard leader end the sessions and tokens of earlier generations.
+    /// Increments an account's credential generation, and has its shard leader end the sessions and tokens of earlier
+    /// generations.
     pub(crate) async fn revoke_logins(&self, account: &BareJid, cause: RevocationCause) -> Result<()> {
         self.store.revoke_derived_credentials(account).await?;
         self.request(account, Revoke { cause: Some(cause) }).await

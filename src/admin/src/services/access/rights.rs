@@ -1,4 +1,5 @@
-//! An account's rights, from all their sources: the role table, the configuration and identity providers' groups (threat T49).
+//! An account's rights, from all their sources: the role table, the configuration and identity providers' groups
+//! (threat T49).
 
 use std::sync::Arc;
 
@@ -12,7 +13,8 @@ use crate::command_registry::{Caller, Grant, Role};
 use crate::error::Result;
 use crate::state::Admin;
 
-/// Registers `administration.admins` with the engine, so that nobody can register those names or take them over through a login.
+/// Registers `administration.admins` with the engine, so that nobody can register those names or take them over through
+/// a login.
 pub struct ConfiguredAdministrators(pub Vec<BareJid>);
 
 impl Module for ConfiguredAdministrators {
@@ -60,7 +62,8 @@ impl Admin {
         self.router.engine().login_policy(account.domain()).is_some_and(|policy| policy.has(provider))
     }
 
-    /// The stored roles of one account or of all, in one domain or in all. Omits roles from providers that the host no longer enables.
+    /// The stored roles of one account or of all, in one domain or in all. Omits roles from providers that the host no
+    /// longer enables.
     pub(crate) async fn roles(&self, account: Option<&BareJid>, domain: &str) -> Result<Vec<RoleAssignment>> {
         let stored = self.store.roles(account, domain).await?;
         let mut roles = Vec::new();
@@ -89,7 +92,8 @@ impl Admin {
         Ok(group.is_empty() || !format!(", {creators}, ").contains(&format!(", {group}, ")))
     }
 
-    /// Replaces or revokes an account's role, and ends its earlier logins. `source` is the provider that manages the role, or empty.
+    /// Replaces or revokes an account's role, and ends its earlier logins. `source` is the provider that manages the
+    /// role, or empty.
     pub(crate) async fn change_role(&self, account: &BareJid, grant: Option<&Grant>, source: &str) -> Result<()> {
         let role = grant.map(Grant::to_stored);
         if self.store.role(account).await? == role {

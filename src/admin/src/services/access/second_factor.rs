@@ -72,7 +72,8 @@ impl Admin {
         generator.map_err(|error| ErrorKind::Unavailable.because(error.to_string()))
     }
 
-    /// Checks a code, and stores the factor with that code used up. With `recovery_codes`, they replace the earlier ones.
+    /// Checks a code, and stores the factor with that code used up. With `recovery_codes`, they replace the earlier
+    /// ones.
     pub(crate) async fn use_code(
         &self,
         account: &BareJid,

@@ -1,5 +1,5 @@
-//! Throttles guesses of administrators' passwords and secrets. The counters are in the database, so all routers share them (threat T46).
-//! An address is an IPv4 address or an IPv6 /64, as at the client listeners.
+//! Throttles guesses of administrators' passwords and secrets. The counters are in the database, so all routers share
+//! them (threat T46). An address is an IPv4 address or an IPv6 /64, as at the client listeners.
 
 use std::net::IpAddr;
 
@@ -13,7 +13,8 @@ use crate::support::crypto::digest;
 const THROTTLE_WINDOW_SECONDS: u64 = 300;
 const FAILURES_PER_ACCOUNT_MAX: u64 = 10;
 const FAILURES_PER_ADDRESS_MAX: u64 = 100;
-/// The limit on single sign-on requests per address and window. Each request makes this router call the identity provider.
+/// The limit on single sign-on requests per address and window. Each request makes this router call the identity
+/// provider.
 const SSO_REQUESTS_PER_ADDRESS_MAX: u64 = 200;
 
 /// A login that counts as failed until it has succeeded.

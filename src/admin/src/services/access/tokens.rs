@@ -1,8 +1,8 @@
 //! Bearer secrets: API tokens, console sessions and set-up links. The database has only their hashes.
 //!
-//! Each bearer secret has a parent, and never exceeds its parent's rights or lifetime. For a secret created after a login, the parent is
-//! the account in its current credential generation, which ends when the account's logins are revoked. For a secret created with a token,
-//! the parent is that token.
+//! Each bearer secret has a parent, and never exceeds its parent's rights or lifetime. For a secret created after a
+//! login, the parent is the account in its current credential generation, which ends when the account's logins are
+//! revoked. For a secret created with a token, the parent is that token.
 
 use vesta_identity::oidc;
 use vesta_storage::roles::StoredRole;
@@ -30,8 +30,8 @@ pub(super) fn expired_error() -> crate::error::Error {
 }
 
 impl Admin {
-    /// Creates and stores a token, and returns its random secret. The token ends when the caller's own token does, or when the logins of
-    /// the caller's account are revoked.
+    /// Creates and stores a token, and returns its random secret. The token ends when the caller's own token does, or
+    /// when the logins of the caller's account are revoked.
     pub(crate) async fn issue_token(
         &self,
         caller: &Caller,
@@ -77,7 +77,8 @@ impl Admin {
         Ok(secret)
     }
 
-    /// Looks up the token for `secret`, and returns it with its chain depth. Fails if it has expired or an ancestor was revoked.
+    /// Looks up the token for `secret`, and returns it with its chain depth. Fails if it has expired or an ancestor was
+    /// revoked.
     pub(super) async fn find_valid_token(&self, kind: &str, secret: &str) -> Result<(StoredToken, usize)> {
         let token = self.store.token(&digest(secret)).await?;
         let token = token.filter(|token| token.kind == kind && token.expires_at > now()).ok_or_else(expired_error)?;
@@ -101,8 +102,8 @@ impl Admin {
         Ok(self.store.delete_token(&digest(secret)).await?)
     }
 
-    /// Authenticates an API token. An account's token is valid only until the account's logins are revoked, and while the account still has
-    /// the token's role.
+    /// Authenticates an API token. An account's token is valid only until the account's logins are revoked, and while
+    /// the account still has the token's role.
     pub(crate) async fn caller_for_token(&self, secret: &str, front_end: &'static str) -> Result<Caller> {
         let (token, depth) = self.find_valid_token("api", secret).await?;
         let (role, scopes, grant) = Grant::of_api_token(&token.role)?;
@@ -124,15 +125,16 @@ impl Admin {
         Ok(Caller { name, account, grant, front_end, credential_generation, token, session: None, is_back_end, scopes })
     }
 
-    /// Creates a console session and returns its secret. `is_role_external` means that the role comes from an OpenID provider's groups.
+    /// Creates a console session and returns its secret. `is_role_external` means that the role comes from an OpenID
+    /// provider's groups.
     pub(crate) async fn begin_session(&self, caller: &Caller, is_role_external: bool) -> Result<String> {
         let fingerprint = self.password_fingerprint(caller.account.as_ref().ok_or_else(expired_error)?).await?;
         let name = [if is_role_external { EXTERNAL_ROLE_PREFIX } else { "" }, &fingerprint].concat();
         self.issue_token(caller, "session", &name, &caller.grant, SESSION_LIFETIME_MS).await
     }
 
-    /// Authenticates a console session, which is valid only until the account's logins are revoked. Only a user action resets the session's
-    /// idle timer.
+    /// Authenticates a console session, which is valid only until the account's logins are revoked. Only a user action
+    /// resets the session's idle timer.
     pub(crate) async fn caller_for_session(&self, secret: &str, is_user_action: bool) -> Result<Caller> {
         let (session, _) = self.find_valid_token("session", secret).await?;
         if session.last_used_at + SESSION_IDLE_TIMEOUT_MS < now() {
@@ -141,8 +143,8 @@ impl Admin {
         let account = session.account.as_ref().ok_or_else(expired_error)?;
         let generation =
             self.validate_credential_generation(account, session.generation).await?.ok_or_else(expired_error)?;
-        // Compare the password's fingerprint too, because a router of release 0.1.1 changes a password without raising the credential
-        // generation, which would end this session.
+        // Compare the password's fingerprint too, because a router of release 0.1.1 changes a password without raising
+        // the credential generation, which would end this session.
         if self.password_fingerprint(account).await? != session.name.trim_start_matches(EXTERNAL_ROLE_PREFIX) {
             return Err(expired_error());
         }

@@ -1,5 +1,5 @@
-//! The bearer secrets of the account pages: users' sessions, reset links and confirmation links. Their kinds differ from those of the
-//! console and the API, so they open neither.
+//! The bearer secrets of the account pages: users' sessions, reset links and confirmation links. Their kinds differ
+//! from those of the console and the API, so they open neither.
 
 use vesta_engine::login::CredentialGeneration;
 use vesta_identity::oidc;
@@ -18,7 +18,8 @@ const SESSION_KIND: &str = "account";
 /// A link that confirms the recovery address in its name.
 const CONFIRMATION_KIND: &str = "email";
 const RESET_KIND: &str = "reset";
-/// The parent of an administrator's reset link. It belongs to the administrator, so the link ends with that administrator's access.
+/// The parent of an administrator's reset link. It belongs to the administrator, so the link ends with that
+/// administrator's access.
 const ISSUER_KIND: &str = "reset-issuer";
 /// A further login ends the oldest session.
 const SESSIONS_PER_ACCOUNT_MAX: u64 = 20;
@@ -115,7 +116,8 @@ impl Admin {
         Ok(self.store.set_recovery_email(account, new.as_ref()).await?)
     }
 
-    /// A digest of the account's rights and password. Rights from the configuration can rise without a new credential generation.
+    /// A digest of the account's rights and password. Rights from the configuration can rise without a new credential
+    /// generation.
     async fn reset_fingerprint(&self, account: &BareJid) -> Result<String> {
         let grants = self.effective_grants(account).await?.into_iter();
         let mut parts =
@@ -125,8 +127,8 @@ impl Admin {
         Ok(digest(parts.join("\n")))
     }
 
-    /// Returns a new reset link's secret and its time of expiry. An administrator's link replaces the earlier ones. A link by email does
-    /// not, because anybody can ask for one.
+    /// Returns a new reset link's secret and its time of expiry. An administrator's link replaces the earlier ones. A
+    /// link by email does not, because anybody can ask for one.
     pub(crate) async fn issue_reset_link(
         &self,
         account: &BareJid,

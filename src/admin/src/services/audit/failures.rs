@@ -1,7 +1,7 @@
 //! Stores the notice of a failed command with its audit entry, so that the console can translate it.
 //!
-//! The notice is an extra field of a subject that names no account. An erasure, also by an earlier release, rewrites the subjects without
-//! that field. The entry then keeps only its pseudonymized English text.
+//! The notice is an extra field of a subject that names no account. An erasure, also by an earlier release, rewrites
+//! the subjects without that field. The entry then keeps only its pseudonymized English text.
 
 use serde_json::{Value, json};
 

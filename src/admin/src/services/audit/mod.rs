@@ -150,7 +150,8 @@ pub(crate) async fn begin_entry(
 pub(crate) async fn finish_entry(admin: &Admin, PendingEntry { id, subjects }: PendingEntry, error: Option<Notice>) {
     let new_subjects =
         error.as_ref().and_then(|it| failures::append(&subjects, it)).unwrap_or_else(|| subjects.clone());
-    // The error text may name an account that was erased while the command ran. In that case, `if_erased` is stored instead.
+    // The error text may name an account that was erased while the command ran. In that case, `if_erased` is stored
+    // instead.
     let (outcome, if_erased) = match error {
         Some(error) => (format!("failed: {}", redacted_error(error.english()).escape_debug()), "failed: (erased)"),
         None => ("done".into(), "done"),

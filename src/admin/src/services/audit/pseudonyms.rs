@@ -1,7 +1,8 @@
-//! Replaces an erased account with a pseudonym in the audit entries that name it. Each entry keeps its actor, command and target.
+//! Replaces an erased account with a pseudonym in the audit entries that name it. Each entry keeps its actor, command
+//! and target.
 //!
-//! A pseudonym is random. If it were derived from the account's name, even with a secret key, someone could find the name by erasing
-//! guessed names and comparing their pseudonyms.
+//! A pseudonym is random. If it were derived from the account's name, even with a secret key, someone could find the
+//! name by erasing guessed names and comparing their pseudonyms.
 
 use serde_json::{Value, json};
 use vesta_storage::audit::Entry;
@@ -17,10 +18,12 @@ use crate::types::now;
 
 /// The placeholder for erased personal data other than the address.
 const ERASED_PLACEHOLDER: &str = "(erased)";
-/// The maximum number of attempts to rewrite a batch of audit entries when another command changes one of them concurrently.
+/// The maximum number of attempts to rewrite a batch of audit entries when another command changes one of them
+/// concurrently.
 const REWRITE_ATTEMPTS_MAX: usize = 10;
 
-/// The input fields that hold personal data, as (command, field that names the account, fields with that account's data).
+/// The input fields that hold personal data, as (command, field that names the account, fields with that account's
+/// data).
 const PERSONAL_FIELDS: [(&str, &str, &[&str]); 9] = [
     ("user.update", "account", &["name", "email"]),
     ("user.add", "account", &["name", "email"]),
@@ -43,8 +46,8 @@ pub(crate) struct ErasureScope<'a> {
 }
 
 impl<'a> ErasureScope<'a> {
-    /// The audit entries that `caller` may pseudonymize. A caller with an account must not pseudonymize an entry's actor, because the
-    /// caller could be the erased administrator's second account.
+    /// The audit entries that `caller` may pseudonymize. A caller with an account must not pseudonymize an entry's
+    /// actor, because the caller could be the erased administrator's second account.
     pub(crate) fn for_caller(caller: &'a Caller) -> Self {
         Self { domain: caller.grant.domain.as_deref(), includes_actor: caller.account.is_none() }
     }
@@ -110,8 +113,8 @@ struct Erasure<'a> {
 }
 
 impl Erasure<'_> {
-    /// Returns the audit entry with the erased account replaced by its pseudonym. `None` if the entry does not name the account as its
-    /// actor or in an address field.
+    /// Returns the audit entry with the erased account replaced by its pseudonym. `None` if the entry does not name the
+    /// account as its actor or in an address field.
     fn rewrite(&self, old: &Entry) -> Option<Entry> {
         let recorded = old.mentioned_accounts.as_deref().and_then(|subjects| serde_json::from_str(subjects).ok());
         let mut subjects: Vec<Subject> = recorded.unwrap_or_else(|| subjects::find_subjects(old, self.default_domain));
@@ -132,7 +135,8 @@ impl Erasure<'_> {
                 None => self.erase_token_names(&mut entry, &mut input, &mut subjects[index]),
             }
         }
-        // If the account's address stayed elsewhere in the same audit entry, it would reveal whom the pseudonym stands for.
+        // If the account's address stayed elsewhere in the same audit entry, it would reveal whom the pseudonym stands
+        // for.
         for (field, value) in &mut input {
             for text in strings_without_subjects(field, value, &subjects) {
                 mentions::replace(text, self.account, self.pseudonym);
@@ -149,8 +153,8 @@ impl Erasure<'_> {
         Some(Entry { mentioned_accounts: Some(json!(subjects).to_string()), ..entry })
     }
 
-    /// Replaces the address that `subjects[index]` points to with the pseudonym, and returns the original text. `None` if release 0.1.1
-    /// already erased that text.
+    /// Replaces the address that `subjects[index]` points to with the pseudonym, and returns the original text. `None`
+    /// if release 0.1.1 already erased that text.
     fn replace_subject(
         &self,
         actor: &mut String,
@@ -207,14 +211,16 @@ fn erase_personal_fields(entry: &mut Entry, input: &mut Input, subjects: &[Subje
     }
 }
 
-/// The strings of an input field, except those that contain the address of one of the audit entry's subjects (the accounts that it names).
+/// The strings of an input field, except those that contain the address of one of the audit entry's subjects (the
+/// accounts that it names).
 fn strings_without_subjects<'v>(field: &str, value: &'v mut Value, subjects: &[Subject]) -> Vec<&'v mut String> {
     let in_field = subjects.iter().filter(|subject| subject.field.as_deref() == Some(field));
     let taken = std::collections::BTreeSet::from_iter(in_field.map(|subject| subject.item));
     strings_mut(value).into_iter().enumerate().filter(|(item, _)| !taken.contains(item)).map(|(_, text)| text).collect()
 }
 
-/// Replaces a quoted value in an audit entry's error text. The stored text was escaped a second time, so the search text is too.
+/// Replaces a quoted value in an audit entry's error text. The stored text was escaped a second time, so the search
+/// text is too.
 fn replace_quoted(outcome: &mut String, value: &str, replacement: &str) {
     let quoted = |text: &str| format!("{text:?}").escape_debug().to_string();
     *outcome = outcome.replace(&quoted(value), &quoted(replacement));

@@ -1,5 +1,6 @@
-//! Omits the audit entries for a back end's repeated calls. It runs some commands at the rate of its chat, and each entry costs two commits.
-//! A call is omitted only if an entry of the same hour shows that the token has run the command for the same addresses (T77).
+//! Omits the audit entries for a back end's repeated calls. It runs some commands at the rate of its chat, and each
+//! entry costs two commits. A call is omitted only if an entry of the same hour shows that the token has run the
+//! command for the same addresses (T77).
 
 use serde_json::json;
 use vesta_management::command::BackEndAccess;

@@ -12,7 +12,8 @@ const BATCH_SIZE: u64 = 1_000;
 const BATCHES_PER_RUN_MAX: usize = 200;
 const BATCH_PAUSE: Duration = Duration::from_millis(20);
 
-/// Deletes expired audit entries. It is idempotent and costs one index lookup if none has expired, so every router may call it.
+/// Deletes expired audit entries. It is idempotent and costs one index lookup if none has expired, so every router may
+/// call it.
 pub(crate) async fn delete_expired_entries(admin: &Admin) -> Result<()> {
     let Some(retention) = admin.configuration.audit_retention() else { return Ok(()) };
     let before = now().saturating_sub(retention.as_millis().try_into().unwrap_or(u64::MAX));

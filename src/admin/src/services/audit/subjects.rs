@@ -1,5 +1,5 @@
-//! Finds the subjects of an audit entry: the actor's account, and the accounts in address-valued input fields. Free text, such as a
-//! reason, is not searched.
+//! Finds the subjects of an audit entry: the actor's account, and the accounts in address-valued input fields. Free
+//! text, such as a reason, is not searched.
 
 use std::ops::Range;
 
@@ -42,8 +42,8 @@ enum AddressSyntax {
     XmlRequest,
 }
 
-/// How an input field contains addresses, if its declared type does not mark it as an address, or if no registered command writes its audit
-/// entry.
+/// How an input field contains addresses, if its declared type does not mark it as an address, or if no registered
+/// command writes its audit entry.
 fn untyped_field_syntax(command: &str, field: &str) -> Option<AddressSyntax> {
     Some(match (command.split('.').next()?, field) {
         (_, "account") | ("group", "accounts") | ("ldap", "user") | ("user", "new_name") | ("invite", "user_name") => {
@@ -63,7 +63,8 @@ fn field_syntax(command: &str, field: &str) -> Option<AddressSyntax> {
     let typed = Catalog::get().command(command).ok().and_then(|command| command.input(field));
     match typed.map(|field| field.item_format()) {
         Some("account") => Some(AddressSyntax::User),
-        // A room field also accepts an account, and a domain field is audited before validation, so either may hold an account.
+        // A room field also accepts an account, and a domain field is audited before validation, so either may hold an
+        // account.
         Some("address" | "room" | "domain") => Some(AddressSyntax::Address),
         _ => untyped_field_syntax(command, field),
     }
@@ -78,8 +79,8 @@ pub(super) fn strings_mut(value: &mut Value) -> Vec<&mut String> {
     }
 }
 
-/// Finds the accounts that an audit entry names in its actor and input. This also works for entries that were stored without a list of
-/// subjects.
+/// Finds the accounts that an audit entry names in its actor and input. This also works for entries that were stored
+/// without a list of subjects.
 pub(super) fn find_subjects(entry: &Entry, default_domain: &str) -> Vec<Subject> {
     let subject =
         |field, item, (account, bytes): AddressMatch| Subject { account: account.to_string(), field, item, bytes };
@@ -99,7 +100,8 @@ pub(super) fn find_subjects(entry: &Entry, default_domain: &str) -> Vec<Subject>
     subjects
 }
 
-/// Stores the subjects of the entries that were written without them, so that the index of subjects covers the whole log.
+/// Stores the subjects of the entries that were written without them, so that the index of subjects covers the whole
+/// log.
 pub(super) async fn record_missing(admin: &Admin) -> Result<()> {
     let mut next = Some(0);
     while let Some(after) = next {
@@ -116,8 +118,8 @@ pub(super) async fn record_missing(admin: &Admin) -> Result<()> {
 /// An account, and the byte range where the text names it.
 type AddressMatch = (BareJid, Range<usize>);
 
-/// Finds the account in an audit entry's actor, which is `ACCOUNT`, `token "NAME" of ACCOUNT`, or a name without an account. `NAME` can be
-/// any text.
+/// Finds the account in an audit entry's actor, which is `ACCOUNT`, `token "NAME" of ACCOUNT`, or a name without an
+/// account. `NAME` can be any text.
 fn find_in_actor(actor: &str) -> Option<AddressMatch> {
     let start = if actor.starts_with("token \"") {
         actor.rfind('"').filter(|quote| actor[*quote..].starts_with("\" of "))? + "\" of ".len()

@@ -1,4 +1,5 @@
-//! Updates accounts to match the directory. An account's data is never deleted, so a user who is enabled again has lost nothing.
+//! Updates accounts to match the directory. An account's data is never deleted, so a user who is enabled again has lost
+//! nothing.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -36,9 +37,10 @@ pub(super) async fn read_accounts(admin: &Admin, host: &str) -> Result<IdentityR
     }
 }
 
-/// Creates, updates and disables accounts to match the LDAP directory. The directory takes over the existing accounts of its users,
-/// including disabled users, so that a stored password cannot bypass the directory. `to_create` lists the accounts to create before their
-/// first login. With `keeps_missing`, only the users whom the directory marks as disabled lose their access.
+/// Creates, updates and disables accounts to match the LDAP directory. The directory takes over the existing accounts
+/// of its users, including disabled users, so that a stored password cannot bypass the directory. `to_create` lists the
+/// accounts to create before their first login. With `keeps_missing`, only the users whom the directory marks as
+/// disabled lose their access.
 ///
 /// Returns the directory users whose accounts the directory does not own.
 pub(super) async fn synchronize_accounts<'a>(

@@ -63,8 +63,8 @@ impl GroupWriter<'_> {
         Ok(())
     }
 
-    /// Updates the claimed groups, and returns those that now match the directory. All groups gain members before any loses one, so a
-    /// user who moves between two groups of a room stays in it.
+    /// Updates the claimed groups, and returns those that now match the directory. All groups gain members before any
+    /// loses one, so a user who moves between two groups of a room stays in it.
     pub(super) async fn update(
         &self,
         claimed: &BTreeSet<String>,
@@ -136,8 +136,8 @@ impl GroupWriter<'_> {
         Ok(existing.is_subset(&wanted))
     }
 
-    /// Deletes the groups that are no longer configured. One that may only be missing from the directory is emptied instead, because
-    /// deleting it would drop all references to it.
+    /// Deletes the groups that are no longer configured. One that may only be missing from the directory is emptied
+    /// instead, because deleting it would drop all references to it.
     pub(super) async fn remove_unplanned(&self, state: &mut SyncState, report: &mut Report) {
         let unplanned =
             Vec::from_iter(state.groups.iter().filter(|name| !self.plan.groups.contains_key(*name)).cloned());
@@ -165,7 +165,8 @@ impl GroupWriter<'_> {
     }
 }
 
-/// Refuses to take over a local group if it would lose members, or if its rights or its audience could go to users unintentionally.
+/// Refuses to take over a local group if it would lose members, or if its rights or its audience could go to users
+/// unintentionally.
 fn check_takeover(planned: &PlannedGroup<'_>, members: &BTreeSet<Jid>, sharing: &Sharing) -> Result<()> {
     let wanted = addresses(planned);
     let is_harmless = match planned.selection {

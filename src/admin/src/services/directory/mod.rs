@@ -1,4 +1,5 @@
-//! Synchronizes each virtual host with its LDAP directory. In each interval only one router synchronizes, and every step is idempotent.
+//! Synchronizes each virtual host with its LDAP directory. In each interval only one router synchronizes, and every
+//! step is idempotent.
 //!
 //! | file | subject |
 //! |---|---|
@@ -81,7 +82,8 @@ async fn update_metric(admin: &Admin) {
 }
 
 async fn synchronize_if_due(admin: &Arc<Admin>, host: String, interval: Duration, trigger: Trigger) {
-    // The lease is 10% shorter than the synchronization interval, because routers poll for the lease and so take it a little late.
+    // The lease is 10% shorter than the synchronization interval, because routers poll for the lease and so take it a
+    // little late.
     let seconds = (interval.as_secs() * 9 / 10).max(1);
     let is_due = match trigger {
         Trigger::Timer => admin.increment_counter(&format!("directory {host} {seconds}"), seconds).await == Ok(1),
@@ -96,7 +98,8 @@ async fn synchronize_if_due(admin: &Arc<Admin>, host: String, interval: Duration
 pub(crate) async fn synchronize(admin: &Arc<Admin>, host: &str, confirmed: Option<&str>) -> Result<Report> {
     let config = &admin.identity_settings(host)?.ldap;
     let domain = &Domain(BareJid::parse(host).map_err(|_| no_domain(host))?);
-    // Read the accounts before the directory, so that a user created after the listing is not mistaken for a removed one.
+    // Read the accounts before the directory, so that a user created after the listing is not mistaken for a removed
+    // one.
     let existing = accounts::read_accounts(admin, host).await?;
     let names = Vec::from_iter(existing.keys().cloned());
     let listing = async { Ldap::new(config, host)?.list_including(&names).await }.await;

@@ -83,7 +83,8 @@ impl<'a> Plan<'a> {
         self.groups.values().flat_map(|group| &group.members).chain(self.roles.keys()).copied().collect()
     }
 
-    /// Removes the accounts that the directory does not own. Sharing a directory user's name must not confer that user's memberships.
+    /// Removes the accounts that the directory does not own. Sharing a directory user's name must not confer that
+    /// user's memberships.
     pub(super) fn exclude_accounts(&mut self, unowned: &Members<'_>) {
         for group in self.groups.values_mut() {
             group.members.retain(|account| !unowned.contains(account));

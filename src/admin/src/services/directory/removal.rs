@@ -1,5 +1,5 @@
-//! Decides whether a synchronization removes so much that it must wait for confirmation. An unfilled replica, a wrong filter and a lost
-//! permission all look like a mass removal.
+//! Decides whether a synchronization removes so much that it must wait for confirmation. An unfilled replica, a wrong
+//! filter and a lost permission all look like a mass removal.
 
 use std::collections::BTreeSet;
 
@@ -41,7 +41,8 @@ pub(super) struct Removal {
     pub(super) leaving_members: BTreeSet<String>,
     /// The number of groups that confer a role, that the directory lacks, and that are not among `groups`.
     pub(super) missing_role_groups: usize,
-    /// The number of users in the directory, at the last accepted listing and now. It includes users without an account.
+    /// The number of users in the directory, at the last accepted listing and now. It includes users without an
+    /// account.
     pub(super) directory_sizes: Option<(usize, usize)>,
     /// The same for groups. It includes groups that the configuration does not name.
     pub(super) directory_group_counts: (usize, usize),
@@ -85,7 +86,8 @@ impl Removal {
         self.revoked_roles.as_ref().is_some_and(|roles| is_few(roles.len()))
     }
 
-    /// Returns the part that must wait, if any. A `previous` removal keeps waiting while it shrinks, because a replica fills gradually.
+    /// Returns the part that must wait, if any. A `previous` removal keeps waiting while it shrinks, because a replica
+    /// fills gradually.
     pub(super) fn into_pending(mut self, percent_max: u8, previous: Option<&PendingRemoval>) -> Option<PendingRemoval> {
         if percent_max >= 100 {
             return None;

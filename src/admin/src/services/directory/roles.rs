@@ -12,7 +12,8 @@ use crate::command_registry::Grant;
 use crate::error::Result;
 use crate::state::Admin;
 
-/// Grants and revokes the roles that come from directory groups. A role that an administrator has granted is not changed.
+/// Grants and revokes the roles that come from directory groups. A role that an administrator has granted is not
+/// changed.
 pub(super) async fn apply_roles(
     admin: &Admin,
     host: &str,

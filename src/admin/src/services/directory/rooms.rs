@@ -1,7 +1,7 @@
 //! Makes rooms refer to the groups in `room_members`.
 //!
-//! Where that is impossible, the members get personal affiliations: during a rolling upgrade, in another host's room, and for a group
-//! that could not be written. The reference replaces them as soon as it can.
+//! Where that is impossible, the members get personal affiliations: during a rolling upgrade, in another host's room,
+//! and for a group that could not be written. The reference replaces them as soon as it can.
 
 use std::collections::BTreeSet;
 
@@ -123,8 +123,8 @@ impl RoomWriter<'_> {
         Ok(users)
     }
 
-    /// Grants membership to those of `wanted` who have no affiliation, and revokes it from the others in `added`. Owners, admins and bans
-    /// stay. So does a reserved nickname, while its user is among the groups' `members`.
+    /// Grants membership to those of `wanted` who have no affiliation, and revokes it from the others in `added`.
+    /// Owners, admins and bans stay. So does a reserved nickname, while its user is among the groups' `members`.
     async fn update_personal_affiliations<'m>(
         &self,
         room: &BareJid,

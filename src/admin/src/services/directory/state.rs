@@ -55,14 +55,16 @@ impl Report {
 
 /// Lists the groups and affiliations that synchronization has added, so that only those are ever removed.
 ///
-/// A router before protocol version 7 drops `sources` and `references`, and deletes those of `groups` that are not in `shared_groups`.
+/// A router before protocol version 7 drops `sources` and `references`, and deletes those of `groups` that are not in
+/// `shared_groups`.
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct SyncState {
     pub(crate) report: Report,
     /// The number of users in the last complete listing whose removals were applied.
     pub(super) directory_size: Option<usize>,
-    /// The number of groups in the last listing whose roles were applied, including those that the configuration does not name.
+    /// The number of groups in the last listing whose roles were applied, including those that the configuration does
+    /// not name.
     pub(super) directory_group_count: usize,
     /// The groups whose members the directory decides.
     pub(crate) groups: BTreeSet<String>,

@@ -1,4 +1,5 @@
-//! Finds the certificates and private keys in uploaded files. No error quotes a file, because errors go into the audit log.
+//! Finds the certificates and private keys in uploaded files. No error quotes a file, because errors go into the audit
+//! log.
 
 use tokio_rustls::rustls::pki_types::PrivateKeyDer;
 use vesta_xmpp::sasl::decode_base64;

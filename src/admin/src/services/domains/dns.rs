@@ -1,4 +1,5 @@
-//! Checks the DNS records by which clients and servers find a virtual host (RFC 6120 §3.2, XEP-0368). It connects to none of the targets.
+//! Checks the DNS records by which clients and servers find a virtual host (RFC 6120 §3.2, XEP-0368). It connects to
+//! none of the targets.
 
 use std::net::SocketAddr;
 use std::time::Duration;

@@ -55,7 +55,8 @@ impl Admin {
         self.configuration.deployment(host).ok_or_else(|| no_domain(host))
     }
 
-    /// Gives the services the ports that the connection managers report, because a router's file need not have their listeners.
+    /// Gives the services the ports that the connection managers report, because a router's file need not have their
+    /// listeners.
     fn use_manager_ports(&self, services: &mut Vec<Service>) {
         let listeners = Vec::from_iter(self.nodes.reports().into_iter().flat_map(|(_, it)| it.process.listeners));
         if listeners.is_empty() || self.router.config.is_single_node() {

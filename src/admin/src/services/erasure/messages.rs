@@ -61,7 +61,8 @@ pub(super) async fn erase(
     changed_owners.dedup();
     // Shard leaders cache the number of each account's offline messages.
     admin.store.invalidate_caches(&changed_owners).await?;
-    // A later erasure needs the index for the name's earlier owners, and for the messages in or from domains that are not served now.
+    // A later erasure needs the index for the name's earlier owners, and for the messages in or from domains that are
+    // not served now.
     if predecessors.0 == 0 {
         let is_erased_from = |holder: &BareJid| is_served(holder.domain()) && !undecided_owners.contains(holder);
         admin.store.forget_holders(marked, is_erased_from).await?;
@@ -70,7 +71,8 @@ pub(super) async fn erase(
     Ok(())
 }
 
-/// Whether the account sent the message, directly or through a module, or the message is a server notice that names the account.
+/// Whether the account sent the message, directly or through a module, or the message is a server notice that names the
+/// account.
 async fn involves_account(
     admin: &Admin,
     call: &CommandContext,

@@ -1,5 +1,6 @@
-//! Erases an account: removes it, and deletes its traces everywhere else. Every step is idempotent, so a second run completes an
-//! erasure that was interrupted. `docs/operators/accounts/personal-data.md` lists what stays. Modules erase their own data.
+//! Erases an account: removes it, and deletes its traces everywhere else. Every step is idempotent, so a second run
+//! completes an erasure that was interrupted. `docs/operators/accounts/personal-data.md` lists what stays. Modules
+//! erase their own data.
 //!
 //! | file | subject |
 //! |---|---|
@@ -62,7 +63,8 @@ pub(crate) async fn erase(admin: &Call, account: &BareJid, options: Options<'_>)
     if account_existed {
         admin.run_account_action(account, AccountAction::Remove).await?;
     }
-    // A router of an older release refuses the request to finish the account's removal now, and completes the removal later.
+    // A router of an older release refuses the request to finish the account's removal now, and completes the removal
+    // later.
     erasure.refused_request_count +=
         u64::from(none_if_not_found(admin.finish_account_removal(account).await)?.is_none());
     // With a cutoff of zero, this deletes only the stored messages of removed accounts.

@@ -44,7 +44,8 @@ async fn erase_deliveries(admin: &Admin, status: &str, account: &BareJid) -> Res
     }
 }
 
-/// Whether a webhook event names the account in one of its fields. A mention in the body of someone else's message does not count.
+/// Whether a webhook event names the account in one of its fields. A mention in the body of someone else's message does
+/// not count.
 fn event_involves(body: &str, account: &BareJid) -> bool {
     let Ok(event) = serde_json::from_str::<Value>(body) else { return false };
     let fields = event["data"].as_object().into_iter().flatten().filter(|(name, _)| *name != "body");

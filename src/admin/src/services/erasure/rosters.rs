@@ -8,8 +8,8 @@ use vesta_xmpp::{BareJid, Jid};
 use crate::error::{Result, none_if_not_found};
 use crate::state::Admin;
 
-/// Removes the account from other accounts' rosters, and returns the number of entries. The search repeats, because a roster's owner may be
-/// renamed meanwhile.
+/// Removes the account from other accounts' rosters, and returns the number of entries. The search repeats, because a
+/// roster's owner may be renamed meanwhile.
 pub(super) async fn erase(admin: &Admin, account: &BareJid) -> Result<usize> {
     let mut seen = BTreeSet::new();
     let mut count = None;

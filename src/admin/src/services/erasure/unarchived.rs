@@ -1,4 +1,5 @@
-//! Drops an erased account's messages from sessions' queues and from rooms without an archive. Only each shard's leader knows them.
+//! Drops an erased account's messages from sessions' queues and from rooms without an archive. Only each shard's leader
+//! knows them.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

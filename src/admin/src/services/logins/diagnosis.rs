@@ -178,7 +178,8 @@ impl Evidence<'_> {
     /// Whether the same attempt would probably fail again. The account's current obstacles are reported separately.
     fn is_unresolved_failure(&self, login: &Login, later: &[Login]) -> bool {
         use LoginOutcome::*;
-        // A success elsewhere may come from another device, so it resolves only a failure that has not recurred for a day.
+        // A success elsewhere may come from another device, so it resolves only a failure that has not recurred for a
+        // day.
         let resolves = |it: &Login| {
             (it.address == login.address && it.front_end() == login.front_end()) || self.age_of(login) > DAY_MS
         };

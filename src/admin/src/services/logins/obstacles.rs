@@ -1,4 +1,5 @@
-//! Finds the states of an account that prevent logins. Clients are not told these causes (threat T14), so the router infers them.
+//! Finds the states of an account that prevent logins. Clients are not told these causes (threat T14), so the router
+//! infers them.
 
 use vesta_common::logins::LoginOutcome;
 use vesta_engine::login::{AccountAccess, INTERNAL_PROVIDER, Policy};

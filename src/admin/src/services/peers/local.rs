@@ -54,8 +54,8 @@ impl PeerReport {
     }
 }
 
-/// Returns the status of the outgoing queues to other servers and components that this router leads, each with the steps of its last
-/// connection attempt. If `dial` names a queue, a connection attempt for that queue starts first.
+/// Returns the status of the outgoing queues to other servers and components that this router leads, each with the
+/// steps of its last connection attempt. If `dial` names a queue, a connection attempt for that queue starts first.
 pub(crate) fn local_peers(admin: &Admin, dial: Option<&str>) -> Vec<PeerReport> {
     dial.and_then(|queue| BareJid::parse(queue).ok()).iter().for_each(|queue| admin.router.dial_peer(queue));
     let peers = admin.router.peer_statuses().into_iter().map(|(queue, it)| {

@@ -1,5 +1,5 @@
-//! Drops an erased account's messages and status texts from the queues of this router's sessions. A resumption would find only the
-//! archived messages.
+//! Drops an erased account's messages and status texts from the queues of this router's sessions. A resumption would
+//! find only the archived messages.
 
 use std::collections::BTreeMap;
 

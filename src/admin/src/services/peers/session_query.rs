@@ -1,7 +1,7 @@
 //! Filters, counts and sorts the sessions of the shards that this router leads.
 //!
-//! Shards index their sessions by domain and JID. Any other order or condition reads all sessions that the domain, the account and the
-//! prefix select: an index for it would make every replica parse each presence change.
+//! Shards index their sessions by domain and JID. Any other order or condition reads all sessions that the domain, the
+//! account and the prefix select: an index for it would make every replica parse each presence change.
 
 use std::collections::{BTreeMap, HashSet};
 use std::net::IpAddr;
@@ -89,7 +89,8 @@ impl Filter {
                 || matches(search, &client_name(session)))
     }
 
-    /// Visits at least the matches from the cursor `from` on. `visit` returns whether it needs sessions that are later in `order`.
+    /// Visits at least the matches from the cursor `from` on. `visit` returns whether it needs sessions that are later
+    /// in `order`.
     ///
     /// Slow conditions and orders run on copies, so that they hold neither a shard's lock nor the thread for long.
     async fn for_each_match(

@@ -107,7 +107,8 @@ impl Row {
     }
 }
 
-/// The address and the transport follow the four fields of [`SessionLogin`]. A connection manager of an earlier release sends neither.
+/// The address and the transport follow the four fields of [`SessionLogin`]. A connection manager of an earlier release
+/// sends neither.
 fn login_field(session: &Session, index: usize) -> Option<&str> {
     std::str::from_utf8(session.slots.get(vesta_engine::Slot::LOGIN)?).ok()?.split(' ').nth(index)
 }

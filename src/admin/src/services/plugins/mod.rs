@@ -71,8 +71,8 @@ async fn watch_config(admin: Arc<Admin>, wakers: Wakers) {
 /// Each enabled plug-in's configuration, with the task that keeps its gRPC stream open.
 type PluginStreams = Vec<(Plugin, JoinSet<()>)>;
 
-/// Restarts only the gRPC streams of the plug-ins whose configuration has changed, because ending a stream can lose the events that are in
-/// flight to the plug-in.
+/// Restarts only the gRPC streams of the plug-ins whose configuration has changed, because ending a stream can lose the
+/// events that are in flight to the plug-in.
 fn update_streams(admin: &Admin, config: &Config, streams: &mut PluginStreams) {
     let enabled = || config.grpc.iter().filter(|it| it.enabled);
     streams.retain(|(running, _)| enabled().any(|plugin| plugin == running));

@@ -1,5 +1,5 @@
-//! Queues webhook events in the database. Each webhook has one queue for messages and one for all other events, so that a backlog of
-//! messages neither displaces nor delays the others.
+//! Queues webhook events in the database. Each webhook has one queue for messages and one for all other events, so that
+//! a backlog of messages neither displaces nor delays the others.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -18,7 +18,8 @@ use crate::types::now;
 
 /// How often a router looks for retries and for other routers' events, and how often it tries an unavailable database.
 pub(super) const POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// The pause after a batch of statements. It lets the next batch grow, and leaves SQLite's write lock to the message store.
+/// The pause after a batch of statements. It lets the next batch grow, and leaves SQLite's write lock to the message
+/// store.
 pub(super) const BATCH_PAUSE: Duration = Duration::from_millis(10);
 const BATCH_SIZE: usize = 256;
 

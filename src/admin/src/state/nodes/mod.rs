@@ -54,7 +54,8 @@ pub struct Load {
     pub logins_per_second: f64,
     /// Error stanzas to clients.
     pub errors_per_second: f64,
-    /// The 99th percentile of delivery latency, in milliseconds. For the cluster, that of the slowest connection manager.
+    /// The 99th percentile of delivery latency, in milliseconds. For the cluster, that of the slowest connection
+    /// manager.
     pub latency_ms: f64,
 }
 
@@ -139,7 +140,8 @@ pub struct Directive {
     pub order: Option<Order>,
     /// Pending requests of `certificate.retry`.
     pub acme_retries: AcmeRetries,
-    /// Whether the router is ready and knows of no moving shard. False from an earlier release, and if rebalancing is off.
+    /// Whether the router is ready and knows of no moving shard. False from an earlier release, and if rebalancing is
+    /// off.
     pub is_router_stable: bool,
     /// The [`Report::load_report`] of each other connection manager, if this one has rebalancing on.
     pub load_reports: Vec<serde_json::Value>,
@@ -205,7 +207,8 @@ impl Nodes {
         order
     }
 
-    /// Queues an order for one manager, or for all, to be sent in the answer to its next report. Returns the number of managers.
+    /// Queues an order for one manager, or for all, to be sent in the answer to its next report. Returns the number of
+    /// managers.
     pub(crate) fn queue_order(&self, manager: Option<&str>, order: Order) -> usize {
         let mut state = self.current();
         let targets = state.reports.iter_mut().filter(|(name, _)| manager.is_none_or(|manager| manager == *name));

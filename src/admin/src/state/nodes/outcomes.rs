@@ -1,4 +1,5 @@
-//! Counts of failed and slow messages and logins. The limits are those of the critical alerts in `deploy/monitoring/objectives.py`.
+//! Counts of failed and slow messages and logins. The limits are those of the critical alerts in
+//! `deploy/monitoring/objectives.py`.
 
 use std::time::Duration;
 

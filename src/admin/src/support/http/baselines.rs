@@ -1,7 +1,8 @@
 //! Adds baselines to a scrape, so that `rate()` counts the events before a series' first scrape.
 //!
-//! OpenMetrics allows several samples of a series if all have timestamps. So a new series is written twice: as 0 at the time of the
-//! previous scrape or the start of the process, and with its value now. Prometheus discards a repeated baseline as out of order.
+//! OpenMetrics allows several samples of a series if all have timestamps. So a new series is written twice: as 0 at the
+//! time of the previous scrape or the start of the process, and with its value now. Prometheus discards a repeated
+//! baseline as out of order.
 
 use vesta_telemetry::Reading;
 
@@ -23,7 +24,8 @@ impl<'a> Sample<'a> {
     }
 }
 
-/// Returns the scrape with a baseline for each series that is above 0 and not in `previous`. This scrape then becomes `previous`.
+/// Returns the scrape with a baseline for each series that is above 0 and not in `previous`. This scrape then becomes
+/// `previous`.
 pub(super) fn add_baselines(open_metrics: &str, previous: &mut Reading, now_unix_millis: u64) -> String {
     let mut reading = Reading::new(now_unix_millis.max(previous.unix_millis() + 1));
     let mut text = String::with_capacity(open_metrics.len());

@@ -24,7 +24,8 @@ use crate::types::now;
 /// When this process began to serve metrics. An earlier process at the same address has no later sample.
 static START_UNIX_MILLIS: LazyLock<u64> = LazyLock::new(now);
 
-/// The last scrape on a connection. Prometheus keeps its connection open, so each of its replicas gets each baseline once.
+/// The last scrape on a connection. Prometheus keeps its connection open, so each of its replicas gets each baseline
+/// once.
 #[derive(Clone)]
 struct LastScrape(Arc<Mutex<Reading>>);
 
@@ -99,7 +100,8 @@ async fn serve_metrics(
     }
 }
 
-/// Converts OpenMetrics to the text format, which has no exemplars, and names a counter's metadata with its `_total` suffix.
+/// Converts OpenMetrics to the text format, which has no exemplars, and names a counter's metadata with its `_total`
+/// suffix.
 fn to_text_format(open_metrics: &str) -> String {
     let mut text = String::with_capacity(open_metrics.len());
     let mut lines = open_metrics.lines().peekable();

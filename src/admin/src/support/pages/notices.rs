@@ -30,7 +30,8 @@ impl Language {
     }
 }
 
-/// Turns a text without a code into a sentence. A rendered notice, which may be a label without a full stop, stays as it is.
+/// Turns a text without a code into a sentence. A rendered notice, which may be a label without a full stop, stays as
+/// it is.
 pub(super) fn complete_sentence(text: &str) -> String {
     if text.starts_with(char::is_lowercase) && !text.ends_with(['.', '?']) { as_sentence(text) } else { text.into() }
 }

@@ -1,4 +1,5 @@
-//! The template engine, and the functions and filters that need no request. Every value is HTML-escaped unless it is marked safe.
+//! The template engine, and the functions and filters that need no request. Every value is HTML-escaped unless it is
+//! marked safe.
 
 use std::sync::LazyLock;
 
