@@ -56,7 +56,8 @@ impl Config {
             .chain(matrix.iter_mut().map(|it| &mut it.component))
     }
 
-    /// Validates the bridges of the protocol `only`, or of all protocols, and reads their files. A bridge connects only when awaited.
+    /// Validates the bridges of the protocol `only`, or of all protocols, and reads their files. A bridge connects only
+    /// when awaited.
     ///
     /// # Errors
     /// The first problem, with the bridge's domain.

@@ -1,4 +1,5 @@
-//! A link joins one room, node or list of accounts with one channel, topic or room of the other network. Each link fails alone.
+//! A link joins one room, node or list of accounts with one channel, topic or room of the other network. Each link
+//! fails alone.
 
 use vesta_xmpp::{BareJid, Envelope};
 

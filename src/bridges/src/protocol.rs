@@ -16,7 +16,8 @@ pub(crate) const RECONNECT_BACKOFF: Backoff =
 /// A connection that has lasted this long, or has delivered a message, resets the backoff.
 const BACKOFF_RESET_AFTER: Duration = Duration::from_secs(60);
 
-/// The other network's side of a bridge. One instance lives across reconnects, and holds the state that must survive them.
+/// The other network's side of a bridge. One instance lives across reconnects, and holds the state that must survive
+/// them.
 pub(crate) trait Protocol: Sized + Send + 'static {
     const NAME: &'static str;
     type Config;

@@ -10,7 +10,8 @@ use super::{Config, write_line};
 /// The length of one part of a SASL response.
 const SASL_CHUNK_BYTES: usize = 400;
 const NICK_ATTEMPTS_MAX: u32 = 9;
-/// The nickname length that every server accepts (RFC 2812 §1.2.1). A server announces its own limit only after the login.
+/// The nickname length that every server accepts (RFC 2812 §1.2.1). A server announces its own limit only after the
+/// login.
 const PORTABLE_NICK_BYTES: usize = 9;
 
 pub(super) struct Login {

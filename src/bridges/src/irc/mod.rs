@@ -1,7 +1,8 @@
-//! The IRC bridge. One IRC connection relays the messages of all XMPP occupants, and each IRC user appears as an occupant of the XMPP room.
+//! The IRC bridge. One IRC connection relays the messages of all XMPP occupants, and each IRC user appears as an
+//! occupant of the XMPP room.
 //!
-//! `line` parses lines, `login` registers, and `features` holds the server's limits. `relay` maps each `channel` to its room, and `outbox`
-//! tracks the messages for IRC. This file does the I/O and obeys the server's flood limit.
+//! `line` parses lines, `login` registers, and `features` holds the server's limits. `relay` maps each `channel` to its
+//! room, and `outbox` tracks the messages for IRC. This file does the I/O and obeys the server's flood limit.
 
 mod channel;
 mod features;
@@ -61,7 +62,8 @@ pub struct Config {
     pub line_interval: Period,
     /// Whether the channel gets a notice when someone joins or leaves the room. Default: `true`.
     pub announce_joins: bool,
-    /// `[{ room = "garden@rooms.example.com", channel = "#garden" }]`, each perhaps with `room_password` and `channel_key`.
+    /// `[{ room = "garden@rooms.example.com", channel = "#garden"
+    /// }]`, each perhaps with `room_password` and `channel_key`.
     pub links: Vec<Link>,
 }
 
@@ -166,7 +168,8 @@ impl Irc {
         let mut login = Some(Login::begin(&self.config, self.password.as_deref(), &mut output));
         let interval = self.config.line_interval.0;
         let mut is_skipping = false;
-        // `flood_clears_at` is when the server's flood counter returns to zero. It may be up to `burst_allowance` in the future.
+        // `flood_clears_at` is when the server's flood counter returns to zero. It may be up to `burst_allowance` in
+        // the future.
         let mut flood_clears_at = Instant::now();
         let mut last_contact = Instant::now();
         let burst_allowance = interval * (self.config.burst - 1);

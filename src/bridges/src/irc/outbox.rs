@@ -1,7 +1,7 @@
 //! The lines that wait for the flood limit, and the messages that wait for the server's verdict.
 //!
-//! IRC has no acknowledgements, but a server answers commands in order. A PING follows each batch of messages with one sender and one
-//! target. An error that names the target before the PONG belongs to that batch.
+//! IRC has no acknowledgements, but a server answers commands in order. A PING follows each batch of messages with one
+//! sender and one target. An error that names the target before the PONG belongs to that batch.
 
 use std::collections::VecDeque;
 

@@ -72,7 +72,8 @@ impl Api {
         Ok(Self { client: http::Client::new(allowed, ca, REQUEST_TIMEOUT)?, base_url, token })
     }
 
-    /// A request to `/_matrix/PATH`. The parameter `user_id` selects another user than the bridge itself. Each segment is escaped.
+    /// A request to `/_matrix/PATH`. The parameter `user_id` selects another user than the bridge itself. Each segment
+    /// is escaped.
     pub(super) fn request(
         &self,
         method: Method,

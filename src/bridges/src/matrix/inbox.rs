@@ -1,4 +1,5 @@
-//! Assigns the homeserver's events to links. An event can arrive before its link has learned the room's id, and then waits.
+//! Assigns the homeserver's events to links. An event can arrive before its link has learned the room's id, and then
+//! waits.
 
 use std::time::Duration;
 

@@ -59,8 +59,8 @@ impl Service {
     }
 }
 
-/// Handles a transaction from the homeserver. Responds only after the XMPP server has confirmed its events, so the homeserver retries until
-/// then.
+/// Handles a transaction from the homeserver. Responds only after the XMPP server has confirmed its events, so the
+/// homeserver retries until then.
 async fn handle_transaction(State((service, xmpp)): SharedState, request: Request) -> Response {
     let token = request.headers().get(header::AUTHORIZATION).and_then(|it| it.as_bytes().strip_prefix(b"Bearer "));
     if !token.is_some_and(|token| service.is_valid_signature("hs_token", token)) {

@@ -1,4 +1,5 @@
-//! The Matrix bridge, an application service. Each XMPP occupant who sends a message gets a Matrix user, and each Matrix user an occupant.
+//! The Matrix bridge, an application service. Each XMPP occupant who sends a message gets a Matrix user, and each
+//! Matrix user an occupant.
 //!
 //! | file | subject |
 //! |---|---|
@@ -155,11 +156,13 @@ struct LinkedRoom {
     /// The ids from before its upgrades.
     earlier_ids: Vec<String>,
     is_encrypted: bool,
-    /// Whether the bridge's own user is in the room. Its other users make the homeserver deliver events even after a kick.
+    /// Whether the bridge's own user is in the room. Its other users make the homeserver deliver events even after a
+    /// kick.
     is_member: bool,
 }
 
-/// The linked rooms, and caches of recent users and messages. The caches are lost on restart, so relations to older messages are dropped.
+/// The linked rooms, and caches of recent users and messages. The caches are lost on restart, so relations to older
+/// messages are dropped.
 #[derive(Default)]
 struct State {
     /// The room that each link has joined last.
@@ -171,7 +174,8 @@ struct State {
     display_names: BoundedMap<(String, String), String>,
     /// The authors of the Matrix events that have been queued for XMPP, by event id.
     author_by_event_id: BoundedMap<String, RemoteUser>,
-    /// Maps an XMPP message's stanza id, or its sender and `id`, to its Matrix event and sender. `stanza_id_by_event_id` is the reverse map.
+    /// Maps an XMPP message's stanza id, or its sender and `id`, to its Matrix event and sender.
+    /// `stanza_id_by_event_id` is the reverse map.
     event_by_xmpp_id: BoundedMap<String, (String, String)>,
     stanza_id_by_event_id: BoundedMap<String, String>,
     /// Each user's reactions to a message, with their event ids. The key is the target event and the reacting user.

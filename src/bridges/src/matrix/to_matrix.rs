@@ -1,4 +1,5 @@
-//! Converts XMPP room messages to Matrix events. Transaction ids are derived from the message, so retries are idempotent.
+//! Converts XMPP room messages to Matrix events. Transaction ids are derived from the message, so retries are
+//! idempotent.
 
 use reqwest::Method;
 use reqwest::header::CONTENT_TYPE;
@@ -117,7 +118,8 @@ impl Service {
                 .await,
         )?;
         self.join_user(link, &user).await?;
-        // A homeserver that locks profiles may still allow a name for one room. Otherwise, the user id shows the nickname.
+        // A homeserver that locks profiles may still allow a name for one room. Otherwise, the user id shows the
+        // nickname.
         if profile.is_err() {
             let member = json!({ "membership": "join", "displayname": nick });
             if let Err(error) =
@@ -227,7 +229,8 @@ impl Service {
             .map(drop)
     }
 
-    /// Sends the added reactions and redacts the removed ones. XMPP sends the whole set, while Matrix has one event per reaction.
+    /// Sends the added reactions and redacts the removed ones. XMPP sends the whole set, while Matrix has one event per
+    /// reaction.
     async fn sync_reactions(
         &self,
         link: &LinkedRoom,

@@ -108,7 +108,8 @@ impl Service {
         Ok((sender.clone(), message?))
     }
 
-    /// Handles a membership event. A Matrix user who leaves or is renamed leaves the XMPP room, and rejoins with their next message.
+    /// Handles a membership event. A Matrix user who leaves or is renamed leaves the XMPP room, and rejoins with their
+    /// next message.
     async fn on_membership(&self, xmpp: &XmppHandle, link: &LinkedRoom, event: &Event) {
         let (Some(user), is_joined) = (&event.state_key, event.content["membership"] == "join") else { return };
         let key = (link.id.clone(), user.clone());
@@ -217,7 +218,8 @@ impl Service {
         .await
     }
 
-    /// Applies `change` to a sender's reactions to a message. Returns a stanza with the whole set, as XEP-0444 requires.
+    /// Applies `change` to a sender's reactions to a message. Returns a stanza with the whole set, as XEP-0444
+    /// requires.
     async fn change_reactions(
         &self,
         xmpp: &XmppHandle,
@@ -236,7 +238,8 @@ impl Service {
         Some(with_children(new_message(MessageType::Groupchat, ""), [reactions, store_hint()]))
     }
 
-    /// Converts a redaction. The homeserver has already authorized it, so it is sent as a retraction from the author's occupant.
+    /// Converts a redaction. The homeserver has already authorized it, so it is sent as a retraction from the author's
+    /// occupant.
     async fn convert_redaction(&self, xmpp: &XmppHandle, target: &str) -> Option<(RemoteUser, Envelope)> {
         let author = self.state.lock().author_by_event_id.get(target).cloned()?;
         let reacted_to = self.state.lock().reaction_targets.get(target).cloned();

@@ -1,4 +1,5 @@
-//! Runs one link: keeps the bridge in the Matrix room, and sends the link's messages in order. Its retries delay no other link.
+//! Runs one link: keeps the bridge in the Matrix room, and sends the link's messages in order. Its retries delay no
+//! other link.
 
 use std::time::Duration;
 
@@ -49,7 +50,8 @@ impl Worker<'_> {
         }
     }
 
-    /// Repeats a request without limit during a rate limit or an outage, and `retries_max` times if only this request fails.
+    /// Repeats a request without limit during a rate limit or an outage, and `retries_max` times if only this request
+    /// fails.
     async fn with_retries<T, F>(&self, retries_max: u32, request: impl Fn() -> F) -> Result<T, ApiError>
     where
         F: Future<Output = Result<T, ApiError>>,
@@ -120,7 +122,8 @@ impl Worker<'_> {
         if rooms[..self.link].contains(&room.room) {
             return Err("an earlier link has the same XMPP room; remove one of them".into());
         }
-        // The homeserver delivers no events from before the join, so those of an upgraded room are read from its history.
+        // The homeserver delivers no events from before the join, so those of an upgraded room are read from its
+        // history.
         let mut was_member = false;
         for id in room.earlier_ids.iter().chain([&room.id]) {
             if joined.contains(id) {

@@ -105,7 +105,8 @@ fn filter_matches(filter: &str, topic: &str) -> bool {
     levels.next().is_none()
 }
 
-/// Whether a topic is safe to publish to. Brokers close the connection if it contains a wildcard or a control character.
+/// Whether a topic is safe to publish to. Brokers close the connection if it contains a wildcard or a control
+/// character.
 pub(super) fn is_valid_topic(topic: &str) -> bool {
     let is_forbidden = |it: char| {
         it.is_control()

@@ -1,7 +1,8 @@
 //! Ends the subscriptions that an earlier configuration has left in the broker's session.
 //!
-//! MQTT cannot list a session's subscriptions, and a clean start would discard its messages. The filter is therefore derived from a message:
-//! it matches the topic, and its hash is the subscription identifier. Without an identifier, every matching filter is unsubscribed.
+//! MQTT cannot list a session's subscriptions, and a clean start would discard its messages. The filter is therefore
+//! derived from a message: it matches the topic, and its hash is the subscription identifier. Without an identifier,
+//! every matching filter is unsubscribed.
 
 use super::echoes::fingerprint;
 use super::filter::{Filter, is_valid_topic};

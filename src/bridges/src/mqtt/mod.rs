@@ -1,12 +1,12 @@
 //! The MQTT bridge: an MQTT 3.1.1 or 5 client with a persistent session.
 //!
-//! This file does the I/O. An incoming QoS 1 message is acknowledged once the XMPP server has confirmed all resulting stanzas.
+//! This file does the I/O. An incoming QoS 1 message is acknowledged once the XMPP server has confirmed all resulting
+//! stanzas.
 //!
-//! | file | subject |
-//! |---|---|
-//! | `packet`, `broker`, `filter` | encoding; the broker's limits and reason codes; topic filters |
-//! | `subscriptions`, `leftovers`, `outbox`, `echoes` | the session: current and obsolete subscriptions, published messages, and their echoes |
-//! | `route`, `relay` | one route's conversions; the choice of routes |
+//! - `packet`, `broker`, `filter`: encoding; the broker's limits and reason codes; topic filters
+//! - `subscriptions`, `leftovers`, `outbox`, `echoes`: the session: current and obsolete subscriptions, published
+//!   messages, and their echoes
+//! - `route`, `relay`: one route's conversions; the choice of routes
 
 mod broker;
 mod echoes;
@@ -89,8 +89,8 @@ pub struct Config {
     pub password_file: Option<PathBuf>,
     /// A topic that holds `online` while the bridge is connected, and `offline` as its last will.
     pub status_topic: Option<String>,
-    /// `[{ subscribe = "alarms/#", publish = "commands", room = "alarms@rooms.example.com" }]`. In place of `room`, a route can have
-    /// `node`, `chat` or `presence`.
+    /// `[{ subscribe = "alarms/#", publish = "commands", room = "alarms@rooms.example.com"
+    /// }]`. In place of `room`, a route can have `node`, `chat` or `presence`.
     pub routes: Vec<RouteConfig>,
     /// Filters of removed routes that the broker's session still has, such as `["$share/chat/alarms/#"]`.
     pub unsubscribe: Vec<String>,

@@ -1,7 +1,7 @@
 //! The messages for the broker, until PUBACK confirms them, or PINGRESP for QoS 0.
 //!
-//! A broker may refuse a message by closing the connection, and MQTT 3.1.1 has no other way. Messages are therefore retransmitted one at
-//! a time, and one that keeps ending the connection is dropped.
+//! A broker may refuse a message by closing the connection, and MQTT 3.1.1 has no other way. Messages are therefore
+//! retransmitted one at a time, and one that keeps ending the connection is dropped.
 
 use std::collections::VecDeque;
 

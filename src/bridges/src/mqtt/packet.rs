@@ -13,7 +13,8 @@ use super::filter::Filter;
 
 /// The largest accepted payload. A message with a larger one is dropped.
 pub(super) const PAYLOAD_BYTES_MAX: usize = 64 * 1024;
-/// A packet is parsed up to this length: enough for the longest topic, some properties, and detecting an oversized payload.
+/// A packet is parsed up to this length: enough for the longest topic, some properties, and detecting an oversized
+/// payload.
 const PACKET_BYTES_MAX: usize = 4 * PAYLOAD_BYTES_MAX;
 /// The packet id of UNSUBSCRIBE, and below it that of SUBSCRIBE. Published messages use lower ids.
 const UNSUBSCRIBE_PACKET_ID: u16 = u16::MAX;
@@ -34,7 +35,8 @@ pub(super) struct Message {
     pub(super) id: Option<u16>,
     /// The subscriptions for which the broker has sent this copy.
     pub(super) subscription_ids: Vec<u32>,
-    /// The domain of the bridge that has published it. It identifies echoes on shared subscriptions, where No Local is forbidden.
+    /// The domain of the bridge that has published it. It identifies echoes on shared subscriptions, where No Local is
+    /// forbidden.
     pub(super) bridged_by: Option<String>,
 }
 
@@ -209,8 +211,8 @@ impl Version {
         Ok(message)
     }
 
-    /// Decodes one packet. Reason codes are read as plain bytes, because brokers use some that the specification does not allow in that
-    /// packet: Mosquitto answers a payload above `message_size_limit` with 0x95 in PUBACK.
+    /// Decodes one packet. Reason codes are read as plain bytes, because brokers use some that the specification does
+    /// not allow in that packet: Mosquitto answers a payload above `message_size_limit` with 0x95 in PUBACK.
     fn parse_packet(self, header: u8, body: &[u8]) -> Result<Packet, MqttError> {
         let reason = |at: usize, properties: Option<Vec<Property>>| {
             Reason::new(body.get(at).copied().unwrap_or(0), &properties.unwrap_or_default())
@@ -250,7 +252,8 @@ impl Version {
     }
 }
 
-/// Splits received bytes into packets. An oversized packet is truncated instead of discarded, so that it can still be acknowledged.
+/// Splits received bytes into packets. An oversized packet is truncated instead of discarded, so that it can still be
+/// acknowledged.
 #[derive(Default)]
 pub(super) struct PacketReader {
     pub(super) buffer: BytesMut,

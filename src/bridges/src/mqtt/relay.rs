@@ -69,7 +69,8 @@ impl Relay {
         if message.id.is_none() || !route.requires_ack || message.payload.is_empty() {
             Retry::Briefly
         } else if self.routes.iter().filter(|it| it.filter.is_some()).count() > 1 {
-            // Messages are acknowledged in order, so a waiting one stops the other routes once the broker's window is full.
+            // Messages are acknowledged in order, so a waiting one stops the other routes once the broker's window is
+            // full.
             Retry::Persistently
         } else {
             Retry::Forever

@@ -148,8 +148,8 @@ impl Route {
         }
     }
 
-    /// Converts an MQTT message to XMPP actions, except for the recipients of the `preferred` routes. A retained message is old, so it
-    /// yields only a pubsub item or a presence.
+    /// Converts an MQTT message to XMPP actions, except for the recipients of the `preferred` routes. A retained
+    /// message is old, so it yields only a pubsub item or a presence.
     pub(super) fn to_xmpp(
         &self,
         xmpp: &XmppHandle,

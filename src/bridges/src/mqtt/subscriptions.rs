@@ -1,7 +1,8 @@
-//! The bridge's subscriptions at the broker. They are requested one at a time, so that even a refusal by disconnect stops only one.
+//! The bridge's subscriptions at the broker. They are requested one at a time, so that even a refusal by disconnect
+//! stops only one.
 //!
-//! A broker may send one copy of a message for each matching subscription, or one for all. Subscription identifiers tell the copies apart.
-//! If the broker has none, overlapping filters are merged into one subscription.
+//! A broker may send one copy of a message for each matching subscription, or one for all. Subscription identifiers
+//! tell the copies apart. If the broker has none, overlapping filters are merged into one subscription.
 
 use super::Version;
 use super::broker::{Limits, Reason};
@@ -32,9 +33,11 @@ struct Subscription {
     links: Vec<LinkId>,
     state: State,
     disconnects: u32,
-    /// Whether every further matching message has a copy for this subscription. The session's backlog may be older than the subscription.
+    /// Whether every further matching message has a copy for this subscription. The session's backlog may be older than
+    /// the subscription.
     is_in_effect: bool,
-    /// Whether an earlier connection to the same session has made this subscription, and has received its retained messages.
+    /// Whether an earlier connection to the same session has made this subscription, and has received its retained
+    /// messages.
     is_renewal: bool,
 }
 
@@ -144,8 +147,8 @@ impl Subscriptions {
         None
     }
 
-    /// Returns the next leftover filter to unsubscribe from. UNSUBSCRIBE may discard queued messages, so a filter stays while a route may
-    /// depend on it.
+    /// Returns the next leftover filter to unsubscribe from. UNSUBSCRIBE may discard queued messages, so a filter stays
+    /// while a route may depend on it.
     pub(super) fn next_leftover(&mut self) -> Option<&Filter> {
         self.leftovers.next_request(|filter| {
             self.all.iter().all(|it| it.filter != *filter && (it.is_in_effect || it.filter.merge(filter).is_none()))
@@ -209,7 +212,8 @@ impl Subscriptions {
         }
     }
 
-    /// Handles a timer tick at which all messages are acknowledged. Two such ticks without a message between them end the backlog.
+    /// Handles a timer tick at which all messages are acknowledged. Two such ticks without a message between them end
+    /// the backlog.
     pub(super) fn on_idle_tick(&mut self) {
         for subscription in self.all.iter_mut().filter(|it| it.state == State::Active) {
             subscription.is_in_effect |= !self.may_have_backlog;

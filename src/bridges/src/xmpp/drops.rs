@@ -1,7 +1,7 @@
 //! Counts every dropped message, and tells its sender.
 //!
-//! Notices cannot loop. A notice has no [`Origin`], so its own loss causes none. Bridges ignore each other's notices, and the rate limit
-//! ends an exchange with an automatic responder.
+//! Notices cannot loop. A notice has no [`Origin`], so its own loss causes none. Bridges ignore each other's notices,
+//! and the rate limit ends an exchange with an automatic responder.
 
 use std::collections::HashMap;
 

@@ -1,5 +1,5 @@
-//! Converts incoming stanzas to events for the other network's side of the bridge. No handler blocks, so a slow remote network never delays
-//! room joins and delivery confirmations.
+//! Converts incoming stanzas to events for the other network's side of the bridge. No handler blocks, so a slow remote
+//! network never delays room joins and delivery confirmations.
 
 use vesta_client::component::{Message, Presence};
 use vesta_client::stanza;
@@ -45,7 +45,8 @@ fn remote_name(address: &Jid) -> String {
 }
 
 impl XmppHandle {
-    /// Converts a message to an event for the other network's side of the bridge. Returns the stanza to send in response, if any.
+    /// Converts a message to an event for the other network's side of the bridge. Returns the stanza to send in
+    /// response, if any.
     pub(super) fn on_message(&self, Message { from, to, kind, body, stanza }: Message) -> Option<Envelope> {
         let mut state = self.state.lock();
         let room = from.to_bare();
@@ -60,7 +61,8 @@ impl XmppHandle {
                 self.emit(Event::Room { room, nick, event });
                 return None;
             }
-            // If the recipient is one of the bridge's occupants left over from an earlier connection, make that occupant leave the room.
+            // If the recipient is one of the bridge's occupants left over from an earlier connection, make that
+            // occupant leave the room.
             (MessageType::Groupchat, linked_room, _) => {
                 let is_stale = linked_room.is_none_or(|it| !it.is_joined_or_joining(&to));
                 return is_stale.then(|| stanza::presence(PresenceType::Unavailable, Some(from)).with_from(to));
@@ -108,7 +110,8 @@ impl XmppHandle {
             }
             return None;
         }
-        // A room also repeats live messages after a failure. Only its own id tells those from a user who writes the same again.
+        // A room also repeats live messages after a failure. Only its own id tells those from a user who writes the
+        // same again.
         let may_be_copy = message.child(ns::DELAY, "delay").is_some() || post.stanza_id != post.id;
         let is_new = !post.is_empty()
             && (room.record_message(message.attribute("from").unwrap_or_default(), &post) || !may_be_copy);

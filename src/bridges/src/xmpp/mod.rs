@@ -1,7 +1,8 @@
 //! The XMPP side of every bridge.
 //!
-//! The other network's side of a bridge (IRC, MQTT or Matrix) queues [`Action`]s and reads [`Event`]s. All queues are bounded. The bridge
-//! adds a marker element with its domain to the stanzas that it sends, and ignores incoming stanzas with that marker, which prevents loops.
+//! The other network's side of a bridge (IRC, MQTT or Matrix) queues [`Action`]s and reads [`Event`]s. All queues are
+//! bounded. The bridge adds a marker element with its domain to the stanzas that it sends, and ignores incoming stanzas
+//! with that marker, which prevents loops.
 //!
 //! | file | subject |
 //! |---|---|
@@ -50,7 +51,8 @@ use crate::{Status, names, protocol};
 pub(crate) const QUEUE_CAPACITY: usize = 10_000;
 const REPORT_INTERVAL: Duration = Duration::from_secs(10);
 const REPORT_INTERVAL_MIN: Duration = Duration::from_millis(250);
-/// The space for links in a report. If the server refuses a report, as Vesta 0.1.1 does above 16 KiB, the next size is tried.
+/// The space for links in a report. If the server refuses a report, as Vesta 0.1.1 does above 16 KiB, the next size is
+/// tried.
 const REPORT_LINK_BYTES: [usize; 2] = [50_000, 0];
 
 /// A bridge's connection to the XMPP server.
@@ -59,7 +61,8 @@ const REPORT_LINK_BYTES: [usize; 2] = [50_000, 0];
 pub struct ComponentConfig {
     /// The bridge's domain, such as `irc.example.com`.
     pub domain: String,
-    /// The server's listener for components: `tcp://HOST:PORT` or `tls://HOST:PORT`. `vesta serve` needs only the domain.
+    /// The server's listener for components: `tcp://HOST:PORT` or `tls://HOST:PORT`. `vesta serve` needs only the
+    /// domain.
     pub server: Option<String>,
     /// The component's shared secret.
     pub secret: Option<Hidden>,
@@ -95,7 +98,8 @@ struct State {
     rooms: HashMap<BareJid, rooms::Room>,
     /// The errors for the messages of the current batches, by id.
     bounces: HashMap<Box<str>, Option<StanzaError>>,
-    /// Maps the `id` of each room message from the bridge to its room-assigned stanza id. `own_id_by_stanza_id` is the reverse map.
+    /// Maps the `id` of each room message from the bridge to its room-assigned stanza id. `own_id_by_stanza_id` is the
+    /// reverse map.
     stanza_id_by_own_id: BoundedMap<String, String>,
     own_id_by_stanza_id: BoundedMap<String, String>,
     /// The links whose pubsub node has accepted the subscription.
@@ -118,8 +122,8 @@ pub(crate) struct XmppHandle {
     notice_limit: Mutex<drops::NoticeLimit>,
 }
 
-/// Creates a bridge's XMPP side. Returns its handle, the receiver of incoming XMPP events, and the future that runs the connection. That
-/// future ends if the server refuses the bridge.
+/// Creates a bridge's XMPP side. Returns its handle, the receiver of incoming XMPP events, and the future that runs the
+/// connection. That future ends if the server refuses the bridge.
 pub(crate) fn build_component(
     config: &ComponentConfig,
     links: Vec<LinkConfig>,

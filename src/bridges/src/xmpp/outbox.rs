@@ -1,8 +1,9 @@
-//! Sends a bridge's actions (stanzas, room joins and leaves) to the XMPP server in batches, and retries them until the server has confirmed
-//! them.
+//! Sends a bridge's actions (stanzas, room joins and leaves) to the XMPP server in batches, and retries them until the
+//! server has confirmed them.
 //!
-//! The component protocol (XEP-0114) has no acknowledgements. A server processes one sender's stanzas to one recipient in order, so the
-//! response to a ping confirms the messages before the ping, unless they have bounced. Vesta responds once those messages are stored.
+//! The component protocol (XEP-0114) has no acknowledgements. A server processes one sender's stanzas to one recipient
+//! in order, so the response to a ping confirms the messages before the ping, unless they have bounced. Vesta responds
+//! once those messages are stored.
 
 use std::collections::{HashMap, HashSet};
 use std::time::Duration;
@@ -25,8 +26,9 @@ const RETRY_AFTER: Duration = Duration::from_secs(1);
 /// The limits of [`Retry::Briefly`] and [`Retry::Persistently`].
 const BRIEF_RETRIES_MAX: u32 = 10;
 const PERSISTENT_RETRIES_MAX: u32 = 60;
-/// A server closes the stream on a stanza above its size limit, which it does not announce to components. After this many lost
-/// connections, the batch's largest stanza is dropped, unless every server must accept its size (RFC 6120 §13.12).
+/// A server closes the stream on a stanza above its size limit, which it does not announce to components. After this
+/// many lost connections, the batch's largest stanza is dropped, unless every server must accept its size (RFC
+/// 6120 §13.12).
 const LOST_CONNECTIONS_MAX: usize = 3;
 const PORTABLE_CONTENT_BYTES: usize = 9_000;
 
@@ -135,7 +137,8 @@ impl XmppHandle {
         }
     }
 
-    /// Whether a relayed room message has failed because the bridge's own server or its database is down, and not because of a room's limit.
+    /// Whether a relayed room message has failed because the bridge's own server or its database is down, and not
+    /// because of a room's limit.
     fn is_local_outage(&self, action: &Action, error: &Error) -> bool {
         let (ActionKind::RoomMessage(room, ..), Some(origin)) = (&action.kind, &action.origin) else { return false };
         let is_outage = match error {

@@ -47,7 +47,8 @@ impl Action {
         Self::new(ActionKind::Leave(room.clone(), id.into()))
     }
 
-    /// A room message from a remote user, who joins first if needed, or from the bridge itself. Without `to`, it goes to the whole room.
+    /// A room message from a remote user, who joins first if needed, or from the bridge itself. Without `to`, it goes
+    /// to the whole room.
     pub(crate) fn room_message(room: &BareJid, remote_user: Option<RemoteUser>, mut message: Envelope) -> Self {
         message.to.get_or_insert_with(|| room.clone().into());
         Self::new(ActionKind::RoomMessage(room.clone(), remote_user, with_origin_id(message)))
@@ -75,7 +76,8 @@ impl Action {
     }
 }
 
-/// Ensures that the stanza has an `id`, and adds it to a message as `origin-id`, so that the server can deduplicate retries.
+/// Ensures that the stanza has an `id`, and adds it to a message as `origin-id`, so that the server can deduplicate
+/// retries.
 fn with_origin_id(mut stanza: Envelope) -> Envelope {
     let id = stanza.id.get_or_insert_with(|| new_id().into()).clone();
     if matches!(stanza.kind, StanzaType::Message(_)) && !stanza.kind.is_error() {

@@ -1,4 +1,5 @@
-//! Manages the bridge's occupants in linked rooms: its own, which receives the room's messages, and one for each remote user.
+//! Manages the bridge's occupants in linked rooms: its own, which receives the room's messages, and one for each remote
+//! user.
 
 use std::collections::{HashMap, HashSet};
 use std::hash::{BuildHasher, RandomState};
@@ -178,7 +179,8 @@ impl XmppHandle {
         }
     }
 
-    /// Pings the bridge's own occupant (XEP-0410). A room on another server forgets its occupants without notice when that server crashes.
+    /// Pings the bridge's own occupant (XEP-0410). A room on another server forgets its occupants without notice when
+    /// that server crashes.
     async fn has_lost_room(&self, room: &BareJid) -> bool {
         let Some(occupant) = self.own_nick(room).and_then(|nick| room.with_resource(&nick).ok()) else { return false };
         let answer = self.request(IqType::Get, occupant.into(), &Element::new(ns::PING, "ping")).await;
@@ -186,8 +188,8 @@ impl XmppHandle {
         matches!(error, Some(Error::Refused(error)) if !matches!(error.condition, Condition::ServiceUnavailable | Condition::FeatureNotImplemented))
     }
 
-    /// Joins a remote user to a room if needed, and returns the user's JID. `None` means the bridge itself. If the room is full, a user
-    /// with a message to send evicts another remote user, and any other user does not join.
+    /// Joins a remote user to a room if needed, and returns the user's JID. `None` means the bridge itself. If the room
+    /// is full, a user with a message to send evicts another remote user, and any other user does not join.
     pub(super) async fn ensure_joined(
         &self,
         room: &BareJid,
