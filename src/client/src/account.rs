@@ -43,7 +43,8 @@ async fn open_stream(config: &Config) -> Result<Stream, Error> {
 /// Registers the account named in `config`, with the configured password. It does not log in.
 ///
 /// # Errors
-/// The server is unreachable or refuses: `conflict` if the name is taken, `not-acceptable` if it needs more than name and password.
+/// The server is unreachable or refuses: `conflict` if the name is taken, `not-acceptable` if it needs more than name
+/// and password.
 pub async fn register(config: &Config) -> Result<(), Error> {
     let request = Register {
         username: config.account.local().map(Into::into),
@@ -65,7 +66,8 @@ pub async fn register(config: &Config) -> Result<(), Error> {
 }
 
 impl Client {
-    /// Changes the account's password. This client keeps reconnecting with the old password, so create a new client afterwards.
+    /// Changes the account's password. This client keeps reconnecting with the old password, so create a new client
+    /// afterwards.
     ///
     /// # Errors
     /// As [`Client::set`].

@@ -36,7 +36,8 @@ pub struct Archive {
 }
 
 impl Client {
-    /// Starts a query of the account's own archive. It matches all messages unless filters such as [`Archive::with`] narrow it.
+    /// Starts a query of the account's own archive. It matches all messages unless filters such as [`Archive::with`]
+    /// narrow it.
     ///
     /// ```no_run
     /// # async fn example(client: vesta_client::Client, last: Option<String>) -> Result<(), vesta_client::Error> {
@@ -87,7 +88,8 @@ impl Archive {
         self
     }
 
-    /// Reads all messages after the one with the id `since`, oldest first. `None` starts at the beginning of the archive.
+    /// Reads all messages after the one with the id `since`, oldest first. `None` starts at the beginning of the
+    /// archive.
     pub fn catch_up(self, since: Option<&str>) -> History {
         History::new(self, Direction::Forwards, since)
     }
@@ -132,11 +134,12 @@ impl History {
         Self { archive, direction, cursor: cursor.map(Into::into), page: VecDeque::new(), is_complete: false }
     }
 
-    /// Returns the next message, or `None` at the end. Calling it again after an error retries the request. Cancel safe.
+    /// Returns the next message, or `None` at the end. Calling it again after an error retries the request. Cancel
+    /// safe.
     ///
     /// # Errors
-    /// As [`Client::get`]. `item-not-found` ([`Error::Refused`]) means that the message to continue from is no longer in the archive. In
-    /// that case, continue from its time with [`Archive::start`].
+    /// As [`Client::get`]. `item-not-found` ([`Error::Refused`]) means that the message to continue from is no longer
+    /// in the archive. In that case, continue from its time with [`Archive::start`].
     pub async fn next(&mut self) -> Result<Option<ArchivedMessage>, Error> {
         while self.page.is_empty() && !self.is_complete {
             self.load_next_page().await?;

@@ -20,7 +20,8 @@ impl Default for Backoff {
 }
 
 impl Backoff {
-    /// Returns the pause before attempt number `attempt`, counted from 0, or `None` if no attempts are left. `random` is any random number.
+    /// Returns the pause before attempt number `attempt`, counted from 0, or `None` if no attempts are left. `random`
+    /// is any random number.
     pub fn delay_for_attempt(&self, attempt: u32, random: u64) -> Option<Duration> {
         if self.attempts_max.is_some_and(|max| attempt >= max) {
             return None;

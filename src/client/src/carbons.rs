@@ -23,8 +23,8 @@ impl Client {
         self.set(None, &ToggleRequest::Disable.to_element()).await.map(drop)
     }
 
-    /// The number of messages dropped as forgeries: carbons that did not come from the client's own account (threat T24), and results from
-    /// an archive that was not queried.
+    /// The number of messages dropped as forgeries: carbons that did not come from the client's own account (threat
+    /// T24), and results from an archive that was not queried.
     pub fn forged_stanza_count(&self) -> u64 {
         self.forged_stanza_count.load(Ordering::Relaxed)
     }

@@ -41,8 +41,8 @@ pub struct Client {
     tasks: TaskTracker,
 }
 
-// These auto traits are part of the released API. They are implemented by hand, because the client's callbacks are trait objects, which
-// lack them.
+// These auto traits are part of the released API. They are implemented by hand, because the client's callbacks are
+// trait objects, which lack them.
 impl std::panic::UnwindSafe for Client {}
 impl std::panic::RefUnwindSafe for Client {}
 
@@ -58,12 +58,12 @@ pub struct SessionInfo {
 }
 
 impl Client {
-    /// Connects, negotiates TLS, authenticates and binds a resource. The caller must read the events: when too many are queued, the client
-    /// stops reading from the connection.
+    /// Connects, negotiates TLS, authenticates and binds a resource. The caller must read the events: when too many are
+    /// queued, the client stops reading from the connection.
     ///
     /// # Errors
-    /// The server cannot be found or reached, or refuses the login. The first connection is not retried. Automatic reconnection starts
-    /// only after it has succeeded.
+    /// The server cannot be found or reached, or refuses the login. The first connection is not retried. Automatic
+    /// reconnection starts only after it has succeeded.
     pub async fn connect(config: Config) -> Result<(Self, Events), Error> {
         let (stream, established) = Box::pin(Stream::connect(&config)).await?;
         Ok(Self::from_stream(stream, established, config))
@@ -119,7 +119,8 @@ impl Client {
         (client, Events(events_rx))
     }
 
-    /// Returns the current session, or `None` if there is none. A disconnected session counts as current while it can be resumed.
+    /// Returns the current session, or `None` if there is none. A disconnected session counts as current while it can
+    /// be resumed.
     pub fn session(&self) -> Option<Arc<SessionInfo>> {
         self.session.borrow().clone()
     }
@@ -132,9 +133,10 @@ impl Client {
     /// Sends a stanza. A message without an origin-id (XEP-0359) gets one, and also a random id if it has none.
     ///
     /// Waits while the send queue is full. That happens when the server does not acknowledge stanzas
-    /// ([`config::StreamManagementConfig`](crate::Management)), or when a resumable session has lost its connection. An accepted stanza is eventually
-    /// acknowledged ([`Event::Acknowledged`](crate::Event::Acknowledged)), or returned to the application when the next session starts or
-    /// the client ends. Without stream management, the last stanzas sent may be lost with the connection.
+    /// ([`config::StreamManagementConfig`](crate::Management)), or when a resumable session has lost its connection. An
+    /// accepted stanza is eventually acknowledged ([`Event::Acknowledged`](crate::Event::Acknowledged)), or returned to
+    /// the application when the next session starts or the client ends. Without stream management, the last stanzas
+    /// sent may be lost with the connection.
     ///
     /// # Errors
     /// There is currently no session, or the client is closed.
@@ -150,11 +152,12 @@ impl Client {
         self.send(stanza::chat(to, body)).await
     }
 
-    /// Sends an IQ of type `get` or `set` and waits for the response. Only a response from the IQ's recipient is accepted. An IQ without
-    /// an id gets a random one.
+    /// Sends an IQ of type `get` or `set` and waits for the response. Only a response from the IQ's recipient is
+    /// accepted. An IQ without an id gets a random one.
     ///
     /// # Errors
-    /// The response is an error ([`Error::Refused`]) or times out, there is currently no session, or the session is lost.
+    /// The response is an error ([`Error::Refused`]) or times out, there is currently no session, or the session is
+    /// lost.
     pub async fn request(&self, iq: Envelope, time_limit: Duration) -> Result<Envelope, Error> {
         Ok(self.round_trip(iq, 0, time_limit).await?.iq)
     }
@@ -217,8 +220,8 @@ impl Client {
         Ok(self.request(iq, self.timeouts.request).await?.payload_element()?)
     }
 
-    /// Pings `to` (`None`: the client's own server) with XEP-0199. An entity without ping support replies with an error, which still shows
-    /// that it is reachable.
+    /// Pings `to` (`None`: the client's own server) with XEP-0199. An entity without ping support replies with an
+    /// error, which still shows that it is reachable.
     ///
     /// # Errors
     /// As [`Client::request`].
@@ -226,8 +229,8 @@ impl Client {
         self.get(to, &Ping.to_element()).await.map(drop)
     }
 
-    /// Closes the stream and ends the client. It first sends the queued stanzas and waits for their acknowledgement, then waits for the
-    /// server to close its stream. Each wait lasts at most [`Timeouts::close`].
+    /// Closes the stream and ends the client. It first sends the queued stanzas and waits for their acknowledgement,
+    /// then waits for the server to close its stream. Each wait lasts at most [`Timeouts::close`].
     pub async fn close(&self) {
         self.close_token.cancel();
         self.tasks.wait().await;

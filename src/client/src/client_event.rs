@@ -33,7 +33,8 @@ pub enum ClientEvent {
     },
     /// A message without a sender, or an error message without a valid `<error/>`.
     OtherMessage(Envelope),
-    /// Another resource of the account has sent or received a message ([`Client::enable_carbons`](crate::Client::enable_carbons)).
+    /// Another resource of the account has sent or received a message
+    /// ([`Client::enable_carbons`](crate::Client::enable_carbons)).
     #[non_exhaustive]
     Carbon {
         /// Whether the message was sent or received.
@@ -75,15 +76,16 @@ pub enum ClientEvent {
     Disconnected(Error),
     /// The client has reconnected and resumed its session. Nothing is lost.
     Resumed,
-    /// The client has reconnected with a new session, and has restored its presence and its rooms. The application must fetch the roster,
-    /// enable carbons and read the archive again.
+    /// The client has reconnected with a new session, and has restored its presence and its rooms. The application must
+    /// fetch the roster, enable carbons and read the archive again.
     #[non_exhaustive]
     NewSession {
         /// The address that the server has bound.
         jid: FullJid,
         /// The previous session's unacknowledged messages and presence, in order. They may or may not have arrived.
         unacknowledged: Vec<Envelope>,
-        /// Unacknowledged messages that the client has already resent because of [`StreamManagementConfig::resend`](crate::Management::resend).
+        /// Unacknowledged messages that the client has already resent because of
+        /// [`StreamManagementConfig::resend`](crate::Management::resend).
         resent: Vec<Envelope>,
     },
     /// The last event. The client has failed, or was closed with stanzas still unacknowledged.

@@ -7,7 +7,8 @@ use vesta_xmpp::{Element, Jid, ns};
 use crate::disco::Item;
 use crate::{Client, Error};
 
-/// Builds a form's submission from `answers`, with defaults for the other fields. Repeat a name to give its field several values.
+/// Builds a form's submission from `answers`, with defaults for the other fields. Repeat a name to give its field
+/// several values.
 ///
 /// # Errors
 /// The form has no field with one of the names, or a required field has no value.

@@ -11,8 +11,8 @@ use vesta_xmpp::{BareJid, JidError, Secret};
 use crate::backoff::Backoff;
 use crate::login_cache::LoginCache;
 
-/// Configuration of a [`Client`](crate::Client) or a [`Stream`](crate::Stream). [`Config::new`] gives safe defaults, which can be changed
-/// through the public fields.
+/// Configuration of a [`Client`](crate::Client) or a [`Stream`](crate::Stream). [`Config::new`] gives safe defaults,
+/// which can be changed through the public fields.
 #[derive(Clone, Debug)]
 pub struct Config {
     /// The account.
@@ -27,8 +27,8 @@ pub struct Config {
     pub trust: Trust,
     /// Whether TLS is required. Default: yes. Turn it off only for tests on loopback.
     pub require_tls: bool,
-    /// The allowed SASL mechanisms. The client uses the strongest one that the server offers, and uses PLAIN only over TLS. Default: all
-    /// except PLAIN.
+    /// The allowed SASL mechanisms. The client uses the strongest one that the server offers, and uses PLAIN only over
+    /// TLS. Default: all except PLAIN.
     pub mechanisms: Vec<Mechanism>,
     /// The longest stanza accepted from the server, in bytes. Default: 1 MiB.
     pub stanza_bytes_max: usize,
@@ -38,13 +38,13 @@ pub struct Config {
     pub keepalive: Keepalive,
     /// The reconnection policy. Default: retry forever. With `None`, the client ends when the connection is lost.
     pub reconnect: Option<Backoff>,
-    /// Stream management (XEP-0198), which acknowledges stanzas and lets a session outlive its connection. Default: enabled if the server
-    /// offers it. `None` disables it.
+    /// Stream management (XEP-0198), which acknowledges stanzas and lets a session outlive its connection. Default:
+    /// enabled if the server offers it. `None` disables it.
     pub management: Option<StreamManagementConfig>,
     /// State cached from earlier logins. Clones of a configuration share it.
     pub known: LoginCache,
-    /// Whether to send delivery receipts (XEP-0184) on request. A receipt reveals that the client is online, even to senders who cannot
-    /// see its presence (§8). Default: no.
+    /// Whether to send delivery receipts (XEP-0184) on request. A receipt reveals that the client is online, even to
+    /// senders who cannot see its presence (§8). Default: no.
     pub answer_receipts: bool,
 }
 
@@ -72,7 +72,8 @@ impl Config {
         })
     }
 
-    /// Sets the server's address instead of using DNS discovery. Each further call adds an endpoint, and the endpoints are tried in order.
+    /// Sets the server's address instead of using DNS discovery. Each further call adds an endpoint, and the endpoints
+    /// are tried in order.
     #[must_use]
     pub fn with_server(mut self, host: impl Into<String>, port: u16, security: Security) -> Self {
         let endpoint = Endpoint { host: host.into(), port, security };
@@ -101,8 +102,8 @@ impl Config {
 /// How the client finds the server.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Server {
-    /// Uses the SRV records of the account's domain, with `_xmpps-client` (XEP-0368) and `_xmpp-client` (RFC 6120 §3.2.1) merged by
-    /// priority. Without any records, uses the domain itself at port 5222.
+    /// Uses the SRV records of the account's domain, with `_xmpps-client` (XEP-0368) and `_xmpp-client` (RFC
+    /// 6120 §3.2.1) merged by priority. Without any records, uses the domain itself at port 5222.
     Discover,
     /// Tries these endpoints in order until one accepts the client.
     At(Vec<Endpoint>),
@@ -128,7 +129,8 @@ pub enum Security {
     DirectTls,
 }
 
-/// The server certificates to trust. Except with [`Trust::Pinned`], the certificate must be valid for the account's domain.
+/// The server certificates to trust. Except with [`Trust::Pinned`], the certificate must be valid for the account's
+/// domain.
 #[derive(Clone, Debug)]
 pub enum Trust {
     /// Certificates issued by a CA that the operating system trusts.
@@ -175,8 +177,9 @@ pub struct StreamManagementConfig {
     pub unacknowledged_max: usize,
     /// The maximum total size of unacknowledged stanzas, in bytes. The last stanza sent may exceed it. Default: 1 MiB.
     pub unacknowledged_bytes_max: usize,
-    /// Whether to resend unacknowledged messages at the start of the next session when a session is permanently lost. They keep their
-    /// origin-id (XEP-0359), so a server or recipient can deduplicate them. Default: no, they are reported to the application.
+    /// Whether to resend unacknowledged messages at the start of the next session when a session is permanently lost.
+    /// They keep their origin-id (XEP-0359), so a server or recipient can deduplicate them. Default: no, they are
+    /// reported to the application.
     pub resend: bool,
 }
 
@@ -217,8 +220,9 @@ pub enum Keepalive {
     Off,
     /// Sends a space at this interval (RFC 6120 §4.6.1), which keeps NAT mappings from expiring.
     Whitespace(Duration),
-    /// Probes the server after this long without incoming data: with an ack request if stream management (XEP-0198) is on, otherwise with
-    /// a ping (XEP-0199). The connection counts as lost after the same time again without a response.
+    /// Probes the server after this long without incoming data: with an ack request if stream management (XEP-0198) is
+    /// on, otherwise with a ping (XEP-0199). The connection counts as lost after the same time again without a
+    /// response.
     Ping(Duration),
 }
 

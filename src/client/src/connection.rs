@@ -1,4 +1,5 @@
-//! The client's background task. It resumes the session across connections, and starts a new session when the old one is permanently lost.
+//! The client's background task. It resumes the session across connections, and starts a new session when the old one
+//! is permanently lost.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -52,7 +53,8 @@ pub(crate) struct Request {
 
 /// Capacity of the command queue. Senders wait while it is full.
 pub(crate) const QUEUED_COMMANDS_MAX: usize = 64;
-/// Capacity of the event channel. The task buffers this many more events itself, then stops reading from the connection.
+/// Capacity of the event channel. The task buffers this many more events itself, then stops reading from the
+/// connection.
 pub(crate) const QUEUED_EVENTS_MAX: usize = 256;
 /// The maximum number of unanswered incoming requests. Further ones are refused with `resource-constraint`.
 pub(crate) const UNANSWERED_REQUESTS_MAX: usize = 256;
@@ -117,7 +119,8 @@ impl Connection {
         self.pending_requests = PendingRequests::default();
     }
 
-    /// Retries until a connection succeeds. The `unresponsive` endpoint, which just timed out, is used only if all others fail.
+    /// Retries until a connection succeeds. The `unresponsive` endpoint, which just timed out, is used only if all
+    /// others fail.
     async fn reconnect(
         &mut self,
         mut error: Error,
@@ -180,7 +183,8 @@ impl Connection {
         }
     }
 
-    /// Reports why the client has ended, with the unacknowledged stanzas, unless the application has dropped its `Events` receiver.
+    /// Reports why the client has ended, with the unacknowledged stanzas, unless the application has dropped its
+    /// `Events` receiver.
     async fn report_end(mut self, end: ConnectionEnd) {
         self.commands.close();
         let mut unacknowledged = self.management.take_unacked();

@@ -93,8 +93,9 @@ pub fn verification_hash(info: &Info) -> String {
 }
 
 impl Client {
-    /// Adds features to the client's disco info. From the first call on, the library answers discovery requests and adds capabilities to
-    /// presence. Call it before [`Client::set_presence`], or send presence again. The feature `NODE+notify` subscribes to a PEP node.
+    /// Adds features to the client's disco info. From the first call on, the library answers discovery requests and
+    /// adds capabilities to presence. Call it before [`Client::set_presence`], or send presence again. The feature
+    /// `NODE+notify` subscribes to a PEP node.
     pub fn advertise<T: Into<String>>(&self, features: impl IntoIterator<Item = T>) {
         lock(&self.registry.discovery)
             .update_own_info(|info| info.features.extend(features.into_iter().map(Into::into)));
@@ -155,7 +156,8 @@ impl Client {
         Ok(join_all(queries).await.into_iter().flatten().collect())
     }
 
-    /// Returns the disco info of a presence's sender. A response that matches the presence's capabilities hash is cached under that hash.
+    /// Returns the disco info of a presence's sender. A response that matches the presence's capabilities hash is
+    /// cached under that hash.
     ///
     /// # Errors
     /// As [`Client::get`].

@@ -83,7 +83,8 @@ fn srv_record(Target { record, is_direct_tls }: Target) -> SrvRecord {
     SrvRecord { priority: record.priority, weight: record.weight, endpoint }
 }
 
-/// Orders records as in RFC 2782: by priority, then randomly by weight. Records with weight 0 come last within their priority.
+/// Orders records as in RFC 2782: by priority, then randomly by weight. Records with weight 0 come last within their
+/// priority.
 fn order_records(mut records: Vec<SrvRecord>, random: &mut dyn FnMut() -> u64) -> Vec<Endpoint> {
     let mut endpoints = Vec::with_capacity(records.len());
     while let Some(priority) = records.iter().map(|record| record.priority).min() {

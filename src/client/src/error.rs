@@ -115,7 +115,8 @@ impl Error {
         }
     }
 
-    /// Whether the error is transient, so that a retry may succeed. Wrong credentials and replacement by a newer session are permanent.
+    /// Whether the error is transient, so that a retry may succeed. Wrong credentials and replacement by a newer
+    /// session are permanent.
     pub fn is_transient(&self) -> bool {
         let condition = match self {
             Error::Stream(error) | Error::Negotiation(Failure::Stream(error)) => Some(error.condition),

@@ -15,8 +15,9 @@ use crate::{Error, RoomEvent};
 pub enum Event {
     /// A message of any type arrived.
     Message(Envelope),
-    /// Another resource of the account has sent or received a message ([`Client::enable_carbons`](crate::Client::enable_carbons)). Only
-    /// carbons from the client's own account are reported.
+    /// Another resource of the account has sent or received a message
+    /// ([`Client::enable_carbons`](crate::Client::enable_carbons)). Only carbons from the client's own account are
+    /// reported.
     Carbon {
         /// Whether the message was sent or received.
         direction: Direction,
@@ -25,7 +26,8 @@ pub enum Event {
         /// The message's timestamp, if the server gave one.
         stamp: Option<DateTime>,
     },
-    /// A delivery receipt (XEP-0184) arrived for a sent message. The application must check that `from` is the message's recipient.
+    /// A delivery receipt (XEP-0184) arrived for a sent message. The application must check that `from` is the
+    /// message's recipient.
     Delivered {
         /// The message's id.
         id: String,
@@ -41,36 +43,38 @@ pub enum Event {
         /// The room's event.
         event: RoomEvent,
     },
-    /// An IQ request arrived. If it is dropped unanswered, the client replies with `service-unavailable` (RFC 6120 §8.4).
+    /// An IQ request arrived. If it is dropped unanswered, the client replies with `service-unavailable` (RFC
+    /// 6120 §8.4).
     Request(IqRequest),
-    /// The roster has changed (RFC 6121 §2.1.6). Only pushes from the client's own account are reported, and the client has already
-    /// acknowledged them.
+    /// The roster has changed (RFC 6121 §2.1.6). Only pushes from the client's own account are reported, and the client
+    /// has already acknowledged them.
     RosterPush {
         /// The new roster version, if the server supports versioning.
         version: Option<String>,
         /// The updated item. The subscription `remove` means that it was deleted.
         item: Item,
     },
-    /// The server has acknowledged a sent message or presence (XEP-0198) and is now responsible for it. A server with Vesta's delivery
-    /// guarantee has made a message durable by then.
+    /// The server has acknowledged a sent message or presence (XEP-0198) and is now responsible for it. A server with
+    /// Vesta's delivery guarantee has made a message durable by then.
     Acknowledged(Envelope),
     /// The connection is lost, and the client is reconnecting.
     Disconnected(Error),
     /// The client has reconnected and resumed its session. Nothing is lost: unacknowledged stanzas are retransmitted.
     Resumed,
-    /// The client has reconnected with a new session, and has restored its presence and its rooms. The application must request the
-    /// roster and enable carbons again, and can fetch missed messages from the archive.
+    /// The client has reconnected with a new session, and has restored its presence and its rooms. The application must
+    /// request the roster and enable carbons again, and can fetch missed messages from the archive.
     NewSession {
         /// The address that the server has bound.
         jid: FullJid,
-        /// Messages and presence that were unacknowledged when the previous session was lost, in order. They may or may not have arrived.
-        /// A message that is resent unchanged keeps its origin-id.
+        /// Messages and presence that were unacknowledged when the previous session was lost, in order. They may or may
+        /// not have arrived. A message that is resent unchanged keeps its origin-id.
         unacknowledged: Vec<Envelope>,
-        /// Unacknowledged messages that the client has already resent because of [`StreamManagementConfig::resend`](crate::Management::resend).
+        /// Unacknowledged messages that the client has already resent because of
+        /// [`StreamManagementConfig::resend`](crate::Management::resend).
         resent: Vec<Envelope>,
     },
-    /// The last event. The client has ended without [`Client::close`](crate::Client::close), or was closed with stanzas still
-    /// unacknowledged.
+    /// The last event. The client has ended without [`Client::close`](crate::Client::close), or was closed with stanzas
+    /// still unacknowledged.
     Ended {
         /// The error that ended the connection.
         reason: Error,

@@ -42,8 +42,9 @@ use crate::{Client, Error, IqRequest};
 
 /// The client stops reading from the connection when one `Subscription` stream has this many unread items.
 pub(crate) const UNREAD_ITEMS_MAX: usize = 1_024;
-/// The limit that applies instead of [`UNREAD_ITEMS_MAX`] while an IQ response is pending. The response may arrive after further items, and
-/// the task that awaits the response may be the one that reads the subscription, so the lower limit could deadlock.
+/// The limit that applies instead of [`UNREAD_ITEMS_MAX`] while an IQ response is pending. The response may arrive
+/// after further items, and the task that awaits the response may be the one that reads the subscription, so the lower
+/// limit could deadlock.
 pub(crate) const UNREAD_WHILE_AWAITING_IQ_MAX: usize = 16 * 1024;
 /// The maximum number of requests that one handler processes concurrently.
 const CONCURRENT_REQUESTS_MAX: usize = 64;
@@ -153,17 +154,19 @@ impl Drop for Registration {
         let mut state = lock(&self.0.state);
         let kept = state.callbacks.iter().flat_map(|all| all.iter()).filter(|(id, _)| *id != self.1).cloned().collect();
         let before = state.callbacks.replace(Arc::new(kept));
-        // A callback may own a `Registration`, whose destructor takes this lock, so drop the callback only after releasing the lock.
+        // A callback may own a `Registration`, whose destructor takes this lock, so drop the callback only after
+        // releasing the lock.
         drop(state);
         drop(before);
         self.0.subscription_drained.notify_one();
     }
 }
 
-/// A stream of items selected from the incoming stanzas. It lasts across reconnections, until it is dropped or the client ends.
+/// A stream of items selected from the incoming stanzas. It lasts across reconnections, until it is dropped or the
+/// client ends.
 ///
-/// While 1,024 items are unread, the client reads and acknowledges no further stanzas, so read each subscription or drop it. The
-/// client's [`Events`](crate::Events) must still be read, or [discarded](crate::Events::discard).
+/// While 1,024 items are unread, the client reads and acknowledges no further stanzas, so read each subscription or
+/// drop it. The client's [`Events`](crate::Events) must still be read, or [discarded](crate::Events::discard).
 pub struct Subscription<T> {
     items: mpsc::Receiver<T>,
     missed_count: Arc<AtomicU64>,
@@ -284,8 +287,8 @@ impl Client {
         })
     }
 
-    /// Subscribes to the IQ requests that `filter` selects. They are no longer reported as [`Event::Request`](crate::Event::Request). If
-    /// several subscriptions match, the newest gets the request.
+    /// Subscribes to the IQ requests that `filter` selects. They are no longer reported as
+    /// [`Event::Request`](crate::Event::Request). If several subscriptions match, the newest gets the request.
     pub fn requests(&self, filter: impl Fn(&IqRequest) -> bool + Send + Sync + 'static) -> Subscription<IqRequest> {
         Subscription::with_interceptor(self, move |request, subscription| {
             if !filter(&request) {
@@ -296,8 +299,8 @@ impl Client {
         })
     }
 
-    /// Answers the IQ requests with a payload of type `P`, from this call on and while the returned future is polled. The handler gets
-    /// the request's stanza too, and must check its sender.
+    /// Answers the IQ requests with a payload of type `P`, from this call on and while the returned future is polled.
+    /// The handler gets the request's stanza too, and must check its sender.
     pub fn handle_requests<P: Payload, R: Payload, F, H>(
         &self,
         handler: H,
@@ -343,7 +346,8 @@ impl Client {
     }
 }
 
-/// Parses a message into an element. Returns `None` for other stanzas, errors, and messages without a child in `namespace`.
+/// Parses a message into an element. Returns `None` for other stanzas, errors, and messages without a child in
+/// `namespace`.
 pub(crate) fn parse_message_with_namespace(stanza: &Envelope, namespace: &str) -> Option<Element> {
     let is_candidate =
         matches!(stanza.kind, StanzaType::Message(_)) && !stanza.kind.is_error() && stanza.payload.is_some();

@@ -35,7 +35,8 @@ pub(crate) fn contents(jingle: &Element) -> impl Iterator<Item = &Element> {
     jingle.children().filter(|it| it.is(JINGLE_NS, "content"))
 }
 
-/// Returns the request's `<jingle/>` element if it is a `session-initiate` whose first content has the namespace `application`.
+/// Returns the request's `<jingle/>` element if it is a `session-initiate` whose first content has the namespace
+/// `application`.
 pub(crate) fn parse_session_initiate(request: &IqRequest, application: &str) -> Option<Element> {
     let jingle = request.has_payload(JINGLE_NS, "jingle").then(|| request.payload())??;
     let is_wanted = action_of(&jingle) == "session-initiate"

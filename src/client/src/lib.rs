@@ -1,5 +1,5 @@
-//! An asynchronous XMPP client: STARTTLS or direct TLS, SCRAM with channel binding, session resumption, stanzas, requests, roster,
-//! presence, archives, carbons and receipts.
+//! An asynchronous XMPP client: STARTTLS or direct TLS, SCRAM with channel binding, session resumption, stanzas,
+//! requests, roster, presence, archives, carbons and receipts.
 //!
 //! A bot that echoes messages, including those sent while it was offline:
 //!
@@ -26,39 +26,38 @@
 //! }
 //! ```
 //!
-//! The client reconnects by itself, and restores its presence and its rooms. [`Client::send`] fails while it has no session. Another
-//! bot's answers arrive as [`ClientEvent::AutomaticAnswer`], so two such bots do not loop.
+//! The client reconnects by itself, and restores its presence and its rooms. [`Client::send`] fails while it has no
+//! session. Another bot's answers arrive as [`ClientEvent::AutomaticAnswer`], so two such bots do not loop.
 //!
-//! | module | subject |
-//! |---|---|
-//! | [`Client`], [`Events`], [`ClientEvent`] | the handle to a session, and its events |
-//! | [`Room`], [`MucEvent`] | rooms (XEP-0045) |
-//! | [`Archive`], [`History`] | message archives (XEP-0313) |
-//! | [`message`] | chat states, markers, corrections, replies, reactions and retractions |
-//! | [`disco`], [`pubsub`], [`profile`], [`bookmarks`], [`blocking`], [`push`], [`commands`], [`search`], [`account`] | one typed API each |
-//! | `files` | HTTP upload, Jingle file transfer and stream initiation (feature `files`) |
-//! | [`calls`] | Jingle calls, as SDP for any WebRTC stack |
-//! | [`extension`] | payloads and handlers of your own; filtered streams |
-//! | [`component`] | server-side programs with a domain of their own (XEP-0114) |
-//! | [`Stream`] | the low-level API: a stream that the caller drives directly |
-//! | [`Config`] | account, server address, certificate trust, timeouts and stream management |
-//! | [`stanza`] | helpers that build and read common stanzas |
+//! - [`Client`], [`Events`], [`ClientEvent`]: the handle to a session, and its events
+//! - [`Room`], [`MucEvent`]: rooms (XEP-0045)
+//! - [`Archive`], [`History`]: message archives (XEP-0313)
+//! - [`message`]: chat states, markers, corrections, replies, reactions and retractions
+//! - [`disco`], [`pubsub`], [`profile`], [`bookmarks`], [`blocking`], [`push`], [`commands`], [`search`], [`account`]:
+//!   one typed API each
+//! - `files`: HTTP upload, Jingle file transfer and stream initiation (feature `files`)
+//! - [`calls`]: Jingle calls, as SDP for any WebRTC stack
+//! - [`extension`]: payloads and handlers of your own; filtered streams
+//! - [`component`]: server-side programs with a domain of their own (XEP-0114)
+//! - [`Stream`]: the low-level API: a stream that the caller drives directly
+//! - [`Config`]: account, server address, certificate trust, timeouts and stream management
+//! - [`stanza`]: helpers that build and read common stanzas
 //!
-//! The features `websocket` and `bosh` add `Config::with_url` and `Config::with_web_discovery`, and `proxy` adds `Config::with_proxy`.
-//! `full` enables all features.
+//! The features `websocket` and `bosh` add `Config::with_url` and `Config::with_web_discovery`, and `proxy` adds
+//! `Config::with_proxy`. `full` enables all features.
 //!
 //! # Delivery guarantees
 //!
 //! With stream management (XEP-0198), a stanza that [`Client::send`] has accepted has one of three outcomes:
 //!
 //! - The server acknowledges it ([`ClientEvent::Acknowledged`]).
-//! - Its session is lost, and it is returned to the application because it may or may not have arrived ([`ClientEvent::NewSession`],
-//!   [`ClientEvent::Ended`]).
+//! - Its session is lost, and it is returned to the application because it may or may not have arrived
+//!   ([`ClientEvent::NewSession`], [`ClientEvent::Ended`]).
 //! - The process ends.
 //!
-//! A lost connection does not end the session. The client reconnects to the same or another endpoint and resumes, without loss, duplicates
-//! or reordering in either direction ([`ClientEvent::Resumed`]). Every message carries an origin-id (XEP-0359), which stays the same when the
-//! message is resent.
+//! A lost connection does not end the session. The client reconnects to the same or another endpoint and resumes,
+//! without loss, duplicates or reordering in either direction ([`ClientEvent::Resumed`]). Every message carries an
+//! origin-id (XEP-0359), which stays the same when the message is resent.
 //!
 //! # Queues
 //!
@@ -68,7 +67,7 @@
 //! |---|---|---|
 //! | stanzas to send | 64 | the sender waits |
 //! | unacknowledged stanzas ([`StreamManagementConfig`]) | 256, or 1 MiB | the sender waits |
-//! | unread events | 512; 16,384 while a caller waits for a response or to send | the client stops reading from the connection |
+//! | unread events | 512; 16,384 while a caller waits for a response or to send | the client stops reading |
 //! | outgoing requests | 1,024 | [`Error::TooManyRequests`] |
 //! | unanswered incoming requests | 256 | refused with `resource-constraint` |
 //!

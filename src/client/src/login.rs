@@ -5,7 +5,8 @@
 //! use vesta_client::Config;
 //! use vesta_client::login::UserAgent;
 //!
-//! let agent = UserAgent { id: "d4565fa7-4d72-4749-b3d3-740edbf87770".into(), software: "Echo".into(), device: "Kitchen".into() };
+//! let id = "d4565fa7-4d72-4749-b3d3-740edbf87770".into();
+//! let agent = UserAgent { id, software: "Echo".into(), device: "Kitchen".into() };
 //! let config = Config::new("juliet@example.com", "secret")?.with_device(agent);
 //! # Ok(()) }
 //! ```
@@ -56,8 +57,8 @@ impl std::fmt::Debug for LoginSettings {
 }
 
 impl LoginSettings {
-    /// Returns the options for the next login attempt. The FAST token's counter is incremented and saved first, because the server may
-    /// process the attempt even if its response is lost.
+    /// Returns the options for the next login attempt. The FAST token's counter is incremented and saved first, because
+    /// the server may process the attempt even if its response is lost.
     pub(crate) async fn prepare_attempt(&self) -> Result<Options, Error> {
         let mut options = self.options.clone();
         options.token = self.token_store.as_ref().and_then(|store| store.load());
@@ -72,7 +73,8 @@ impl LoginSettings {
         Ok(options)
     }
 
-    /// Saves the FAST token that a login attempt ended with (`latest`), if it differs from the one that the attempt used (`sent`).
+    /// Saves the FAST token that a login attempt ended with (`latest`), if it differs from the one that the attempt
+    /// used (`sent`).
     pub(crate) fn finish_attempt(&self, sent: Option<&SavedToken>, latest: Option<&SavedToken>) {
         if !sent.zip(latest).is_some_and(|(sent, latest)| sent.token.secret.matches(latest.token.secret.expose())) {
             self.save_token(latest.cloned());
@@ -87,8 +89,9 @@ impl LoginSettings {
 }
 
 impl Config {
-    /// Identifies this installation, and logs in with SASL2, Bind 2 and FAST where the server offers them. A reconnection then takes
-    /// one round trip after TLS. The server chooses the resource, which begins with [`Config::resource`].
+    /// Identifies this installation, and logs in with SASL2, Bind 2 and FAST where the server offers them. A
+    /// reconnection then takes one round trip after TLS. The server chooses the resource, which begins with
+    /// [`Config::resource`].
     #[must_use]
     pub fn with_device(mut self, agent: UserAgent) -> Self {
         self.known.login.options.agent = Some(agent);
@@ -113,7 +116,8 @@ impl Config {
         self
     }
 
-    /// Logs in with SASL EXTERNAL, using the client certificate in `tls`. Server certificates are also verified by `tls`.
+    /// Logs in with SASL EXTERNAL, using the client certificate in `tls`. Server certificates are also verified by
+    /// `tls`.
     #[must_use]
     pub fn with_client_certificate(mut self, tls: Arc<rustls::ClientConfig>) -> Self {
         self.known.login.options.certificate = true;

@@ -1,5 +1,5 @@
-//! Caches the salted password and TLS sessions between logins. This saves most of a login's work, which matters when thousands of clients
-//! in one process reconnect at once.
+//! Caches the salted password and TLS sessions between logins. This saves most of a login's work, which matters when
+//! thousands of clients in one process reconnect at once.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -10,12 +10,13 @@ use vesta_xmpp::sasl::scram::SaltedPassword;
 use crate::config::Trust;
 use crate::{Error, tls};
 
-/// A cache of the salted password, which takes milliseconds to derive (RFC 5802 §5.1), and of the TLS configuration with the server's
-/// session tickets, which shorten handshakes. Clones share the cache. Several clients may share it, which helps most when the server has
-/// given their accounts the same salt.
+/// A cache of the salted password, which takes milliseconds to derive (RFC 5802 §5.1), and of the TLS configuration
+/// with the server's session tickets, which shorten handshakes. Clones share the cache. Several clients may share it,
+/// which helps most when the server has given their accounts the same salt.
 ///
-/// The cache also carries the settings that have no field in [`Config`](crate::Config), such as those of [`login`](crate::login). Clones do
-/// not share these settings, so assign a shared cache to the configuration before you set them.
+/// The cache also carries the settings that have no field in [`Config`](crate::Config), such as those of
+/// [`login`](crate::login). Clones do not share these settings, so assign a shared cache to the configuration before
+/// you set them.
 #[derive(Clone, Debug, Default)]
 pub struct LoginCache {
     entries: Arc<Mutex<CacheEntries>>,
@@ -23,7 +24,8 @@ pub struct LoginCache {
     pub(crate) transport: crate::transport::Settings,
 }
 
-// The settings hold trait objects, which suppress these auto traits. That is safe, because a client never modifies its settings.
+// The settings hold trait objects, which suppress these auto traits. That is safe, because a client never modifies its
+// settings.
 impl std::panic::UnwindSafe for LoginCache {}
 impl std::panic::RefUnwindSafe for LoginCache {}
 
@@ -54,7 +56,8 @@ impl LoginCache {
         }
     }
 
-    /// Returns the TLS configuration for `trust`, building it if it is not cached. `direct` is as in [`tls::client_config`].
+    /// Returns the TLS configuration for `trust`, building it if it is not cached. `direct` is as in
+    /// [`tls::client_config`].
     pub(crate) fn tls_config(&self, trust: &Trust, direct: bool) -> Result<Arc<ClientConfig>, Error> {
         let mut cached = self.lock();
         let slot = &mut cached.tls_configs[usize::from(direct)];

@@ -1,5 +1,5 @@
-//! The client's state machine for Stream Management (XEP-0198, version 1.6.3), which spans all streams of a session. It does no I/O: it
-//! takes [`Input`]s and returns [`Output`]s, which the connection's owner executes in order.
+//! The client's state machine for Stream Management (XEP-0198, version 1.6.3), which spans all streams of a session. It
+//! does no I/O: it takes [`Input`]s and returns [`Output`]s, which the connection's owner executes in order.
 //!
 //! ```text
 //! Unmanaged ── bound, offered ──→ Enabling ── enabled ──→ Managed ⇄ (lost, resumed)
@@ -7,9 +7,10 @@
 //!     └──────────────────────────────┴───────────────────────┘
 //! ```
 //!
-//! Each sent stanza is kept until it is acknowledged. After resumption, unacknowledged stanzas are retransmitted in the same order and
-//! with the same numbers, so none is lost, duplicated or reordered. A new session starts its counts afresh. The previous session's
-//! unacknowledged stanzas may or may not have arrived, and are returned to the application.
+//! Each sent stanza is kept until it is acknowledged. After resumption, unacknowledged stanzas are retransmitted in the
+//! same order and with the same numbers, so none is lost, duplicated or reordered. A new session starts its counts
+//! afresh. The previous session's unacknowledged stanzas may or may not have arrived, and are returned to the
+//! application.
 
 use std::collections::VecDeque;
 
@@ -172,8 +173,8 @@ impl StreamManagement {
         })
     }
 
-    /// Whether more stanzas are unacknowledged than a well-behaved server would leave. Responses to the server's requests can cause this,
-    /// because they bypass [`StreamManagement::has_capacity`].
+    /// Whether more stanzas are unacknowledged than a well-behaved server would leave. Responses to the server's
+    /// requests can cause this, because they bypass [`StreamManagement::has_capacity`].
     pub(crate) fn exceeds_hard_limit(&self) -> bool {
         /// How many unacknowledged responses to the server's requests are allowed beyond the configured limit.
         const EXTRA_RESPONSES_MAX: usize = 4096;

@@ -1,7 +1,9 @@
-//! Messages with chat states (XEP-0085), markers (0333), corrections (0308), replies (0461), reactions (0444) and retractions (0424).
+//! Messages with chat states (XEP-0085), markers (0333), corrections (0308), replies (0461), reactions (0444) and
+//! retractions (0424).
 //!
 //! ```no_run
-//! # async fn example(client: vesta_client::Client, stanza: vesta_client::xmpp::Envelope) -> Result<(), vesta_client::Error> {
+//! # use vesta_client::{Client, Error, xmpp::Envelope};
+//! # async fn example(client: Client, stanza: Envelope) -> Result<(), Error> {
 //! use vesta_client::message::Message;
 //!
 //! if let Some(message) = Message::parse(&stanza) {
@@ -62,7 +64,8 @@ pub struct Message {
     pub kind: MessageType,
     /// The id that the sender gave the message. Corrections refer to this id.
     pub id: Option<String>,
-    /// The id that replies, reactions, markers and retractions refer to: the room's stanza id in a room, and otherwise the sender's id.
+    /// The id that replies, reactions, markers and retractions refer to: the room's stanza id in a room, and otherwise
+    /// the sender's id.
     pub reference: Option<String>,
     /// The body, without fallback text such as a reply's quotation.
     pub body: Option<String>,
@@ -196,7 +199,8 @@ impl Message {
         })
     }
 
-    /// Builds a message to the sender or the room. It includes the `reference` element if this message has an id to refer to.
+    /// Builds a message to the sender or the room. It includes the `reference` element if this message has an id to
+    /// refer to.
     fn build_response(&self, body: Option<&str>, reference: Element, extra: Option<Element>) -> Envelope {
         let to = if self.kind == MessageType::Groupchat { self.from.to_bare().into() } else { self.from.clone() };
         build_message(
@@ -212,8 +216,8 @@ impl Message {
         self.build_response(Some(body), Element::new(REPLY_NAMESPACE, "reply").with("to", self.from.as_str()), None)
     }
 
-    /// Builds a reply that is marked as automatic. [`Client::new_messages`] skips such replies, so that two bots cannot answer each other
-    /// forever.
+    /// Builds a reply that is marked as automatic. [`Client::new_messages`] skips such replies, so that two bots cannot
+    /// answer each other forever.
     pub fn automatic_reply(&self, body: &str) -> Envelope {
         let mut reply = self.reply(body);
         reply.append(&Element::new(AUTOMATIC_REPLY_NAMESPACE, "automatic"));
@@ -232,7 +236,8 @@ impl Message {
     }
 }
 
-/// A room stamps its history with its own address (XEP-0045 §7.2.14). A server stamps a new message that has waited with its domain.
+/// A room stamps its history with its own address (XEP-0045 §7.2.14). A server stamps a new message that has waited
+/// with its domain.
 fn is_room_history(stanza: &Envelope) -> bool {
     let is_from_room = |delay: Delay| !delay.from.is_some_and(|from| from.is_domain());
     let has_room_stamp = |message: Element| message.children().filter_map(|it| Delay::parse(it).ok()).any(is_from_room);
@@ -242,8 +247,9 @@ fn is_room_history(stanza: &Envelope) -> bool {
 }
 
 impl Client {
-    /// Subscribes to the messages that a bot should act on: all of [`Client::messages`] except room history, echoes of this client's own
-    /// messages, and [automatic replies](Message::automatic_reply). Offline and other delayed messages count as new.
+    /// Subscribes to the messages that a bot should act on: all of [`Client::messages`] except room history, echoes of
+    /// this client's own messages, and [automatic replies](Message::automatic_reply). Offline and other delayed
+    /// messages count as new.
     pub fn new_messages(&self) -> Subscription<Message> {
         let observe = |stanza: &Envelope, is_own: bool, subscriber: &SubscriptionSender<Message>| {
             if !is_own
@@ -260,8 +266,8 @@ impl Client {
         )
     }
 
-    /// Subscribes to all incoming messages, including room messages, room history and echoes of our own. Bots should use
-    /// [`Client::new_messages`].
+    /// Subscribes to all incoming messages, including room messages, room history and echoes of our own. Bots should
+    /// use [`Client::new_messages`].
     pub fn messages(&self) -> Subscription<Message> {
         Subscription::with_observer(self, |stanza, subscriber| {
             Message::parse(stanza).into_iter().for_each(|it| subscriber.push(it))

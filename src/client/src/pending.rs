@@ -68,7 +68,8 @@ impl PendingRequests {
         }
     }
 
-    /// Adds an archive result to its request. Returns `false` if it is unsolicited, from the wrong sender, or over the request's limit.
+    /// Adds an archive result to its request. Returns `false` if it is unsolicited, from the wrong sender, or over the
+    /// request's limit.
     pub(crate) fn collect_archive_result(
         &mut self,
         from: Option<&Jid>,
@@ -97,8 +98,8 @@ impl PendingRequests {
     }
 }
 
-/// Whether a response comes from the request's recipient. A request without `to` goes to the client's own account (RFC 6120 §10.3.3). The
-/// server may answer that from the bare JID, the full JID or its domain, or without `from`.
+/// Whether a response comes from the request's recipient. A request without `to` goes to the client's own account (RFC
+/// 6120 §10.3.3). The server may answer that from the bare JID, the full JID or its domain, or without `from`.
 fn is_from_recipient(to: Option<&Jid>, from: Option<&Jid>, own_jid: &FullJid) -> bool {
     let to_account = to.is_none_or(|to| to.as_str() == own_jid.bare_str());
     match from {

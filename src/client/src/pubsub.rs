@@ -91,8 +91,8 @@ impl Client {
         Node { client: self.clone(), service: None, name: name.into() }
     }
 
-    /// Subscribes to the notifications of nodes with this name. The client's next presence advertises `+notify`, so that contacts' PEP
-    /// nodes send them too.
+    /// Subscribes to the notifications of nodes with this name. The client's next presence advertises `+notify`, so
+    /// that contacts' PEP nodes send them too.
     pub fn notifications(&self, node: &str) -> Subscription<Notification> {
         self.advertise([format!("{node}+notify")]);
         let node = node.to_owned();
@@ -215,7 +215,8 @@ impl Node {
         .await
     }
 
-    /// Subscribes the account to the node. Returns `false` if an owner must approve first. Items arrive through [`Client::notifications`].
+    /// Subscribes the account to the node. Returns `false` if an owner must approve first. Items arrive through
+    /// [`Client::notifications`].
     pub async fn subscribe(&self) -> Result<bool, Error> {
         let answer = self
             .send_iq(

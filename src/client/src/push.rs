@@ -8,7 +8,8 @@ use crate::{Client, Error};
 const NAMESPACE: &str = "urn:xmpp:push:0";
 
 impl Client {
-    /// Enables notifications to a push service's node. `options` are the fields that the service requires, such as `("secret", …)`.
+    /// Enables notifications to a push service's node. `options` are the fields that the service requires, such as
+    /// `("secret", …)`.
     ///
     /// # Errors
     /// As [`Client::set`].

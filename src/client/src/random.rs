@@ -12,7 +12,8 @@ pub(crate) fn next_u64() -> u64 {
     u64::from_be_bytes(bytes)
 }
 
-/// Generates a stanza id of 128 unpredictable bits in hexadecimal, so that a third party cannot forge an IQ response (threat T23).
+/// Generates a stanza id of 128 unpredictable bits in hexadecimal, so that a third party cannot forge an IQ response
+/// (threat T23).
 pub(crate) fn id() -> String {
     format!("{:016x}{:016x}", next_u64(), next_u64())
 }

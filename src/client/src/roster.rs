@@ -7,8 +7,9 @@ use crate::stanza::{self, Show};
 use crate::{Client, Error};
 
 impl Client {
-    /// Requests the roster (RFC 6121 §2.2), after which the server sends roster pushes. `version` is the version of a cached roster, or
-    /// `Some("")` to request versioning without a cache (§2.6). Returns `None` if the cached roster is current.
+    /// Requests the roster (RFC 6121 §2.2), after which the server sends roster pushes. `version` is the version of a
+    /// cached roster, or `Some("")` to request versioning without a cache (§2.6). Returns `None` if the cached roster
+    /// is current.
     ///
     /// # Errors
     /// As [`Client::get`].
@@ -20,7 +21,8 @@ impl Client {
         }
     }
 
-    /// Adds a contact, or changes its name and groups (RFC 6121 §2.3, §2.4). The server controls the item's other fields.
+    /// Adds a contact, or changes its name and groups (RFC 6121 §2.3, §2.4). The server controls the item's other
+    /// fields.
     ///
     /// # Errors
     /// As [`Client::set`].
@@ -46,7 +48,8 @@ impl Client {
         self.set(None, &query.to_element()).await.map(drop)
     }
 
-    /// Sends initial or updated presence (RFC 6121 §4.2, §4.4). Messages to the bare JID arrive only after initial presence.
+    /// Sends initial or updated presence (RFC 6121 §4.2, §4.4). Messages to the bare JID arrive only after initial
+    /// presence.
     ///
     /// # Errors
     /// As [`Client::send`].

@@ -12,7 +12,8 @@ use crate::{Client, Error};
 pub const NAMESPACE: &str = "jabber:iq:search";
 
 impl Client {
-    /// Fetches a service's search form. Returns `None` if the service supports only the fields `first`, `last`, `nick` and `email`.
+    /// Fetches a service's search form. Returns `None` if the service supports only the fields `first`, `last`, `nick`
+    /// and `email`.
     ///
     /// # Errors
     /// As [`Client::get`].

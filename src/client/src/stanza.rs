@@ -67,8 +67,8 @@ pub fn receipt(message: &Envelope) -> Option<Envelope> {
     Some(receipt)
 }
 
-/// Gives a message an id and an equal origin-id (XEP-0359 §3.2), so that it can be deduplicated. An error is left unchanged, because its
-/// id refers to another message.
+/// Gives a message an id and an equal origin-id (XEP-0359 §3.2), so that it can be deduplicated. An error is left
+/// unchanged, because its id refers to another message.
 pub(crate) fn with_origin_id(mut stanza: Envelope) -> Envelope {
     let is_message = matches!(stanza.kind, StanzaType::Message(kind) if kind != MessageType::Error);
     if !is_message || origin_id(&stanza).is_some() {
@@ -85,8 +85,8 @@ pub fn origin_id(message: &Envelope) -> Option<String> {
     OriginId::parse(element.child(ns::STANZA_ID, "origin-id")?).ok().map(|origin| origin.id)
 }
 
-/// The id of a message in the archive of `account` (XEP-0359). Pass it to [`Archive::catch_up`](crate::Archive::catch_up) to continue
-/// after that message.
+/// The id of a message in the archive of `account` (XEP-0359). Pass it to
+/// [`Archive::catch_up`](crate::Archive::catch_up) to continue after that message.
 pub fn archive_id(message: &Envelope, account: &BareJid) -> Option<String> {
     StanzaId::from_stanza(&message.to_element().ok()?, account.as_str()).map(|id| id.id)
 }

@@ -1,5 +1,5 @@
-//! The low-level API: one XML stream over one connection, without a background task. It is for tests, load generators and other callers
-//! that drive the protocol directly.
+//! The low-level API: one XML stream over one connection, without a background task. It is for tests, load generators
+//! and other callers that drive the protocol directly.
 //!
 //! ```no_run
 //! # async fn example() -> Result<(), vesta_client::Error> {
@@ -101,16 +101,16 @@ impl Stream {
     /// Connects, negotiates TLS, authenticates and binds, at the first endpoint that accepts the client.
     ///
     /// # Errors
-    /// The server cannot be found or reached, or refuses the login. The error is that of the last endpoint tried. After a permanent error
-    /// (see [`Error::is_transient`]), no further endpoint is tried.
+    /// The server cannot be found or reached, or refuses the login. The error is that of the last endpoint tried. After
+    /// a permanent error (see [`Error::is_transient`]), no further endpoint is tried.
     pub async fn connect(config: &Config) -> Result<(Self, Established), Error> {
         let endpoints = discovery::resolve_endpoints(config).await?;
         let (stream, start) = Self::connect_to_any(config, endpoints, None).await?;
         Ok((stream, start.into_established()?))
     }
 
-    /// Like [`Stream::connect`], but resumes the previous session if the server allows it. `location` is tried first, and the endpoint
-    /// `unresponsive` last.
+    /// Like [`Stream::connect`], but resumes the previous session if the server allows it. `location` is tried first,
+    /// and the endpoint `unresponsive` last.
     pub(crate) async fn resume(
         config: &Config,
         resumption: Option<Resumption>,
@@ -149,7 +149,8 @@ impl Stream {
         Err(last_error)
     }
 
-    /// Connects to the first reachable endpoint, with a TLS handshake if it uses direct TLS. No XML stream is opened yet.
+    /// Connects to the first reachable endpoint, with a TLS handshake if it uses direct TLS. No XML stream is opened
+    /// yet.
     ///
     /// # Errors
     /// As [`Stream::connect`].
@@ -269,12 +270,12 @@ impl Stream {
         }
     }
 
-    /// Performs the TLS handshake, either at the start of the connection (`direct`) or after the server's `<proceed/>`. A new stream
-    /// begins.
+    /// Performs the TLS handshake, either at the start of the connection (`direct`) or after the server's `<proceed/>`.
+    /// A new stream begins.
     ///
     /// # Errors
-    /// The certificate is not valid for the domain, the server supports no compatible TLS settings, or it has sent further plaintext
-    /// (threat T6).
+    /// The certificate is not valid for the domain, the server supports no compatible TLS settings, or it has sent
+    /// further plaintext (threat T6).
     pub async fn upgrade_to_tls(&mut self, config: &Config, direct: bool) -> Result<(), Error> {
         if !self.input.buffer.is_empty() {
             return Err(Error::DataBeforeTls);
@@ -295,8 +296,8 @@ impl Stream {
         Ok(())
     }
 
-    /// Does the WebSocket handshake for `url` (RFC 7395) on this connection. For `wss`, call [`Stream::upgrade_to_tls`] first, with `direct`
-    /// off. A new stream begins, which has no channel binding.
+    /// Does the WebSocket handshake for `url` (RFC 7395) on this connection. For `wss`, call [`Stream::upgrade_to_tls`]
+    /// first, with `direct` off. A new stream begins, which has no channel binding.
     ///
     /// # Errors
     /// The URL is invalid, or the server refuses the upgrade.

@@ -1,7 +1,9 @@
-//! Audio and video calls: Jingle RTP sessions (XEP-0167) with ICE (0176) and DTLS-SRTP (0320), and ringing all devices (0353).
+//! Audio and video calls: Jingle RTP sessions (XEP-0167) with ICE (0176) and DTLS-SRTP (0320), and ringing all devices
+//! (0353).
 //!
-//! The library handles the signalling and exchanges SDP with the application. Any WebRTC stack can carry the media: give it the offer, the
-//! answer and the candidates. The example `call` does that with `str0m`. A call's media cannot be renegotiated.
+//! The library handles the signalling and exchanges SDP with the application. Any WebRTC stack can carry the media:
+//! give it the offer, the answer and the candidates. The example `call` does that with `str0m`. A call's media cannot
+//! be renegotiated.
 
 mod sdp;
 
@@ -157,8 +159,8 @@ impl Client {
         Subscription::new(self, Some(observe), Some(intercept))
     }
 
-    /// Rings all of an account's devices, and sends the SDP offer to the one that accepts. Returns `None` if the call is rejected. There
-    /// is no timeout. Dropping the future hangs up.
+    /// Rings all of an account's devices, and sends the SDP offer to the one that accepts. Returns `None` if the call
+    /// is rejected. There is no timeout. Dropping the future hangs up.
     ///
     /// # Errors
     /// The offer is invalid, or as [`Client::set`].
@@ -224,7 +226,8 @@ impl Call {
         self.session.send("session-accept", self.local_description.clone()).await
     }
 
-    /// Sends an ICE candidate that was not in the offer or answer. TCP candidates are skipped, because XEP-0176 supports only UDP.
+    /// Sends an ICE candidate that was not in the offer or answer. TCP candidates are skipped, because XEP-0176
+    /// supports only UDP.
     ///
     /// # Errors
     /// No local media section has this `mid`, or as [`Client::set`].
@@ -251,7 +254,8 @@ impl Call {
         self.session.send("transport-info", [content]).await
     }
 
-    /// Returns the peer's next event. Cancel safe. A peer that loses its connection sends nothing, so also monitor the media.
+    /// Returns the peer's next event. Cancel safe. A peer that loses its connection sends nothing, so also monitor the
+    /// media.
     ///
     /// # Errors
     /// The client has ended, or the peer's answer is invalid.

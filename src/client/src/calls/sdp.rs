@@ -13,7 +13,8 @@ const RTCP_FEEDBACK_NS: &str = "urn:xmpp:jingle:apps:rtp:rtcp-fb:0";
 const HEADER_EXTENSION_NS: &str = "urn:xmpp:jingle:apps:rtp:rtp-hdrext:0";
 const SOURCE_ATTRIBUTES_NS: &str = "urn:xmpp:jingle:apps:rtp:ssma:0";
 
-/// Maps each SDP direction to Jingle's `senders` value: first for an SDP written by the initiator, then for one by the responder.
+/// Maps each SDP direction to Jingle's `senders` value: first for an SDP written by the initiator, then for one by the
+/// responder.
 const SENDERS_BY_DIRECTION: [(&str, [&str; 2]); 4] = [
     ("sendrecv", ["both"; 2]),
     ("sendonly", ["initiator", "responder"]),
@@ -109,7 +110,8 @@ fn description_to_jingle(media: &Section<'_>) -> Result<Element, Error> {
         .with_children(media.attribute_values("rtcp-mux").map(|_| Element::new(RTP_NS, "rtcp-mux"))))
 }
 
-/// Converts an SDP candidate to a `<candidate/>`. `value` is the text after `candidate:`. Returns `None` if it is malformed or not UDP.
+/// Converts an SDP candidate to a `<candidate/>`. `value` is the text after `candidate:`. Returns `None` if it is
+/// malformed or not UDP.
 pub(super) fn candidate_to_jingle(value: &str) -> Option<Element> {
     let words: Vec<_> = value.split_whitespace().collect();
     let [foundation, component, protocol, priority, ip, port, "typ", kind, ref rest @ ..] = words[..] else {
@@ -256,7 +258,8 @@ fn media_attributes(description: &Element) -> Vec<String> {
     lines
 }
 
-/// Converts a `session-initiate` or `session-accept` to SDP. Control characters are rejected, so that a peer cannot inject lines.
+/// Converts a `session-initiate` or `session-accept` to SDP. Control characters are rejected, so that a peer cannot
+/// inject lines.
 pub(super) fn from_jingle(jingle: &Element, is_initiator: bool) -> Result<String, Error> {
     let mut lines =
         vec!["v=0".into(), format!("o=- {} 2 IN IP4 0.0.0.0", random::next_u64() >> 2), "s=-".into(), "t=0 0".into()];

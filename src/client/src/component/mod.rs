@@ -13,9 +13,10 @@
 //! }
 //! ```
 //!
-//! Service discovery, ping and version requests to the domain are answered unless a handler takes their namespace. Messages and
-//! presence are handled one at a time, in order. Up to 256 requests are handled concurrently, and further ones are refused. A lost
-//! connection is re-established. The protocol has no acknowledgements, so stanzas in flight at that moment may be lost.
+//! Service discovery, ping and version requests to the domain are answered unless a handler takes their namespace.
+//! Messages and presence are handled one at a time, in order. Up to 256 requests are handled concurrently, and further
+//! ones are refused. A lost connection is re-established. The protocol has no acknowledgements, so stanzas in flight at
+//! that moment may be lost.
 
 mod connection;
 
@@ -124,8 +125,8 @@ impl Link {
         tokio::time::timeout(self.timeout, exchange).await.map_err(|_| Error::TimedOut("the request"))?
     }
 
-    /// Queues an IQ request, which may be from any address of the domain. The returned future gives the payload of its result, so
-    /// that several requests can be sent in order without waiting.
+    /// Queues an IQ request, which may be from any address of the domain. The returned future gives the payload of its
+    /// result, so that several requests can be sent in order without waiting.
     ///
     /// # Errors
     /// The component has ended. The future fails as [`Link::request`] does.

@@ -154,7 +154,8 @@ pub(super) struct FileSink<'a> {
     options: &'a Options,
     size: u64,
     received_bytes: u64,
-    /// The hash algorithm in use, and the announced digest. The digest is empty if the sender announces it after the data.
+    /// The hash algorithm in use, and the announced digest. The digest is empty if the sender announces it after the
+    /// data.
     pub(super) expected_hash: Option<(String, Vec<u8>)>,
     hasher: Option<Hasher>,
 }

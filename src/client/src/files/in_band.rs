@@ -29,7 +29,8 @@ pub(super) fn subscribe_to_requests(
     })
 }
 
-/// An in-band bytestream. It receives the peer's requests from the moment it is created. Dropping an open stream closes it.
+/// An in-band bytestream. It receives the peer's requests from the moment it is created. Dropping an open stream closes
+/// it.
 pub(super) struct InBandStream {
     client: Client,
     peer: Jid,

@@ -1,4 +1,5 @@
-//! Jingle file transfer (XEP-0234) over SOCKS5 (XEP-0260), with fallback to an in-band stream (XEP-0261). The initiator sends.
+//! Jingle file transfer (XEP-0234) over SOCKS5 (XEP-0260), with fallback to an in-band stream (XEP-0261). The initiator
+//! sends.
 
 use std::cmp::Reverse;
 
@@ -140,8 +141,8 @@ impl Transfer {
             .ok_or_else(|| malformed_error("an empty transport-info"))
     }
 
-    /// Selects a SOCKS5 stream (XEP-0260 §2.3, §2.4). Each side tries the other's candidates, and the higher priority wins. Returns `None`
-    /// if no candidate works.
+    /// Selects a SOCKS5 stream (XEP-0260 §2.3, §2.4). Each side tries the other's candidates, and the higher priority
+    /// wins. Returns `None` if no candidate works.
     async fn negotiate_socks5(
         &mut self,
         sid: &str,

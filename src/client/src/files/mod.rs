@@ -1,8 +1,8 @@
 //! File transfer: HTTP upload (XEP-0363), Jingle (XEP-0234) and stream initiation (XEP-0096).
 //!
-//! Files are streamed in chunks. To cancel a transfer, drop its future, which also tells the peer. A received file is checked against its
-//! size and its hash. Peer-to-peer transfers use SOCKS5 (XEP-0065, 0260) and fall back to the XMPP stream (XEP-0047, 0261). Neither is
-//! encrypted end to end, and SOCKS5 streams are plaintext.
+//! Files are streamed in chunks. To cancel a transfer, drop its future, which also tells the peer. A received file is
+//! checked against its size and its hash. Peer-to-peer transfers use SOCKS5 (XEP-0065, 0260) and fall back to the XMPP
+//! stream (XEP-0047, 0261). Neither is encrypted end to end, and SOCKS5 streams are plaintext.
 //!
 //! ```no_run
 //! # async fn example(client: vesta_client::Client) -> Result<(), vesta_client::files::TransferError> {
@@ -93,7 +93,8 @@ pub enum Protocol {
 pub struct Options {
     /// The protocol for offering a file. Default: Jingle if the recipient advertises it.
     pub protocol: Option<Protocol>,
-    /// Uses only the XMPP stream. That is slow, but the peer cannot make this client connect anywhere or learn its address.
+    /// Uses only the XMPP stream. That is slow, but the peer cannot make this client connect anywhere or learn its
+    /// address.
     pub in_band_only: bool,
     /// A local address at which the peer may connect directly. Default: only the server's proxy is offered.
     pub direct_address: Option<IpAddr>,
@@ -140,8 +141,8 @@ impl Offer {
         }
     }
 
-    /// Saves the file in `directory` under its [safe name](FileInfo::safe_name), prefixed with a number if that name is taken. A failed or
-    /// cancelled transfer leaves no file.
+    /// Saves the file in `directory` under its [safe name](FileInfo::safe_name), prefixed with a number if that name is
+    /// taken. A failed or cancelled transfer leaves no file.
     ///
     /// # Errors
     /// See [`TransferError`].
@@ -153,7 +154,8 @@ impl Offer {
 }
 
 impl Client {
-    /// Subscribes to incoming file offers. This also advertises file transfer, so call it before [`Client::set_presence`].
+    /// Subscribes to incoming file offers. This also advertises file transfer, so call it before
+    /// [`Client::set_presence`].
     pub fn file_offers(&self) -> Subscription<Offer> {
         self.advertise(
             jingle::FEATURES
@@ -186,7 +188,8 @@ impl Client {
                 "{to} is not a full JID; upload the file to reach an account"
             )));
         }
-        // Send an empty file in band, because its recipient would disconnect from a proxy before the stream is activated.
+        // Send an empty file in band, because its recipient would disconnect from a proxy before the stream is
+        // activated.
         let options = &Options { in_band_only: options.in_band_only || file.info.size == 0, ..options.clone() };
         let is_jingle = match options.protocol {
             Some(protocol) => protocol == Protocol::Jingle,

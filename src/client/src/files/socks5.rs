@@ -94,7 +94,8 @@ pub(super) struct OfferedHosts {
 }
 
 impl OfferedHosts {
-    /// Collects the hosts to offer: the direct address from `options`, if any, and the server's proxies if `wants_proxies` is set.
+    /// Collects the hosts to offer: the direct address from `options`, if any, and the server's proxies if
+    /// `wants_proxies` is set.
     pub(super) async fn gather(
         client: &Client,
         peer: &Jid,
@@ -119,7 +120,8 @@ impl OfferedHosts {
                 id: random::id(),
                 priority: 126 << 16,
             });
-            // Accept both SOCKS5 addresses, because Jingle implementations disagree on the order of the two JIDs in the hash.
+            // Accept both SOCKS5 addresses, because Jingle implementations disagree on the order of the two JIDs in the
+            // hash.
             listener.spawn(accept_direct_connection(
                 socket,
                 [socks5_destination.clone(), bytestreams::destination_address(sid, peer, &own_jid)],
@@ -166,7 +168,8 @@ impl OfferedHosts {
     }
 }
 
-/// Serves SOCKS5 handshakes on `socket`, and sends the first connection that requests one of `addresses` to `direct_connection`.
+/// Serves SOCKS5 handshakes on `socket`, and sends the first connection that requests one of `addresses` to
+/// `direct_connection`.
 async fn accept_direct_connection(
     socket: TcpListener,
     addresses: [String; 2],

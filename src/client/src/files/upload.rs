@@ -16,7 +16,8 @@ use crate::transport::http::{connect_error, parse_url};
 const ALLOWED_HEADERS: [&str; 3] = ["authorization", "cookie", "expires"];
 
 impl Client {
-    /// Uploads a file to the account's server, and returns its URL, for [`message::attachment`](crate::message::attachment).
+    /// Uploads a file to the account's server, and returns its URL, for
+    /// [`message::attachment`](crate::message::attachment).
     ///
     /// # Errors
     /// The server has no upload service, refuses the file, or the upload fails.
@@ -73,7 +74,8 @@ impl Client {
         Ok(get.into())
     }
 
-    /// Downloads a file of at most `bytes_max` into `writer`, and returns its size. Uses the configured proxy and trusted certificates.
+    /// Downloads a file of at most `bytes_max` into `writer`, and returns its size. Uses the configured proxy and
+    /// trusted certificates.
     ///
     /// # Errors
     /// The download fails, or the file is larger.

@@ -1,4 +1,5 @@
-//! Transcript tests of the stream management state machine, with each input on the left and its expected outputs on the right.
+//! Transcript tests of the stream management state machine, with each input on the left and its expected outputs on the
+//! right.
 
 use vesta_xmpp::{Jid, MessageType, PresenceType};
 
@@ -162,7 +163,8 @@ fn resumption_neither_loses_nor_duplicates_stanzas() {
     transcript.receives_ack(4, "acknowledged b, acknowledged c, acknowledged d");
 }
 
-/// XEP-0198 §5: the server's count in `<failed/>` acknowledges stanzas of the previous session. The rest are returned to the application.
+/// XEP-0198 §5: the server's count in `<failed/>` acknowledges stanzas of the previous session. The rest are returned
+/// to the application.
 #[test]
 fn failed_resumption_returns_unacked_stanzas() {
     let mut transcript = Transcript::with_sm_enabled(policy());
@@ -256,7 +258,8 @@ fn no_acks_are_awaited_after_enable_is_refused() {
     transcript.expect_outputs(Input::SendQueueEmpty, "");
 }
 
-/// XEP-0198 §4: if the server acknowledges more than was sent, the session ends and the unacknowledged stanzas are returned.
+/// XEP-0198 §4: if the server acknowledges more than was sent, the session ends and the unacknowledged stanzas are
+/// returned.
 #[test]
 fn ack_count_too_high_ends_the_stream_and_the_session() {
     let mut transcript = Transcript::with_sm_enabled(policy());

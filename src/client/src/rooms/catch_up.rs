@@ -1,5 +1,5 @@
-//! Fetches the room messages missed during a disconnection from the room's archive, page by page. Live messages are buffered until the
-//! catch-up has finished. This module does no I/O.
+//! Fetches the room messages missed during a disconnection from the room's archive, page by page. Live messages are
+//! buffered until the catch-up has finished. This module does no I/O.
 
 use std::collections::VecDeque;
 

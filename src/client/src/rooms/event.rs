@@ -15,7 +15,8 @@ pub enum MucEvent {
     Joined {
         /// The client's nickname, which the room may have changed.
         nick: String,
-        /// Whether this join created the room. A new room is locked until [`Room::configure`](super::Room::configure) is called.
+        /// Whether this join created the room. A new room is locked until [`Room::configure`](super::Room::configure)
+        /// is called.
         is_new: bool,
     },
     /// The client has rejoined, but could not fetch all missed messages from the archive.
@@ -26,8 +27,8 @@ pub enum MucEvent {
         /// The error that the room returned.
         error: StanzaError,
     },
-    /// A groupchat message, including history and the echo of our own. A bot that answered all of them would answer itself, so bots should
-    /// use [`Client::new_messages`](crate::Client::new_messages).
+    /// A groupchat message, including history and the echo of our own. A bot that answered all of them would answer
+    /// itself, so bots should use [`Client::new_messages`](crate::Client::new_messages).
     #[non_exhaustive]
     Message {
         /// The sender's nickname; `None` for the room itself.

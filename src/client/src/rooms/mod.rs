@@ -1,8 +1,9 @@
-//! Multi-user chat (XEP-0045). [`Client::join`] returns a handle to a room, and the room's [`MucEvent`]s arrive in order with all other
-//! events.
+//! Multi-user chat (XEP-0045). [`Client::join`] returns a handle to a room, and the room's [`MucEvent`]s arrive in
+//! order with all other events.
 //!
-//! The client stays in a room for as long as the session lasts, across reconnections. When the session is lost, the client rejoins with
-//! the same nickname and fetches the missed messages from the room's archive, so the application sees no gaps or duplicates.
+//! The client stays in a room for as long as the session lasts, across reconnections. When the session is lost, the
+//! client rejoins with the same nickname and fetches the missed messages from the room's archive, so the application
+//! sees no gaps or duplicates.
 
 mod administration;
 mod catch_up;
@@ -24,7 +25,8 @@ use crate::{Archive, Client, Error, stanza};
 pub use event::{LeaveReason, MucEvent};
 pub(crate) use tracking::{AddressedEvent, Rooms};
 
-/// An event in a joined room, with unparsed stanzas. Adding a variant would break the public API, so new programs should use [`MucEvent`].
+/// An event in a joined room, with unparsed stanzas. Adding a variant would break the public API, so new programs
+/// should use [`MucEvent`].
 #[derive(Clone, Debug, PartialEq)]
 pub enum RoomEvent {
     /// The client has joined or rejoined the room.
@@ -94,8 +96,8 @@ pub struct Occupant {
     pub presence: Envelope,
 }
 
-/// The reason that an occupant is no longer in a room. Adding a variant would break the public API, so new programs should use
-/// [`LeaveReason`].
+/// The reason that an occupant is no longer in a room. Adding a variant would break the public API, so new programs
+/// should use [`LeaveReason`].
 #[derive(Clone, Debug, PartialEq)]
 pub enum Departure {
     /// The occupant left, or their session ended.
@@ -128,13 +130,14 @@ impl std::fmt::Debug for Room {
 }
 
 impl Client {
-    /// Joins a room, and creates it if it does not exist. A new room is locked until [`Room::configure`] is called. `join` holds the
-    /// password and the amount of history to request. Returns once the client has joined. [`Event::Room`](crate::Event::Room) also reports
-    /// the join, after the presence of all existing occupants.
+    /// Joins a room, and creates it if it does not exist. A new room is locked until [`Room::configure`] is called.
+    /// `join` holds the password and the amount of history to request. Returns once the client has joined.
+    /// [`Event::Room`](crate::Event::Room) also reports the join, after the presence of all existing occupants.
     ///
     /// # Errors
-    /// The room refuses ([`Error::Refused`]): `conflict` if the nickname is taken, `not-authorized` without the password,
-    /// `registration-required` for a non-member, or `forbidden` for a banned user. Otherwise as [`Client::request`].
+    /// The room refuses ([`Error::Refused`]): `conflict` if the nickname is taken, `not-authorized` without the
+    /// password, `registration-required` for a non-member, or `forbidden` for a banned user. Otherwise as
+    /// [`Client::request`].
     pub async fn join(&self, room: &BareJid, nick: &str, join: Join) -> Result<Room, Error> {
         let address = room.with_resource(nick).map_err(|error| Error::Malformed(error.to_string()))?;
         let (reply, joined) = tokio::sync::oneshot::channel();

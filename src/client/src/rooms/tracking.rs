@@ -173,7 +173,8 @@ impl Rooms {
         }
     }
 
-    /// Converts the response to a query from [`Rooms::next_archive_query`] into events. Returns `None` for any other stanza.
+    /// Converts the response to a query from [`Rooms::next_archive_query`] into events. Returns `None` for any other
+    /// stanza.
     pub(crate) fn on_archive_response(&mut self, answer: &Envelope) -> Option<(BareJid, Vec<AddressedEvent>)> {
         let tracked = self.0.get_mut(answer.from.as_ref()?.as_str())?;
         let State::CatchingUp(catch_up) = &mut tracked.state else { return None };

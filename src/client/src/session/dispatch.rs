@@ -84,8 +84,8 @@ impl Session<'_> {
         request.error(error).map_or(Ok(()), |answer| self.send(answer))
     }
 
-    /// Handles a roster push. RFC 6121 §2.1.6: a push from anyone but the client's own account is ignored, so the roster cannot be forged
-    /// (threat T23).
+    /// Handles a roster push. RFC 6121 §2.1.6: a push from anyone but the client's own account is ignored, so the
+    /// roster cannot be forged (threat T23).
     fn on_roster_push(&mut self, push: &Envelope) -> Result<(), Error> {
         if push.from.as_ref().is_some_and(|from| from.as_str() != self.own_jid.bare_str()) {
             tracing::debug!(from = ?push.from, "ignoring a forged roster push");

@@ -16,7 +16,8 @@ impl Session<'_> {
             return Ok(());
         }
         let is_error = message.kind == StanzaType::Message(MessageType::Error);
-        // A message without a relevant extension element is reported unchanged. So is an error, whose children only echo the sent message.
+        // A message without a relevant extension element is reported unchanged. So is an error, whose children only
+        // echo the sent message.
         let element = (!is_error && may_have_session_payload(&message)).then(|| message.to_element().ok()).flatten();
         let Some(element) = element else {
             self.emit(Event::Message(message));
@@ -45,8 +46,8 @@ impl Session<'_> {
         }
     }
 
-    /// Handles a carbon. XEP-0280 §11: one from anyone but the client's own account is ignored, so conversations cannot be forged (threat
-    /// T24).
+    /// Handles a carbon. XEP-0280 §11: one from anyone but the client's own account is ignored, so conversations cannot
+    /// be forged (threat T24).
     fn on_carbon(&mut self, message: &Envelope, copy: &Element) {
         let is_own = message.from.as_ref().is_none_or(|from| from.as_str() == self.own_jid.bare_str());
         match Carbon::parse(copy) {
@@ -82,8 +83,8 @@ impl Session<'_> {
     }
 }
 
-/// Whether any element is named like an archive result, a carbon or a receipt. Most messages have none, so they need no parsing.
-/// `<private/>` (XEP-0280 §9) does not count, because it appears in messages that are not carbons.
+/// Whether any element is named like an archive result, a carbon or a receipt. Most messages have none, so they need no
+/// parsing. `<private/>` (XEP-0280 §9) does not count, because it appears in messages that are not carbons.
 fn may_have_session_payload(message: &Envelope) -> bool {
     message.content.split(|&byte| byte == b'<').any(|tag| {
         let name = tag.split(|byte| byte.is_ascii_whitespace() || b"/>".contains(byte)).next().unwrap_or_default();

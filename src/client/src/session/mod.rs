@@ -23,8 +23,8 @@ use crate::stream::{Reader, SessionStart, Stream, Writer};
 use crate::tls::TlsInfo;
 use crate::{Error, random};
 
-/// The limit on buffered events while a response or an ack is awaited. It is higher than usual to avoid deadlock: the response may arrive
-/// after these events, and the task that awaits it may be the one that reads the events.
+/// The limit on buffered events while a response or an ack is awaited. It is higher than usual to avoid deadlock: the
+/// response may arrive after these events, and the task that awaits it may be the one that reads the events.
 const EVENTS_WHILE_AWAITING_SERVER_MAX: usize = 16 * 1024;
 
 /// How a connection ended.
@@ -147,8 +147,8 @@ impl<'a> Session<'a> {
             () = Connection::wait_for_event_capacity(&self.connection.events), if has_undelivered => self.connection.flush_events(),
             () = self.connection.registry.subscription_drained.notified(), if !may_read => {}
             () = next_tick(ticks) => {
-                // If this process was paused, both a tick and data from the server may be ready. Read first, or the server would seem
-                // silent.
+                // If this process was paused, both a tick and data from the server may be ready. Read first, or the
+                // server would seem silent.
                 if may_read && let Some(item) = self.reader.next().now_or_never() {
                     self.handle_item(item?)?;
                 }
@@ -287,8 +287,8 @@ impl<'a> Session<'a> {
         }
     }
 
-    /// Sends the queued stanzas and waits for their acknowledgement, then closes the stream and waits for the server to close its own (RFC
-    /// 6120 §4.4).
+    /// Sends the queued stanzas and waits for their acknowledgement, then closes the stream and waits for the server to
+    /// close its own (RFC 6120 §4.4).
     async fn close_gracefully(&mut self) {
         let limit = self.connection.config.timeouts.close;
         // Errors and timeouts are ignored, because the connection is closing anyway.
@@ -328,8 +328,8 @@ impl<'a> Session<'a> {
         Ok(())
     }
 
-    /// Closes the client's side of a stream that the server has ended or that has failed. A lost stream gets no closing tag: if the tag
-    /// got through, it would end the session that the client wants to resume (XEP-0198 §5).
+    /// Closes the client's side of a stream that the server has ended or that has failed. A lost stream gets no closing
+    /// tag: if the tag got through, it would end the session that the client wants to resume (XEP-0198 §5).
     async fn close_after_error(&mut self, error: &Error) {
         let is_lost = match error {
             Error::Io(_) | Error::TimedOut(_) => true,

@@ -84,7 +84,8 @@ async fn backward_paging_returns_newest_messages_first() {
     assert_eq!(ids.expect("an archive"), ["d", "c", "b", "a"]);
 }
 
-/// XEP-0313 §4.1: a query can filter by address and time. Results of a room's archive are accepted only from that room (threat T23).
+/// XEP-0313 §4.1: a query can filter by address and time. Results of a room's archive are accepted only from that room
+/// (threat T23).
 #[tokio::test]
 async fn archive_query_filters_by_jid_and_time() {
     let (client, _events, mut server) = ScriptedServer::with_client(config()).await;
@@ -145,7 +146,8 @@ async fn repeated_page_or_refused_query_is_an_error() {
     assert!(matches!(next, Err(Error::Refused(error)) if error.condition == Condition::ItemNotFound));
 }
 
-/// Threat T23: forged archive results reach neither the history nor the events, and a page is limited to the requested size.
+/// Threat T23: forged archive results reach neither the history nor the events, and a page is limited to the requested
+/// size.
 #[tokio::test]
 async fn unsolicited_archive_results_are_dropped() {
     let (client, mut events, mut server) = ScriptedServer::with_client(config()).await;

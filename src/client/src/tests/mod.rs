@@ -1,4 +1,5 @@
-//! Transcript tests of the client, against a scripted server on a pipe and against the server-side login of `vesta-xmpp`.
+//! Transcript tests of the client, against a scripted server on a pipe and against the server-side login of
+//! `vesta-xmpp`.
 
 mod archive;
 mod keepalive;

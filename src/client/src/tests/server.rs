@@ -120,7 +120,8 @@ impl LoginServer {
     pub const WITH_STREAM_MANAGEMENT: LoginServer =
         LoginServer { identity: None, injected_plaintext: "", features: "<sm xmlns='urn:xmpp:sm:3'/>" };
 
-    /// Serves a login until the client binds, requests resumption or fails. Returns the connection with no unread input.
+    /// Serves a login until the client binds, requests resumption or fails. Returns the connection with no unread
+    /// input.
     pub async fn serve(&self, transport: impl Transport + 'static, direct_tls: bool) -> Box<dyn Transport> {
         let mut transport: Box<dyn Transport> = Box::new(transport);
         let mut machine = Receiving::new(Arc::new(self.feature_offer()));

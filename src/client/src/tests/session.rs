@@ -189,7 +189,8 @@ async fn connection_loss_fails_pending_requests() {
     assert_eq!(client.jid(), None);
 }
 
-/// RFC 6120 §4.9.3.3: a newer session has taken the resource. If the client reconnected, the two would replace each other forever.
+/// RFC 6120 §4.9.3.3: a newer session has taken the resource. If the client reconnected, the two would replace each
+/// other forever.
 #[tokio::test]
 async fn client_does_not_reconnect_after_a_conflict_error() {
     let reconnecting = Config { reconnect: Some(Backoff::default()), ..config() };

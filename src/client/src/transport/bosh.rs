@@ -1,10 +1,11 @@
 //! BOSH (XEP-0124, XEP-0206), presented as the byte stream that TCP would carry.
 //!
-//! The server holds one request open, and a second request carries outgoing data. A failed request is retried once. If it fails again, the
-//! stream ends, and stream management can resume the session.
+//! The server holds one request open, and a second request carries outgoing data. A failed request is retried once. If
+//! it fails again, the stream ends, and stream management can resume the session.
 //!
-//! Two requests use two connections, so the second can overtake the first. XEP-0124 §14.2 allows that, but ejabberd then leaves the second
-//! unprocessed until it has something to send, and a retransmission does not help. So requests are spaced out.
+//! Two requests use two connections, so the second can overtake the first. XEP-0124 §14.2 allows that, but ejabberd
+//! then leaves the second unprocessed until it has something to send, and a retransmission does not help. So requests
+//! are spaced out.
 
 use std::pin::Pin;
 use std::task::{Context, Poll};

@@ -23,8 +23,9 @@ impl std::fmt::Debug for Proxy {
 }
 
 impl Config {
-    /// Makes all connections through a proxy: `socks5://[USER:PASSWORD@]HOST[:PORT]` or `http://…`. The proxy resolves names, so there is
-    /// no SRV lookup: without [`Config::with_server`], the server is the account's domain at port 5222.
+    /// Makes all connections through a proxy: `socks5://[USER:PASSWORD@]HOST[:PORT]` or `http://…`. The proxy resolves
+    /// names, so there is no SRV lookup: without [`Config::with_server`], the server is the account's domain at
+    /// port 5222.
     ///
     /// # Errors
     /// The URL is invalid.

@@ -25,8 +25,9 @@ pub(crate) enum UrlSource {
 }
 
 impl Config {
-    /// Connects by WebSocket (`wss://`, feature `websocket`) or BOSH (`https://`, feature `bosh`). Each further call adds a fallback. The
-    /// certificate must be valid for the URL's host. `ws://` and `http://` need [`Config::require_tls`] to be off.
+    /// Connects by WebSocket (`wss://`, feature `websocket`) or BOSH (`https://`, feature `bosh`). Each further call
+    /// adds a fallback. The certificate must be valid for the URL's host. `ws://` and `http://` need
+    /// [`Config::require_tls`] to be off.
     #[must_use]
     pub fn with_url(mut self, url: impl Into<String>) -> Self {
         match &mut self.known.transport.url_source {
