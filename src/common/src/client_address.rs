@@ -4,7 +4,8 @@ use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 
 use ipnet::IpNet;
 
-/// Returns the key for per-address limits: the IPv4 address, or the IPv6 /64 of one subscriber. IPv4-mapped addresses count as IPv4.
+/// Returns the key for per-address limits: the IPv4 address, or the IPv6 /64 of one subscriber. IPv4-mapped addresses
+/// count as IPv4.
 pub fn network_of(ip: IpAddr) -> IpAddr {
     match ip.to_canonical() {
         IpAddr::V6(v6) => Ipv6Addr::from_bits(v6.to_bits() >> 64 << 64).into(),
@@ -17,8 +18,9 @@ pub fn is_in_ranges(ranges: &[IpNet], ip: IpAddr) -> bool {
     ranges.iter().any(|range| range.contains(&ip.to_canonical()))
 }
 
-/// Returns the client address of an HTTP request from `peer`: the last `X-Forwarded-For` hop that is not a trusted proxy. The client can
-/// forge the earlier hops. If a hop cannot be parsed, the proxy that added it counts as the client.
+/// Returns the client address of an HTTP request from `peer`: the last `X-Forwarded-For` hop that is not a trusted
+/// proxy. The client can forge the earlier hops. If a hop cannot be parsed, the proxy that added it counts as the
+/// client.
 pub fn from_forwarded_for<'a>(
     peer: IpAddr,
     forwarded_for: impl DoubleEndedIterator<Item = &'a [u8]>,

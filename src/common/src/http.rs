@@ -1,5 +1,6 @@
-//! The HTTP client for outbound requests (T47). It follows no redirect, uses no proxy, limits time and size, and connects to a
-//! private address only where that is allowed. The check is part of name resolution, so the checked address is the one in use.
+//! The HTTP client for outbound requests (T47). It follows no redirect, uses no proxy, limits time and size, and
+//! connects to a private address only where that is allowed. The check is part of name resolution, so the checked
+//! address is the one in use.
 
 use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
@@ -70,7 +71,8 @@ pub struct Client {
 }
 
 impl Client {
-    /// Creates a client whose requests time out after `timeout`. The certificates in the file `ca` replace the system's CAs.
+    /// Creates a client whose requests time out after `timeout`. The certificates in the file `ca` replace the system's
+    /// CAs.
     ///
     /// # Errors
     /// The file `ca` is unreadable, or has no usable certificate.
@@ -130,7 +132,8 @@ pub fn format_error_chain(error: &(dyn std::error::Error + 'static)) -> String {
     crate::tls::with_remedy(std::iter::successors(Some(error), |error| error.source()).last().unwrap_or(error))
 }
 
-/// Reads `Retry-After`, up to `max` (RFC 9110 §10.2.3). A date is compared with the response's own, so clock skew does not matter.
+/// Reads `Retry-After`, up to `max` (RFC 9110 §10.2.3). A date is compared with the response's own, so clock skew does
+/// not matter.
 #[allow(clippy::disallowed_methods, reason = "a response need not have a date")]
 pub fn retry_after(headers: &HeaderMap, max: Duration) -> Option<Duration> {
     let text = headers.get(RETRY_AFTER)?.to_str().ok()?.trim();

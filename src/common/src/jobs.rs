@@ -1,5 +1,5 @@
-//! The periodic jobs of this process. A loop that reads stored data waits on a [`Schedule`], so that administrators can list, start and
-//! postpone it, and the growth test finds it.
+//! The periodic jobs of this process. A loop that reads stored data waits on a [`Schedule`], so that administrators can
+//! list, start and postpone it, and the growth test finds it.
 
 use std::sync::{Arc, Weak};
 use std::time::Duration;

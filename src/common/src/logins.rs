@@ -1,4 +1,5 @@
-//! Login attempts on their way to the login history. Connection managers and routers both collect them in a [`LoginBuffer`].
+//! Login attempts on their way to the login history. Connection managers and routers both collect them in a
+//! [`LoginBuffer`].
 
 use std::borrow::Cow;
 use std::collections::HashMap;
@@ -17,7 +18,8 @@ pub const SESSION_LIMIT_TEXT: &str = "This account has reached its limit of sess
 /// A buffer drops further attempts at this size. Failures may fill only half of it.
 const BUFFERED_MAX: usize = 10_000;
 const BATCH_MAX: usize = 2_000;
-/// How long a success waits for others. A failure does not wait, because the router infers its cause from the account's current state.
+/// How long a success waits for others. A failure does not wait, because the router infers its cause from the account's
+/// current state.
 const SUCCESS_DELAY: Duration = Duration::from_secs(2);
 /// The rate limit of partial batches.
 const BATCH_INTERVAL: Duration = Duration::from_millis(500);

@@ -20,8 +20,9 @@ pub enum Refusal {
     RateExceeded,
 }
 
-/// Counts connections per [network](crate::client_address::network_of). An entry is kept while it has connections or its token bucket is
-/// not full. So the number of entries is at most the open connections plus the connections accepted during one bucket refill.
+/// Counts connections per [network](crate::client_address::network_of). An entry is kept while it has connections or
+/// its token bucket is not full. So the number of entries is at most the open connections plus the connections accepted
+/// during one bucket refill.
 #[derive(Debug)]
 pub struct PerAddressLimiter {
     rate: Rate,
@@ -41,7 +42,8 @@ impl PerAddressLimiter {
         Self { rate, addresses: HashMap::new(), cleanup_threshold: CLEANUP_THRESHOLD }
     }
 
-    /// Counts a new connection until [`PerAddressLimiter::release`]. Returns how long the connection must wait to keep to the rate.
+    /// Counts a new connection until [`PerAddressLimiter::release`]. Returns how long the connection must wait to keep
+    /// to the rate.
     ///
     /// # Errors
     /// The address has `connections_max` connections already, or the wait would exceed `wait_max`.

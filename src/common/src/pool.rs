@@ -1,4 +1,5 @@
-//! Shares a limited resource fairly among parties: IP addresses before login, accounts after login, or other servers (P7).
+//! Shares a limited resource fairly among parties: IP addresses before login, accounts after login, or other servers
+//! (P7).
 
 use std::collections::HashMap;
 use std::hash::Hash;
@@ -10,8 +11,8 @@ use tokio::sync::Notify;
 
 /// The capacity of a resource pool, and the quota of one party that uses it, such as an IP address or an account.
 ///
-/// The quota of a party, such as an account, shrinks in proportion to the other parties' usage, like the dynamic buffer thresholds of a
-/// network switch. So even a party that uses its whole quota leaves capacity for the next one.
+/// The quota of a party, such as an account, shrinks in proportion to the other parties' usage, like the dynamic buffer
+/// thresholds of a network switch. So even a party that uses its whole quota leaves capacity for the next one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Budget {
     /// The limit for all users of the pool together.
@@ -21,8 +22,8 @@ pub struct Budget {
 }
 
 impl Budget {
-    /// Whether a party, such as an account, may take `amount` more. `own` is its current usage, and `total` is that of all parties. A party
-    /// that holds nothing yet is limited only by the pool's capacity.
+    /// Whether a party, such as an account, may take `amount` more. `own` is its current usage, and `total` is that of
+    /// all parties. A party that holds nothing yet is limited only by the pool's capacity.
     pub fn admits(self, total: u64, own: u64, amount: u64) -> bool {
         let left_by_others = self.capacity.saturating_sub(total.saturating_sub(own));
         let allowance = u128::from(self.per_party_max) * u128::from(left_by_others) / u128::from(self.capacity.max(1));
@@ -30,7 +31,8 @@ impl Budget {
     }
 }
 
-/// A resource pool with a quota for each party. `P` identifies a party, such as an IP address. Clones refer to the same pool.
+/// A resource pool with a quota for each party. `P` identifies a party, such as an IP address. Clones refer to the same
+/// pool.
 #[derive(Clone, Debug)]
 pub struct Pool<P>(Arc<Inner<P>>);
 
@@ -62,8 +64,8 @@ impl<P: Clone + Eq + Hash> Pool<P> {
         Self(Arc::new(Inner { budget, usage, release_notify: Notify::new() }))
     }
 
-    /// Takes `amount` from the pool if the quota of `party`, such as an IP address, allows it. With `None`, only the pool's capacity is
-    /// checked.
+    /// Takes `amount` from the pool if the quota of `party`, such as an IP address, allows it. With `None`, only the
+    /// pool's capacity is checked.
     pub fn try_take(&self, party: Option<P>, amount: u64) -> Option<Permit<P>> {
         let mut permit = Permit { pool: self.0.clone(), party, amount: 0 };
         permit.try_grow(amount).then_some(permit)

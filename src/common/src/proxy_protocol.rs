@@ -1,7 +1,7 @@
 //! Reads the PROXY protocol header (versions 1 and 2) in which a load balancer passes on the client's address.
 //!
-//! The header is optional. A client begins with XML, a TLS record or an HTTP request, and none looks like a header. No byte after the header
-//! is consumed.
+//! The header is optional. A client begins with XML, a TLS record or an HTTP request, and none looks like a header. No
+//! byte after the header is consumed.
 
 use std::io;
 use std::net::IpAddr;

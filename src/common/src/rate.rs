@@ -13,8 +13,8 @@ pub struct Rate {
     pub burst: f64,
 }
 
-/// A token bucket that can be overdrawn. A completed socket read cannot be undone, so the next read waits until the bucket has refilled to
-/// zero.
+/// A token bucket that can be overdrawn. A completed socket read cannot be undone, so the next read waits until the
+/// bucket has refilled to zero.
 #[derive(Debug)]
 pub struct Bucket {
     tokens: f64,

@@ -15,20 +15,21 @@ pub fn truncated(text: &str, bytes_max: usize) -> &str {
     &text[..text.floor_char_boundary(bytes_max)]
 }
 
-/// Whether a terminal or a line parser would interpret a character instead of displaying it: control characters, line and paragraph
-/// separators, and bidirectional controls (Unicode UAX #9).
+/// Whether a terminal or a line parser would interpret a character instead of displaying it: control characters, line
+/// and paragraph separators, and bidirectional controls (Unicode UAX #9).
 pub fn is_terminal_control(character: char) -> bool {
     character.is_control()
         || matches!(character, '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }
 
-/// Escapes control characters, as in `\n` and `\u{9b}`, so that the text is one line and cannot control a terminal (T60).
+/// Escapes control characters, as in `\n` and `\u{9b}`, so that the text is one line and cannot control a terminal
+/// (T60).
 pub fn escape_controls(text: &str) -> String {
     escape_with(text, |character| character.escape_default().collect())
 }
 
-/// Like [`escape_controls`], but with the escapes of JSON and TOML, such as `\n` and `\u009b`. Escaping a line of JSON does not change its
-/// parsed value.
+/// Like [`escape_controls`], but with the escapes of JSON and TOML, such as `\n` and `\u009b`. Escaping a line of JSON
+/// does not change its parsed value.
 pub fn escape_as_json(text: &str) -> String {
     escape_with(text, |character| match character {
         '\n' | '\r' | '\t' => character.escape_default().collect(),

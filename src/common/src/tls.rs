@@ -37,8 +37,8 @@ pub fn client_config(ca: Option<&Path>) -> Result<ClientConfig, String> {
         .with_no_client_auth())
 }
 
-/// Returns an error's message, with the remedy if it reports a kind of server certificate that rustls never accepts. It searches the text,
-/// because several client libraries expose nothing else.
+/// Returns an error's message, with the remedy if it reports a kind of server certificate that rustls never accepts. It
+/// searches the text, because several client libraries expose nothing else.
 pub fn with_remedy(error: impl std::fmt::Display) -> String {
     let text = error.to_string();
     let defect = match &text {
