@@ -1,4 +1,5 @@
-//! The connection manager's clock. It counts seconds since start-up, so a timestamp is small enough to store per session.
+//! The connection manager's clock. It counts seconds since start-up, so a timestamp is small enough to store per
+//! session.
 
 use std::time::Duration;
 

@@ -1,20 +1,18 @@
 //! The connection manager, which owns client sockets: listeners, TLS, streams and their limits.
 //!
-//! A connection manager faces the Internet. It validates input ([`vesta_xmpp::scan`]), stamps the sender and forwards it to the router
-//! that leads the session's shard. It holds no database credentials and no password verifiers. It reaches routers only through
-//! [`vesta_wire::link::AttachDialer`] and the frames of [`vesta_wire::attach`].
+//! A connection manager faces the Internet. It validates input ([`vesta_xmpp::scan`]), stamps the sender and forwards
+//! it to the router that leads the session's shard. It holds no database credentials and no password verifiers. It
+//! reaches routers only through [`vesta_wire::link::AttachDialer`] and the frames of [`vesta_wire::attach`].
 //!
-//! The modules in each row use only those in the rows below, and a test checks that no import cycle crosses a folder.
+//! The modules of each layer use only those listed below them, and a test checks that no import cycle crosses a folder.
 //!
-//! | module | subject |
-//! |---|---|
-//! | `manager` | start and stop, listeners, draining and rebalancing |
-//! | [`web`], [`peers`] | HTTP: WebSocket, BOSH, discovery, files and pages; streams with other servers and components |
-//! | `connection`, `acme` | a client's connection from accept through binding to close; certificates from an ACME server |
-//! | `state` | the state that all of the above share |
-//! | `admission`, `uplink` | limits, login queues and [`reputation`]; links to routers, and the sessions on them |
-//! | [`config`] | start-up configuration |
-//! | `tls`, [`kerberos`], [`metrics`], `clock`, `random` | certificates, Kerberos tickets, metrics, time and randomness |
+//! - `manager`: start and stop, listeners, draining and rebalancing
+//! - [`web`], [`peers`]: HTTP: WebSocket, BOSH, discovery, files and pages; streams with other servers and components
+//! - `connection`, `acme`: a client's connection from accept through binding to close; certificates from an ACME server
+//! - `state`: the state that all of the above share
+//! - `admission`, `uplink`: limits, login queues and [`reputation`]; links to routers, and the sessions on them
+//! - [`config`]: start-up configuration
+//! - `tls`, [`kerberos`], [`metrics`], `clock`, `random`: certificates, Kerberos tickets, metrics, time and randomness
 
 mod acme;
 mod admission;

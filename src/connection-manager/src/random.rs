@@ -1,4 +1,5 @@
-//! The connection manager's source of randomness. All random values are drawn here and passed to the code that needs them.
+//! The connection manager's source of randomness. All random values are drawn here and passed to the code that needs
+//! them.
 
 /// A random 64-bit number.
 pub(crate) fn next_u64() -> u64 {
@@ -41,8 +42,8 @@ thread_local! {
     static SEEDED_SOURCE: std::cell::Cell<Option<fn() -> u8>> = const { std::cell::Cell::new(None) };
 }
 
-/// Makes connection managers on this thread draw all randomness, including secrets, from the function `byte`, so that a simulation is
-/// reproducible.
+/// Makes connection managers on this thread draw all randomness, including secrets, from the function `byte`, so that a
+/// simulation is reproducible.
 #[cfg(feature = "testing")]
 pub fn set_source(byte: fn() -> u8) {
     SEEDED_SOURCE.set(Some(byte));

@@ -9,8 +9,8 @@ use crate::config::acme::AcmeConfig;
 pub(super) const CHAIN_KEY_SEPARATOR: char = '|';
 
 impl AcmeConfig {
-    /// The JID under which the `shared_state` module stores the certificate for the domain `name`. Used by cluster nodes that read the
-    /// database directly.
+    /// The JID under which the `shared_state` module stores the certificate for the domain `name`. Used by cluster
+    /// nodes that read the database directly.
     pub fn certificate_storage_jid(&self, name: &str, first_host: &str) -> Option<BareJid> {
         crate::state::shared_state::jid_for_key(&self.shared_state_key("certificate", name), first_host)
     }
@@ -26,7 +26,8 @@ impl AcmeConfig {
         digest(&format!("{:?}", (&self.email, &self.ca_file, &self.challenge_addresses, &self.profile, account)))
     }
 
-    /// Builds a shared-state key. It includes the directory URL, so that a switch from a staging server orders new certificates.
+    /// Builds a shared-state key. It includes the directory URL, so that a switch from a staging server orders new
+    /// certificates.
     pub(super) fn shared_state_key(&self, kind: &str, name: &str) -> String {
         format!("acme {kind} {} {name}", self.directory_url)
     }

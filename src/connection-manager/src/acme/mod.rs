@@ -1,7 +1,8 @@
 //! Obtains and renews certificates by ACME (RFC 8555), with the HTTP-01 challenge.
 //!
-//! The account, the certificates, their schedules and the pending challenges are [shared state](crate::state::shared_state). The connection manager
-//! that holds a name's lease orders its certificate. Any manager can answer the challenge, and all managers install the certificate.
+//! The account, the certificates, their schedules and the pending challenges are
+//! [shared state](crate::state::shared_state). The connection manager that holds a name's lease orders its certificate.
+//! Any manager can answer the challenge, and all managers install the certificate.
 //!
 //! | file | subject |
 //! |---|---|
@@ -82,7 +83,8 @@ impl Acme {
         }
     }
 
-    /// Whether the first attempt to load stored certificates has finished. Until then, clients could needlessly get a self-signed one.
+    /// Whether the first attempt to load stored certificates has finished. Until then, clients could needlessly get a
+    /// self-signed one.
     pub(crate) fn has_loaded_certificates(&self) -> bool {
         self.has_loaded_certificates.load(Ordering::Relaxed)
     }

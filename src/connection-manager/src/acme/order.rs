@@ -1,4 +1,5 @@
-//! Places one order and follows it until its certificate is stored (RFC 8555 §7.4). Each step can be repeated after a transient error.
+//! Places one order and follows it until its certificate is stored (RFC 8555 §7.4). Each step can be repeated after a
+//! transient error.
 
 use std::time::Duration;
 
@@ -123,7 +124,8 @@ impl Attempt<'_> {
                 Err(error) if error.is("rateLimited") || self.server.retry_after().is_some() && error.is_outage() => {
                     return Err(error);
                 }
-                // CAs refuse `replaces` with various errors: unsupported, already replaced, another account's, or unknown.
+                // CAs refuse `replaces` with various errors: unsupported, already replaced, another account's, or
+                // unknown.
                 Err(error) if replaces.is_some() && !matches!(error, Error::Unreachable(_)) => {
                     tracing::debug!(name = self.name, %error, "ordering again without naming the previous certificate");
                     replaces = None;

@@ -37,7 +37,8 @@ pub struct AcmeStatus {
     pub rate_limited_until: i64,
 }
 
-/// A request to refresh the renewal information, and to repeat a failed order. All managers get it, so it names the failure.
+/// A request to refresh the renewal information, and to repeat a failed order. All managers get it, so it names the
+/// failure.
 #[derive(Clone, Copy, Debug, Default)]
 struct RetryRequest {
     failed_at: Option<i64>,

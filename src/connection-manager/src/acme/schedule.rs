@@ -1,6 +1,7 @@
 //! Decides when a name's certificate is ordered. Times are in seconds since 1970, and `random` is between 0 and 1.
 //!
-//! Let's Encrypt allows five failed validations per name and hour. It pauses a name after a long run of failures, but forgives one per day.
+//! Let's Encrypt allows five failed validations per name and hour. It pauses a name after a long run of failures, but
+//! forgives one per day.
 
 use std::ops::Range;
 use std::time::Duration;

@@ -1,4 +1,5 @@
-//! Sends HTTP requests to the ACME server. `instant_acme` signs them, but does not pass on `Retry-After` or the cause of a failed connection.
+//! Sends HTTP requests to the ACME server. `instant_acme` signs them, but does not pass on `Retry-After` or the cause
+//! of a failed connection.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -52,7 +53,8 @@ impl Server {
         Ok(directory)
     }
 
-    /// The period in which the CA wants a certificate renewed (RFC 9773 §4.2). `None` if it offers no renewal information.
+    /// The period in which the CA wants a certificate renewed (RFC 9773 §4.2). `None` if it offers no renewal
+    /// information.
     pub(super) async fn renewal_window(&self, id: &CertificateIdentifier<'_>) -> Result<Option<Range<i64>>, Error> {
         let directory = self.directory().await?;
         let Some(url) = directory["renewalInfo"].as_str() else { return Ok(None) };
@@ -73,7 +75,8 @@ impl Server {
         Ok(serde_json::from_slice(self.send(request).await?.body()).unwrap_or_default())
     }
 
-    /// Fails unless the response's status is a success or its problem is `badNonce`, after which `instant_acme` resends the request.
+    /// Fails unless the response's status is a success or its problem is `badNonce`, after which `instant_acme` resends
+    /// the request.
     async fn send(&self, request: Request<Bytes>) -> Result<Response<Bytes>, Error> {
         *self.retry_after.lock() = None;
         let (head, body) = request.into_parts();

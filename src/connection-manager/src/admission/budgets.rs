@@ -1,4 +1,5 @@
-//! Resource pools that a manager's clients share, with a quota per address or account (P7). Their sizes scale with `limits.memory`.
+//! Resource pools that a manager's clients share, with a quota per address or account (P7). Their sizes scale with
+//! `limits.memory`.
 
 use std::net::IpAddr;
 
@@ -8,15 +9,16 @@ use super::memory;
 use crate::config::LimitsConfig;
 
 const MIB: u64 = 1 << 20;
-/// The memory charged to a connection before login for TLS state and buffers. Its largest allowed element is charged in addition.
+/// The memory charged to a connection before login for TLS state and buffers. Its largest allowed element is charged in
+/// addition.
 const BYTES_PER_CONNECTION: u64 = 40 << 10;
 /// The memory charged to a download for its buffers.
 const BYTES_PER_DOWNLOAD: u64 = 96 << 10;
 /// Maximum uploads per account that are in progress or waiting for a buffer.
 pub(crate) const UPLOADS_PER_ACCOUNT: u64 = 32;
 
-/// The quota key of a connection before login. An address's HTTP connections have a separate quota, because a browser needs several and a
-/// flood of them must not block the address's logins.
+/// The quota key of a connection before login. An address's HTTP connections have a separate quota, because a browser
+/// needs several and a flood of them must not block the address's logins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum AnonymousSource {
     Stream(IpAddr),
@@ -27,7 +29,8 @@ pub(crate) enum AnonymousSource {
 pub(crate) struct Budgets {
     /// Connections that have not logged in. `None` without a memory limit.
     pub(crate) anonymous_connections: Option<Pool<AnonymousSource>>,
-    /// Limits, per address, the slots for concurrent logins that TLS handshakes may hold while they wait for their clients.
+    /// Limits, per address, the slots for concurrent logins that TLS handshakes may hold while they wait for their
+    /// clients.
     pub(crate) handshakes: Pool<IpAddr>,
     /// Bytes of incomplete BOSH requests: small requests are counted by address, and large ones by account.
     pub(crate) small_request_bytes: Pool<IpAddr>,

@@ -18,7 +18,8 @@ use super::reputation::{LoginFailureCounts, ReputationTracker, network_of};
 use crate::config::LimitsConfig;
 use crate::metrics::{LimitLabel, Metrics, TransportLabel, TransportLabelSet};
 
-/// Admits connections and counts them per address. [`ReputationTracker`] supplies the counts of the other connection managers.
+/// Admits connections and counts them per address. [`ReputationTracker`] supplies the counts of the other connection
+/// managers.
 #[derive(Debug)]
 pub(crate) struct AdmissionControl {
     limits: LimitsConfig,
@@ -35,7 +36,8 @@ struct ConnectionTable {
     address_limiter: PerAddressLimiter,
 }
 
-/// An address is reported to the other connection managers once it uses 1/`BUSY_ADDRESS_LIMIT_DIVISOR` of its connection limit.
+/// An address is reported to the other connection managers once it uses 1/`BUSY_ADDRESS_LIMIT_DIVISOR` of its
+/// connection limit.
 const BUSY_ADDRESS_LIMIT_DIVISOR: u32 = 32;
 /// Maximum number of addresses to report. The busiest are chosen.
 const BUSY_ADDRESSES_MAX: usize = 1024;
@@ -80,7 +82,8 @@ impl AdmissionControl {
         busy
     }
 
-    /// Admits a connection. Returns `None` if a limit is exceeded, and the caller then closes the connection without an answer.
+    /// Admits a connection. Returns `None` if a limit is exceeded, and the caller then closes the connection without an
+    /// answer.
     pub(crate) fn admit(
         self: &Arc<Self>,
         ip: IpAddr,
@@ -125,7 +128,8 @@ impl AdmissionControl {
         })
     }
 
-    /// Checks an HTTP request against the bans. A request that needs a database read also counts against the address's connection rate.
+    /// Checks an HTTP request against the bans. A request that needs a database read also counts against the address's
+    /// connection rate.
     pub(crate) fn check_request(&self, ip: IpAddr, is_costly: bool, now: Instant) -> Result<(), LimitLabel> {
         let network = network_of(ip);
         let limit = if is_in_ranges(&self.limits.exempt_networks, ip) {
@@ -228,8 +232,8 @@ impl AdmittedConnection {
         self.pre_login_state.as_ref().map(|it| it.account.clone()).unwrap_or_default()
     }
 
-    /// Records the login and releases the connection's pre-login quota. `account` is a client's account, or the JID of the outgoing queue
-    /// for a server or component.
+    /// Records the login and releases the connection's pre-login quota. `account` is a client's account, or the JID of
+    /// the outgoing queue for a server or component.
     pub(crate) fn mark_logged_in(&mut self, account: &BareJid) {
         if let Some(before) = self.pre_login_state.take() {
             before.account.get_or_init(|| account.clone());
@@ -253,8 +257,8 @@ impl AdmittedConnection {
         if self.is_exempt { LoginFailureCounts { per_address: 0, ..failures } } else { failures }.delay()
     }
 
-    /// How long to delay a client's login that names only its `host`, as one with a token may. All such users behind an address would
-    /// share one account's count, so only the address's count applies.
+    /// How long to delay a client's login that names only its `host`, as one with a token may. All such users behind an
+    /// address would share one account's count, so only the address's count applies.
     pub(crate) async fn unnamed_login_delay(&self, host: &BareJid) -> Duration {
         if self.is_exempt {
             return Duration::ZERO;

@@ -1,21 +1,24 @@
 //! Limits logins by the work that they cause for the routers and the database (F21).
 //!
-//! Authentication is a small part of a phone's login. Its first queries read the database, and its initial presence and room joins cause
-//! hundreds of stanzas. All steps of a login share a budget of stanzas in flight, and each holds its part until the router has finished. An
-//! initial presence or a room join reserves as many stanzas as recent ones have caused. So the work that is queued ahead of other users'
-//! stanzas is bounded, and slow routers or a slow database admit fewer logins.
+//! Authentication is a small part of a phone's login. Its first queries read the database, and its initial presence and
+//! room joins cause hundreds of stanzas. All steps of a login share a budget of stanzas in flight, and each holds its
+//! part until the router has finished. An initial presence or a room join reserves as many stanzas as recent ones have
+//! caused. So the work that is queued ahead of other users' stanzas is bounded, and slow routers or a slow database
+//! admit fewer logins.
 //!
-//! Binds queue behind the requests of sessions that are already bound. They keep their [login slots](super::login_queue) meanwhile, so
-//! further clients wait before their handshake.
+//! Binds queue behind the requests of sessions that are already bound. They keep their
+//! [login slots](super::login_queue) meanwhile, so further clients wait before their handshake.
 //!
-//! The budget's size is the [login window](super::login_window). A request takes its fraction of the window from a fixed number of permits,
-//! so resizing revokes no permit, and a queued request always fits. Binds and new sessions' requests can queue for seconds, so their
-//! fraction is computed only at the head of the queue. Otherwise a resize would take effect late, and the window would oscillate.
-//! Authentications and resumptions skip that queue, so that a storm does not keep users who were online from reconnecting.
+//! The budget's size is the [login window](super::login_window). A request takes its fraction of the window from a
+//! fixed number of permits, so resizing revokes no permit, and a queued request always fits. Binds and new sessions'
+//! requests can queue for seconds, so their fraction is computed only at the head of the queue. Otherwise a resize
+//! would take effect late, and the window would oscillate. Authentications and resumptions skip that queue, so that a
+//! storm does not keep users who were online from reconnecting.
 //!
-//! The budget is at the managers, because waiting in an account's queue at the router would block the probes of the logins that hold the
-//! budget. A manager learns the routers' load from the duration of its binds and first queries, so the protocol needs no load reports.
-//! Binds suit this because every kind of login has one, and no directory takes part in it.
+//! The budget is at the managers, because waiting in an account's queue at the router would block the probes of the
+//! logins that hold the budget. A manager learns the routers' load from the duration of its binds and first queries, so
+//! the protocol needs no load reports. Binds suit this because every kind of login has one, and no directory takes part
+//! in it.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -32,12 +35,13 @@ use super::login_window::{LoginWindow, Probe};
 const PERMITS: u32 = 1 << 24;
 /// The number of requests per thread that count as the head of the queue.
 const QUEUE_HEAD_PER_THREAD: usize = 2;
-/// How many stanzas an initial presence or a room join is expected to cause before any is measured: the average of a phone with 50 contacts
-/// and three rooms.
+/// How many stanzas an initial presence or a room join is expected to cause before any is measured: the average of a
+/// phone with 50 contacts and three rooms.
 const INITIAL_STANZAS_PER_REQUEST: f64 = 64.0;
 /// The weight of the newest sample in the moving average of the cost.
 const EWMA_WEIGHT: f64 = 0.1;
-/// The budget still counts as exhausted for this long after the last wait, because its queue is often empty for a moment.
+/// The budget still counts as exhausted for this long after the last wait, because its queue is often empty for a
+/// moment.
 const CONGESTION_COOLDOWN: Duration = Duration::from_secs(1);
 /// The bounds of [`LoginBudget::stall_timeout`], and its multiple of the average duration of an authentication request.
 const STALL_TIMEOUT_MIN: Duration = Duration::from_millis(100);
@@ -81,7 +85,8 @@ pub(crate) struct LoginBudget {
     queue_head: Semaphore,
     wait_max: Duration,
     waiter_count: AtomicUsize,
-    /// Each authentication, bind or resumption holds a clone while it waits, so that the reference count gives their number.
+    /// Each authentication, bind or resumption holds a clone while it waits, so that the reference count gives their
+    /// number.
     waiting_steps: Arc<()>,
     load_estimate: Mutex<LoadEstimate>,
 }
@@ -150,8 +155,8 @@ impl LoginBudget {
         Some(self.time_queries(request, self.grant(permits)))
     }
 
-    /// Waits for a permit for a new session's request. Returns `None` after `wait_max`. The stanza is then sent anyway, because its session
-    /// is already bound.
+    /// Waits for a permit for a new session's request. Returns `None` after `wait_max`. The stanza is then sent anyway,
+    /// because its session is already bound.
     pub(crate) async fn admit_request(self: Arc<Self>, request: StartRequest) -> Option<Permit> {
         let _waiting = WaiterGuard::new(&self);
         let permit = async {
@@ -214,15 +219,17 @@ impl LoginBudget {
         self.acquire(cost.max(self.scaled_cost(BIND_COST))).await
     }
 
-    /// How long a request to a router may make no progress before it loses its permit, because waiting for a leaderless shard causes no
-    /// load. It follows the duration of authentication, which grows with the load on the routers and the database.
+    /// How long a request to a router may make no progress before it loses its permit, because waiting for a leaderless
+    /// shard causes no load. It follows the duration of authentication, which grows with the load on the routers and
+    /// the database.
     pub(crate) fn stall_timeout(&self) -> Duration {
         Duration::from_secs_f64(self.load_estimate.lock().authentication_s * STALL_TIMEOUT_MULTIPLIER)
             .clamp(STALL_TIMEOUT_MIN, STALL_TIMEOUT_MAX)
     }
 
-    /// Records how many stanzas an initial presence or a room join has caused. Unless `is_complete`, the count is only a lower bound and
-    /// must not lower the estimate. Otherwise an overload that stalls these requests would admit more of them.
+    /// Records how many stanzas an initial presence or a room join has caused. Unless `is_complete`, the count is only
+    /// a lower bound and must not lower the estimate. Otherwise an overload that stalls these requests would admit more
+    /// of them.
     pub(crate) fn record_cost(&self, stanzas: u64, is_complete: bool) {
         // Capped, so that one huge roster does not slow many later logins down.
         let sample = (stanzas as f64).min(4.0 * self.window_size());
@@ -243,7 +250,8 @@ impl LoginBudget {
         self.window.lock().size(Instant::now())
     }
 
-    /// Whether a session that holds `held_permits` may take the permits for one more request. Half of the budget stays for other sessions.
+    /// Whether a session that holds `held_permits` may take the permits for one more request. Half of the budget stays
+    /// for other sessions.
     pub(crate) fn is_within_session_share(&self, held_permits: usize, request: StartRequest) -> bool {
         held_permits == 0 || held_permits as u32 + self.expected_cost(request) <= PERMITS / 2
     }
@@ -261,8 +269,8 @@ impl LoginBudget {
         self.scaled_cost(stanzas)
     }
 
-    /// The number of permits for a request that causes `stanzas` stanzas. It is at most half of the budget, so that one stalled request
-    /// never blocks all others.
+    /// The number of permits for a request that causes `stanzas` stanzas. It is at most half of the budget, so that one
+    /// stalled request never blocks all others.
     fn scaled_cost(&self, stanzas: f64) -> u32 {
         let window = self.window_size();
         (stanzas.min(window / 2.0).max(1.0) / window * f64::from(PERMITS)) as u32

@@ -1,12 +1,15 @@
-//! Login admission: queues logins when more arrive than can be served at once, as after the loss of a connection manager (F21).
+//! Login admission: queues logins when more arrive than can be served at once, as after the loss of a connection
+//! manager (F21).
 //!
-//! Each login step needs a slot: a TLS handshake, a router request or a session start. If no slot is free, the step is queued. Later steps
-//! have priority, so started logins finish first. Resumptions go before new sessions, which cost the routers more. Clients are therefore
-//! served in sequence and in time, instead of all timing out together, and they wait before their first step, where they cost almost
-//! nothing. A client that would wait longer than [`LimitsConfig::login_wait_max`] is refused on arrival ([`LoginQueue::admit`]).
+//! Each login step needs a slot: a TLS handshake, a router request or a session start. If no slot is free, the step is
+//! queued. Later steps have priority, so started logins finish first. Resumptions go before new sessions, which cost
+//! the routers more. Clients are therefore served in sequence and in time, instead of all timing out together, and they
+//! wait before their first step, where they cost almost nothing. A client that would wait longer than
+//! [`LimitsConfig::login_wait_max`] is refused on arrival ([`LoginQueue::admit`]).
 //!
-//! A login step that stalls on its client or on an unresponsive router loses its concurrency slot (T8). That happens once it has held the
-//! slot for [`SLOT_HOLD_TIME_MULTIPLIER`] times the recent average for such a step, and for at least [`SLOT_HOLD_TIME_MIN`].
+//! A login step that stalls on its client or on an unresponsive router loses its concurrency slot (T8). That happens
+//! once it has held the slot for [`SLOT_HOLD_TIME_MULTIPLIER`] times the recent average for such a step, and for at
+//! least [`SLOT_HOLD_TIME_MIN`].
 
 use std::collections::VecDeque;
 use std::future::Future;
@@ -25,8 +28,8 @@ use crate::metrics::{LimitLabel, Metrics};
 /// A login step, such as a TLS handshake, may hold its concurrency slot for at least this long.
 const SLOT_HOLD_TIME_MIN: Duration = Duration::from_secs(1);
 const OVER_QUOTA_SLOT_HOLD_TIME: Duration = Duration::from_millis(50);
-/// How long a login step may hold its concurrency slot, as a multiple of the step's recent average duration. Under load all steps take
-/// longer and must keep their slots, or concurrency would be unbounded.
+/// How long a login step may hold its concurrency slot, as a multiple of the step's recent average duration. Under load
+/// all steps take longer and must keep their slots, or concurrency would be unbounded.
 const SLOT_HOLD_TIME_MULTIPLIER: f64 = 4.0;
 /// The weight of the newest sample in a moving average.
 const EWMA_WEIGHT: f64 = 0.1;
@@ -119,8 +122,8 @@ impl LoginQueue {
         self.memory.is_low(Instant::now())
     }
 
-    /// Admits a login, subject to the login rate limit. Refuses it if memory is short or it would time out in the queue for its first
-    /// `step`.
+    /// Admits a login, subject to the login rate limit. Refuses it if memory is short or it would time out in the queue
+    /// for its first `step`.
     pub(crate) async fn admit(&self, step: LoginStep) -> Result<(), Overloaded> {
         if self.is_memory_low() {
             self.metrics.record_limit(LimitLabel::Memory);
@@ -148,8 +151,9 @@ impl LoginQueue {
         self.run_with_permit(step, || Some(()), work).await
     }
 
-    /// Like [`LoginQueue::run`], for work that a client can stall. If `permit` returns `None`, the client's address has too many login
-    /// steps in progress, and the work keeps its concurrency slot only for [`OVER_QUOTA_SLOT_HOLD_TIME`].
+    /// Like [`LoginQueue::run`], for work that a client can stall. If `permit` returns `None`, the client's address has
+    /// too many login steps in progress, and the work keeps its concurrency slot only for
+    /// [`OVER_QUOTA_SLOT_HOLD_TIME`].
     pub(crate) async fn run_with_permit<T, P>(
         &self,
         step: LoginStep,
@@ -198,8 +202,8 @@ impl LoginQueue {
         }
     }
 
-    /// The expected wait for a login that joins the queue of `step` now. A queue shorter than the concurrency limit counts as no wait, so
-    /// that logins still enter it and its speed keeps being measured.
+    /// The expected wait for a login that joins the queue of `step` now. A queue shorter than the concurrency limit
+    /// counts as no wait, so that logins still enter it and its speed keeps being measured.
     fn expected_wait(&self, state: &State, step: LoginStep) -> Duration {
         let queue = &state.queues[step as usize];
         if queue.waiters.len() < self.limits.concurrent_logins_max { Duration::ZERO } else { queue.expected_wait() }
@@ -223,8 +227,8 @@ impl LoginQueue {
         state.free_slots += 1;
     }
 
-    /// Reports the current queue length, and its peak since the last report. Both include the steps that have a slot but wait for the
-    /// login budget.
+    /// Reports the current queue length, and its peak since the last report. Both include the steps that have a slot
+    /// but wait for the login budget.
     pub(crate) fn report_metrics(&self, awaiting_budget: usize) {
         let mut state = self.state.lock();
         let waiting = state.waiter_count();
@@ -270,7 +274,8 @@ impl Drop for Slot<'_> {
     }
 }
 
-/// A login step's wait for a concurrency slot. If dropped just after a slot was granted, it passes the slot to the next waiter.
+/// A login step's wait for a concurrency slot. If dropped just after a slot was granted, it passes the slot to the next
+/// waiter.
 struct SlotRequest<'a> {
     login_queue: &'a LoginQueue,
     grant_receiver: oneshot::Receiver<()>,

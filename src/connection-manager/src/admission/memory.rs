@@ -1,5 +1,5 @@
-//! Detects when the process is near its memory limit (F22). A container that exceeds the limit is killed with all its sessions, so the
-//! manager refuses new logins before that.
+//! Detects when the process is near its memory limit (F22). A container that exceeds the limit is killed with all its
+//! sessions, so the manager refuses new logins before that.
 
 use std::fs;
 use std::time::Duration;
@@ -47,7 +47,8 @@ pub(crate) fn effective_limit_bytes(configured: Option<u64>) -> Option<u64> {
     configured.or_else(cgroup_limit).filter(|bytes| *bytes < 1 << 60)
 }
 
-/// Reads the memory limit of the process's cgroup, trying version 2 and then version 1. Processes outside a container have no such limit.
+/// Reads the memory limit of the process's cgroup, trying version 2 and then version 1. Processes outside a container
+/// have no such limit.
 fn cgroup_limit() -> Option<u64> {
     let paths = ["/sys/fs/cgroup/memory.max", "/sys/fs/cgroup/memory/memory.limit_in_bytes"];
     paths.iter().find_map(|path| fs::read_to_string(path).ok()?.trim().parse().ok())

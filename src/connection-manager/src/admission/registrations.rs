@@ -1,7 +1,7 @@
 //! The rate limit on in-band registration (XEP-0077): a token bucket per address that holds one hour's quota.
 //!
-//! Each connection manager keeps its own counts. An address is removed when its bucket is full again, so the table is bounded by the
-//! accounts that can be created in an hour.
+//! Each connection manager keeps its own counts. An address is removed when its bucket is full again, so the table is
+//! bounded by the accounts that can be created in an hour.
 
 use std::collections::HashMap;
 use std::net::IpAddr;

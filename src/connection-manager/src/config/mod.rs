@@ -45,11 +45,11 @@ pub struct Config {
     pub trusted_proxies: Vec<IpNet>,
     /// The same for the other listeners. The web listener's proxies may also send `X-Forwarded-For`.
     pub listener_proxies: ListenerProxies,
-    /// The accept backlog of each listener, capped by `net.core.somaxconn`. Beyond it, clients appear to connect and are reset when they
-    /// send data.
+    /// The accept backlog of each listener, capped by `net.core.somaxconn`. Beyond it, clients appear to connect and
+    /// are reset when they send data.
     pub listen_backlog: u32,
-    /// Seed routers as `host:port`: one or more routers, or a name that resolves to all of them. A single empty address means the
-    /// in-process router. The first router that answers reports the others.
+    /// Seed routers as `host:port`: one or more routers, or a name that resolves to all of them. A single empty address
+    /// means the in-process router. The first router that answers reports the others.
     pub router_addresses: Vec<Arc<str>>,
     /// The TLS certificates.
     pub tls: TlsConfig,
@@ -73,11 +73,11 @@ pub struct Config {
     pub liveness: LivenessConfig,
     /// The settings for session resumption.
     pub resumption: Resumption,
-    /// Timeout for a request to a router, after which the client is told to retry later. It should be longer than a database failover and
-    /// shorter than [`LimitsConfig::authentication_timeout`], which closes the stream.
+    /// Timeout for a request to a router, after which the client is told to retry later. It should be longer than a
+    /// database failover and shorter than [`LimitsConfig::authentication_timeout`], which closes the stream.
     pub request_timeout: Duration,
-    /// How long the shard of a client's account may have no reachable leader before the client is asked to reconnect elsewhere. It should
-    /// be longer than a leader change.
+    /// How long the shard of a client's account may have no reachable leader before the client is asked to reconnect
+    /// elsewhere. It should be longer than a leader change.
     pub leader_timeout: Duration,
 }
 
@@ -120,8 +120,8 @@ impl Config {
 /// The settings for session resumption (XEP-0198 §5).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Resumption {
-    /// How long a session stays resumable after its connection is lost. A client may request less. Zero disables resumption. For this
-    /// period the router and the manager both keep the session's outbox in memory.
+    /// How long a session stays resumable after its connection is lost. A client may request less. Zero disables
+    /// resumption. For this period the router and the manager both keep the session's outbox in memory.
     pub timeout: Duration,
     /// The `host:port` advertised to clients for resumption. They may resume at any manager.
     pub location: Option<String>,
@@ -136,13 +136,13 @@ impl Default for Resumption {
 /// Resource and rate limits for peers. To throttle a peer, the manager delays reading its socket and sends no error.
 #[derive(Clone, Debug)]
 pub struct LimitsConfig {
-    /// Maximum size of a first-level element before authentication, in bytes. The total before authentication is limited to four times
-    /// this size.
+    /// Maximum size of a first-level element before authentication, in bytes. The total before authentication is
+    /// limited to four times this size.
     pub stanza_bytes_before_auth: usize,
     /// Maximum stanza size after authentication, in bytes.
     pub stanza_bytes_after_auth: usize,
-    /// Time limit for a client from connecting to binding a resource, regardless of traffic (T10). Time spent waiting for the server does
-    /// not count.
+    /// Time limit for a client from connecting to binding a resource, regardless of traffic (T10). Time spent waiting
+    /// for the server does not count.
     pub authentication_timeout: Duration,
     /// Timeout for the client's part of a TLS handshake, and again for the rest of the handshake (T8).
     pub handshake_timeout: Duration,
@@ -154,12 +154,13 @@ pub struct LimitsConfig {
     pub login_wait_max: Duration,
     /// Rate limit on new logins. Excess logins wait.
     pub login_rate: Rate,
-    /// The process's memory limit, in bytes. `None` uses the container's limit. New logins are refused above 90% of it (F22).
+    /// The process's memory limit, in bytes. `None` uses the container's limit. New logins are refused above 90% of it
+    /// (F22).
     pub memory_bytes_max: Option<u64>,
     /// Maximum number of connections. Further ones are closed immediately.
     pub connections_max: usize,
-    /// Maximum number of connections per IPv4 address or IPv6 /64 network, across all connection managers that share their limits. Further
-    /// ones are closed immediately.
+    /// Maximum number of connections per IPv4 address or IPv6 /64 network, across all connection managers that share
+    /// their limits. Further ones are closed immediately.
     pub connections_per_address: u32,
     /// Rate limit on new connections per address. Excess connections are closed immediately.
     pub connection_rate: Rate,
@@ -171,8 +172,8 @@ pub struct LimitsConfig {
     pub byte_rate: Rate,
     /// Failed authentications after which a stream ends (RFC 6120 §6.4.5).
     pub auth_attempts_max: u32,
-    /// Number of failed authentications, across all accounts, at which an address is banned. The count resets ten minutes after the first
-    /// failure (T11).
+    /// Number of failed authentications, across all accounts, at which an address is banned. The count resets ten
+    /// minutes after the first failure (T11).
     pub auth_failures_before_ban: u32,
     /// Duration of an address ban.
     pub ban_duration: Duration,
@@ -180,10 +181,11 @@ pub struct LimitsConfig {
     pub registrations_per_hour: u32,
     /// Whether `registrations_per_hour` also applies to loopback addresses.
     pub limit_loopback_registrations: bool,
-    /// Maximum bytes queued for a client that does not read. Exceeding it ends the stream with `resource-constraint` (T61).
+    /// Maximum bytes queued for a client that does not read. Exceeding it ends the stream with `resource-constraint`
+    /// (T61).
     pub outgoing_bytes_max: usize,
-    /// Maximum stanzas queued for a client that does not read. Exceeding it ends the stream. It matches the router's limit, because a
-    /// client that joins many rooms at once receives the presence of thousands of occupants.
+    /// Maximum stanzas queued for a client that does not read. Exceeding it ends the stream. It matches the router's
+    /// limit, because a client that joins many rooms at once receives the presence of thousands of occupants.
     pub outgoing_stanzas_max: usize,
     /// How long a closing stream waits for the peer to read the final bytes and close its side.
     pub close_timeout: Duration,
@@ -226,7 +228,8 @@ pub struct LivenessConfig {
     pub ping_after_idle: Duration,
     /// How long sent bytes may stay unacknowledged by the peer's TCP before the connection counts as lost.
     pub tcp_user_timeout: Duration,
-    /// A stream ends with `connection-timeout` after this much silence; advertised as XEP-0478 `idle-seconds`. `None`: never.
+    /// A stream ends with `connection-timeout` after this much silence; advertised as XEP-0478 `idle-seconds`. `None`:
+    /// never.
     pub idle_timeout: Option<Duration>,
     /// A stream counts as lost when its client stays silent for this long after an ack request (XEP-0198). Zero: never.
     pub ack_timeout: Duration,

@@ -37,7 +37,8 @@ pub trait DomainPolicy: std::fmt::Debug + Send + Sync {
     /// The stanzas that a component gets when it connects. `None` if the domain is not a component's.
     fn component_greeting_stanzas(&self, component: &str) -> Option<Vec<Envelope>>;
 
-    /// The size limit for the responses of `domain` to a virtual host's own requests, if it is not that of other stanzas.
+    /// The size limit for the responses of `domain` to a virtual host's own requests, if it is not that of other
+    /// stanzas.
     fn response_bytes_max(&self, _domain: &str) -> Option<usize> {
         None
     }

@@ -9,7 +9,8 @@ use super::Config;
 use super::peers::ListenerKind;
 use super::protocol::Protocol;
 
-/// The trusted proxies of each kind of listener. `None` stands for those of the client ports, [`crate::Config::trusted_proxies`].
+/// The trusted proxies of each kind of listener. `None` stands for those of the client ports,
+/// [`crate::Config::trusted_proxies`].
 #[derive(Clone, Debug, Default)]
 pub struct ListenerProxies {
     /// For the HTTP and HTTPS listeners.

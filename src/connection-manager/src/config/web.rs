@@ -10,7 +10,8 @@ use vesta_xmpp::Secret;
 /// The settings of the web listener. By default it has no listen addresses.
 #[derive(Clone, Debug, Default)]
 pub struct WebConfig {
-    /// Listen addresses for HTTP. Their traffic counts as encrypted, because it comes from a proxy or from this machine.
+    /// Listen addresses for HTTP. Their traffic counts as encrypted, because it comes from a proxy or from this
+    /// machine.
     pub http_addresses: Vec<SocketAddr>,
     /// Listen addresses for HTTPS.
     pub https_addresses: Vec<SocketAddr>,
@@ -24,7 +25,8 @@ pub struct WebConfig {
     pub allowed_origins: Vec<String>,
     /// The chat page, if it is served.
     pub chat: Option<ChatConfig>,
-    /// Renders a refusal below `/account/` as HTML, given its status and the `Accept-Language` value. `None`: plain English.
+    /// Renders a refusal below `/account/` as HTML, given its status and the `Accept-Language` value. `None`: plain
+    /// English.
     pub refusal_page: Option<fn(u16, &str) -> Option<String>>,
     /// Uploaded files, if they are served.
     pub files: Option<FilesConfig>,

@@ -1,5 +1,5 @@
-//! Graceful close of a connection (RFC 6120 §4.4, §4.9.1.1). Sends the pending output, the end tag and TLS close_notify, then gives the
-//! peer time to read them.
+//! Graceful close of a connection (RFC 6120 §4.4, §4.9.1.1). Sends the pending output, the end tag and TLS
+//! close_notify, then gives the peer time to read them.
 
 use std::io;
 use std::time::Duration;
@@ -12,8 +12,8 @@ use super::transport::Transport;
 
 /// The end tag of a stream.
 pub(super) const END_TAG: &[u8] = b"</stream:stream>";
-/// The last bytes of a connection that must look broken. Android's XML parser reports no error if the input ends between two elements, so
-/// Conversations would not notice until its next ping. A TCP reset would not pass every proxy.
+/// The last bytes of a connection that must look broken. Android's XML parser reports no error if the input ends
+/// between two elements, so Conversations would not notice until its next ping. A TCP reset would not pass every proxy.
 pub(super) const UNFINISHED_TAG: &[u8] = b"<r xmlns='urn:xmpp:sm:3'";
 /// Maximum bytes to read and discard while the peer closes its side.
 const LINGER_BYTES_MAX: usize = 1024 * 1024;
@@ -24,8 +24,8 @@ pub(super) fn write_error(out: &mut Vec<u8>, error: &StreamError) {
     out.extend_from_slice(END_TAG);
 }
 
-/// Sends `final_bytes`, closes our side and waits for the peer to close, all within `timeout`. Closing a socket with unread input would
-/// reset it, and the peer would never read the error.
+/// Sends `final_bytes`, closes our side and waits for the peer to close, all within `timeout`. Closing a socket with
+/// unread input would reset it, and the peer would never read the error.
 pub(super) async fn close(transport: Transport, final_bytes: Vec<u8>, timeout: Duration) {
     // The result is irrelevant, because the connection is closed either way.
     let _ = tokio::time::timeout(timeout, send_and_linger(transport, final_bytes)).await;

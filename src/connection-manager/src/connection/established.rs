@@ -1,4 +1,5 @@
-//! The connection of a bound session. It waits for input from the client, output for the client or the end of the session.
+//! The connection of a bound session. It waits for input from the client, output for the client or the end of the
+//! session.
 
 use std::future::Future;
 use std::pin::Pin;
@@ -22,8 +23,8 @@ use crate::uplink::session::CloseCause;
 /// Maximum reads per poll before yielding to other tasks.
 const READS_PER_POLL: usize = 16;
 
-/// The task of a session's connection, as an explicit future. An `async fn` would store the connection twice (once as its argument) and
-/// would reserve space for the closing state for its whole lifetime.
+/// The task of a session's connection, as an explicit future. An `async fn` would store the connection twice (once as
+/// its argument) and would reserve space for the closing state for its whole lifetime.
 #[allow(clippy::large_enum_variant, reason = "nearly all tasks are in the large variant")]
 pub(super) enum SessionTask {
     Established(EstablishedConnection),

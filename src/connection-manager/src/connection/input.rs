@@ -1,5 +1,5 @@
-//! The inbound path from the socket to the routers: read, scan, stamp the sender and submit. Reads use a thread-local buffer, so an idle
-//! connection owns no buffer.
+//! The inbound path from the socket to the routers: read, scan, stamp the sender and submit. Reads use a thread-local
+//! buffer, so an idle connection owns no buffer.
 
 use std::cell::RefCell;
 use std::future::Future;
@@ -32,8 +32,8 @@ thread_local! {
     static BUFFER: RefCell<Box<[u8]>> = RefCell::new(vec![0; BUFFER_BYTES].into());
 }
 
-/// Reads once into the thread-local buffer and passes the bytes to `consume` before the buffer is reused. An empty slice means that the
-/// peer has closed.
+/// Reads once into the thread-local buffer and passes the bytes to `consume` before the buffer is reused. An empty
+/// slice means that the peer has closed.
 pub(crate) fn poll_read<R>(
     transport: &mut (impl AsyncRead + Unpin),
     cx: &mut Context<'_>,
@@ -71,8 +71,8 @@ pub(super) struct Input {
     stanza_bucket: Bucket,
     /// Set only while the client is throttled for exceeding its rate limit.
     throttle_timer: Option<Pin<Box<Sleep>>>,
-    /// Bytes that were read but not parsed: they followed the negotiation's last element, or too many of the session's stanzas were
-    /// awaiting the router's ack. Usually empty.
+    /// Bytes that were read but not parsed: they followed the negotiation's last element, or too many of the session's
+    /// stanzas were awaiting the router's ack. Usually empty.
     unscanned_bytes: Vec<u8>,
     login_throttle: LoginThrottle,
 }
@@ -141,7 +141,8 @@ impl Input {
         )
     }
 
-    /// Submits the stanzas that login throttling has delayed, because a client may close its socket right after its last stanza.
+    /// Submits the stanzas that login throttling has delayed, because a client may close its socket right after its
+    /// last stanza.
     pub(super) fn flush_after_write_error(
         &mut self,
         cx: &mut Context<'_>,
@@ -280,7 +281,8 @@ fn begin_trace(stanza: &Envelope, sender: &Jid) -> Trace {
     stanza.to.as_ref().map_or(trace, |to| trace.sample_if_traced(to.bare_str()))
 }
 
-/// Builds the error reply to a stanza that was rejected for an invalid address or attribute. Errors and results get no reply.
+/// Builds the error reply to a stanza that was rejected for an invalid address or attribute. Errors and results get no
+/// reply.
 fn error_reply(rejected: RejectedStanza, client: &Jid) -> Option<Envelope> {
     let mut stanza = Envelope::new(rejected.kind);
     stanza.id = rejected.id;

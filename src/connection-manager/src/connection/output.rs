@@ -1,4 +1,5 @@
-//! The outbound path from the routers to the socket. All queued output is sent in one write and acknowledged once it is written.
+//! The outbound path from the routers to the socket. All queued output is sent in one write and acknowledged once it is
+//! written.
 
 use std::io;
 use std::pin::Pin;

@@ -18,8 +18,8 @@ pub(super) struct ReadAheadQueue {
 }
 
 impl ReadAheadQueue {
-    /// Queues an item, or returns it if it must not wait: a user's message, or the end of the stream. A script may send both and exit, and
-    /// its next run would replace the session before the wait is over.
+    /// Queues an item, or returns it if it must not wait: a user's message, or the end of the stream. A script may send
+    /// both and exit, and its next run would replace the session before the wait is over.
     pub(super) fn offer(&mut self, item: Item) -> Option<Item> {
         let bytes = match &item {
             Item::Stanza(stanza) if matches!(stanza.kind, StanzaType::Message(_)) && stanza.flags.has(Flags::BODY) => {

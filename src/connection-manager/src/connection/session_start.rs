@@ -1,7 +1,9 @@
-//! Passes a new session's first queries, initial presence and room joins through the [login budget](crate::admission::login_budget).
+//! Passes a new session's first queries, initial presence and room joins through the
+//! [login budget](crate::admission::login_budget).
 //!
-//! While such a request waits, further input [queues](super::read_ahead) behind it, so the client's stanzas keep their order. A user's
-//! message or the end of the stream ends the wait. Resumed sessions, and sessions older than [`LOGIN_PHASE_SECONDS`], never wait.
+//! While such a request waits, further input [queues](super::read_ahead) behind it, so the client's stanzas keep their
+//! order. A user's message or the end of the stream ends the wait. Resumed sessions, and sessions older than
+//! [`LOGIN_PHASE_SECONDS`], never wait.
 
 use std::collections::VecDeque;
 use std::fmt;
@@ -27,8 +29,8 @@ const LOGIN_PHASE_SECONDS: u32 = 60;
 const THROTTLED_QUERIES_MAX: u8 = 16;
 /// The most throttled requests that one session has in flight. Further ones queue behind other sessions' requests.
 const REQUESTS_IN_FLIGHT_MAX: usize = 4;
-/// After this many checks for progress, an unfinished initial presence or room join releases its permit, even if its session still receives
-/// stanzas.
+/// After this many checks for progress, an unfinished initial presence or room join releases its permit, even if its
+/// session still receives stanzas.
 const STALL_CHECKS_MAX: u8 = 8;
 
 /// Throttles one new session's first queries, initial presence and room joins.
@@ -48,11 +50,11 @@ struct ThrottledRequests {
     /// The input that followed that stanza.
     read_ahead: ReadAheadQueue,
     in_flight: VecDeque<RequestInFlight>,
-    /// The last frame that the session had received when the previous request ended. Later frames count as caused by the oldest request in
-    /// flight.
+    /// The last frame that the session had received when the previous request ended. Later frames count as caused by
+    /// the oldest request in flight.
     cost_counted_up_to: Sequence,
-    /// Times the checks for stalled requests. A request releases its permit if the session receives no frame between two checks, because
-    /// waiting for a leaderless shard or a lost manager causes no load.
+    /// Times the checks for stalled requests. A request releases its permit if the session receives no frame between
+    /// two checks, because waiting for a leaderless shard or a lost manager causes no load.
     stall_check_timer: Pin<Box<Sleep>>,
     stall_check_count: u8,
     sequence_at_last_stall_check: Sequence,
@@ -131,7 +133,8 @@ impl LoginThrottle {
         self.requests.is_some()
     }
 
-    /// Releases the permits of finished requests, and sends the waiting request once it has a permit. Returns `Ready` if no request waits.
+    /// Releases the permits of finished requests, and sends the waiting request once it has a permit. Returns `Ready`
+    /// if no request waits.
     pub(super) fn poll(&mut self, cx: &mut Context<'_>, session: &Arc<Session>, shared: &ManagerState) -> Poll<()> {
         let Some(requests) = &mut self.requests else { return Poll::Ready(()) };
         requests.release_finished(cx, session, shared);
@@ -224,7 +227,8 @@ impl ThrottledRequests {
             let is_stalled = progress.last_received_sequence == self.sequence_at_last_stall_check
                 || self.stall_check_count >= STALL_CHECKS_MAX;
             if is_processed || is_stalled {
-                // The router acknowledges requests in order. So if the oldest is stalled, release the permits of all later ones too.
+                // The router acknowledges requests in order. So if the oldest is stalled, release the permits of all
+                // later ones too.
                 for request in self.in_flight.drain(..if is_processed { 1 } else { self.in_flight.len() }) {
                     let stanzas = progress.last_received_sequence.0.saturating_sub(self.cost_counted_up_to.0);
                     match request.kind {

@@ -1,5 +1,6 @@
-//! Whitespace between the steps of a negotiation. Some libraries end each element with a line feed, and some send keepalives at any
-//! time. Either can arrive where XML or TLS allows none: before an XML declaration, or before the TLS handshake.
+//! Whitespace between the steps of a negotiation. Some libraries end each element with a line feed, and some send
+//! keepalives at any time. Either can arrive where XML or TLS allows none: before an XML declaration, or before the TLS
+//! handshake.
 
 use std::io::{self, Read};
 
@@ -33,7 +34,8 @@ pub(super) fn discard_received(stream: &TcpStream, limit: usize) -> io::Result<b
     Ok(false)
 }
 
-/// Discards up to `limit` bytes of whitespace, and leaves the first other byte unread. No TLS record begins with whitespace.
+/// Discards up to `limit` bytes of whitespace, and leaves the first other byte unread. No TLS record begins with
+/// whitespace.
 pub(super) async fn skip(stream: &mut TcpStream, limit: usize) -> io::Result<()> {
     let mut chunk = [0; CHUNK_BYTES];
     let mut total = 0;

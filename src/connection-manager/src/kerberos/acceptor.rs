@@ -91,8 +91,8 @@ impl Acceptor {
         Ok(vec![realm])
     }
 
-    /// A credential without a principal makes the library try every key, which tolerates aliases and misnumbered key versions. It would also
-    /// accept tickets for the keytab's other services, which RFC 4752 §3.2 forbids.
+    /// A credential without a principal makes the library try every key, which tolerates aliases and misnumbered key
+    /// versions. It would also accept tickets for the keytab's other services, which RFC 4752 §3.2 forbids.
     fn credentials(&self, keytab: &Keytab) -> Result<Vec<Credential>, String> {
         let acquire = |principal| Credential::acquire(principal, &self.keytab_file, &self.replay_cache);
         if keytab.has_other_services() {

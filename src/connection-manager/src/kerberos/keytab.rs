@@ -1,4 +1,5 @@
-//! Lists the principals and key versions in a keytab, which GSS-API has no function for. Only the library uses the keys.
+//! Lists the principals and key versions in a keytab, which GSS-API has no function for. Only the library uses the
+//! keys.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Read;

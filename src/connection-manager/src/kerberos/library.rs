@@ -1,4 +1,5 @@
-//! Safe wrappers of MIT Kerberos's GSS-API (RFC 2744). The library is loaded at its first use, so Vesta builds and runs without it.
+//! Safe wrappers of MIT Kerberos's GSS-API (RFC 2744). The library is loaded at its first use, so Vesta builds and runs
+//! without it.
 
 #![allow(unsafe_code, reason = "calls a C library; the `libgssapi` crate would link it at build time")]
 
@@ -70,7 +71,8 @@ macro_rules! functions {
         }
 
         fn load() -> Result<Api, libloading::Error> {
-            // SAFETY: the signatures are those of gssapi.h and gssapi_ext.h, and the pointers are stored with their library.
+            // SAFETY: the signatures are those of gssapi.h and gssapi_ext.h, and the pointers are stored with their
+            // library.
             unsafe {
                 let library = libloading::Library::new(LIBRARY_NAME)?;
                 Ok(Api { $($name: *library.get(stringify!($name))?,)* _library: library })

@@ -1,4 +1,5 @@
-//! Verifies Kerberos tickets for SASL GSSAPI (RFC 4752). That needs a keytab, and no connection to the KDC. All functions may block.
+//! Verifies Kerberos tickets for SASL GSSAPI (RFC 4752). That needs a keytab, and no connection to the KDC. All
+//! functions may block.
 //!
 //! Connection managers verify tickets instead of routers, because a GSS-API context lasts several round trips.
 //!

@@ -18,7 +18,8 @@ use crate::web::state::WebServer;
 
 const LOGIN_BATCH_RETRY_DELAY: Duration = Duration::from_secs(1);
 
-/// Changes the hosts and bans of a running manager, and sends its reports. Created by [`Handle::control`](crate::Handle::control).
+/// Changes the hosts and bans of a running manager, and sends its reports. Created by
+/// [`Handle::control`](crate::Handle::control).
 #[derive(Clone, Debug)]
 pub struct ManagerControl {
     pub(crate) shared: Arc<ManagerState>,
@@ -27,7 +28,8 @@ pub struct ManagerControl {
 }
 
 impl ManagerControl {
-    /// Sends a report to every linked router, and returns their responses. `None` if no router's protocol version supports reports.
+    /// Sends a report to every linked router, and returns their responses. `None` if no router's protocol version
+    /// supports reports.
     pub async fn report_to_routers(&self, report: Bytes) -> Option<Vec<Bytes>> {
         self.shared.uplink.report_to_routers(report).await
     }
@@ -88,7 +90,8 @@ impl ManagerControl {
         self.web.file_store_problem()
     }
 
-    /// Refreshes a name's renewal information, and repeats the order that failed at `failed_at` unless another manager has.
+    /// Refreshes a name's renewal information, and repeats the order that failed at `failed_at` unless another manager
+    /// has.
     pub fn retry_acme(&self, name: &str, failed_at: Option<i64>) {
         if let Some(acme) = &self.acme {
             acme.retry(name, failed_at);

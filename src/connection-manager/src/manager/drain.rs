@@ -1,20 +1,21 @@
-//! Drains a connection manager that leaves the cluster (F19). Clients are disconnected in waves, longest idle first, so that the other
-//! managers and the routers see a steady rate of reconnects instead of a burst.
+//! Drains a connection manager that leaves the cluster (F19). Clients are disconnected in waves, longest idle first, so
+//! that the other managers and the routers see a steady rate of reconnects instead of a burst.
 //!
 //! ```text
-//! SIGTERM ─► not ready, still accepting ─► stops accepting; waves ─► waits for the sessions to resume elsewhere ─► links end
-//!            └──────── delay ─────────┘                     └────────────── timeout ─────────────────────────┘
+//! SIGTERM ─► not ready, still accepting ─► stops accepting; waves ─► sessions resume elsewhere ─► links end
+//!            └──────── delay ─────────┘                     └───────────── timeout ──────────┘
 //! ```
 //!
-//! Every stream ends with `<system-shutdown/>` and its end tag (RFC 6120 §4.9.3.20), whether or not its session is resumable. A resumable
-//! session is detached before any of this is written, so the client's answering end tag does not end it (XEP-0198 §5) and its contacts see
-//! no change.
+//! Every stream ends with `<system-shutdown/>` and its end tag (RFC 6120 §4.9.3.20), whether or not its session is
+//! resumable. A resumable session is detached before any of this is written, so the client's answering end tag does not
+//! end it (XEP-0198 §5) and its contacts see no change.
 //!
-//! Clients need the `<system-shutdown/>` error. After a bare end tag, Smack treats the session as ended and does not reconnect, and
-//! Conversations notices nothing until its next ping. After the error, Conversations resumes immediately, and Smack starts a new session.
-//! Both would resume within 15 seconds if the connection were only cut, as in rebalancing, but then no program could tell a shutdown from a
-//! failure. `<see-other-host/>` would name one host, and only clients that support it would go there. `location` in `<enabled/>` names the
-//! host to all clients that resume (`Resumption::location`).
+//! Clients need the `<system-shutdown/>` error. After a bare end tag, Smack treats the session as ended and does not
+//! reconnect, and Conversations notices nothing until its next ping. After the error, Conversations resumes
+//! immediately, and Smack starts a new session. Both would resume within 15 seconds if the connection were only cut, as
+//! in rebalancing, but then no program could tell a shutdown from a failure. `<see-other-host/>` would name one host,
+//! and only clients that support it would go there. `location` in `<enabled/>` names the host to all clients that
+//! resume (`Resumption::location`).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -34,14 +35,15 @@ use crate::uplink::session::Session;
 pub struct DrainTiming {
     /// The hard limit on the whole drain.
     pub timeout: Duration,
-    /// How long new connections are still accepted, so that the load balancer can notice the drain. At most half of `timeout`.
+    /// How long new connections are still accepted, so that the load balancer can notice the drain. At most half of
+    /// `timeout`.
     pub accept_grace_period: Duration,
 }
 
 /// A drain disconnects the clients in this many batches (waves).
 const DISCONNECT_WAVES: u32 = 50;
-/// Client disconnects are spread over this fraction of the drain time that remains after `accept_grace_period`. The rest lets the last
-/// clients reconnect elsewhere.
+/// Client disconnects are spread over this fraction of the drain time that remains after `accept_grace_period`. The
+/// rest lets the last clients reconnect elsewhere.
 const DISCONNECT_TIME_FRACTION: f64 = 0.7;
 /// The fraction of the total time reserved for closing the remaining streams and the router links.
 const SHUTDOWN_TIME_FRACTION: f64 = 0.1;
@@ -76,7 +78,8 @@ impl Schedule {
     }
 }
 
-/// Ends all streams in waves, and waits until their sessions have resumed elsewhere or ended. [`shutdown`] handles any that remain.
+/// Ends all streams in waves, and waits until their sessions have resumed elsewhere or ended. [`shutdown`] handles any
+/// that remain.
 #[tracing::instrument(skip_all, fields(xmpp.sessions = live_sessions(shared).len()))]
 pub(crate) async fn drain(shared: &Arc<ManagerState>, accepting: &CancellationToken, timing: &DrainTiming) {
     let schedule = Schedule::new(timing, Instant::now());
@@ -123,7 +126,8 @@ pub(crate) async fn drain(shared: &Arc<ManagerState>, accepting: &CancellationTo
     tracing::info!(asked = disconnected.len(), not_yet_back = left, "drain finished");
 }
 
-/// Disconnects one wave of the longest-idle sessions of `shard`, and returns their number. `waves` is the number of remaining waves.
+/// Disconnects one wave of the longest-idle sessions of `shard`, and returns their number. `waves` is the number of
+/// remaining waves.
 pub(crate) fn disconnect_idlest(shared: &ManagerState, shard: ShardId, waves: u32) -> usize {
     let now_s = shared.clock.now_seconds();
     let mut sessions = shared.uplink.sessions_of_shard(shard);
@@ -152,7 +156,8 @@ pub(crate) async fn shutdown(shared: &Arc<ManagerState>) {
             live_sessions(shared).iter().for_each(|session| end_stream(session));
             let _ = timeout(POLL_INTERVAL, shared.connection_tasks.wait()).await;
         }
-        // Wait until every detached session is reported to its router, which then holds all the state needed for resumption.
+        // Wait until every detached session is reported to its router, which then holds all the state needed for
+        // resumption.
         while !sessions(shared).iter().all(|session| session.is_detach_reported()) {
             sleep(POLL_INTERVAL).await;
         }

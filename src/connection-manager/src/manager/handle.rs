@@ -67,9 +67,9 @@ pub struct ListenAddresses {
 }
 
 impl ConnectionManager {
-    /// Starts a connection manager: reads certificates, opens the listeners and connects to the routers. Clients are accepted immediately,
-    /// but are told to retry later until a router answers. `shared_reputation` is the store common to all connection managers of a cluster.
-    /// Without it, limits apply to this manager alone.
+    /// Starts a connection manager: reads certificates, opens the listeners and connects to the routers. Clients are
+    /// accepted immediately, but are told to retry later until a router answers. `shared_reputation` is the store
+    /// common to all connection managers of a cluster. Without it, limits apply to this manager alone.
     ///
     /// # Errors
     /// See [`StartError`].
@@ -211,9 +211,9 @@ impl Handle {
         &self.listeners
     }
 
-    /// Returns the readiness check. The manager is ready if it is not draining and has links to the shards' leaders. At start-up it must
-    /// reach the leaders of all shards. Afterwards one is enough, because a leaderless shard is equally unavailable from every other
-    /// manager.
+    /// Returns the readiness check. The manager is ready if it is not draining and has links to the shards' leaders. At
+    /// start-up it must reach the leaders of all shards. Afterwards one is enough, because a leaderless shard is
+    /// equally unavailable from every other manager.
     pub fn readiness_check(&self) -> impl Fn() -> bool + Send + Sync + 'static {
         let shared = self.shared.clone();
         let draining = self.drain_started.clone();
@@ -248,7 +248,8 @@ impl Handle {
         self.shared.connection_tasks.len()
     }
 
-    /// Opens an in-memory connection that counts as plaintext from localhost. If it is not admitted, it is closed immediately.
+    /// Opens an in-memory connection that counts as plaintext from localhost. If it is not admitted, it is closed
+    /// immediately.
     #[cfg(feature = "testing")]
     pub fn connect_in_memory(&self) -> tokio::io::DuplexStream {
         use crate::connection::{Encryption, Transport};

@@ -1,8 +1,10 @@
-//! Disconnects clients whose shard has no reachable leader, because this connection manager or a part of the cluster is partitioned. After
-//! a timeout they are asked to reconnect elsewhere, as in [`super::drain`]. Clients that can resume lose nothing.
+//! Disconnects clients whose shard has no reachable leader, because this connection manager or a part of the cluster is
+//! partitioned. After a timeout they are asked to reconnect elsewhere, as in [`super::drain`]. Clients that can resume
+//! lose nothing.
 //!
-//! Shards are leaderless for a few seconds whenever a router dies, so until `leader_timeout` clients stay connected and their stanzas are
-//! queued. After that timeout, new logins are refused after a short wait, because another connection manager may be able to serve them.
+//! Shards are leaderless for a few seconds whenever a router dies, so until `leader_timeout` clients stay connected and
+//! their stanzas are queued. After that timeout, new logins are refused after a short wait, because another connection
+//! manager may be able to serve them.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -1,4 +1,5 @@
-//! Listening sockets. Each accepted connection passes [`AdmissionControl`](crate::admission::limits::AdmissionControl) or is closed immediately.
+//! Listening sockets. Each accepted connection passes [`AdmissionControl`](crate::admission::limits::AdmissionControl)
+//! or is closed immediately.
 
 use std::io;
 use std::net::{IpAddr, SocketAddr};

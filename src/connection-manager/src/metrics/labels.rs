@@ -129,7 +129,8 @@ fn login_mechanisms() -> impl Iterator<Item = &'static str> {
     Mechanism::ALL.iter().map(|it| it.name()).chain(HashedToken::ALL.map(HashedToken::name)).chain(others)
 }
 
-/// Omits the stream errors for malformed input, which would double the number of series. Those get a baseline when they occur.
+/// Omits the stream errors for malformed input, which would double the number of series. Those get a baseline when they
+/// occur.
 fn login_outcomes() -> impl Iterator<Item = &'static str> {
     let stream_errors = [
         StreamCondition::ConnectionTimeout,

@@ -1,4 +1,5 @@
-//! Server dialback (XEP-0220). A response is accepted only on the connection that this server opened for the request (T54).
+//! Server dialback (XEP-0220). A response is accepted only on the connection that this server opened for the request
+//! (T54).
 
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::stream_error::StreamCondition;
@@ -98,7 +99,8 @@ pub(super) async fn prove_domain(xml: &mut XmlStream, local: &str, remote: &str,
     }
 }
 
-/// A dialback request from the peer: `result` asks to be authenticated, and `verify` asks this server to check one of its own keys.
+/// A dialback request from the peer: `result` asks to be authenticated, and `verify` asks this server to check one of
+/// its own keys.
 pub(super) struct Request {
     pub(super) local_domain: String,
     pub(super) remote_domain: String,
@@ -151,8 +153,8 @@ impl Request {
         self.stream_id_to_verify.is_none()
     }
 
-    /// Returns the request and whether its dialback key is valid. `stream_id` identifies the requesting stream, and `quota_key` is the
-    /// address whose quota the check uses.
+    /// Returns the request and whether its dialback key is valid. `stream_id` identifies the requesting stream, and
+    /// `quota_key` is the address whose quota the check uses.
     pub(super) async fn verify_key(
         self,
         context: PeerContext,

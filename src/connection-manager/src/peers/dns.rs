@@ -1,5 +1,5 @@
-//! Resolves a domain's server (RFC 6120 §3.2, XEP-0368) and connects to it (RFC 8305). Private addresses are refused unless the operator
-//! has allowed them (T56).
+//! Resolves a domain's server (RFC 6120 §3.2, XEP-0368) and connects to it (RFC 8305). Private addresses are refused
+//! unless the operator has allowed them (T56).
 
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
@@ -40,7 +40,8 @@ pub(super) async fn resolve_routes(
     if uses_fallback {
         return (fallback, error);
     }
-    // Weighted shuffle: with exponentially distributed keys, a record comes first with a probability proportional to its weight.
+    // Weighted shuffle: with exponentially distributed keys, a record comes first with a probability proportional to
+    // its weight.
     targets.sort_by_cached_key(|Target { record, .. }| {
         (record.priority, (-crate::random::next_fraction().ln() * 1e9 / (f64::from(record.weight) + 0.01)) as u64)
     });
@@ -48,7 +49,8 @@ pub(super) async fn resolve_routes(
     (targets.into_iter().take(DNS_RECORDS_MAX).map(route).collect(), error)
 }
 
-/// Connects to the first of these addresses that answers. `allowed` are the private ranges that may be used; `None` allows all.
+/// Connects to the first of these addresses that answers. `allowed` are the private ranges that may be used; `None`
+/// allows all.
 pub(super) async fn connect(
     route: &Route,
     mut addresses: Vec<IpAddr>,

@@ -1,4 +1,5 @@
-//! Accepts a stream from another server. TLS is required. Without SASL, the session begins unauthenticated and waits for dialback.
+//! Accepts a stream from another server. TLS is required. Without SASL, the session begins unauthenticated and waits
+//! for dialback.
 
 use base64::Engine as _;
 use vesta_xmpp::stream_error::StreamCondition;

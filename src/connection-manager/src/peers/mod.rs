@@ -81,7 +81,8 @@ fn queue_address(local: &str, remote: &str) -> Result<BareJid, CloseCause> {
     address.ok_or_else(|| vesta_xmpp::stream_error::StreamCondition::HostUnknown.into())
 }
 
-/// Keeps the kernel from buffering minutes of a slow peer's stanzas. They would count as delivered, and hide the peer's progress.
+/// Keeps the kernel from buffering minutes of a slow peer's stanzas. They would count as delivered, and hide the peer's
+/// progress.
 fn limit_unsent_bytes(socket: &TcpStream) -> std::io::Result<()> {
     const UNSENT_BYTES_MAX: u32 = 64 << 10;
     socket2::SockRef::from(socket).set_tcp_notsent_lowat(UNSENT_BYTES_MAX)

@@ -1,4 +1,5 @@
-//! Opens a stream to another server. Each negotiation step is recorded, so that `vesta ctl federation test` can show it.
+//! Opens a stream to another server. Each negotiation step is recorded, so that `vesta ctl federation test` can show
+//! it.
 
 use base64::Engine as _;
 use vesta_notice::{Notice, notice};
@@ -139,8 +140,8 @@ pub(super) async fn connect(
     let remote = queue_jid.domain();
     let EncryptedStream { mut xml, id, mut features, chain, has_valid_certificate } =
         open_encrypted_stream(context, local, remote, steps).await?;
-    // Use a bidirectional stream only with a valid certificate. Otherwise only DNS authenticates the peer, which must then send its stanzas
-    // on its own stream, verified by dialback.
+    // Use a bidirectional stream only with a valid certificate. Otherwise only DNS authenticates the peer, which must
+    // then send its stanzas on its own stream, verified by dialback.
     let is_bidi = has_valid_certificate && features.child(BIDI_FEATURE_NAMESPACE, "bidi").is_some();
     if is_bidi {
         xml.send(&Element::new(BIDI_NAMESPACE, "bidi"));

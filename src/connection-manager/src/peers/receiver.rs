@@ -1,5 +1,6 @@
-//! The inbound direction of a stream: checks addresses (T55), and submits stanzas one batch at a time, so that they stay in order
-//! when a batch is retransmitted. A stanza beyond a limit gets an error and does not end the stream, which other senders share.
+//! The inbound direction of a stream: checks addresses (T55), and submits stanzas one batch at a time, so that they
+//! stay in order when a batch is retransmitted. A stanza beyond a limit gets an error and does not end the stream,
+//! which other senders share.
 
 use std::sync::Arc;
 
@@ -107,8 +108,8 @@ impl Receiver {
         Ok(())
     }
 
-    /// Handles a stanza with an invalid address or attribute. Its sender's address may be the invalid part, so a component gets the error
-    /// at its domain, and another server gets none.
+    /// Handles a stanza with an invalid address or attribute. Its sender's address may be the invalid part, so a
+    /// component gets the error at its domain, and another server gets none.
     pub(super) fn receive_rejected(&mut self, negotiated: &NegotiatedStream, rejected: RejectedStanza) {
         self.drop_stanza();
         let peer = negotiated.queue_jid.domain();
@@ -130,7 +131,8 @@ impl Receiver {
         self.next_message_id = None;
     }
 
-    /// Sends an error to whoever waits for the stanza's outcome: the requester for an IQ response, and otherwise the sender.
+    /// Sends an error to whoever waits for the stanza's outcome: the requester for an IQ response, and otherwise the
+    /// sender.
     fn refuse(&mut self, stanza: &Envelope, text: &str) {
         let from = stanza.from.as_ref().map(Jid::as_str);
         tracing::warn!(from, reason = text, "refused a peer's stanza");
@@ -159,7 +161,8 @@ impl Receiver {
         ));
     }
 
-    /// Submits the pending stanzas to a router. The future yields the new `stanzas_accepted`, or `None` if no router took them.
+    /// Submits the pending stanzas to a router. The future yields the new `stanzas_accepted`, or `None` if no router
+    /// took them.
     pub(super) fn submit_to_router(
         &mut self,
         context: &PeerContext,
@@ -213,7 +216,8 @@ fn check_addresses(
     Ok(from)
 }
 
-/// The size limit for this stanza. The stream's own limit is that of the largest stanza that any of its domains may send.
+/// The size limit for this stanza. The stream's own limit is that of the largest stanza that any of its domains may
+/// send.
 fn size_limit(context: &PeerContext, stanza: &Envelope, from: &Jid) -> usize {
     if stanza.kind == StanzaType::Iq(IqType::Result) && stanza.to.as_ref().is_some_and(Jid::is_domain) {
         context.config.stream_bytes_max(from.domain())

@@ -1,5 +1,5 @@
-//! The outbound direction of a peer stream: writes batches of stanzas from the peer's queue at the router, and tracks which batches the
-//! peer has acknowledged.
+//! The outbound direction of a peer stream: writes batches of stanzas from the peer's queue at the router, and tracks
+//! which batches the peer has acknowledged.
 
 use std::collections::{HashSet, VecDeque};
 use std::io::Write;
@@ -19,7 +19,8 @@ const RATE_MIN: usize = 1_000;
 /// The most ids in one generation of [`WrittenIds`] (P7).
 const IDS_PER_GENERATION_MAX: usize = 32_768;
 
-/// The ids of the stanzas that were written recently. A new shard leader sends those again whose acks it has not learned.
+/// The ids of the stanzas that were written recently. A new shard leader sends those again whose acks it has not
+/// learned.
 #[derive(Default)]
 struct WrittenIds {
     current: HashSet<u64>,
@@ -142,7 +143,8 @@ impl Sender {
         too_large
     }
 
-    /// Marks all written stanzas as acknowledged. Without stream management, a stanza counts as delivered once the socket has it.
+    /// Marks all written stanzas as acknowledged. Without stream management, a stanza counts as delivered once the
+    /// socket has it.
     pub(super) fn mark_flushed(&mut self) {
         self.acknowledge_up_to(self.stanzas_sent);
     }

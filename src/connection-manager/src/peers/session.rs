@@ -1,5 +1,5 @@
-//! An established stream with a server or a component. Acknowledgements follow XEP-0198, without resumption: after a lost connection, the
-//! peer's queue at the router resends the unacknowledged stanzas on a new stream.
+//! An established stream with a server or a component. Acknowledgements follow XEP-0198, without resumption: after a
+//! lost connection, the peer's queue at the router resends the unacknowledged stanzas on a new stream.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -28,7 +28,8 @@ use crate::metrics::LimitLabel;
 /// The namespace of bidirectional streams (XEP-0288).
 pub(super) const BIDI_NAMESPACE: &str = "urn:xmpp:bidi";
 pub(super) const BIDI_FEATURE_NAMESPACE: &str = "urn:xmpp:features:bidi";
-/// The namespace of Vesta's extension in which `<id/>` precedes a message, so that the receiver can deduplicate it across streams.
+/// The namespace of Vesta's extension in which `<id/>` precedes a message, so that the receiver can deduplicate it
+/// across streams.
 pub(super) const MESSAGE_IDS_NAMESPACE: &str = "urn:vesta:federation";
 
 const TIMEOUT_CHECK_INTERVAL: Duration = Duration::from_secs(20);
@@ -201,7 +202,8 @@ impl Session {
             tokio::select! {
                 bytes = self.xml.flush_and_read(may_read && !is_paused) => self.rate_limit(0, bytes?),
                 Some(accepted) = OptionFuture::from(self.pending_submit.as_mut()) => {
-                    // If the submission failed, leave a failed future in its place, so that `finish` acknowledges no later stanzas.
+                    // If the submission failed, leave a failed future in its place, so that `finish` acknowledges no
+                    // later stanzas.
                     self.pending_submit = accepted.is_none().then(|| Box::pin(async { None }) as _);
                     self.receiver.stanzas_accepted = accepted.ok_or_else(CloseCause::no_router)?;
                     self.answer_ack_request();
@@ -231,7 +233,8 @@ impl Session {
         limits.fold(self.context.config.stanza_bytes_max, usize::max)
     }
 
-    /// Applies a new configuration. A stream whose features have announced another stanza limit is closed, so that the peer opens a new one.
+    /// Applies a new configuration. A stream whose features have announced another stanza limit is closed, so that the
+    /// peer opens a new one.
     fn follow_configuration(&mut self) -> Result<(), CloseCause> {
         let is_current = |config: &Arc<_>| Arc::ptr_eq(config, &self.context.config);
         if self.context.shared.peers.config.load().as_ref().is_some_and(is_current) {
@@ -283,7 +286,8 @@ impl Session {
     fn handle_poll_reply(&mut self, reply: PeerReply) -> Result<(), CloseCause> {
         if reply.lease == 0 {
             self.negotiated.is_sending = false;
-            // The router does not let this stream send. A bidirectional stream still stays open, because the peer may be sending on it.
+            // The router does not let this stream send. A bidirectional stream still stays open, because the peer may
+            // be sending on it.
             match self.negotiated.is_component() {
                 true => {
                     return Err(CloseCause::refused(StreamCondition::Conflict, "the component has too many instances"));
@@ -293,7 +297,8 @@ impl Session {
             }
             return Ok(());
         }
-        // Confirm a component's handshake only now that its stream holds a lease on the outgoing queue, so that stanzas can reach it.
+        // Confirm a component's handshake only now that its stream holds a lease on the outgoing queue, so that stanzas
+        // can reach it.
         if let Some(greeting) = self.negotiated.greeting_stanzas.take() {
             self.xml.write("<handshake/>");
             greeting.iter().for_each(|stanza| stanza.write(&mut self.xml.output, None));
@@ -388,7 +393,8 @@ impl Session {
         Ok(())
     }
 
-    /// Answers a pending `<r/>` with the current count. The request stays pending until a router has accepted all stanzas before it.
+    /// Answers a pending `<r/>` with the current count. The request stays pending until a router has accepted all
+    /// stanzas before it.
     fn answer_ack_request(&mut self) {
         if self.read_count_at_ack_request.is_some() && self.closes_at.is_none() {
             management::write_answer(&mut self.xml.output, self.receiver.handled_count());
@@ -396,7 +402,8 @@ impl Session {
         }
     }
 
-    /// Whether a pair of domains is authenticated on this stream, or may still be. Another pair's failure must then not close it.
+    /// Whether a pair of domains is authenticated on this stream, or may still be. Another pair's failure must then not
+    /// close it.
     fn is_in_use(&self) -> bool {
         !self.is_unauthenticated() || !self.dialbacks.is_empty()
     }
@@ -462,7 +469,8 @@ impl Session {
         }
         if self.negotiated.authenticated_domains.is_empty() {
             let queue_jid = queue_address(&request.local_domain, &request.remote_domain)?;
-            // Send on this stream only if dialback authenticated the domains in the stream header, for which the certificate was checked.
+            // Send on this stream only if dialback authenticated the domains in the stream header, for which the
+            // certificate was checked.
             self.negotiated.sends_after_sm_negotiation &= queue_jid == self.negotiated.queue_jid;
             self.negotiated.queue_jid = queue_jid;
             self.negotiated.auth_method = if request.has_valid_certificate { "certificate" } else { "dialback" }.into();
@@ -472,7 +480,8 @@ impl Session {
         Ok(())
     }
 
-    /// Charges input to the rate limits, and pauses reading if one is exceeded. Components are trusted and never paused.
+    /// Charges input to the rate limits, and pauses reading if one is exceeded. Components are trusted and never
+    /// paused.
     fn rate_limit(&mut self, stanzas: usize, bytes: usize) {
         let now = Instant::now();
         let [stanza_bucket, byte_bucket] = &mut self.rate_limits;

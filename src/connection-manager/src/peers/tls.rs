@@ -1,5 +1,5 @@
-//! TLS with other servers. The handshake accepts any certificate whose key the peer holds. The chain is checked afterwards, when the
-//! peer's domain, and therefore its policy, is known (T53).
+//! TLS with other servers. The handshake accepts any certificate whose key the peer holds. The chain is checked
+//! afterwards, when the peer's domain, and therefore its policy, is known (T53).
 
 use std::sync::Arc;
 

@@ -127,7 +127,8 @@ impl XmlStream {
         self.has_header = false;
     }
 
-    /// Takes the connection out for a TLS handshake. Data that came before the handshake must not count as protected (T6).
+    /// Takes the connection out for a TLS handshake. Data that came before the handshake must not count as protected
+    /// (T6).
     pub(super) async fn take_io(&mut self) -> Result<Box<dyn Io>, CloseCause> {
         self.flush().await?;
         if !self.input.0[self.input.1..].trim_ascii().is_empty() {
@@ -185,8 +186,8 @@ impl XmlStream {
         std::future::poll_fn(|cx| self.poll_flush(cx)).await
     }
 
-    /// Writes and reads concurrently, until the output is flushed or, with `may_read`, there is input to [scan](XmlStream::scan). Returns
-    /// the number of bytes read. This method is cancel safe.
+    /// Writes and reads concurrently, until the output is flushed or, with `may_read`, there is input to
+    /// [scan](XmlStream::scan). Returns the number of bytes read. This method is cancel safe.
     pub(super) async fn flush_and_read(&mut self, may_read: bool) -> Result<usize, CloseCause> {
         std::future::poll_fn(|cx| {
             if !self.output.is_empty() && self.poll_flush(cx)?.is_ready() {
@@ -270,7 +271,8 @@ impl XmlStream {
         }
     }
 
-    /// Shuts down the write side and briefly discards input. A socket closed with unread input is reset, and the peer would miss the error.
+    /// Shuts down the write side and briefly discards input. A socket closed with unread input is reset, and the peer
+    /// would miss the error.
     pub(super) async fn shut_down(&mut self) {
         let linger = async {
             self.flush().await?;

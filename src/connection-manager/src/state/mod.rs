@@ -150,8 +150,8 @@ impl ManagerState {
         self.login_queue.run(step, admitted).await?.ok_or_else(|| self.login_queue.record_overload())
     }
 
-    /// Whether `entity` belongs to a virtual host or to a service on a subdomain of one. Only the server may assert data in such an
-    /// entity's name (T25).
+    /// Whether `entity` belongs to a virtual host or to a service on a subdomain of one. Only the server may assert
+    /// data in such an entity's name (T25).
     pub(crate) fn is_local_entity(&self, entity: &Jid) -> bool {
         let domain = entity.domain();
         self.feature_offer.load().hosts.iter().any(|host| {

@@ -64,7 +64,8 @@ impl Peers {
         }
     }
 
-    /// Closes all peer streams gracefully. Other connection managers take over sending the stanzas queued for those peers.
+    /// Closes all peer streams gracefully. Other connection managers take over sending the stanzas queued for those
+    /// peers.
     pub(crate) async fn stop(&self) {
         if self.config.load().is_some() {
             // Wait, so that the unavailable presence of the sessions that have just ended is still sent.

@@ -14,7 +14,8 @@ const SUBDOMAIN: &str = "shared-state";
 /// How long the lease of a job outlasts a manager that has stopped.
 const JOB_LEASE_DURATION: Duration = Duration::from_secs(30);
 
-/// Access to the key-value pairs and leases that connection managers share. They are stored under the first virtual host.
+/// Access to the key-value pairs and leases that connection managers share. They are stored under the first virtual
+/// host.
 #[derive(Clone, Copy)]
 pub(crate) struct SharedState<'a> {
     shared: &'a ManagerState,
@@ -34,12 +35,14 @@ impl<'a> SharedState<'a> {
         self.send_request(key, Put { text: value.into() }).await
     }
 
-    /// Acquires a lease unless one is active. It is neither renewed nor released, so it also limits how often a job is attempted.
+    /// Acquires a lease unless one is active. It is neither renewed nor released, so it also limits how often a job is
+    /// attempted.
     pub(crate) async fn try_lease(self, key: &str, duration: Duration) -> Result<bool, StanzaError> {
         self.request_lease(key, &encode_hex(&crate::random::bytes::<8>()), duration).await
     }
 
-    /// Runs `job` under a lease, which is renewed meanwhile and released afterwards. `None` if another holder has the lease, or takes it over.
+    /// Runs `job` under a lease, which is renewed meanwhile and released afterwards. `None` if another holder has the
+    /// lease, or takes it over.
     pub(crate) async fn with_lease<T>(self, key: &str, job: impl Future<Output = T>) -> Result<Option<T>, StanzaError> {
         let holder = encode_hex(&crate::random::bytes::<8>());
         if !self.request_lease(key, &holder, JOB_LEASE_DURATION).await? {

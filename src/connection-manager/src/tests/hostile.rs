@@ -320,7 +320,8 @@ fn t25_server_only_elements_are_stripped_from_client_stanzas() {
     });
 }
 
-/// XEP-0045 §7.9: a client may add a delay in its own name, to continue a chat's history in a room, but not in anyone else's name.
+/// XEP-0045 §7.9: a client may add a delay in its own name, to continue a chat's history in a room, but not in anyone
+/// else's name.
 #[test]
 fn t25_client_may_add_a_delay_element_only_from_its_own_jid() {
     run(async {

@@ -60,7 +60,8 @@ fn stanzas_queued_behind_throttled_presence_survive_a_disconnect() {
     });
 }
 
-/// Throttled sessions alternate, so the other session's joins would arrive in between if the first session still waited.
+/// Throttled sessions alternate, so the other session's joins would arrive in between if the first session still
+/// waited.
 #[test]
 fn user_message_or_stream_end_stops_the_wait() {
     for urgent in ["<message to='romeo@example.com'><body>Hello</body></message>", "</stream:stream>"] {

@@ -1,7 +1,7 @@
 //! Black-box tests of the connection manager, with real loopback sockets on one side and scripted routers on the other.
 //!
-//! [`Fixture`] starts a manager. [`Router`] exchanges raw frames at the router's end of a link, and [`Client`] exchanges raw XML. No test
-//! sleeps: each step waits for an expected output.
+//! [`Fixture`] starts a manager. [`Router`] exchanges raw frames at the router's end of a link, and [`Client`]
+//! exchanges raw XML. No test sleeps: each step waits for an expected output.
 
 mod client;
 mod drain;

@@ -26,8 +26,8 @@ fn resumed_xml(previous: &str, handled: u32) -> String {
     format!("<resumed xmlns='urn:xmpp:sm:3' previd='{previous}' h='{handled}'/>")
 }
 
-/// Returns Juliet's resumable stream, its resumption id, and the digest of the id's secret as sent to the router. The router has accepted
-/// one frame.
+/// Returns Juliet's resumable stream, its resumption id, and the digest of the id's secret as sent to the router. The
+/// router has accepted one frame.
 pub(super) async fn resumable_client(world: &Fixture, router: &mut Router) -> (Client, String, ResumptionDigest) {
     let mut juliet = world.connect_juliet(router).await;
     juliet.send(SM_ENABLE_XML).await;
@@ -69,7 +69,8 @@ async fn expect_detached(router: &mut Router) {
     assert!(matches!(frame, ToRouter::Detached { session: id, epoch: Epoch(1) } if id == session_id(7)), "{frame:?}");
 }
 
-/// Both sides start counting at the same stanza, and the client is offered resumption only after the router knows of it.
+/// Both sides start counting at the same stanza, and the client is offered resumption only after the router knows of
+/// it.
 #[test]
 fn sm_enabled_waits_for_router_confirmation_and_precedes_later_stanzas() {
     run(async {
@@ -158,7 +159,8 @@ fn session_resumes_on_a_new_connection_without_losing_stanzas() {
     });
 }
 
-/// A new shard leader lacks the stanzas that the client has not acknowledged, so the manager sends it copies (guarantee P1).
+/// A new shard leader lacks the stanzas that the client has not acknowledged, so the manager sends it copies (guarantee
+/// P1).
 #[test]
 fn unacked_stanzas_are_restored_to_a_new_leader() {
     run(async {
@@ -241,7 +243,8 @@ fn invalid_resumption_id_is_refused_and_the_client_can_still_bind() {
     });
 }
 
-/// XEP-0198 §5: `<failed/>` makes a client abandon its session, so a transient failure closes the stream to allow a retry.
+/// XEP-0198 §5: `<failed/>` makes a client abandon its session, so a transient failure closes the stream to allow a
+/// retry.
 #[test]
 fn transient_resume_failure_closes_the_stream_but_keeps_the_session() {
     run(async {
@@ -255,7 +258,8 @@ fn transient_resume_failure_closes_the_stream_but_keeps_the_session() {
     });
 }
 
-/// The client may have resumed on another stream meanwhile, and a late resumption would take the session from that stream.
+/// The client may have resumed on another stream meanwhile, and a late resumption would take the session from that
+/// stream.
 #[test]
 fn pending_resume_is_abandoned_when_the_client_disconnects() {
     run(async {

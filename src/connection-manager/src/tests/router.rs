@@ -94,7 +94,8 @@ pub(super) fn chat_message(body: &str) -> Arc<Envelope> {
 }
 
 impl Router {
-    /// Answers the manager's hello as node `node`. The routers at `addresses` are numbered from 1, and node 1 leads in term 1.
+    /// Answers the manager's hello as node `node`. The routers at `addresses` are numbered from 1, and node 1 leads in
+    /// term 1.
     pub(super) async fn send_welcome(&mut self, node: u64, addresses: &[&str]) {
         let ToRouter::Hello { version: PROTOCOL_VERSION, .. } = self.next_frame().await else { panic!("no hello") };
         let info = |(at, address): (usize, &&str)| RouterInfo {

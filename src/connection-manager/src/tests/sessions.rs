@@ -112,8 +112,8 @@ fn sequence_gap_triggers_an_announcement_and_retransmission() {
     });
 }
 
-/// The manager also reports the messages received by clients without XEP-0198. Otherwise, retransmitted room messages would be wrongly
-/// treated as received.
+/// The manager also reports the messages received by clients without XEP-0198. Otherwise, retransmitted room messages
+/// would be wrongly treated as received.
 #[test]
 fn p2_new_leader_is_told_which_messages_the_session_received() {
     run(async {
@@ -142,7 +142,8 @@ fn p6_frames_of_an_older_term_or_another_epoch_are_refused() {
     run(async {
         let (_world, mut router, mut juliet) = Fixture::with_juliet().await;
         router.deliver(7, 4, 1, chat_message("of term 4")).await;
-        // The manager must announce the session to the newer term's leader, which then continues from the announced position.
+        // The manager must announce the session to the newer term's leader, which then continues from the announced
+        // position.
         loop {
             if let ToRouter::Announce { last_received: received, term, .. } = router.next_frame().await {
                 assert_eq!((received, term), (Sequence(0), Term(4)));
@@ -200,8 +201,8 @@ async fn read_receipts(router: &mut Router, up_to: u64) -> (u64, Vec<u64>) {
     (last, refused)
 }
 
-/// The manager refuses a stanza for a session that has just ended. The router then holds the only copy until it learns that the session has
-/// ended (guarantee P1).
+/// The manager refuses a stanza for a session that has just ended. The router then holds the only copy until it learns
+/// that the session has ended (guarantee P1).
 #[test]
 fn frame_addressed_only_to_ended_sessions_is_refused() {
     run(async {
@@ -264,8 +265,8 @@ fn p3_new_leader_gets_unaccepted_stanzas_in_order_and_exactly_once() {
         verona.send_accepted(7, 1).await;
 
         padua.send(ToManager::Leaders(vec![leader(2, 2)])).await;
-        // `accepted` is 1 only if the manager read the old leader's ack before the leader change. The new leader's reply gives the current
-        // number.
+        // `accepted` is 1 only if the manager read the old leader's ack before the leader change. The new leader's
+        // reply gives the current number.
         let (received, accepted) = expect_announcement(&mut padua).await;
         assert!(received == 1 && accepted <= 1);
         juliet.send("<message id='5'/>").await;
@@ -523,7 +524,8 @@ fn plaintext_connection_works_when_tls_is_not_required() {
     });
 }
 
-/// XEP-0352: the router is told of each change of client state, and again whenever the session is announced to a shard leader.
+/// XEP-0352: the router is told of each change of client state, and again whenever the session is announced to a shard
+/// leader.
 #[test]
 fn csi_state_is_sent_to_the_leader_on_change_and_after_each_announcement() {
     run(async {

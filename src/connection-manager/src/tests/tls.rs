@@ -1,4 +1,5 @@
-//! Tests of TLS from the client's side: the hybrid key exchange group, SNI, ALPN, certificate reload and channel bindings.
+//! Tests of TLS from the client's side: the hybrid key exchange group, SNI, ALPN, certificate reload and channel
+//! bindings.
 
 use std::path::Path;
 use std::time::Duration;

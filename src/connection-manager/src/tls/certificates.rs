@@ -79,7 +79,8 @@ impl Entry {
         self.upload.load_full().map_or_else(|| self.host_tls.load_full(), |upload| upload.host_tls.clone())
     }
 
-    /// Uses an uploaded chain and key if they cover this entry's name, and otherwise returns to the entry's own certificate.
+    /// Uses an uploaded chain and key if they cover this entry's name, and otherwise returns to the entry's own
+    /// certificate.
     fn set_upload(&self, provider: &Arc<CryptoProvider>, pem: Option<&[u8]>) -> Result<(), TlsError> {
         let host = &self.files.host;
         let origin = Path::new("(uploaded)");
@@ -124,8 +125,8 @@ impl Entry {
 }
 
 impl Certificates {
-    /// Loads all certificates, and generates self-signed ones for hosts that have none. `hosts` must not be empty. The first host's
-    /// certificate is the default for clients that send no server name or an unknown one.
+    /// Loads all certificates, and generates self-signed ones for hosts that have none. `hosts` must not be empty. The
+    /// first host's certificate is the default for clients that send no server name or an unknown one.
     ///
     /// # Errors
     /// A file is missing or invalid.
@@ -192,7 +193,8 @@ impl Certificates {
         }
     }
 
-    /// Uses a new certificate for a host that has none configured. It replaces the self-signed one on disk, if there is one.
+    /// Uses a new certificate for a host that has none configured. It replaces the self-signed one on disk, if there is
+    /// one.
     pub(crate) fn install(&self, host: &str, chain: &str, key: &str) -> Result<(), TlsError> {
         let Some(entry) = self.hosts.read().get(&server_name(host)).cloned() else { return Ok(()) };
         entry.host_tls.store(Arc::new(parse_host_tls(&self.provider, &entry.files, chain.as_bytes(), key.as_bytes())?));
@@ -264,7 +266,8 @@ fn load_host_tls(provider: &Arc<CryptoProvider>, files: &HostCertificate) -> Res
     parse_host_tls(provider, files, &read_file(&files.certificate)?, &read_file(&files.key)?)
 }
 
-/// Builds a host's TLS configuration from PEM data. `files` only supplies the host name and the paths for error messages.
+/// Builds a host's TLS configuration from PEM data. `files` only supplies the host name and the paths for error
+/// messages.
 fn parse_host_tls(
     provider: &Arc<CryptoProvider>,
     files: &HostCertificate,
@@ -287,8 +290,8 @@ fn parse_host_tls(
             .with_client_cert_verifier(verifier)
             .with_cert_resolver(Arc::new(SingleCertAndKey::from(certified_key.clone())));
         config.alpn_protocols = vec![ALPN.to_vec()];
-        // Stateless tickets (RFC 8446 §4.6.1) save a returning client half the handshake. One ticket is enough, because each
-        // resumed connection issues a new one.
+        // Stateless tickets (RFC 8446 §4.6.1) save a returning client half the handshake. One ticket is enough, because
+        // each resumed connection issues a new one.
         config.ticketer = Ticketer::new()?;
         config.send_tls13_tickets = 1;
         Ok(config)

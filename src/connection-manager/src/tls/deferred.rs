@@ -1,8 +1,8 @@
-//! A verifier that accepts any certificate whose key the peer holds. The caller checks the chain after the handshake, when it knows
-//! the domain.
+//! A verifier that accepts any certificate whose key the peer holds. The caller checks the chain after the handshake,
+//! when it knows the domain.
 //!
-//! rustls cannot parse some certificates, such as those of X.509 version 1. Their chain check always fails, but the handshake succeeds,
-//! so that the peer can authenticate by dialback or by a password.
+//! rustls cannot parse some certificates, such as those of X.509 version 1. Their chain check always fails, but the
+//! handshake succeeds, so that the peer can authenticate by dialback or by a password.
 
 use std::sync::Arc;
 

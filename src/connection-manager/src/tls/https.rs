@@ -11,8 +11,8 @@ use rustls::sign::CertifiedKey;
 use super::config::TlsConfig;
 use super::{Certificates, TlsError};
 
-/// Certificates by host. A server name gets its own certificate, or else that of its nearest parent, or else the first host's. Clones
-/// share the certificates, and a change takes effect for the next handshake.
+/// Certificates by host. A server name gets its own certificate, or else that of its nearest parent, or else the first
+/// host's. Clones share the certificates, and a change takes effect for the next handshake.
 #[derive(Clone, Debug)]
 pub struct HttpsCertificates(pub(crate) Arc<Certificates>);
 

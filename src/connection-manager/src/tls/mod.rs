@@ -1,11 +1,11 @@
 //! TLS towards clients: rustls on aws-lc-rs, TLS 1.2 and 1.3, preferring the hybrid group X25519MLKEM768.
 //!
-//! The server name in the ClientHello selects the virtual host's certificate ([`certificates`]). A host without one gets a self-signed one
-//! ([`self_signed`]). The [`ChannelBindings`] come from the connection and the certificate used in its handshake, so a concurrent reload
-//! does not affect them.
+//! The server name in the ClientHello selects the virtual host's certificate ([`certificates`]). A host without one
+//! gets a self-signed one ([`self_signed`]). The [`ChannelBindings`] come from the connection and the certificate used
+//! in its handshake, so a concurrent reload does not affect them.
 //!
-//! The client chooses the cipher suite. Forcing AES-128 would make some handshakes slightly cheaper, but phones already prefer the cheaper
-//! suite, and a client may want a stronger one.
+//! The client chooses the cipher suite. Forcing AES-128 would make some handshakes slightly cheaper, but phones already
+//! prefer the cheaper suite, and a client may want a stronger one.
 
 pub(crate) mod certificates;
 pub(crate) mod client_certificates;
@@ -113,8 +113,8 @@ pub(crate) async fn accept_web(
     Ok(stream)
 }
 
-/// Exports the `tls-exporter` binding (RFC 9266 §2), for TLS 1.3 only. Under TLS 1.2 it is unsafe without the extended master secret
-/// (§4.2).
+/// Exports the `tls-exporter` binding (RFC 9266 §2), for TLS 1.3 only. Under TLS 1.2 it is unsafe without the extended
+/// master secret (§4.2).
 fn tls_exporter_binding(connection: &rustls::ServerConnection) -> Option<Vec<u8>> {
     if connection.protocol_version() != Some(ProtocolVersion::TLSv1_3) {
         return None;

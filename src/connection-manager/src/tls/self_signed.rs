@@ -1,7 +1,8 @@
 //! Generates a certificate for a virtual host that has none configured, so that the first start needs no set-up.
 //!
-//! Some clients cannot accept a self-signed certificate, but can trust a CA. So each host gets a CA of its own. Trusting it is safe: it
-//! is name-constrained to that host, and its key is discarded once it has signed the certificate.
+//! Some clients cannot accept a self-signed certificate, but can trust a CA. So each host gets a CA of its own.
+//! Trusting it is safe: it is name-constrained to that host, and its key is discarded once it has signed the
+//! certificate.
 
 use std::fs::{self, OpenOptions};
 use std::io::Write;
@@ -69,8 +70,8 @@ pub(super) struct IssuedCertificate {
     ca: String,
 }
 
-/// Generates a CA and a certificate for `host`. The host is the certificate's only name. The keys are ECDSA P-384, because iksemel has
-/// no smaller curve.
+/// Generates a CA and a certificate for `host`. The host is the certificate's only name. The keys are ECDSA P-384,
+/// because iksemel has no smaller curve.
 pub(super) fn generate(host: &str) -> Result<IssuedCertificate, TlsError> {
     let failed = |error: &dyn std::fmt::Display| TlsError::SelfSigningFailed {
         host: host.to_owned(),
@@ -86,8 +87,8 @@ fn issue(name: &str) -> Result<IssuedCertificate, rcgen::Error> {
         subject.push(DnType::CommonName, common_name);
         subject
     };
-    // Later dates have another encoding (RFC 5280 §4.1.2.5), which SleekXMPP cannot parse. Botan, and so biboumi, aborts
-    // if a trusted CA has rcgen's default, the year 4096.
+    // Later dates have another encoding (RFC 5280 §4.1.2.5), which SleekXMPP cannot parse. Botan, and so biboumi,
+    // aborts if a trusted CA has rcgen's default, the year 4096.
     let not_after = rcgen::date_time_ymd(2049, 12, 31);
     let mut ca = CertificateParams::default();
     ca.not_after = not_after;
@@ -111,7 +112,8 @@ fn issue(name: &str) -> Result<IssuedCertificate, rcgen::Error> {
     })
 }
 
-/// Restricts the CA to `name`. Both DNS names and IP addresses need a constraint, or they are unrestricted (RFC 5280 §4.2.1.10).
+/// Restricts the CA to `name`. Both DNS names and IP addresses need a constraint, or they are unrestricted (RFC
+/// 5280 §4.2.1.10).
 fn name_constraints(name: &str) -> NameConstraints {
     let subnet = |address, prefix| GeneralSubtree::IpAddress(CidrSubnet::from_addr_prefix(address, prefix));
     match name.parse::<IpAddr>() {

@@ -45,7 +45,8 @@ impl TrustStore {
         })
     }
 
-    /// Verifies a chain as a server certificate, even if the peer was the TLS client, because public CAs issue no client certificates.
+    /// Verifies a chain as a server certificate, even if the peer was the TLS client, because public CAs issue no
+    /// client certificates.
     pub(crate) fn verify(&self, chain: &[CertificateDer<'_>], domain: &str) -> Result<(), Notice> {
         let (leaf, intermediates) = chain.split_first().ok_or("no certificate was presented")?;
         let verifier = self.verifier.as_ref().ok_or("this system trusts no CA; set federation.ca")?;

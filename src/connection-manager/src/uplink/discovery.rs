@@ -1,7 +1,7 @@
 //! Router discovery. The first router that answers under a configured name reports the other routers and later changes.
 //!
-//! The configured names are tried again when no link is left. A name may resolve to all routers, so a link made through it can lead to any
-//! of them. The other routers are dialled at their own addresses ([`super::peer`]).
+//! The configured names are tried again when no link is left. A name may resolve to all routers, so a link made through
+//! it can lead to any of them. The other routers are dialled at their own addresses ([`super::peer`]).
 
 use std::sync::Arc;
 
@@ -56,8 +56,9 @@ impl Uplink {
         }
     }
 
-    /// Waits until no router at `address` is linked, and returns the one to dial there. `None`: no router has that address any more.
-    /// Two routers are listed at one address while one of them is down and the other has inherited its IP address.
+    /// Waits until no router at `address` is linked, and returns the one to dial there. `None`: no router has that
+    /// address any more. Two routers are listed at one address while one of them is down and the other has inherited
+    /// its IP address.
     pub(super) async fn next_router_to_dial(&self, address: &str) -> Option<RouterInfo> {
         let at_address =
             || self.routers.lock().iter().filter(|it| *it.address == *address).cloned().collect::<Vec<_>>();

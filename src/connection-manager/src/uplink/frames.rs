@@ -26,7 +26,8 @@ impl Uplink {
             }
             ToManager::Leaders(leaders) => {
                 self.update_leaders(leaders.iter().copied());
-                // The manager may have announced sessions to a newly elected router before it was ready to lead. Announce them again.
+                // The manager may have announced sessions to a newly elected router before it was ready to lead.
+                // Announce them again.
                 leaders.iter().filter(|it| it.node == Some(link.node)).for_each(|it| self.reannounce_shard(it.shard));
             }
             ToManager::Answered { request, .. }
@@ -115,8 +116,9 @@ impl Uplink {
         }
     }
 
-    /// Delivers a stanza to its target sessions. Returns `false` to refuse the stanza, if a session must get it from another leader or all
-    /// the sessions have ended. The router then has the only copy, and handles the stanza when it learns of the refusal.
+    /// Delivers a stanza to its target sessions. Returns `false` to refuse the stanza, if a session must get it from
+    /// another leader or all the sessions have ended. The router then has the only copy, and handles the stanza when it
+    /// learns of the refusal.
     fn deliver(
         &self,
         link: &Arc<RouterLink>,
@@ -164,8 +166,9 @@ impl Uplink {
         is_handled && !is_refused
     }
 
-    /// Announces the targets of a refused stanza to the new leader. The task that has learnt the new term may not have reached them yet.
-    /// Until then the former leader could accept a request whose answer was refused, and nobody would answer it again.
+    /// Announces the targets of a refused stanza to the new leader. The task that has learnt the new term may not have
+    /// reached them yet. Until then the former leader could accept a request whose answer was refused, and nobody would
+    /// answer it again.
     fn leave_former_leader(&self, link: &Arc<RouterLink>, shard: ShardId, targets: &[DeliveryTarget]) {
         let sessions =
             targets.iter().filter_map(|it| self.sessions.find(SessionId { shard, number: it.session_number }));

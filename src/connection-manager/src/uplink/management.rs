@@ -1,8 +1,8 @@
 //! XEP-0198 state of one session's stream: acks owed to the client, ack requests sent to it, and its unacked stanzas.
 //!
-//! A client that cannot resume is asked for an ack immediately, so that few stanzas are delivered twice if its connection breaks. A client
-//! that can resume is asked when [`ACK_REQUEST_THRESHOLD_STANZAS`] stanzas are unacked. With fewer, it is asked at the periodic check of
-//! idle sessions.
+//! A client that cannot resume is asked for an ack immediately, so that few stanzas are delivered twice if its
+//! connection breaks. A client that can resume is asked when [`ACK_REQUEST_THRESHOLD_STANZAS`] stanzas are unacked.
+//! With fewer, it is asked at the periodic check of idle sessions.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -14,18 +14,20 @@ use vesta_xmpp::management::{Counters, HandledCountTooHigh, Resumable};
 
 /// A resumable client is asked for an ack when this many stanzas are unacked.
 const ACK_REQUEST_THRESHOLD_STANZAS: u64 = 8;
-/// An ack is requested after this many bytes even while an earlier request is unanswered. The acks show that a slow client is still
-/// reading, so under a flood the router rejects the excess stanzas instead of ending that client's session.
+/// An ack is requested after this many bytes even while an earlier request is unanswered. The acks show that a slow
+/// client is still reading, so under a flood the router rejects the excess stanzas instead of ending that client's
+/// session.
 const ACK_REQUEST_THRESHOLD_BYTES: u32 = 32 * 1024;
-/// When this many bytes for a client are unwritten or unacked, bursts of its own stanzas are throttled. Even with the responses in flight,
-/// the router's queue for that client stays below 4 MiB.
+/// When this many bytes for a client are unwritten or unacked, bursts of its own stanzas are throttled. Even with the
+/// responses in flight, the router's queue for that client stays below 4 MiB.
 pub(crate) const BACKLOG_THRESHOLD_BYTES: usize = 1024 * 1024;
-/// When a client has not acknowledged this many stanzas, bursts of its own stanzas are throttled. The router's queue for that client holds
-/// 2,000.
+/// When a client has not acknowledged this many stanzas, bursts of its own stanzas are throttled. The router's queue
+/// for that client holds 2,000.
 const BACKLOG_THRESHOLD_STANZAS: usize = 900;
 /// After this many periodic checks without an ack, a client is no longer throttled for its backlog of unacked stanzas.
 const STALLED_SWEEPS_MAX: u8 = 2;
-/// Limits on one chunk of unacked stanzas that is copied to a new shard leader: the number of stanzas, and the approximate bytes.
+/// Limits on one chunk of unacked stanzas that is copied to a new shard leader: the number of stanzas, and the
+/// approximate bytes.
 const RESTORE_CHUNK_STANZAS: usize = 64;
 const RESTORE_CHUNK_BYTES: usize = 256 * 1024;
 
@@ -33,8 +35,8 @@ const RESTORE_CHUNK_BYTES: usize = 256 * 1024;
 #[derive(Debug)]
 pub(super) struct StreamManagement {
     counters: Counters,
-    /// Whether the client requested an ack before the router had accepted all its stanzas. The client gets another ack when the count grows
-    /// (XEP-0198 §4).
+    /// Whether the client requested an ack before the router had accepted all its stanzas. The client gets another ack
+    /// when the count grows (XEP-0198 §4).
     pub(super) owes_ack: bool,
     /// Whether an ack request to the client is unanswered.
     awaits_ack: bool,
@@ -46,8 +48,8 @@ pub(super) struct StreamManagement {
     ack_requested_up_to: u64,
     /// The bytes queued for the client since the last ack request.
     bytes_since_ack_request: u32,
-    /// The stanzas that the client has not acknowledged, oldest first. The router keeps the same stanzas in the session's outbox, whose
-    /// limit therefore bounds this queue.
+    /// The stanzas that the client has not acknowledged, oldest first. The router keeps the same stanzas in the
+    /// session's outbox, whose limit therefore bounds this queue.
     unacked_queue: VecDeque<Arc<Envelope>>,
     /// The bytes of `unacked_queue`.
     unacked_bytes: usize,
@@ -71,7 +73,8 @@ pub(super) struct StreamManagement {
 pub(super) enum Resumption {
     /// The client did not request resumption, or it is not allowed.
     Never,
-    /// The client has requested resumption. It gets `<enabled/>` once the router has accepted the frame with this sequence number.
+    /// The client has requested resumption. It gets `<enabled/>` once the router has accepted the frame with this
+    /// sequence number.
     Requested(Sequence, Box<Resumable>),
     /// Granted to the client, for this many seconds after the loss of its connection.
     Granted(u32),
@@ -110,8 +113,8 @@ impl StreamManagement {
         }
     }
 
-    /// Handles the client's `<r/>`, and returns the `h` value for the stanzas that the router has accepted, up to `accepted`.
-    /// `has_unaccepted` says whether later stanzas still await the router.
+    /// Handles the client's `<r/>`, and returns the `h` value for the stanzas that the router has accepted, up to
+    /// `accepted`. `has_unaccepted` says whether later stanzas still await the router.
     pub(super) fn handle_ack_request(&mut self, accepted: Sequence, has_unaccepted: bool) -> u32 {
         self.owes_ack = has_unaccepted;
         self.counters.handled(accepted.0)
@@ -124,8 +127,8 @@ impl StreamManagement {
         owed.then(|| self.counters.handled(accepted.0))
     }
 
-    /// Returns the resumption details for `<enabled/>` once the router's ack, `accepted`, covers the frame that requested resumption. Later
-    /// calls return `None`.
+    /// Returns the resumption details for `<enabled/>` once the router's ack, `accepted`, covers the frame that
+    /// requested resumption. Later calls return `None`.
     pub(super) fn take_resumption_grant(&mut self, accepted: Sequence) -> Option<Box<Resumable>> {
         if !matches!(&self.resumption, Resumption::Requested(sequence, _) if *sequence <= accepted) {
             return None;
@@ -155,8 +158,8 @@ impl StreamManagement {
         self.counters.handled(accepted.0)
     }
 
-    /// Whether to request an ack along with the output up to `sent`. Only one request is outstanding at a time, so a busy stream has one
-    /// per round trip and each answer reports progress.
+    /// Whether to request an ack along with the output up to `sent`. Only one request is outstanding at a time, so a
+    /// busy stream has one per round trip and each answer reports progress.
     pub(super) fn should_request_ack(&mut self, sent: Sequence) -> bool {
         let threshold = match self.resumption {
             Resumption::Never => 1,
@@ -182,7 +185,8 @@ impl StreamManagement {
         is_due
     }
 
-    /// Whether an ack request must directly follow the stanza `sent`, because [`ACK_REQUEST_THRESHOLD_BYTES`] is reached.
+    /// Whether an ack request must directly follow the stanza `sent`, because [`ACK_REQUEST_THRESHOLD_BYTES`] is
+    /// reached.
     pub(super) fn should_request_ack_mid_batch(&mut self, sent: Sequence) -> bool {
         let is_due = self.bytes_since_ack_request >= ACK_REQUEST_THRESHOLD_BYTES
             && !matches!(self.resumption, Resumption::Requested(..));
@@ -222,7 +226,8 @@ impl StreamManagement {
         Ok(())
     }
 
-    /// The seconds for which periodic checks have found an ack request unanswered. They start again unless the socket `is_being_read`.
+    /// The seconds for which periodic checks have found an ack request unanswered. They start again unless the socket
+    /// `is_being_read`.
     pub(super) fn ack_delay_s(&mut self, now_s: u32, is_being_read: bool) -> u32 {
         if self.awaits_ack && is_being_read {
             self.ack_awaited_since_s.get_or_insert(now_s);
@@ -261,14 +266,14 @@ impl StreamManagement {
         matches!(self.resumption, Resumption::Requested(..))
     }
 
-    /// Counts a periodic check that found a backlog of unacked stanzas. A client that never acks is not throttled forever: its queue at the
-    /// router overflows instead.
+    /// Counts a periodic check that found a backlog of unacked stanzas. A client that never acks is not throttled
+    /// forever: its queue at the router overflows instead.
     pub(super) fn count_stalled_sweep(&mut self) {
         self.stalled_sweeps += u8::from(self.has_backlog());
     }
 
-    /// Schedules copies of the unacked stanzas up to `received` to be sent to a new shard leader. `None` means that the leader does not
-    /// need them.
+    /// Schedules copies of the unacked stanzas up to `received` to be sent to a new shard leader. `None` means that the
+    /// leader does not need them.
     pub(super) fn schedule_restore(&mut self, received: Option<Sequence>) {
         self.restore_up_to = if self.unacked_queue.is_empty() { None } else { received };
     }
@@ -278,8 +283,8 @@ impl StreamManagement {
         self.restore_up_to.is_some()
     }
 
-    /// The next chunk of unacked stanzas to copy to a new shard leader: the sequence number of its last stanza, and its stanzas, oldest
-    /// first. The newest chunk comes first.
+    /// The next chunk of unacked stanzas to copy to a new shard leader: the sequence number of its last stanza, and its
+    /// stanzas, oldest first. The newest chunk comes first.
     pub(super) fn next_restore_chunk(&mut self) -> Option<(Sequence, Vec<Arc<Envelope>>)> {
         let last = self.restore_up_to.take()?;
         let end =

@@ -14,9 +14,9 @@
 //! | [`backoff`] | pauses between retries |
 //! | [`frames`] | frames from routers |
 //!
-//! After a leader change or a lost link, a session is announced to its shard's leader. Frames that no router has accepted are retransmitted
-//! in order, before any new ones. While there is no leader, sessions stay open and their frames wait in a bounded queue (the window). A
-//! full window stops reads from the session's socket.
+//! After a leader change or a lost link, a session is announced to its shard's leader. Frames that no router has
+//! accepted are retransmitted in order, before any new ones. While there is no leader, sessions stay open and their
+//! frames wait in a bounded queue (the window). A full window stops reads from the session's socket.
 
 mod discovery;
 mod frames;
@@ -70,8 +70,8 @@ pub(crate) struct Uplink {
     relays: relay::RelayDispatcher,
     /// Receives the routers' requests to open streams to other servers.
     dial_request_sender: std::sync::OnceLock<tokio::sync::mpsc::Sender<vesta_xmpp::BareJid>>,
-    /// Shards whose presumed leader denied being the leader. Their sessions are announced again when that router reports that it leads, or
-    /// after a short delay.
+    /// Shards whose presumed leader denied being the leader. Their sessions are announced again when that router
+    /// reports that it leads, or after a short delay.
     shards_to_reannounce: Mutex<HashSet<ShardId>>,
     /// Shards without a reachable leader, whose clients are asked to reconnect elsewhere.
     unreachable_shards: RwLock<HashSet<ShardId>>,
@@ -165,8 +165,8 @@ impl Uplink {
         self.metrics.unreachable_shards.set(routes.leaderless_shards().len() as i64);
     }
 
-    /// Replaces the set of shards that have been unreachable for too long. Logins on those shards fail quickly, so that clients try
-    /// elsewhere.
+    /// Replaces the set of shards that have been unreachable for too long. Logins on those shards fail quickly, so that
+    /// clients try elsewhere.
     pub(crate) fn set_unreachable_shards(&self, shards: HashSet<ShardId>) {
         *self.unreachable_shards.write() = shards;
     }
@@ -259,8 +259,8 @@ impl Uplink {
             let error = StreamError::new(StreamCondition::Conflict);
             older.handle_close(error);
         }
-        // The leader may have changed before the session was registered. In a newer Raft term the session must be announced again, even if
-        // the same router leads.
+        // The leader may have changed before the session was registered. In a newer Raft term the session must be
+        // announced again, even if the same router leads.
         let has_newer_term = term < self.routes.read().term(session.id.shard);
         self.attach(&session, has_newer_term);
         BoundSessionHandle::new(session, self.sessions.clone())

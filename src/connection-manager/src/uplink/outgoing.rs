@@ -20,8 +20,8 @@ pub(crate) struct Batch {
     pub(crate) last_sequence: Sequence,
 }
 
-/// A client's queued output. It owns no buffer while empty. Every session has one, so the counters are 32-bit: [`OutgoingLimits`] keeps
-/// the queue far below 4 GiB.
+/// A client's queued output. It owns no buffer while empty. Every session has one, so the counters are 32-bit:
+/// [`OutgoingLimits`] keeps the queue far below 4 GiB.
 #[derive(Debug, Default)]
 pub(super) struct OutgoingQueue {
     queued_xml: Vec<u8>,
@@ -46,7 +46,8 @@ impl OutgoingQueue {
         self.queued_stanzas += 1;
     }
 
-    /// Reserves the position at the end of the queue. Later output stays buffered until [`OutgoingQueue::release_barrier`].
+    /// Reserves the position at the end of the queue. Later output stays buffered until
+    /// [`OutgoingQueue::release_barrier`].
     pub(super) fn set_barrier(&mut self) {
         self.barrier.get_or_insert(NonZeroU32::MIN.saturating_add(self.queued_xml.len() as u32));
     }

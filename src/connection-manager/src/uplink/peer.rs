@@ -1,4 +1,5 @@
-//! Maintains the pool of links to one router: dials, sends the hello, serves the links until one is lost, and redials them all.
+//! Maintains the pool of links to one router: dials, sends the hello, serves the links until one is lost, and redials
+//! them all.
 
 use std::sync::Arc;
 use std::time::Duration;

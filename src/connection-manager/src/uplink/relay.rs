@@ -52,7 +52,8 @@ impl RelayedRequest {
 #[derive(Default)]
 pub(super) struct RelayDispatcher {
     next_id: AtomicU64,
-    /// The response channels of pending requests. Each belongs to an HTTP request in progress, so the connection limit bounds their number.
+    /// The response channels of pending requests. Each belongs to an HTTP request in progress, so the connection limit
+    /// bounds their number.
     pending_replies: Mutex<HashMap<u64, oneshot::Sender<Option<Bytes>>>>,
     incoming_sender: OnceLock<mpsc::Sender<RelayedRequest>>,
 }
@@ -123,8 +124,8 @@ impl Uplink {
         links
     }
 
-    /// Sends a request for the account pages to `router`, or to any router that serves them. Only an idempotent request is repeated after
-    /// the loss of a link. The caller sets the timeout.
+    /// Sends a request for the account pages to `router`, or to any router that serves them. Only an idempotent request
+    /// is repeated after the loss of a link. The caller sets the timeout.
     pub(crate) async fn request_page(
         &self,
         router: Option<PageRouter>,
@@ -150,8 +151,8 @@ impl Uplink {
         matches!(response, Ok(Ok(response)) if !response.is_empty())
     }
 
-    /// Sends a report to every linked router, and returns the responses in the order of the routers' ids. `None`: no linked router
-    /// is new enough to take reports.
+    /// Sends a report to every linked router, and returns the responses in the order of the routers' ids. `None`: no
+    /// linked router is new enough to take reports.
     pub(crate) async fn report_to_routers(&self, report: Bytes) -> Option<Vec<Bytes>> {
         let mut links = self.routes.read().links();
         let has_links = !links.is_empty();

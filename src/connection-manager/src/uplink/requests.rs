@@ -1,5 +1,5 @@
-//! Requests to the leader of an account's shard. A request is retried when the leader changes or its link is lost, until it is answered or
-//! times out.
+//! Requests to the leader of an account's shard. A request is retried when the leader changes or its link is lost,
+//! until it is answered or times out.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -25,14 +25,14 @@ use crate::random::jitter;
 const RETRY_DELAY_MIN: Duration = Duration::from_millis(50);
 /// The longest pause before a retry.
 const RETRY_DELAY_MAX: Duration = Duration::from_secs(1);
-/// How long a login waits for a leader that has been unreachable for a long time. It is not zero, because clients would retry even faster
-/// when no other connection manager can serve them either.
+/// How long a login waits for a leader that has been unreachable for a long time. It is not zero, because clients would
+/// retry even faster when no other connection manager can serve them either.
 const LEADERLESS_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl Uplink {
-    /// Asks the leader of the account's shard to verify a login attempt. Returns the verdict and, on success, the account's credential
-    /// generation (its revocation counter). If no router answers in time, the verdict is `temporary-auth-failure` (RFC 6120 §6.5.11).
-    /// `is_internal` means that the host uses only stored passwords.
+    /// Asks the leader of the account's shard to verify a login attempt. Returns the verdict and, on success, the
+    /// account's credential generation (its revocation counter). If no router answers in time, the verdict is
+    /// `temporary-auth-failure` (RFC 6120 §6.5.11). `is_internal` means that the host uses only stored passwords.
     pub(crate) async fn verify_credentials(
         &self,
         mut attempt: Box<Attempt>,
@@ -126,7 +126,8 @@ impl Uplink {
         }
     }
 
-    /// Resumes the session with the id `previous` (XEP-0198 §5). `handled` is the number of stanzas that the client received in it.
+    /// Resumes the session with the id `previous` (XEP-0198 §5). `handled` is the number of stanzas that the client
+    /// received in it.
     ///
     /// # Errors
     /// The router's error, or `resource-constraint` if no router answers in time.
@@ -165,8 +166,8 @@ impl Uplink {
         }
     }
 
-    /// Forwards an in-band registration before authentication (XEP-0077), and returns the IQ's answer. `account` is the account that the
-    /// request names, or else the virtual host.
+    /// Forwards an in-band registration before authentication (XEP-0077), and returns the IQ's answer. `account` is the
+    /// account that the request names, or else the virtual host.
     pub(crate) async fn register(&self, account: BareJid, stanza: Envelope) -> Option<Envelope> {
         let stanza = Arc::new(stanza);
         let frame = |request| ToRouter::Register { request, account: account.clone(), stanza: stanza.clone() };
@@ -177,7 +178,8 @@ impl Uplink {
         }
     }
 
-    /// Sends this manager's own request to the service address `local@subdomain.host`, and returns the response's payload.
+    /// Sends this manager's own request to the service address `local@subdomain.host`, and returns the response's
+    /// payload.
     ///
     /// # Errors
     /// The service's error, or `resource-constraint` if no router answers in time.
@@ -206,8 +208,8 @@ impl Uplink {
         }
     }
 
-    /// Sends a request to the router that holds the outgoing queue for a server or component. The argument of `call` says whether an
-    /// earlier attempt may have arrived. Returns `None` on timeout.
+    /// Sends a request to the router that holds the outgoing queue for a server or component. The argument of `call`
+    /// says whether an earlier attempt may have arrived. Returns `None` on timeout.
     pub(crate) async fn call_peer_queue(
         &self,
         queue: &BareJid,
@@ -229,7 +231,8 @@ impl Uplink {
         }
     }
 
-    /// Returns the routers' requests to open a stream for a peer's queue. Only the receiver from the first call gets requests.
+    /// Returns the routers' requests to open a stream for a peer's queue. Only the receiver from the first call gets
+    /// requests.
     pub(crate) fn dial_requests(&self) -> tokio::sync::mpsc::Receiver<BareJid> {
         let (sender, receiver) = tokio::sync::mpsc::channel(4096);
         self.dial_request_sender.get_or_init(|| sender);

@@ -1,7 +1,8 @@
 //! Resumption ids (XEP-0198 §3).
 //!
-//! An id consists of the session's number and a secret of 128 random bits (T16). Routers receive only the secret's digest, so reading
-//! their Raft log or state does not allow resuming a session. The account is taken from the authentication.
+//! An id consists of the session's number and a secret of 128 random bits (T16). Routers receive only the secret's
+//! digest, so reading their Raft log or state does not allow resuming a session. The account is taken from the
+//! authentication.
 
 use aws_lc_rs::digest::{self, SHA256};
 use vesta_wire::SessionId;

@@ -87,8 +87,8 @@ impl Routes {
         self.shard_count.is_some_and(|shards| (0..shards).all(|shard| self.leader_link(ShardId(shard)).is_some()))
     }
 
-    /// Whether any shard has a known and linked leader. A router that is cut off still claims its shards, so a single link must lead to
-    /// most of them.
+    /// Whether any shard has a known and linked leader. A router that is cut off still claims its shards, so a single
+    /// link must lead to most of them.
     pub(super) fn reaches_any_leader(&self) -> bool {
         let weight = if self.links.len() > 1 { 1 } else { 2 };
         weight * self.leaderless_shards().len() < self.shard_count.unwrap_or(0) as usize

@@ -1,5 +1,5 @@
-//! Holds a client's stanzas and other session events until a router has accepted them. They are kept for retransmission, and sent slowly
-//! enough that their responses fit into the router's queue for that client.
+//! Holds a client's stanzas and other session events until a router has accepted them. They are kept for
+//! retransmission, and sent slowly enough that their responses fit into the router's queue for that client.
 
 use std::collections::VecDeque;
 
@@ -9,17 +9,18 @@ use vesta_wire::attach::InboundEvent;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Envelope, IqType, Jid, MessageType, PresenceType, StanzaType, ns};
 
-/// The maximum number of a client's stanzas and other session events in flight to the router. At this limit, reads from the client's socket
-/// pause.
+/// The maximum number of a client's stanzas and other session events in flight to the router. At this limit, reads from
+/// the client's socket pause.
 pub(crate) const WINDOW_STANZAS_MAX: usize = 256;
 // All of a client's in-flight stanzas may be retransmitted, so they must fit in the recipients' deduplication window.
 const _: () = assert!(WINDOW_STANZAS_MAX as u64 <= vesta_wire::dedup_keys::WINDOW_SIZE);
 /// The maximum bytes in flight to the router.
 pub(crate) const WINDOW_BYTES_MAX: usize = 1024 * 1024;
-/// The maximum number of in-flight requests whose responses may be large: an archive page has up to 512 KiB, and the router queues at most
-/// 4 MiB for a client.
+/// The maximum number of in-flight requests whose responses may be large: an archive page has up to 512 KiB, and the
+/// router queues at most 4 MiB for a client.
 pub(crate) const REQUESTS_IN_FLIGHT_MAX: usize = 4;
-/// Limits, in stanzas and in bytes, on reading ahead to reach a throttled client's acks, which follow its other stanzas on the socket.
+/// Limits, in stanzas and in bytes, on reading ahead to reach a throttled client's acks, which follow its other stanzas
+/// on the socket.
 const READ_AHEAD_STANZAS: usize = 16_384;
 const READ_AHEAD_BYTES: usize = 4 * 1024 * 1024;
 /// The allocated capacity that an empty queue may keep, in entries.
@@ -43,12 +44,14 @@ pub(super) struct Window {
 }
 
 impl Window {
-    /// Creates the inbound queue of a resumed session. The router has already accepted its input up to `accepted` through another manager.
+    /// Creates the inbound queue of a resumed session. The router has already accepted its input up to `accepted`
+    /// through another manager.
     pub(super) fn starting_after(accepted: Sequence) -> Self {
         Self { last_accepted_sequence: accepted, ..Self::default() }
     }
 
-    /// Appends a client event, such as a stanza. The socket's reader must enforce the size limit: see [`Window::has_capacity`].
+    /// Appends a client event, such as a stanza. The socket's reader must enforce the size limit: see
+    /// [`Window::has_capacity`].
     pub(super) fn push(&mut self, event: InboundEvent) {
         self.buffered_bytes += size_bytes(&event);
         self.events.push_back(event);
@@ -124,8 +127,8 @@ impl Window {
         usize::from(self.sent_to_current_leader) < self.events.len()
     }
 
-    /// Whether the next client event was already sent to an earlier shard leader. The new leader waits for such retransmissions, so they
-    /// are never throttled.
+    /// Whether the next client event was already sent to an earlier shard leader. The new leader waits for such
+    /// retransmissions, so they are never throttled.
     pub(super) fn has_retransmission(&self) -> bool {
         self.sent_to_current_leader < self.sent_to_any_leader
     }
@@ -146,7 +149,8 @@ impl Window {
                     < REQUESTS_IN_FLIGHT_MAX)
     }
 
-    /// Records the latency, and ends the traces, of the messages that [`Window::mark_accepted_up_to`] is about to remove.
+    /// Records the latency, and ends the traces, of the messages that [`Window::mark_accepted_up_to`] is about to
+    /// remove.
     pub(super) fn end_traces(&self, sequence: Sequence, latency: &Histogram) {
         for event in self.events.iter().take(sequence.0.saturating_sub(self.last_accepted_sequence.0) as usize) {
             if let InboundEvent::Stanza(stanza, trace) = event
@@ -170,7 +174,8 @@ impl Window {
         }
     }
 
-    /// Keeps the presence that `error` refuses from being retransmitted. A room could accept it then, after the client has given up.
+    /// Keeps the presence that `error` refuses from being retransmitted. A room could accept it then, after the client
+    /// has given up.
     pub(super) fn forget_refused_presence(&mut self, error: &Envelope) {
         let is_refused = |event: &&mut InboundEvent| {
             matches!(event, InboundEvent::Stanza(it, _)
@@ -184,7 +189,8 @@ impl Window {
         }
     }
 
-    /// Drops the client events up to `sequence`, which the router has acknowledged. A duplicate or premature ack has no effect.
+    /// Drops the client events up to `sequence`, which the router has acknowledged. A duplicate or premature ack has no
+    /// effect.
     pub(super) fn mark_accepted_up_to(&mut self, sequence: Sequence) {
         let done = (sequence.0.saturating_sub(self.last_accepted_sequence.0) as usize).min(self.events.len());
         for event in self.events.drain(..done) {
@@ -238,7 +244,8 @@ fn may_have_large_response(event: &InboundEvent) -> bool {
     let InboundEvent::Stanza(stanza, _) = event else { return false };
     let has_payload = |namespace| stanza.payload.as_ref().is_some_and(|payload| &*payload.namespace == namespace);
     match stanza.kind {
-        // The server also answers a vCard request to a room occupant's full JID, because the room passes it to the occupant's account.
+        // The server also answers a vCard request to a room occupant's full JID, because the room passes it to the
+        // occupant's account.
         StanzaType::Iq(IqType::Get | IqType::Set) => {
             !stanza.to.as_ref().is_some_and(Jid::is_full) || has_payload(ns::VCARD)
         }

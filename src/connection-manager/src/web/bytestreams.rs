@@ -1,8 +1,9 @@
-//! Serves the sockets of the SOCKS5 proxy (XEP-0065). The `proxy` module on the routers pairs the two sockets of a transfer.
+//! Serves the sockets of the SOCKS5 proxy (XEP-0065). The `proxy` module on the routers pairs the two sockets of a
+//! transfer.
 //!
-//! The task of the client that connects second drives the transfer. It reads from and writes to the first client's socket by requests,
-//! which go through a router if that socket is at another connection manager. One request per direction is in flight, which gives
-//! backpressure.
+//! The task of the client that connects second drives the transfer. It reads from and writes to the first client's
+//! socket by requests, which go through a router if that socket is at another connection manager. One request per
+//! direction is in flight, which gives backpressure.
 
 use std::collections::HashMap;
 use std::net::IpAddr;
@@ -30,13 +31,13 @@ const ACTIVATION_TIMEOUT: Duration = Duration::from_secs(60);
 const IDLE_TIMEOUT: Duration = Duration::from_secs(300);
 /// Maximum connections per address (P7).
 const CONNECTIONS_PER_ADDRESS_MAX: usize = 32;
-/// The first byte of a request to read from or write to a proxied socket. The socket's number follows and, for a write, the data. Empty
-/// data means end of stream. No XML begins with these bytes.
+/// The first byte of a request to read from or write to a proxied socket. The socket's number follows and, for a write,
+/// the data. Empty data means end of stream. No XML begins with these bytes.
 const READ_REQUEST_TAG: u8 = 0;
 const WRITE_REQUEST_TAG: u8 = 1;
 
-/// The data to write (empty for a read) and the response channel. A response is one byte followed by the data read. An empty response means
-/// failure.
+/// The data to write (empty for a read) and the response channel. A response is one byte followed by the data read. An
+/// empty response means failure.
 type SocketOperation = (Bytes, oneshot::Sender<Bytes>);
 
 #[derive(Debug, Default)]

@@ -73,7 +73,8 @@ impl Route {
 
 /// Returns the response's future, which hyper drops when the connection closes, possibly before it has polled it.
 ///
-/// A page that unloads sends its last BOSH request and closes at once. That request must still be processed, so it runs as a task.
+/// A page that unloads sends its last BOSH request and closes at once. That request must still be processed, so it runs
+/// as a task.
 pub(super) fn start_request(
     web: Arc<WebServer>,
     connection: Arc<Connection>,
@@ -122,7 +123,8 @@ async fn respond(web: &Arc<WebServer>, connection: &Connection, route: Route, re
     if is_head { without_body(response) } else { response }
 }
 
-/// The response to a HEAD request. hyper drops the body on HTTP/1, but sends it on HTTP/2, where it is a protocol error.
+/// The response to a HEAD request. hyper drops the body on HTTP/1, but sends it on HTTP/2, where it is a protocol
+/// error.
 fn without_body(response: Response) -> Response {
     let (mut head, body) = response.into_parts();
     // A handler that has dropped the body itself has set the length.

@@ -80,8 +80,8 @@ impl WebServer {
         let outcome = if is_http2 {
             let mut builder = http2::Builder::new(Executor(self.clone()));
             builder.max_concurrent_streams(HTTP2_STREAMS_MAX).max_send_buf_size(BUFFER_BYTES / 2);
-            // Each HTTP/2 stream has its own part of the connection's flow-control window, or uploads that wait would block the running
-            // ones.
+            // Each HTTP/2 stream has its own part of the connection's flow-control window, or uploads that wait would
+            // block the running ones.
             let window = self.shared.admission.budgets.http2_stream_window_bytes;
             builder.initial_connection_window_size(HTTP2_STREAMS_MAX * window).initial_stream_window_size(window);
             let server = builder.serve_connection(io, service);

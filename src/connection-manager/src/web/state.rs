@@ -29,8 +29,8 @@ pub(super) type Request = http::Request<hyper::body::Incoming>;
 pub(crate) struct Connection {
     pub(super) peer: IpAddr,
     pub(super) scheme: Scheme,
-    /// Counts the connection against the connection limits. `None` for a trusted proxy, whose requests come from many clients, and after an
-    /// upgrade to WebSocket.
+    /// Counts the connection against the connection limits. `None` for a trusted proxy, whose requests come from many
+    /// clients, and after an upgrade to WebSocket.
     pub(super) admission_guard: Mutex<Option<AdmittedConnection>>,
     pub(super) request_count: AtomicU64,
 }
@@ -84,7 +84,8 @@ impl WebServer {
         self.files.as_ref()?.health.problem()
     }
 
-    /// Builds the 429 response for an address or account that has exceeded its quota of a resource pool, and counts it in the metrics.
+    /// Builds the 429 response for an address or account that has exceeded its quota of a resource pool, and counts it
+    /// in the metrics.
     pub(super) fn over_quota_error(&self, text: impl Into<String>) -> HttpError {
         self.shared.metrics.record_limit(crate::metrics::LimitLabel::Share);
         HttpError::new(StatusCode::TOO_MANY_REQUESTS, text)

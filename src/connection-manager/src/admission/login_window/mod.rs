@@ -1,10 +1,12 @@
 //! Sizes the [login budget](super::login_budget) by delay-based congestion control. Time is an argument.
 //!
-//! A connection manager knows neither the routers' capacity nor how many managers share them. So it compares the duration of login steps
-//! with the shortest recent one. The window grows while it is in use and that delay is below [`DELAY_TARGET_S`], and shrinks above it. Both
-//! changes are proportional to the distance from the target, and to time instead of the number of samples, which varies a hundredfold.
+//! A connection manager knows neither the routers' capacity nor how many managers share them. So it compares the
+//! duration of login steps with the shortest recent one. The window grows while it is in use and that delay is below
+//! [`DELAY_TARGET_S`], and shrinks above it. Both changes are proportional to the distance from the target, and to time
+//! instead of the number of samples, which varies a hundredfold.
 //!
-//! Growth follows the square root of the window and shrinking is multiplicative, so managers converge on similar shares.
+//! Growth follows the square root of the window and shrinking is multiplicative, so managers converge on similar
+//! shares.
 
 use std::time::Duration;
 
@@ -14,12 +16,13 @@ use tokio::time::Instant;
 const INITIAL_SIZE: f64 = 250.0;
 /// Routers that are slow for reasons other than load must still admit logins.
 const FLOOR_PER_THREAD: f64 = 125.0;
-/// The delay at which the window is stable. A busy router's batching takes about 20 ms of it. The rest is queueing, which
-/// a message meets on each of its hops.
+/// The delay at which the window is stable. A busy router's batching takes about 20 ms of it. The rest is queueing,
+/// which a message meets on each of its hops.
 const DELAY_TARGET_S: f64 = 0.03;
 /// The target for [`Probe::Queries`], whose baseline may come from cached accounts.
 const QUERIES_DELAY_TARGET_S: f64 = 0.05;
-/// Without any delay, the window grows by this multiple of its square root per second: from 250 to 2,000 in the first second.
+/// Without any delay, the window grows by this multiple of its square root per second: from 250 to 2,000 in the first
+/// second.
 const GROWTH_PER_SECOND: f64 = 60.0;
 /// At twice the target delay or more, the window halves in this time.
 const HALF_LIFE_S: f64 = 0.2;
@@ -33,7 +36,8 @@ const BUSY_PERIOD: Duration = Duration::from_millis(250);
 const IDLE_PERIOD_S: u64 = 10;
 /// A baseline rises by this many seconds per second, so that it adapts to a slower network or disk.
 const BASELINE_DRIFT: f64 = 0.000_1;
-/// The weight of the newest sample in the average duration of queries, which differ too much to compare them one by one.
+/// The weight of the newest sample in the average duration of queries, which differ too much to compare them one by
+/// one.
 const QUERIES_EWMA_WEIGHT: f64 = 0.25;
 
 /// A timed login step. Each passes through the same queues of the manager and the router as a message.

@@ -49,8 +49,8 @@ impl Manager {
     }
 }
 
-/// Runs 24 s of endless logins against one FIFO server whose answers take another 2 to 32 ms. Returns the server's utilization and its mean
-/// queueing delay in milliseconds, both over the last 4 s.
+/// Runs 24 s of endless logins against one FIFO server whose answers take another 2 to 32 ms. Returns the server's
+/// utilization and its mean queueing delay in milliseconds, both over the last 4 s.
 fn storm(logins_per_second: f64, manager_count: usize, service: [f64; 6]) -> (f64, f64) {
     let start = Instant::now();
     let new_manager =

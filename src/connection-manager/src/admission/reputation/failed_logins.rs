@@ -1,11 +1,12 @@
 //! Counts failed logins and computes the delay that slows password guessing (threat T11).
 //!
-//! Failures are counted twice: per address and account, with a small allowance, and per address alone, with a large one. A user who forgot
-//! a password therefore does not slow others behind the same NAT, while an attacker who tries one password on many accounts is still
-//! slowed. Failures from other addresses cause no delay, so guessing cannot lock an account.
+//! Failures are counted twice: per address and account, with a small allowance, and per address alone, with a large
+//! one. A user who forgot a password therefore does not slow others behind the same NAT, while an attacker who tries
+//! one password on many accounts is still slowed. Failures from other addresses cause no delay, so guessing cannot lock
+//! an account.
 //!
-//! The delay applies to the result of every attempt, right or wrong. Concurrent attempts wait concurrently, and the per-address connection
-//! limit bounds their number.
+//! The delay applies to the result of every attempt, right or wrong. Concurrent attempts wait concurrently, and the
+//! per-address connection limit bounds their number.
 
 use std::collections::HashMap;
 use std::hash::{BuildHasher, Hash, RandomState};
@@ -25,9 +26,9 @@ const UNDELAYED_FAILURES_PER_ACCOUNT: u32 = 3;
 const UNDELAYED_FAILURES_PER_ADDRESS: u32 = 100;
 /// The maximum delay of an attempt.
 const DELAY_MAX: Duration = Duration::from_secs(8);
-/// The capacity of each failure table, which fits in 4 MiB. A full table drops new entries, so an attacker with enough addresses to fill
-/// both tables is slowed only on the earliest ones. An attacker with few addresses fills only the per-account table and is slowed by the
-/// per-address table.
+/// The capacity of each failure table, which fits in 4 MiB. A full table drops new entries, so an attacker with enough
+/// addresses to fill both tables is slowed only on the earliest ones. An attacker with few addresses fills only the
+/// per-account table and is slowed by the per-address table.
 const ENTRIES_MAX: usize = 65_536;
 /// How often a full table is scanned for expired entries.
 const PRUNE_INTERVAL: Duration = Duration::from_secs(10);
@@ -93,7 +94,8 @@ struct FailureTable {
 #[derive(Debug)]
 struct Entry {
     count: u32,
-    /// Time of the first failure. Expiry counts from it, so a phone that occasionally retries an old password never accumulates a ban.
+    /// Time of the first failure. Expiry counts from it, so a phone that occasionally retries an old password never
+    /// accumulates a ban.
     first_failure: Instant,
 }
 

@@ -1,4 +1,5 @@
-//! A connection manager's local reputation store, used when no shared store is configured or the shared one is unavailable.
+//! A connection manager's local reputation store, used when no shared store is configured or the shared one is
+//! unavailable.
 
 use std::collections::HashMap;
 use std::net::IpAddr;

@@ -6,9 +6,9 @@
 //! | `local` | this process's local store |
 //! | `tracker` | uses the store shared by all connection managers, or the local one while that is unavailable |
 //!
-//! [`ReputationStore`] is a trait, so that the code that assembles the server can supply a shared store. The store need not be durable, and
-//! nothing blocks on it. Connections are admitted from the most recently exchanged data, and a login falls back to the local store when the
-//! shared one is slow.
+//! [`ReputationStore`] is a trait, so that the code that assembles the server can supply a shared store. The store need
+//! not be durable, and nothing blocks on it. Connections are admitted from the most recently exchanged data, and a
+//! login falls back to the local store when the shared one is slow.
 
 mod failed_logins;
 mod local;

@@ -1,8 +1,8 @@
 //! Chooses the reputation store: the shared one while it responds, otherwise the local one.
 //!
-//! Managers exchange their data once a second ([`ReputationTracker::run`]). The exchange also detects when the shared store fails or
-//! recovers. Connection admission uses the result of the last exchange. Only logins query the shared store directly, and they fall back to
-//! the local one after [`LOOKUP_TIMEOUT`].
+//! Managers exchange their data once a second ([`ReputationTracker::run`]). The exchange also detects when the shared
+//! store fails or recovers. Connection admission uses the result of the last exchange. Only logins query the shared
+//! store directly, and they fall back to the local one after [`LOOKUP_TIMEOUT`].
 
 use std::collections::HashMap;
 use std::future::Future;
@@ -22,8 +22,8 @@ use crate::metrics::Metrics;
 const LOOKUP_TIMEOUT: Duration = Duration::from_millis(40);
 /// How often connection managers exchange their connection counts and bans.
 const STORE_SYNC_INTERVAL: Duration = Duration::from_secs(1);
-/// Timeout of one synchronization with the shared store, after which the store counts as unavailable. No client waits for a
-/// synchronization.
+/// Timeout of one synchronization with the shared store, after which the store counts as unavailable. No client waits
+/// for a synchronization.
 const STORE_SYNC_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The shared reputation store, with a local fallback.
@@ -51,7 +51,8 @@ impl ReputationTracker {
         }
     }
 
-    /// Exchanges data with the other managers until `stop`. `local_connections` returns the counts of the busiest local addresses.
+    /// Exchanges data with the other managers until `stop`. `local_connections` returns the counts of the busiest local
+    /// addresses.
     pub(crate) async fn run(&self, local_connections: impl Fn() -> Vec<(IpAddr, u32)>, stop: CancellationToken) {
         let Some(shared) = &self.shared_store else { return };
         let mut ticks = tokio::time::interval(STORE_SYNC_INTERVAL);

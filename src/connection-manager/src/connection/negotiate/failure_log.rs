@@ -1,4 +1,5 @@
-//! Logs why a negotiation has ended without a session: one line for each connection that the server has refused in any way.
+//! Logs why a negotiation has ended without a session: one line for each connection that the server has refused in any
+//! way.
 
 use vesta_xmpp::StreamError;
 use vesta_xmpp::stream_error::StreamCondition;

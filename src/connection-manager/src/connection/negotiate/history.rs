@@ -17,7 +17,8 @@ pub(super) struct PendingAttempt {
     pub(super) was_delayed: bool,
 }
 
-/// The meaning of `not-authorized` for a credential. That condition also hides a lock, which the router that stores the attempt detects.
+/// The meaning of `not-authorized` for a credential. That condition also hides a lock, which the router that stores the
+/// attempt detects.
 pub(super) fn outcome_if_rejected(credential: &Credential) -> LoginOutcome {
     match credential {
         Credential::Question(_) => LoginOutcome::WrongPassword,
@@ -77,8 +78,8 @@ impl Negotiation {
         }
     }
 
-    /// The refusal that has ended the login, unless a router's answer has caused it and is recorded already. A refusal from which the
-    /// client recovers with another mechanism is never recorded.
+    /// The refusal that has ended the login, unless a router's answer has caused it and is recorded already. A refusal
+    /// from which the client recovers with another mechanism is never recorded.
     fn unrecorded_refusal(&self, abort: &AbortReason) -> Option<LoginOutcome> {
         let Some(last) = self.state_machine.last_failure() else {
             let outcome = outcome_of_abort(abort);

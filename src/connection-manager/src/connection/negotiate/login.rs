@@ -32,15 +32,16 @@ pub(super) struct Login {
     /// How long the client has waited for the server in the finished steps.
     pub(super) server_time: std::time::Duration,
     pub(super) step_started_at: Option<tokio::time::Instant>,
-    /// The account's credential generation (a counter that rises when its logins are revoked) at the time of authentication. The router
-    /// checks it before it grants a session.
+    /// The account's credential generation (a counter that rises when its logins are revoked) at the time of
+    /// authentication. The router checks it before it grants a session.
     credential_generation: Option<u64>,
     /// The GSSAPI exchange that waits for the client's next message.
     pub(super) kerberos_exchange: Option<Box<crate::kerberos::Exchange>>,
 }
 
 impl Negotiation {
-    /// Passes the TLS connection's properties to the state machine, with the accounts that the client certificate authenticates.
+    /// Passes the TLS connection's properties to the state machine, with the accounts that the client certificate
+    /// authenticates.
     pub(super) fn set_tls_properties(&mut self, certificate_accounts: Vec<BareJid>) {
         let tls = self.transport.as_ref().and_then(Transport::tls);
         let mut channel = TlsProperties::default();
@@ -59,8 +60,8 @@ impl Negotiation {
         }
     }
 
-    /// Builds [`StreamDetails::login_description`]: the SASL mechanism, TLS version, key exchange group, device, IP address and transport,
-    /// separated by spaces.
+    /// Builds [`StreamDetails::login_description`]: the SASL mechanism, TLS version, key exchange group, device, IP
+    /// address and transport, separated by spaces.
     fn describe_login(&self) -> Bytes {
         let tls = self.transport.as_ref().and_then(Transport::tls);
         let version =
@@ -111,8 +112,8 @@ impl Negotiation {
         }
         let verdict = match self.admit_login(LoginStep::Authenticate).await {
             Ok(()) => {
-                // The older `Ask` frame cannot make the router add missing SCRAM verifiers after a PLAIN login. So `is_internal` permits
-                // that frame only if all accounts have all their verifiers.
+                // The older `Ask` frame cannot make the router add missing SCRAM verifiers after a PLAIN login. So
+                // `is_internal` permits that frame only if all accounts have all their verifiers.
                 let is_internal = self.state_machine.policy().scram && !self.state_machine.policy().partial_verifiers;
                 let is_kerberos = self.state_machine.mechanism() == gssapi::NAME;
                 let verdict =
@@ -188,7 +189,8 @@ impl Negotiation {
         }
     }
 
-    /// Binds a resource and enables the features that the client has asked for (XEP-0386). Unknown requests are ignored.
+    /// Binds a resource and enables the features that the client has asked for (XEP-0386). Unknown requests are
+    /// ignored.
     pub(super) async fn bind_inline(
         &mut self,
         account: BareJid,
@@ -260,8 +262,8 @@ impl Negotiation {
         })))
     }
 
-    /// Waits for a session, and aborts if the client disconnects first. The client may already have a session on another stream, which
-    /// this one would replace.
+    /// Waits for a session, and aborts if the client disconnects first. The client may already have a session on
+    /// another stream, which this one would replace.
     async fn abort_on_disconnect<T>(&self, session: impl Future<Output = T>) -> Result<T, AbortReason> {
         let transport = self.transport.as_ref().ok_or(AbortReason::ConnectionLost)?;
         tokio::select! {

@@ -1,8 +1,8 @@
 //! Negotiates a stream until its resource is bound, by driving [`Receiving`] over the socket, TLS and the uplink.
 //!
 //! All negotiation state is dropped when the session is established. A client must finish within
-//! [`authentication_timeout`](crate::config::LimitsConfig::authentication_timeout), regardless of traffic (T10). Time spent waiting for
-//! the server does not count, and a registration form adds time.
+//! [`authentication_timeout`](crate::config::LimitsConfig::authentication_timeout), regardless of traffic (T10). Time
+//! spent waiting for the server does not count, and a registration form adds time.
 
 mod failure_log;
 mod history;
@@ -65,7 +65,8 @@ pub(super) struct Negotiation {
     at_stream_start: bool,
     /// Bytes received before authentication.
     received_bytes: usize,
-    /// Fires at the client's deadline. All reads share one timer, because creating and dropping a timer are its main costs.
+    /// Fires at the client's deadline. All reads share one timer, because creating and dropping a timer are its main
+    /// costs.
     deadline: Pin<Box<Sleep>>,
     output: Vec<u8>,
     is_authenticated: bool,
@@ -237,8 +238,8 @@ impl Negotiation {
         let mut transport = self.transport?;
         let bound = self.bound_session?;
         bound.session().record_mechanism(self.state_machine.mechanism());
-        // Raise the stanza size limit only after binding. From then on, the limit on an account's sessions also bounds its number of large
-        // buffers.
+        // Raise the stanza size limit only after binding. From then on, the limit on an account's sessions also bounds
+        // its number of large buffers.
         transport.set_element_limit(self.shared.limits.stanza_bytes_after_auth);
         let mut scanner = self.scanner;
         scanner.set_limits(self.shared.limits_after_auth());
@@ -368,8 +369,8 @@ impl Negotiation {
         self.at_stream_start = true;
     }
 
-    /// Runs STARTTLS. The client is queued before `<proceed/>`, where it costs almost nothing and can still be told to retry later. The
-    /// handshake state is allocated on the heap, and only when the handshake starts.
+    /// Runs STARTTLS. The client is queued before `<proceed/>`, where it costs almost nothing and can still be told to
+    /// retry later. The handshake state is allocated on the heap, and only when the handshake starts.
     async fn start_tls(&mut self) -> Result<ChannelBindings, AbortReason> {
         let shared = self.shared.clone();
         let bindings = match self.admit_login(LoginStep::Handshake).await {
@@ -387,8 +388,8 @@ impl Negotiation {
         Ok(bindings)
     }
 
-    /// T6: bytes after `<starttls/>` were sent in plaintext, possibly by an attacker, so only whitespace is tolerated. The check comes
-    /// before `<proceed/>` is sent, because the client's handshake may follow that.
+    /// T6: bytes after `<starttls/>` were sent in plaintext, possibly by an attacker, so only whitespace is tolerated.
+    /// The check comes before `<proceed/>` is sent, because the client's handshake may follow that.
     async fn proceed_with_tls(&mut self) -> Result<ChannelBindings, AbortReason> {
         let limit = self.shared.stanza_bytes_before_auth();
         self.consumed_bytes += whitespace::count_leading(&self.input[self.consumed_bytes..]);
@@ -425,8 +426,8 @@ impl Negotiation {
         Ok(())
     }
 
-    /// Runs a direct TLS handshake. A client that sends only part of its ClientHello does not count against the limit on concurrent logins
-    /// (T8).
+    /// Runs a direct TLS handshake. A client that sends only part of its ClientHello does not count against the limit
+    /// on concurrent logins (T8).
     async fn accept_direct_tls(&mut self) -> Result<ChannelBindings, AbortReason> {
         // The error is only logged, because there is no stream to carry it before TLS.
         let refuse = |Overloaded| AbortReason::Refused(overload_error());
@@ -502,7 +503,8 @@ async fn with_handshake_timeout<T>(shared: &ManagerState, part: impl Future<Outp
     }
 }
 
-/// Classifies an error before the ClientHello is complete. A connection that closes or stays silent is a health check or a port scanner.
+/// Classifies an error before the ClientHello is complete. A connection that closes or stays silent is a health check
+/// or a port scanner.
 fn hello_failure(error: io::Error) -> AbortReason {
     if error.kind() == io::ErrorKind::InvalidData {
         AbortReason::TlsFailed(format!("the client has not begun a handshake of TLS 1.2 or later: {error}"))

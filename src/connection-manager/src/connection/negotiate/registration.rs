@@ -10,13 +10,15 @@ use vesta_xmpp::{BareJid, Element, Envelope, IqType, Jid, StanzaError, StanzaTyp
 use super::{AbortReason, Negotiation, overload_error};
 use crate::admission::login_queue::{LoginStep, Overloaded};
 
-/// The time that a stream gets in addition to the login timeout once it has been sent a registration form, which a person fills in.
+/// The time that a stream gets in addition to the login timeout once it has been sent a registration form, which a
+/// person fills in.
 pub(super) const FORM_TIME: Duration = Duration::from_secs(15 * 60);
 
 /// A stream's progress towards a registration.
 #[derive(Debug, Default)]
 pub(super) struct Registration {
-    /// The accepted `<preauth/>`. Routers keep no state for the stream, so this element is added to the registration request.
+    /// The accepted `<preauth/>`. Routers keep no state for the stream, so this element is added to the registration
+    /// request.
     invitation: Option<Box<Element>>,
     has_form: bool,
 }

@@ -1,7 +1,7 @@
 //! Converts between WebSocket frames (RFC 6455 §5) and the bytes of an XML stream.
 //!
-//! tungstenite encodes and decodes the frame headers. Its connection type is not used, because it keeps its buffers, and an idle
-//! session must own none.
+//! tungstenite encodes and decodes the frame headers. Its connection type is not used, because it keeps its buffers,
+//! and an idle session must own none.
 
 use std::io::Cursor;
 
@@ -104,7 +104,8 @@ impl Codec {
                 }
             }
         }
-        // Frames without XML become whitespace, so that they reset the idle timer and count against the byte rate limit.
+        // Frames without XML become whitespace, so that they reset the idle timer and count against the byte rate
+        // limit.
         let overhead = if matches!(header.opcode, OpCode::Control(_)) { end } else { start };
         self.decoded_input.resize(self.decoded_input.len() + overhead, b' ');
         Ok(Some(end))
@@ -132,7 +133,8 @@ impl Codec {
         framing::read_message(message, &mut self.decoded_input).map_err(|error| (CloseCode::Normal, error))
     }
 
-    /// Encodes the complete XML stream parts at the start of `bytes` as frames, and returns the number of bytes consumed.
+    /// Encodes the complete XML stream parts at the start of `bytes` as frames, and returns the number of bytes
+    /// consumed.
     pub(super) fn encode(&mut self, bytes: &[u8]) -> usize {
         let mut rest = bytes;
         let mut document = Vec::new();

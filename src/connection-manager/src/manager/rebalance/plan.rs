@@ -1,9 +1,10 @@
 //! Decides how many sessions a connection manager moves away, and which. No I/O, clock or randomness.
 //!
-//! A manager cannot choose where a client reconnects, because the load balancer does. So the planner starts with a few clients, and goes
-//! on only while they resume and the managers below the mean gain sessions.
+//! A manager cannot choose where a client reconnects, because the load balancer does. So the planner starts with a few
+//! clients, and goes on only while they resume and the managers below the mean gain sessions.
 //!
-//! Rebalancing terminates with any load balancer: [`rank`] admits a session at most twice after each manager that becomes ready.
+//! Rebalancing terminates with any load balancer: [`rank`] admits a session at most twice after each manager that
+//! becomes ready.
 
 #[cfg(test)]
 mod tests;
@@ -25,9 +26,11 @@ const SEARCH_INTERVAL_SECONDS: u32 = 30;
 const STEP_PERCENT_MAX: u64 = 2;
 /// How many clients may be reconnecting at first. Each successful move allows one more.
 const INITIAL_WINDOW: u64 = 4;
-/// Progress is checked once a fair load balancer would have sent this many clients to the managers below the mean. One of them must arrive.
+/// Progress is checked once a fair load balancer would have sent this many clients to the managers below the mean. One
+/// of them must arrive.
 const ARRIVALS_PER_CHECK: u64 = 4;
-/// The pauses after attempts without effect. They outlast a cloud load balancer's registration of a target. Then the planner gives up.
+/// The pauses after attempts without effect. They outlast a cloud load balancer's registration of a target. Then the
+/// planner gives up.
 const INEFFECTIVE_PAUSES: &[u32] = &[30, 60, 120, 240, 900];
 /// The pauses after attempts in which clients did not resume. Users notice those, so the planner gives up sooner.
 const NOT_RESUMING_PAUSES: &[u32] = &[300];
@@ -234,7 +237,8 @@ impl Attempt {
         if self.not_resumed >= 3 && 2 * self.not_resumed > resumed {
             return Verdict::NotResuming;
         }
-        // A fair load balancer returns half of the clients at most. New logins elsewhere would hide a sticky one from the check below.
+        // A fair load balancer returns half of the clients at most. New logins elsewhere would hide a sticky one from
+        // the check below.
         if self.returned >= 8 * (self.moved + 1) {
             return Verdict::Ineffective;
         }
@@ -291,8 +295,8 @@ pub(super) struct Rank {
     oldest_first: std::cmp::Reverse<u32>,
 }
 
-/// Ranks a session, or returns `None` if it must stay. A stream that is younger than every manager was placed by a load balancer that had
-/// the same choice as now. So no manager needs to know which sessions the others have moved.
+/// Ranks a session, or returns `None` if it must stay. A stream that is younger than every manager was placed by a load
+/// balancer that had the same choice as now. So no manager needs to know which sessions the others have moved.
 pub(super) fn rank(candidate: Candidate, seconds_since_scale_up: u32) -> Option<Rank> {
     let Candidate { stream_seconds, was_resumed, disruption } = candidate;
     let is_second_move = stream_seconds < seconds_since_scale_up;

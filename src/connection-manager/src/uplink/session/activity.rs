@@ -1,4 +1,5 @@
-//! A client's state (XEP-0352) and its responsiveness. Each change is reported to the router, which holds the CSI buffer.
+//! A client's state (XEP-0352) and its responsiveness. Each change is reported to the router, which holds the CSI
+//! buffer.
 
 use std::sync::Arc;
 
@@ -9,12 +10,13 @@ use vesta_xmpp::stream_error::StreamCondition;
 
 use super::{Activity, Session, State};
 
-/// A client counts as unresponsive when it has not answered an ack request for this long, which is the next periodic check.
+/// A client counts as unresponsive when it has not answered an ack request for this long, which is the next periodic
+/// check.
 const UNRESPONSIVE_AFTER_S: u32 = 8;
 
 impl Session {
-    /// Called periodically. Reports a client that leaves an ack request unanswered, so that it gets push notifications. Ends the stream,
-    /// and returns `true`, if the client has also been silent for `timeout_s`.
+    /// Called periodically. Reports a client that leaves an ack request unanswered, so that it gets push notifications.
+    /// Ends the stream, and returns `true`, if the client has also been silent for `timeout_s`.
     pub(crate) fn check_responsiveness(self: &Arc<Self>, now_s: u32, timeout_s: u32) -> bool {
         let mut state = self.state.lock();
         let is_being_read = state.is_writable() && state.has_read_capacity();

@@ -1,27 +1,28 @@
 //! Throttles a client whose requests would cause more responses than the router can queue for it.
 //!
-//! While the client has a backlog of unwritten or unacked output, a burst of its stanzas stays in the [window](crate::uplink::window).
-//! With stream management the manager keeps reading the socket, because the acks that clear the backlog come after that burst.
+//! While the client has a backlog of unwritten or unacked output, a burst of its stanzas stays in the
+//! [window](crate::uplink::window). With stream management the manager keeps reading the socket, because the acks that
+//! clear the backlog come after that burst.
 
 use super::{Phase, State};
 use crate::uplink::management::BACKLOG_THRESHOLD_BYTES;
 
-/// Up to this many client stanzas awaiting the router's ack do not count as a burst. They are forwarded even if the client has a backlog of
-/// output, which other senders may have caused.
+/// Up to this many client stanzas awaiting the router's ack do not count as a burst. They are forwarded even if the
+/// client has a backlog of output, which other senders may have caused.
 const BURST_THRESHOLD_EVENTS: usize = 2;
 
 impl State {
     /// Whether the client's next queued event, such as a stanza, may be sent to the router.
     pub(super) fn may_send_event(&self) -> bool {
-        // Once the router has been told that the connection is lost, it expects no new stanzas. The client retransmits the unsent ones when
-        // it resumes.
+        // Once the router has been told that the connection is lost, it expects no new stanzas. The client retransmits
+        // the unsent ones when it resumes.
         let is_detach_reported = self.phase == (Phase::Detached { is_reported: true });
         self.inbound_window.has_retransmission()
             || (self.inbound_window.may_send_next() && !self.is_throttled() && !is_detach_reported)
     }
 
-    /// Whether to report the lost connection to the router now. The report follows the client's remaining stanzas, unless those are
-    /// throttled: they would wait for an ack that the disconnected client cannot send.
+    /// Whether to report the lost connection to the router now. The report follows the client's remaining stanzas,
+    /// unless those are throttled: they would wait for an ack that the disconnected client cannot send.
     pub(super) fn may_report_detach(&self) -> bool {
         self.phase == (Phase::Detached { is_reported: false })
             && (!self.inbound_window.has_unsent() || self.is_throttled())

@@ -1,4 +1,5 @@
-//! An established link to one router, with the sessions that wait for capacity on it and the requests that wait for an answer.
+//! An established link to one router, with the sessions that wait for capacity on it and the requests that wait for an
+//! answer.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -86,7 +87,8 @@ impl RouterLink {
         })
     }
 
-    /// Records the receipt number of a stanza from the router, and whether the manager took responsibility for it or refused it.
+    /// Records the receipt number of a stanza from the router, and whether the manager took responsibility for it or
+    /// refused it.
     pub(crate) fn record_receipt(&self, receipt: u64, is_accepted: bool) {
         if receipt == 0 {
             return;
@@ -98,8 +100,8 @@ impl RouterLink {
         }
     }
 
-    /// Records that a stanza arrived for a session that this manager does not know. This happens if the link was lost before the bind
-    /// response arrived. The manager reports the session as ended before it sends the stanza's receipt.
+    /// Records that a stanza arrived for a session that this manager does not know. This happens if the link was lost
+    /// before the bind response arrived. The manager reports the session as ended before it sends the stanza's receipt.
     pub(crate) fn record_unknown_session(&self, session: SessionId, epoch: Epoch) {
         self.receipts.lock().unknown_sessions.insert((session, epoch));
     }
@@ -233,8 +235,8 @@ mod tests {
         assert_eq!(seen, [[1, 2, 3, 4, 5], [1, 2, 3, 4, 5]].map(|sequences| sequences.to_vec()));
     }
 
-    /// If the stanza's receipt came before the report of the unknown session, the router would count a lost stanza as delivered (guarantee
-    /// P1).
+    /// If the stanza's receipt came before the report of the unknown session, the router would count a lost stanza as
+    /// delivered (guarantee P1).
     #[test]
     fn unknown_session_is_reported_to_the_router_before_the_stanza_receipt() {
         let (sender, mut receiver) = mpsc::channel(1);

@@ -25,7 +25,8 @@ pub(crate) struct ResumptionConfig {
 }
 
 impl ResumptionConfig {
-    /// The resumption timeout in seconds to grant for an `<enable/>` with these attributes. `None` if resumption is not granted.
+    /// The resumption timeout in seconds to grant for an `<enable/>` with these attributes. `None` if resumption is not
+    /// granted.
     fn granted_timeout_seconds(&self, resume: bool, max: Option<u32>) -> Option<u32> {
         Some(max.map_or(self.timeout_seconds, |max| max.min(self.timeout_seconds)))
             .filter(|seconds| resume && *seconds > 0)
@@ -37,7 +38,8 @@ const EXPIRY_GRACE_SECONDS: u32 = 600;
 
 /// Methods called by the connection's task.
 impl Session {
-    /// Handles a stream management command from the client. It wakes no task, because the connection itself is the caller.
+    /// Handles a stream management command from the client. It wakes no task, because the connection itself is the
+    /// caller.
     ///
     /// # Errors
     /// The client acknowledged more stanzas than it was sent, which ends the stream.
@@ -77,8 +79,9 @@ impl Session {
         Ok(())
     }
 
-    /// Enables stream management within Bind 2, and returns the response once the router has recorded it. The client counts from
-    /// `<success/>` on, so this fails if a stanza has already arrived uncounted. The client can then ask again.
+    /// Enables stream management within Bind 2, and returns the response once the router has recorded it. The client
+    /// counts from `<success/>` on, so this fails if a stanza has already arrived uncounted. The client can then ask
+    /// again.
     pub(crate) async fn enable_inline(
         self: &Arc<Self>,
         resume: bool,
@@ -154,8 +157,8 @@ impl Session {
 }
 
 impl State {
-    /// Enables stream management. A resumable client gets `<enabled/>` only once the router has recorded the session as resumable. Until
-    /// then all other output is buffered, so that both sides count from the same position.
+    /// Enables stream management. A resumable client gets `<enabled/>` only once the router has recorded the session as
+    /// resumable. Until then all other output is buffered, so that both sides count from the same position.
     fn enable_stream_management(
         &mut self,
         session: &Arc<Session>,
@@ -213,8 +216,8 @@ impl State {
         self.wake();
     }
 
-    /// Whether the client may resume the session after its connection ends for `reason`. A session that the client closed, or that the
-    /// server closed because of the client's input, cannot be resumed.
+    /// Whether the client may resume the session after its connection ends for `reason`. A session that the client
+    /// closed, or that the server closed because of the client's input, cannot be resumed.
     pub(super) fn is_resumable_after(&self, reason: EndReason) -> bool {
         let management = self.stream_management.as_ref();
         matches!(reason, EndReason::Lost | EndReason::Draining)

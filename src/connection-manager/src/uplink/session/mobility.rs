@@ -58,8 +58,8 @@ impl Session {
         Some(Candidate { stream_seconds, was_resumed: self.epoch > Epoch(1), disruption })
     }
 
-    /// Makes a TCP connection end like a broken one, because Smack discards its session after any stream error. Does nothing unless the
-    /// stream is open and resumable.
+    /// Makes a TCP connection end like a broken one, because Smack discards its session after any stream error. Does
+    /// nothing unless the stream is open and resumable.
     pub(crate) fn expect_resumption(&self) {
         let mut state = self.state.lock();
         if state.is_writable()

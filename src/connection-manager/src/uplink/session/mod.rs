@@ -1,11 +1,11 @@
 //! A bound session at its connection manager: the state shared by its connection and the links to the routers.
 //!
-//! The connection's task adds the client's input ([`Window`]) and takes the output. A link's task does the reverse. Neither waits for the
-//! other: each holds the lock only to move some bytes. Blocked work continues later, when the connection is woken or the link has
-//! capacity.
+//! The connection's task adds the client's input ([`Window`]) and takes the output. A link's task does the reverse.
+//! Neither waits for the other: each holds the lock only to move some bytes. Blocked work continues later, when the
+//! connection is woken or the link has capacity.
 //!
-//! A resumable session outlives its connection. While *detached*, it keeps adding frames from routers to its unacked queue, which mirrors
-//! the leader's outbox, until the client resumes it at any manager or it times out.
+//! A resumable session outlives its connection. While *detached*, it keeps adding frames from routers to its unacked
+//! queue, which mirrors the leader's outbox, until the client resumes it at any manager or it times out.
 
 mod activity;
 mod backpressure;
@@ -89,8 +89,8 @@ enum Activity {
     Active,
     /// Active, and not yet reported to the router.
     BecameActive,
-    /// Inactive, and not yet reported to the router. `is_repeated` means that the state is being resent because the session was announced
-    /// to a shard leader.
+    /// Inactive, and not yet reported to the router. `is_repeated` means that the state is being resent because the
+    /// session was announced to a shard leader.
     BecameInactive {
         is_repeated: bool,
     },
@@ -124,8 +124,9 @@ impl Attachment {
         matches!(self, Attachment::Attached(current) if Arc::ptr_eq(current, link))
     }
 
-    /// Whether to accept frames that the leader of `term` sends over `link`. A leader numbers its frames from the sequence number that the
-    /// session reported to it, so frames still in flight from another leader would collide with those numbers.
+    /// Whether to accept frames that the leader of `term` sends over `link`. A leader numbers its frames from the
+    /// sequence number that the session reported to it, so frames still in flight from another leader would collide
+    /// with those numbers.
     fn accepts_frames_from(&self, link: &Arc<RouterLink>, term: Term) -> bool {
         match self {
             Attachment::Detached | Attachment::PendingAnnouncement(_) => true,
@@ -296,10 +297,12 @@ impl Session {
         if overflows { DeliveryOutcome::Overflow { is_kept_for_resumption: true } } else { DeliveryOutcome::Queued }
     }
 
-    /// Marks the client's input up to `sequence` as accepted by the router. Returns whether the session is over and can be removed.
+    /// Marks the client's input up to `sequence` as accepted by the router. Returns whether the session is over and can
+    /// be removed.
     ///
-    /// Does nothing unless the session is attached to `link`. A new leader expects every frame after the last accepted one that the
-    /// session announced. A late ack from the old leader would drop some of those frames before they are retransmitted.
+    /// Does nothing unless the session is attached to `link`. A new leader expects every frame after the last accepted
+    /// one that the session announced. A late ack from the old leader would drop some of those frames before they are
+    /// retransmitted.
     pub(super) fn mark_accepted_up_to(
         self: &Arc<Self>,
         epoch: Epoch,
@@ -327,7 +330,8 @@ impl Session {
         state.phase == Phase::Ended && state.inbound_window.len() == 0
     }
 
-    /// Handles the router's answer to the session's `Announce` frame. Returns whether the session is over and can be removed.
+    /// Handles the router's answer to the session's `Announce` frame. Returns whether the session is over and can be
+    /// removed.
     pub(super) fn handle_announce_reply(
         self: &Arc<Self>,
         epoch: Epoch,
@@ -387,8 +391,8 @@ impl Session {
 
 /// Methods that choose the session's link.
 impl Session {
-    /// Switches to the link and leader term that `route` returns. `route` runs under the session's lock, so the newest result wins.
-    /// Announces the session on that link, unless it is already attached there and `force` is false.
+    /// Switches to the link and leader term that `route` returns. `route` runs under the session's lock, so the newest
+    /// result wins. Announces the session on that link, unless it is already attached there and `force` is false.
     pub(super) fn attach(self: &Arc<Self>, force: bool, route: impl FnOnce() -> Option<(Arc<RouterLink>, Term)>) {
         let mut state = self.state.lock();
         if state.phase == Phase::Removed {
@@ -431,8 +435,8 @@ impl Session {
         state.inbound_window.last_sequence()
     }
 
-    /// Handles the end of the connection, and tells the router if it does not know yet. Returns whether the session is over and can be
-    /// removed.
+    /// Handles the end of the connection, and tells the router if it does not know yet. Returns whether the session is
+    /// over and can be removed.
     pub(super) fn end(self: &Arc<Self>, reason: EndReason) -> bool {
         let mut state = self.state.lock();
         state.waker = None;
@@ -451,9 +455,10 @@ impl Session {
         state.phase == Phase::Removed
     }
 
-    /// Whether another stanza may be read from the client. The queue to the router must have room, and fewer than `outgoing_bytes` may be
-    /// queued for the client, which could otherwise cause unlimited replies without reading them. The connection's task is woken when the
-    /// queue to the router has room again. That task drains the output itself.
+    /// Whether another stanza may be read from the client. The queue to the router must have room, and fewer than
+    /// `outgoing_bytes` may be queued for the client, which could otherwise cause unlimited replies without reading
+    /// them. The connection's task is woken when the queue to the router has room again. That task drains the output
+    /// itself.
     pub(crate) fn may_read(&self, outgoing_bytes: usize) -> bool {
         let state = self.state.lock();
         state.has_read_capacity() && state.outgoing.byte_count() < outgoing_bytes
@@ -600,7 +605,8 @@ impl State {
 mod tests {
     use super::*;
 
-    /// With the `Arc` counters, a session exactly fills the allocator's 256-byte size class. The next class has 320 bytes.
+    /// With the `Arc` counters, a session exactly fills the allocator's 256-byte size class. The next class has 320
+    /// bytes.
     #[test]
     fn session_struct_stays_within_its_size_limit() {
         let bytes = size_of::<Session>();

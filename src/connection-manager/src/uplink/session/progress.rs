@@ -13,7 +13,8 @@ pub(crate) struct Progress {
 }
 
 impl Session {
-    /// Returns the session's latest sequence numbers. The connection's task is woken when the router next accepts input from the client.
+    /// Returns the session's latest sequence numbers. The connection's task is woken when the router next accepts input
+    /// from the client.
     pub(crate) fn watch_progress(&self) -> Progress {
         let mut state = self.state.lock();
         state.inbound_window.wakes_on_router_ack = true;

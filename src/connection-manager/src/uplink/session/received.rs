@@ -1,11 +1,11 @@
-//! Tracks the messages that a session has received. A new leader does not know them, and retransmits messages that its predecessor may not
-//! have delivered (P2).
+//! Tracks the messages that a session has received. A new leader does not know them, and retransmits messages that its
+//! predecessor may not have delivered (P2).
 
 use vesta_wire::high_water::{BroadcastEntry, HighWaterMarks, ReceivedMessages};
 use vesta_xmpp::Envelope;
 
-/// Tracks which messages to its account a session has received, and the newest message id from each room. The tracker is pointer-sized
-/// until the first message arrives.
+/// Tracks which messages to its account a session has received, and the newest message id from each room. The tracker
+/// is pointer-sized until the first message arrives.
 #[derive(Debug, Default)]
 pub(super) struct ReceivedMessageTracker(Option<Box<(ReceivedMessages, HighWaterMarks)>>);
 

@@ -11,13 +11,15 @@ use vesta_xmpp::hash::HashMap;
 
 use super::Session;
 
-/// The number of lock stripes. It equals the default number of shards, so that links of different shards do not contend for a lock.
+/// The number of lock stripes. It equals the default number of shards, so that links of different shards do not contend
+/// for a lock.
 const STRIPE_COUNT: usize = 64;
 
 /// Sessions by shard, so that a leader change reads only those of its shard.
 type Stripe = Mutex<HashMap<ShardId, HashMap<SessionId, Arc<Session>>>>;
 
-/// The session table. Its size is bounded by the admitted connections, plus ended sessions whose end no router has accepted yet.
+/// The session table. Its size is bounded by the admitted connections, plus ended sessions whose end no router has
+/// accepted yet.
 #[derive(Debug)]
 pub(crate) struct Registry {
     stripes: Box<[Stripe]>,

@@ -10,8 +10,8 @@ use super::link::ReserveError;
 use super::{Attachment, Phase, Session, State};
 
 impl State {
-    /// Sends pending frames to the router while the link has capacity. If the link is full, the session is queued to continue when there is
-    /// capacity again.
+    /// Sends pending frames to the router while the link has capacity. If the link is full, the session is queued to
+    /// continue when there is capacity again.
     pub(super) fn send_pending(&mut self, session: &Arc<Session>) {
         let Some(link) = self.attachment.link().cloned() else { return };
         while self.has_pending_frame() {

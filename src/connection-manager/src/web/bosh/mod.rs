@@ -1,4 +1,5 @@
-//! BOSH sessions (XEP-0124, XEP-0206). A session is a task that turns requests into the byte stream of an ordinary client connection.
+//! BOSH sessions (XEP-0124, XEP-0206). A session is a task that turns requests into the byte stream of an ordinary
+//! client connection.
 
 pub(super) mod body;
 pub(super) mod session;
@@ -33,8 +34,8 @@ pub(super) enum Event {
     Abandoned(u64),
 }
 
-/// Runs a BOSH session until it ends. The XMPP stream sees the dropped pipe as a lost connection, so the XMPP session stays resumable with
-/// XEP-0198.
+/// Runs a BOSH session until it ends. The XMPP stream sees the dropped pipe as a lost connection, so the XMPP session
+/// stays resumable with XEP-0198.
 pub(super) async fn run(mut session: Session, mut requests: mpsc::Receiver<Event>, pipe: DuplexStream) {
     let (mut reader, mut writer) = tokio::io::split(pipe);
     let mut output = BytesMut::new();

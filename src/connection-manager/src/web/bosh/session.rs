@@ -1,7 +1,9 @@
-//! One BOSH session: the order of requests, held requests, retransmission and timeouts (XEP-0124 §7 to §14). No I/O and no clock.
+//! One BOSH session: the order of requests, held requests, retransmission and timeouts (XEP-0124 §7 to §14). No I/O and
+//! no clock.
 //!
-//! A browser that loads another page closes its held request, and continues with the next id. So a request whose connection has closed
-//! gets no payload. If its response already had a payload, that payload is queued again for the next request.
+//! A browser that loads another page closes its held request, and continues with the next id. So a request whose
+//! connection has closed gets no payload. If its response already had a payload, that payload is queued again for the
+//! next request.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -20,7 +22,8 @@ pub(crate) const LONG_POLL_WAIT_MAX: Duration = Duration::from_secs(50);
 const INACTIVITY_TIMEOUT: Duration = Duration::from_secs(60);
 /// The longest inactivity that a client may ask for (XEP-0124 §10).
 const PAUSE_MAX: Duration = Duration::from_secs(300);
-/// Limits on the unacked responses kept for a client that sends acks (XEP-0124 §9.2): their number and their total bytes.
+/// Limits on the unacked responses kept for a client that sends acks (XEP-0124 §9.2): their number and their total
+/// bytes.
 const UNACKED_RESPONSES_AND_BYTES_MAX: (usize, usize) = (16, 1 << 20);
 /// The maximum number of simultaneous requests. At most one of them is held.
 const CONCURRENT_REQUESTS_MAX: usize = 2;
@@ -184,7 +187,8 @@ impl Session {
             .find(|request| request.rid == rid)
     }
 
-    /// Handles a request whose connection closed before its response was written. Any undelivered payload is queued again.
+    /// Handles a request whose connection closed before its response was written. Any undelivered payload is queued
+    /// again.
     pub(super) fn abandon_request(&mut self, rid: u64, now: Instant) {
         if let Some(request) = self.pending_request(rid) {
             request.attempts = request.attempts.saturating_sub(1);
@@ -296,7 +300,8 @@ impl Session {
         send_response(reply, response);
     }
 
-    /// Drops old responses. Keeps one per simultaneous request, plus unacked ones up to [`UNACKED_RESPONSES_AND_BYTES_MAX`].
+    /// Drops old responses. Keeps one per simultaneous request, plus unacked ones up to
+    /// [`UNACKED_RESPONSES_AND_BYTES_MAX`].
     fn prune_responses(&mut self) {
         while self.sent_responses.len() > CONCURRENT_REQUESTS_MAX {
             let bytes: usize = self.sent_responses.iter().map(|sent| sent.response.len()).sum();

@@ -1,4 +1,5 @@
-//! Turns an error of the file store into its cause and remedy. `object_store` exposes a response's status and body only as text.
+//! Turns an error of the file store into its cause and remedy. `object_store` exposes a response's status and body only
+//! as text.
 
 use std::error::Error;
 use std::io::{self, ErrorKind};
@@ -31,7 +32,8 @@ impl Operation {
         }
     }
 
-    /// Describes a failure of this operation. It omits most of an S3 error document, which can repeat the request's session token.
+    /// Describes a failure of this operation. It omits most of an S3 error document, which can repeat the request's
+    /// session token.
     pub fn explain(self, error: &(dyn Error + 'static)) -> String {
         let root = std::iter::successors(Some(error), |&it| it.source()).last().unwrap_or(error);
         let text = root.to_string();

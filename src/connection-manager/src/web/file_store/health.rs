@@ -1,6 +1,7 @@
 //! Checks the file store at start-up, periodically, and after a failed request.
 //!
-//! A failure does not affect readiness. All managers share the store, so it would take them all out of service, and chat with them.
+//! A failure does not affect readiness. All managers share the store, so it would take them all out of service, and
+//! chat with them.
 
 use std::time::Duration;
 

@@ -1,4 +1,5 @@
-//! Discovery of the WebSocket and BOSH URLs: XEP-0156, with the additions of XEP-0487 if the public addresses are configured.
+//! Discovery of the WebSocket and BOSH URLs: XEP-0156, with the additions of XEP-0487 if the public addresses are
+//! configured.
 
 use axum::response::{IntoResponse, Response};
 use http::{StatusCode, header};

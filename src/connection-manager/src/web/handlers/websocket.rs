@@ -1,4 +1,5 @@
-//! The HTTP handshake of a WebSocket (RFC 6455 §4.2, RFC 7395 §3.1). Afterwards the socket is an ordinary client connection.
+//! The HTTP handshake of a WebSocket (RFC 6455 §4.2, RFC 7395 §3.1). Afterwards the socket is an ordinary client
+//! connection.
 
 use std::net::IpAddr;
 use std::sync::Arc;

@@ -1,7 +1,7 @@
 //! Passes BOSH requests (XEP-0124, XEP-0206) to their sessions.
 //!
-//! A session id begins with the random process id (incarnation) of its manager. Any other manager relays the request there, so a load
-//! balancer needs no sticky sessions.
+//! A session id begins with the random process id (incarnation) of its manager. Any other manager relays the request
+//! there, so a load balancer needs no sticky sessions.
 
 mod read_body;
 
@@ -34,11 +34,12 @@ const SID_MANAGER_ID_LENGTH: usize = 16;
 const PIPE_CAPACITY_BYTES: usize = 64 * 1024;
 /// The capacity of a session's request queue.
 const REQUEST_QUEUE_CAPACITY: usize = 8;
-/// The first byte of a relayed request that asks for a session's account. The session id follows. Neither XML nor a bytestream request
-/// starts with this byte. The response is this byte followed by the account, if any, and is empty if the session does not exist.
+/// The first byte of a relayed request that asks for a session's account. The session id follows. Neither XML nor a
+/// bytestream request starts with this byte. The response is this byte followed by the account, if any, and is empty if
+/// the session does not exist.
 const LOGIN_QUERY_TAG: u8 = 2;
-/// The first byte of a relayed notice that a request's HTTP connection has closed. An 8-byte request id and the session id follow.
-/// A manager of release 0.1.1 ignores the notice.
+/// The first byte of a relayed notice that a request's HTTP connection has closed. An 8-byte request id and the session
+/// id follow. A manager of release 0.1.1 ignores the notice.
 const ABANDON_REQUEST_TAG: u8 = 3;
 /// The longest time from a request to its response.
 const RESPONSE_TIMEOUT: Duration = LONG_POLL_WAIT_MAX.saturating_add(Duration::from_secs(5));
@@ -171,8 +172,8 @@ pub(crate) async fn answer_relayed_request(web: &Arc<WebServer>, request: &Bytes
     }
 }
 
-/// Passes a request to its session and awaits the response. `None` if the session's queue is full, or a retransmission replaced the
-/// request.
+/// Passes a request to its session and awaits the response. `None` if the session's queue is full, or a retransmission
+/// replaced the request.
 async fn submit_to_session(web: &WebServer, body: Body) -> Option<Bytes> {
     let session = body.attribute("sid").and_then(|sid| web.bosh_sessions.0.lock().get(sid).cloned());
     let Some(session) = session else { return Some(Condition::ItemNotFound.to_response()) };

@@ -1,5 +1,5 @@
-//! Reads a BOSH request's body, subject to size limits and memory quotas (T2). The body may reach the full stanza size limit only if its
-//! session has logged in.
+//! Reads a BOSH request's body, subject to size limits and memory quotas (T2). The body may reach the full stanza size
+//! limit only if its session has logged in.
 
 use std::net::IpAddr;
 

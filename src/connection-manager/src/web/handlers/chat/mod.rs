@@ -52,7 +52,8 @@ pub(crate) async fn respond(web: &WebServer, mut request: Request) -> Result<Res
     }
 }
 
-/// The virtual host in the query, or else the most specific one that equals the requested host name or is a parent of it, or else the first.
+/// The virtual host in the query, or else the most specific one that equals the requested host name or is a parent of
+/// it, or else the first.
 fn domain(web: &WebServer, request: &Request) -> String {
     let requested = caller::authority(request).map(|it| format!(".{}", it.host().to_ascii_lowercase()));
     let hosts = &web.shared.feature_offer().hosts;

@@ -100,7 +100,8 @@ fn content_headers(declared: &str) -> (&'static str, &'static str) {
     }
 }
 
-/// Parses the `Range` header. `None` means the whole file. A malformed header and one with several ranges are ignored (RFC 9110 §14.2).
+/// Parses the `Range` header. `None` means the whole file. A malformed header and one with several ranges are ignored
+/// (RFC 9110 §14.2).
 fn requested_range(headers: &HeaderMap, size: u64) -> Result<Option<Range<u64>>, impl std::error::Error + use<>> {
     let ranges = headers.get(header::RANGE).and_then(|value| value.to_str().ok());
     let ranges = ranges.and_then(|value| http_range_header::parse_range_header(value).ok());

@@ -1,6 +1,8 @@
-//! Stores and serves uploaded files (XEP-0363). The `upload` module on the routers keeps their metadata and authorizes every request.
+//! Stores and serves uploaded files (XEP-0363). The `upload` module on the routers keeps their metadata and authorizes
+//! every request.
 //!
-//! An object is named `HOST/OWNER/ID`, all of which come from the configuration or from a router. No part of a URL becomes a path.
+//! An object is named `HOST/OWNER/ID`, all of which come from the configuration or from a router. No part of a URL
+//! becomes a path.
 
 mod download;
 mod sweep;

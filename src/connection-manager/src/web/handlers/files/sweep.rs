@@ -1,8 +1,9 @@
-//! Deletes stored files for which the routers have no metadata record: the file has expired, its account was removed, or its upload was not
-//! completed.
+//! Deletes stored files for which the routers have no metadata record: the file has expired, its account was removed,
+//! or its upload was not completed.
 //!
-//! The job `file-sweep` visits the folders that the routers name as due. The rare job `file-scan` visits all folders. It finds the objects
-//! that the database does not know, as after a restore, and makes the routers schedule the files of earlier releases and of imports.
+//! The job `file-sweep` visits the folders that the routers name as due. The rare job `file-scan` visits all folders.
+//! It finds the objects that the database does not know, as after a restore, and makes the routers schedule the files
+//! of earlier releases and of imports.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -135,8 +136,8 @@ impl HostSweep<'_> {
     }
 
     async fn sweep_folder(&mut self, folder: &Path) -> Result<(), Error> {
-        // List the stored objects before the router's file metadata. Metadata is created before its object, so the second list covers every
-        // object that must stay.
+        // List the stored objects before the router's file metadata. Metadata is created before its object, so the
+        // second list covers every object that must stay.
         let objects = self.list(folder).await?.objects;
         let owner = (folder.filename(), SUBDOMAIN, self.host);
         let earlier_failures = self.failures;

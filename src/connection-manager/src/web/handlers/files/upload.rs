@@ -1,4 +1,5 @@
-//! Handles uploads (`PUT`): claims the upload slot, streams the body to the storage, and reports the outcome to the router.
+//! Handles uploads (`PUT`): claims the upload slot, streams the body to the storage, and reports the outcome to the
+//! router.
 
 use std::sync::Arc;
 
@@ -65,7 +66,8 @@ async fn receive_upload(web: &WebServer, request: Request) -> Result<(), HttpErr
         return Err(failure);
     }
     let outcome = file.call(web, Stored { id, attempt }).await;
-    // A record that has ended during the upload may have had its sweep. After other errors, the record's expiry deletes the object.
+    // A record that has ended during the upload may have had its sweep. After other errors, the record's expiry deletes
+    // the object.
     if outcome.as_ref().is_err_and(|error| error.condition == Condition::ItemNotFound)
         && let Err(error) = files.store.delete(&file.path()).await
     {
@@ -115,7 +117,8 @@ async fn copy_body(
         let Some(bytes) = frame.data_ref() else { continue };
         remaining = remaining.checked_sub(bytes.len() as u64).ok_or_else(wrong_length)?;
         counter.inc_by(bytes.len() as u64);
-        // `write_all` copies the bytes. Keeping the frame instead could keep a whole receive buffer alive for a few bytes.
+        // `write_all` copies the bytes. Keeping the frame instead could keep a whole receive buffer alive for a few
+        // bytes.
         writer.write_all(bytes).await.map_err(|error| files.report_failure(Operation::Write, &error))?;
     }
 }
