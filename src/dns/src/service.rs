@@ -16,8 +16,8 @@ pub struct Target {
 pub struct ServiceRecords {
     /// The servers, in no particular order.
     pub targets: Vec<Target>,
-    /// Whether to connect to the domain itself at the default port. Any SRV record rules that out, even one with the target `.`. A failed
-    /// lookup does not.
+    /// Whether to connect to the domain itself at the default port. Any SRV record rules that out, even one with the
+    /// target `.`. A failed lookup does not.
     pub uses_fallback: bool,
     /// A lookup has failed, so the domain may have further servers.
     pub error: Option<LookupError>,
